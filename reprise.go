@@ -47,6 +47,7 @@ func ReadTrace(paths ...string) (trace.Trace, error) {
 	if err := source.Validate(); err != nil {
 		return nil, err
 	}
+
 	t, err := source.Open()
 	if err != nil {
 		return nil, err
@@ -61,6 +62,7 @@ func Simulate(ctx context.Context, c *Config, t trace.Trace) (*Result, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	r, err := s.Run(ctx)
 	if err == nil && r.Info.Interrupted {
 		err = ctx.Err()

@@ -103,6 +103,7 @@ func caseKey(t *table.Table, r *table.Row) string {
 	if run := r.Word("run"); run != "" {
 		return run
 	}
+
 	var b strings.Builder
 	for _, name := range t.Header() {
 		if !slices.Contains(perValueColumns, name) {
@@ -131,9 +132,12 @@ func newCase(r *table.Row) *Case {
 			c.Extra[key] = value
 		}
 	}
-	if c.DP > 1 && c.TP == c.GPUs && c.TP%c.DP == 0 { // SGLang's --tp counts the GPUs of all ranks
+
+	// SGLang's --tp counts the GPUs of all data-parallel ranks.
+	if c.DP > 1 && c.TP == c.GPUs && c.TP%c.DP == 0 {
 		c.TP /= c.DP
 	}
+
 	c.fillFromSweep()
 	c.fillFromTRTLLMOverview()
 	c.fillFromPublisherNotes()

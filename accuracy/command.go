@@ -14,8 +14,8 @@ import (
 // commandKey is the entry of [Case].Extra that holds the server's command line.
 const commandKey = "server_command"
 
-// addCommandSettings adds the settings of a case that states its server's command. The command stands above the
-// columns. The entries base_model and base_weights name a checkpoint that the catalogue lacks.
+// addCommandSettings adds the settings of a case that states its server's command. The command overrides the columns.
+// The entries base_model and base_weights name a checkpoint that the catalogue lacks.
 func (c *Case) addCommandSettings(s *settingList) error {
 	gpu, err := hardware.Find(c.Hardware)
 	if err != nil {
@@ -25,6 +25,7 @@ func (c *Case) addCommandSettings(s *settingList) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", commandKey, err)
 	}
+
 	name := command.Model()
 	model, err := arch.Find(name)
 	if err != nil {
@@ -34,10 +35,12 @@ func (c *Case) addCommandSettings(s *settingList) error {
 		}
 		s.set("latency.weights", c.Extra["base_weights"])
 	}
+
 	flags, err := command.Translate(model)
 	if err != nil {
 		return fmt.Errorf("%s: %w", commandKey, err)
 	}
+
 	if err := c.addEngineSettings(s); err != nil {
 		return err
 	}
@@ -58,6 +61,7 @@ func (s *settingList) dropOverridden() {
 		key, _, _ := strings.Cut(pair, "=")
 		lastIndex[key] = i
 	}
+
 	var kept settingList
 	for i, pair := range *s {
 		if key, _, _ := strings.Cut(pair, "="); lastIndex[key] == i {

@@ -111,6 +111,7 @@ func (c *Case) checkpoint(base string, m *arch.Model) (name, weights string, err
 	if c.Weights == "" || c.Weights == "unspecified" || nativeFormat == precision.MXFP4 { // sources call gpt-oss's only checkpoint nvfp4
 		return base, "", nil
 	}
+
 	format, err := precision.Find(c.Weights)
 	switch {
 	case err != nil, format == nativeFormat, format == precision.FP8 && nativeFormat == precision.FP8Block:

@@ -41,6 +41,7 @@ func readDescriptions(file string, text []byte) (map[string]*runDescription, err
 		if len(bytes.TrimSpace(line)) == 0 {
 			continue
 		}
+
 		d := &runDescription{}
 		err := decodeStrictly(line, d)
 		if err == nil {
@@ -52,6 +53,7 @@ func readDescriptions(file string, text []byte) (map[string]*runDescription, err
 		if err != nil {
 			return nil, fmt.Errorf("%s:%d: %w", file, i+1, err)
 		}
+
 		runs[d.Run] = d
 	}
 	return runs, nil
@@ -62,6 +64,7 @@ func attachDescriptions(cases []*Case, path string) error {
 	if !slices.ContainsFunc(cases, func(c *Case) bool { return c.Run != "" }) {
 		return nil
 	}
+
 	text, err := textfile.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) && attachStandIns(cases) {
 		return nil
@@ -69,6 +72,7 @@ func attachDescriptions(cases []*Case, path string) error {
 	if err != nil {
 		return fmt.Errorf("the column run needs %s beside the table: %w", runsFile, err)
 	}
+
 	runs, err := readDescriptions(path, text)
 	if err != nil {
 		return err
@@ -82,8 +86,8 @@ func attachDescriptions(cases []*Case, path string) error {
 	return nil
 }
 
-// attachStandIns reports whether any of the cases is among the [standInRuns]. The other named runs are
-// left out.
+// attachStandIns gives the cases their descriptions from [standInRuns], and reports whether any case has one. The other
+// named runs are left out.
 func attachStandIns(cases []*Case) (found bool) {
 	runs, _ := readDescriptions(runsFile, standInRuns) // a test reads them
 	for _, c := range cases {

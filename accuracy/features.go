@@ -8,7 +8,7 @@ import (
 	"github.com/reprise-sim/reprise/latency/roofline"
 )
 
-// Split says how a predicted time depends on the calibration, so that a fit can price a run again
+// Split says how a predicted time depends on the calibration, so that a fit can predict a run again
 // without simulating it. The time is FrontMs + OtherMs + PassMs × Π (new time / old time of a pool's
 // Parts)^Power. A throughput counts as the time of its run.
 type Split struct {
@@ -21,7 +21,7 @@ type Split struct {
 // PoolSplit is a pool's share in a [Split].
 type PoolSplit struct {
 	Setup *roofline.Setup
-	Parts roofline.Parts // calibrated, in proportion to what the figure waited for
+	Parts roofline.Parts // calibrated, in proportion to what the metric waited for
 	// Power is 1 for a closed loop on one pool. With given arrival times, slower passes also make
 	// batches and queues grow; with two pools, the slower one decides.
 	Power float64
@@ -30,12 +30,14 @@ type PoolSplit struct {
 // slowdownFactor is the factor by which the first pool is slowed down to find its Power.
 const slowdownFactor = 1.1
 
-// split explains the prediction of v. nudged holds the figures of the slowed-down run, or is nil.
+// split breaks the prediction of v into its parts. slowed holds the predictions of the slowed-down run, or is nil.
 func (t *passTimelines) split(v *Value, predicted, slowed *predictions) *Split {
 	split, totalMs := &Split{}, predicted.timeMs(v)
 	for i := range t.pools {
 		split.Pools = append(split.Pools, PoolSplit{Setup: t.pools[i].setup, Power: 1})
 	}
+
+	// Add up the passes that ran on each call's instance during the phases that the metric covers.
 	includesPrefill, includesDecode := v.Metric == "ttft" || v.Metric == "request_latency", v.Metric == "tpot" || v.Metric == "itl" || v.Metric == "request_latency"
 	calls := predicted.calls.inStage(v.Stage)
 	for i := range calls {
@@ -48,14 +50,19 @@ func (t *passTimelines) split(v *Value, predicted, slowed *predictions) *Split {
 			t.byInstance[c.decodeInstance].addTimeBetween(&split.Pools[c.decodeInstance.pool].Parts, c.arrivalMs+c.ttftMs, c.arrivalMs+c.e2eMs)
 		}
 	}
+
+	// A pool without such passes, as for a throughput, uses those of the whole run.
 	for i := range split.Pools {
 		if p := &split.Pools[i]; !(p.Parts.Ms() > 0) {
 			p.Parts = t.pools[i].totalMs
 		}
 	}
+
 	split.OtherMs = min(split.OtherMs, 0.95*totalMs) // a median may lie below the mean of its parts
 	split.PassMs, split.FrontMs = totalMs-split.OtherMs, min(split.OtherMs, split.Pools[0].Setup.FrontMs)
 	split.OtherMs -= split.FrontMs
+
+	// Power is the exponent of slowdownFactor that gives the growth of the pass time in the slowed-down run.
 	if slowed != nil {
 		split.Pools[0].Power = math.Log(max(0.5, 1+(slowed.timeMs(v)-totalMs)/split.PassMs)) / math.Log(slowdownFactor)
 	}
@@ -94,6 +101,7 @@ func FeaturesAt(c *Case, s roofline.Setup) (Features, bool) {
 		poolSetup.FrontMs = s.FrontMs
 		poolSetup.Front = s.Front
 	}
+
 	samples := map[string]*fit.Sample{
 		"tpot mean": &features.Token, "itl mean": &features.Token, "ttft mean": &features.First,
 		"run_time total": &features.Run, singleRequestThroughput: &features.Run, "output_throughput total": &features.Run, "output_throughput_per_gpu total": &features.Run,
@@ -101,11 +109,14 @@ func FeaturesAt(c *Case, s roofline.Setup) (Features, bool) {
 	if c.isStaticBatch() {
 		samples["request_latency mean"] = &features.Run
 	}
+
 	for _, o := range predictCase(context.Background(), c, Options{Weigh: weigh, Split: true}) {
 		sample, split := samples[o.Value.Name()], o.Split
 		if sample == nil || sample.Value > 0 || split == nil || len(split.Pools) > 1 {
 			continue
 		}
+
+		// Recover the measured time, and divide the calibration factors out of the predicted parts.
 		sample.Value, sample.Parts = (split.FrontMs+split.OtherMs+split.PassMs)/o.Slower(), make([]float64, roofline.Groups+1)
 		for g, ms := range split.Pools[0].Parts {
 			sample.Parts[g] = ms / split.Pools[0].Parts.Ms() * (split.PassMs + split.OtherMs) / s.Factors[g]

@@ -11,11 +11,11 @@ import (
 	"github.com/reprise-sim/reprise/latency/fit"
 )
 
-// predictions holds the predictions for a case.
+// predictions holds the predicted metrics of a case.
 type predictions struct {
 	calls                    callResults
 	byStage                  map[string]map[string]float64 // by [Value.Stage] and [Value.Name], in ms, tokens/s or blocks
-	waveTTFTMs, steadyTTFTMs float64                       // mean times to first token, ms
+	waveTTFTMs, steadyTTFTMs float64                       // means over a closed loop's initial burst, and over its later requests
 }
 
 // valueFor returns the prediction for v, in the unit of v.
@@ -51,13 +51,14 @@ func predictionsOf(c *Case, plan *run.Plan, calls callResults) *predictions {
 			p.byStage[v.Stage] = servedMetrics(plan, stageCalls.aggregate())
 		}
 	}
+
 	if n := plan.Arrival.Concurrency; n != nil && *n < len(calls) {
 		p.waveTTFTMs, p.steadyTTFTMs = Mean(calls[:*n].aggregate().TTFT), Mean(calls[*n:].aggregate().TTFT)
 	}
 	return p
 }
 
-// servedMetrics returns the figures of a simulated run.
+// servedMetrics returns the metrics of a simulated run by name.
 func servedMetrics(plan *run.Plan, r *Served) map[string]float64 {
 	byName := throughputs(plan, r.promptTokens, r.Tokens, r.ClockMs)
 	maps.Copy(byName, latencyStats(r))
@@ -72,6 +73,7 @@ func throughputs(plan *run.Plan, prompts, outputs int64, ms float64) map[string]
 	for _, p := range plan.PoolInfos() {
 		gpus += p.Initial * p.GPUs
 	}
+
 	byName := map[string]float64{"run_time total": ms}
 	for name, tokens := range map[string]int64{"input": prompts, "output": outputs, "total": prompts + outputs} {
 		for _, stat := range []string{" mean", " total", " value"} {
@@ -95,7 +97,7 @@ func latencyStats(r *Served) map[string]float64 {
 	return byName
 }
 
-// staticBatchMetrics returns the figures of a static batch.
+// staticBatchMetrics returns the metrics of a static batch by name.
 func staticBatchMetrics(batch *callResult) map[string]float64 {
 	byName := map[string]float64{}
 	for _, stat := range []string{" mean", " median", " value"} {
@@ -105,23 +107,21 @@ func staticBatchMetrics(batch *callResult) map[string]float64 {
 	return byName
 }
 
-// predictSteadyDecodes returns the figures of a load of steady decodes.
 func predictSteadyDecodes(l *loadSpec, m latency.Model) (*predictions, error) {
 	batch, err := predictStaticBatch(&Case{Batch: l.Requests, Input: int(l.Input.lowOrMean()), Output: 1 + int(l.Output.lowOrMean())}, m, nil)
 	if err != nil {
 		return nil, err
 	}
+
 	stepMs := batch[0].tpotMs
 	byName := map[string]float64{"tpot mean": stepMs, "output_throughput total": 1000 * float64(l.Requests) / stepMs}
 	return &predictions{byStage: map[string]map[string]float64{"": byName}}, nil
 }
 
-// hasOnlyBlockCounts reports whether a case has only KV block counts.
 func (c *Case) hasOnlyBlockCounts() bool {
 	return !slices.ContainsFunc(c.Values, func(v Value) bool { return v.Metric != "kv_blocks" })
 }
 
-// predictKVBlocks predicts the number of KV blocks.
 func predictKVBlocks(p *run.Pool) (*predictions, error) {
 	if p.Shortage != nil {
 		return nil, fmt.Errorf("capacity: %w", p.Shortage)

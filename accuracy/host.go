@@ -17,6 +17,7 @@ func (c *Case) writeGPUFile() (path string, err error) {
 	if findErr != nil || !byNVIDIA || !support.JoinedByPCIe(&gpu) {
 		return "", nil
 	}
+
 	f, err := os.CreateTemp("", "reprise-*.csv")
 	if err != nil {
 		return "", err

@@ -52,8 +52,9 @@ func (c *Case) Saturated() bool {
 	return c.Mode == "offline-max-throughput" && c.Arrival == "all-at-once"
 }
 
-// checkComparable returns an error if a case cannot be compared. Counted and described runs of trust C are
-// accepted: their deployment is known, and only their machine's speed or some settings are in doubt.
+// checkComparable returns an error if a case cannot be compared. Runs of trust C are accepted if they have a fixed
+// request count or a description: their deployment is known, and only their machine's speed or some settings are in
+// doubt.
 func (c *Case) checkComparable() error {
 	switch {
 	case c.Trust == "C" && !c.hasFixedRequestCount() && c.description == nil:
@@ -67,19 +68,21 @@ func (c *Case) checkComparable() error {
 const (
 	promptsPerSlot  = 10                 // prompts that closed-loop sweeps send per unit of concurrency
 	offlineRequests = 2000               // per rank in a maximum-throughput run that does not say
-	sweepSpread     = "uniform[0.8,1.0]" // lengths as shares of the nominal length
+	sweepSpread     = "uniform[0.8,1.0]" // lengths as fractions of the nominal length
 )
 
-// loadSpec returns the requests of a case.
+// loadSpec describes the requests of a case.
 func (c *Case) loadSpec() (*loadSpec, error) {
 	if c.description != nil {
 		return &c.description.Load, nil
 	}
+
 	output := cmp.Or(int(math.Round(c.extraNumber("mean_osl"))), c.Output)
 	spec := &loadSpec{Kind: kindIndependent, Requests: c.Requests, Input: c.lengthDistribution(c.Input), Output: c.lengthDistribution(output)}
 	if sigma := c.extraNumber("input_sigma"); sigma > 0 {
 		spec.Input = lengthDistribution{Mean: float64(c.Input), Sigma: sigma, Max: c.extraNumber("input_max")}
 	}
+
 	var err error
 	switch {
 	case c.isClosedLoop():
@@ -162,6 +165,7 @@ func (c *Case) parseStages() (stages [][2]float64, err error) {
 	if len(rates) > 1 && len(rates) != len(durations) {
 		return nil, fmt.Errorf("%d rates for %d stages", len(rates), len(durations))
 	}
+
 	for i := range rates {
 		rate, err := c.parseRate(rates[i])
 		if err != nil {

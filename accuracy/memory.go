@@ -15,16 +15,19 @@ type memoryError struct{ error }
 // minCacheSettings returns the settings that give each pool room for the longest request, which the measured
 // server evidently had. It returns none for weights beyond the whole GPU, since the description is then wrong.
 func (c *Case) minCacheSettings() (overrides []string) {
+	// Resolve the plan with a cache so large that no shortage of blocks stops it.
 	const key, plentyOfBlocks = "engine.num_gpu_blocks=", 1 << 24
 	plan, err := c.resolvePlan(fmt.Sprint(key, plentyOfBlocks))
 	if err != nil {
 		return nil
 	}
+
 	longest := c.longestRequest()
 	for _, p := range plan.Pools {
 		if p.Memory == nil || p.Memory.Weights >= p.Memory.Total {
 			return nil
 		}
+
 		blocks := sort.Search(plentyOfBlocks, func(n int) bool {
 			p.Engine.NumGPUBlocks = n
 			return n > 1 && p.Longest() > longest+longest/16 // schedulers keep a little free
@@ -44,13 +47,14 @@ func poolKeyPrefix(p *run.Pool) string {
 	return "cluster." + p.Role.String() + "."
 }
 
-// longestRequest returns the most tokens of a prompt with its output.
+// longestRequest returns the tokens of the longest request: prompt plus output.
 func (c *Case) longestRequest() int {
 	longest := c.Input + c.Output
 	requests, err := c.loadSpec()
 	if err != nil || c.isStaticBatch() || requests.Kind == kindSteadyDecodes {
 		return longest
 	}
+
 	_ = trace.Each(requests.generateTrace(), func(task *trace.Task) error { // a generated trace has no errors
 		for i := range task.Nodes {
 			longest = max(longest, int(task.Nodes[i].InputTokens)+int(task.Nodes[i].OutputTokens))

@@ -70,6 +70,7 @@ func Predict(ctx context.Context, cases []*Case, o Options) ([]Outcome, error) {
 	if o.Workers == 0 {
 		o.Workers = runtime.GOMAXPROCS(0)
 	}
+
 	byCase := make([][]Outcome, len(cases))
 	var next, done atomic.Int64
 	var wg sync.WaitGroup
@@ -90,10 +91,14 @@ func Predict(ctx context.Context, cases []*Case, o Options) ([]Outcome, error) {
 func predictCase(ctx context.Context, c *Case, opts Options) []Outcome {
 	predictor := casePredictor{Case: c, Options: opts}
 	err := predictor.run(ctx)
+
+	// The measured server did run, so if the estimated KV cache is too small, retry with the smallest one that
+	// suffices.
 	if errors.As(err, new(memoryError)) && !c.hasOnlyBlockCounts() {
 		predictor = casePredictor{Case: c, Options: opts}
 		err = predictor.run(ctx, c.minCacheSettings()...)
 	}
+
 	outcomes := make([]Outcome, len(c.Values))
 	for i, v := range c.Values {
 		outcomes[i] = Outcome{Case: c, Value: v, Deployments: predictor.deployments, Calibrated: predictor.calibrationApplies, Experts: predictor.isMoE}
@@ -101,6 +106,7 @@ func predictCase(ctx context.Context, c *Case, opts Options) []Outcome {
 			outcomes[i].LeftOut = usererr.Of(err).Statement()
 			continue
 		}
+
 		predicted, ok := predictor.predictions.valueFor(&v)
 		switch {
 		case c.FirstDoubt != "" && v.Metric == "ttft":
@@ -118,7 +124,7 @@ func predictCase(ctx context.Context, c *Case, opts Options) []Outcome {
 	return outcomes
 }
 
-// casePredictor is the prediction of one case.
+// casePredictor holds the plan and the results while one case is predicted.
 type casePredictor struct {
 	*Case
 	Options
@@ -130,11 +136,13 @@ type casePredictor struct {
 	timelines                      *passTimelines // nil without [Options].Split
 }
 
-// run fills in the results. set holds settings beside the case's own.
+// run fills in the results. overrides holds settings beside the case's own.
 func (p *casePredictor) run(ctx context.Context, overrides ...string) (err error) {
 	if err := p.checkComparable(); err != nil {
 		return err
 	}
+
+	// Block counts can be predicted even if the load is unknown.
 	requests, loadErr := p.loadSpec()
 	if p.hasOnlyBlockCounts() {
 		loadErr = nil
@@ -143,6 +151,7 @@ func (p *casePredictor) run(ctx context.Context, overrides ...string) (err error
 	if err != nil || loadErr != nil {
 		return cmp.Or(err, loadErr)
 	}
+
 	if err := p.buildLatencyModels(); err != nil {
 		return err
 	}
@@ -150,6 +159,7 @@ func (p *casePredictor) run(ctx context.Context, overrides ...string) (err error
 		p.predictions, err = predictKVBlocks(&p.plan.Pools[0])
 		return err
 	}
+
 	if p.timelines == nil {
 		p.predictions, err = p.simulateLoad(ctx, requests, nil)
 		return err
@@ -158,6 +168,8 @@ func (p *casePredictor) run(ctx context.Context, overrides ...string) (err error
 	if err != nil {
 		return err
 	}
+
+	// With a rate or two pools, [PoolSplit].Power is measured in a second run, in which the first pool is slower.
 	hasNoRate := requests.Rate == 0 && requests.Stages == nil
 	if len(p.plan.Pools) == 1 && hasNoRate {
 		return nil
@@ -180,11 +192,13 @@ func (p *casePredictor) buildLatencyModels() error {
 	if p.Split && len(p.plan.Buckets) == 1 && !p.hasOnlyBlockCounts() && p.canSplit() {
 		p.timelines = &passTimelines{byInstance: map[instanceKey]*instanceTimeline{}}
 	}
+
 	for i := range p.plan.Pools {
 		pool := &p.plan.Pools[i]
 		if pool.Latency.Model != "roofline" {
 			return usererr.Invalid("the latency model", pool.Latency.Model, "the roofline of a GPU and a language model")
 		}
+
 		if !p.Calibrated || p.Weigh != nil {
 			pool.Latency.Calibration = "off"
 		}
@@ -195,6 +209,7 @@ func (p *casePredictor) buildLatencyModels() error {
 		if p.Weigh != nil {
 			p.Weigh(p.Case, &setup)
 		}
+
 		model, err := roofline.New(setup)
 		if err == nil {
 			pool.Model, err = latency.Scale(model, pool.Latency.Speedup, pool.Latency.DecodeSpeedup)
@@ -202,6 +217,7 @@ func (p *casePredictor) buildLatencyModels() error {
 		if err != nil {
 			return err
 		}
+
 		d := setup.Describe(int64(p.Input))
 		d.Traits |= p.plan.Traits(pool)
 		p.deployments = append(p.deployments, d)
@@ -220,6 +236,7 @@ func (p *casePredictor) simulateLoad(ctx context.Context, requests *loadSpec, pa
 	if requests.Kind == kindSteadyDecodes {
 		return predictSteadyDecodes(requests, p.plan.Pools[0].Model)
 	}
+
 	if p.isStaticBatch() {
 		calls, err = predictStaticBatch(p.Case, p.plan.Pools[0].Model, passes)
 	} else {
@@ -228,6 +245,8 @@ func (p *casePredictor) simulateLoad(ctx context.Context, requests *loadSpec, pa
 	if err != nil {
 		return nil, err
 	}
+
+	// Stage 0 of such a load only prepares the caches.
 	if requests.Kind == kindRepeats {
 		calls = calls.inStage("1")
 	}

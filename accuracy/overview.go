@@ -15,10 +15,12 @@ func (c *Case) fillFromTRTLLMOverview() {
 	if !strings.HasPrefix(c.Source, "trtllm-perf-overview") {
 		return
 	}
+
 	c.Extra["latency.engine"] = "trtllm-bench"
 	c.Utilization = cmp.Or(c.Utilization, 0.95)
 	c.MaxSeqs = cmp.Or(c.MaxSeqs, offlineRequests) // trtllm-bench sizes the batch by the KV cache
 	c.Requests = cmp.Or(c.Requests, overviewRequests(c.Input, c.Output))
+
 	model, err := arch.Find(modelName(c.Model))
 	if err != nil || !model.MoE() {
 		return

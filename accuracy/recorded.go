@@ -53,10 +53,12 @@ func Recorded(folder string) ([]Outcome, error) {
 	if filepath.Ext(cfg.Latency.GPU) == ".csv" {
 		cfg.Latency.GPU = filepath.Join(folder, cfg.Latency.GPU)
 	}
+
 	measured, err := readRequests(filepath.Join(folder, "requests.jsonl"))
 	if err != nil {
 		return nil, err
 	}
+
 	model, err := latency.NewFor(cfg.Latency, latency.Deployment{
 		Backend: cfg.Engine.Backend, TensorParallel: cfg.Engine.TensorParallelSize, DataParallel: cfg.Engine.DPSize,
 	})
@@ -67,6 +69,7 @@ func Recorded(folder string) ([]Outcome, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if err := engine.Resolve(&cfg.Engine); err != nil {
 		return nil, fmt.Errorf("%s: %w", folder, err)
 	}
@@ -74,11 +77,12 @@ func Recorded(folder string) ([]Outcome, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", folder, err)
 	}
+
 	c := &Case{Source: cfg.Name, Hardware: cfg.Latency.GPU, Model: cfg.Latency.ModelName, Engine: cfg.Engine.Backend, Trust: "A"}
 	return compareLatencies(c, measured, served.aggregate()), nil
 }
 
-// compareLatencies compares the figures of two runs of the same requests.
+// compareLatencies compares the latency statistics of two runs of the same requests.
 func compareLatencies(c *Case, measured, predicted *Served) []Outcome {
 	want, got := latencyStats(measured), latencyStats(predicted)
 	var outcomes []Outcome
@@ -108,6 +112,7 @@ func readRequests(path string) (*Served, error) {
 		return nil, err
 	}
 	defer f.Close()
+
 	served := &Served{}
 	lines := bufio.NewScanner(f)
 	for n := 1; lines.Scan(); n++ {
@@ -119,6 +124,7 @@ func readRequests(path string) (*Served, error) {
 			return nil, usererr.New("%s:%d: queued_ts, first_token_ts and last_token_ts must be in that order, but are %v, %v and %v",
 				path, n, r.Queued, r.First, r.Last)
 		}
+
 		served.TTFT = append(served.TTFT, 1000*(r.First-r.Queued))
 		tpot := math.NaN()
 		if r.Output > 1 {

@@ -64,7 +64,7 @@ func Summarize(outcomes []Outcome) *Report {
 	return r
 }
 
-// groupBy groups outcomes by name and sorts the groups.
+// groupBy groups outcomes by the key fields that keyOf returns, and sorts the groups.
 func groupBy(outcomes []Outcome, keyOf func(*Outcome) Group) []Group {
 	var groups []*Group
 	findOrAdd := func(g Group) *Group {
@@ -76,12 +76,14 @@ func groupBy(outcomes []Outcome, keyOf func(*Outcome) Group) []Group {
 		groups = append(groups, &g)
 		return &g
 	}
+
 	for i := range outcomes {
 		if o := &outcomes[i]; o.LeftOut == "" {
 			g := findOrAdd(keyOf(o))
 			g.outcomes = append(g.outcomes, o)
 		}
 	}
+
 	slices.SortFunc(groups, (*Group).compare)
 	list := make([]Group, len(groups))
 	for i, g := range groups {
@@ -103,7 +105,6 @@ func (g *Group) compare(o *Group) int {
 		cmp.Compare(g.Source, o.Source), cmp.Compare(g.Engine, o.Engine), cmp.Compare(g.Model, o.Model), cmp.Compare(g.GPU, o.GPU))
 }
 
-// computeErrors computes the errors of a group.
 func (g *Group) computeErrors() {
 	var errors, wave, steady []float64
 	for _, o := range g.outcomes {
@@ -116,6 +117,7 @@ func (g *Group) computeErrors() {
 	if o := g.outcomes[0]; o.Value.Metric == "ttft" && len(wave) > 0 {
 		g.WaveMs, g.SteadyMs = fit.Median(wave), fit.Median(steady)
 	}
+
 	worst := slices.Clone(g.outcomes)
 	slices.SortStableFunc(worst, func(a, b *Outcome) int { return cmp.Compare(math.Abs(b.Error()), math.Abs(a.Error())) })
 	for _, o := range worst[:min(3, len(worst))] {
@@ -131,6 +133,7 @@ func countLeftOut(outcomes []Outcome) []LeftOut {
 			counts[why]++
 		}
 	}
+
 	var list []LeftOut
 	for why, n := range counts {
 		list = append(list, LeftOut{why, n})

@@ -21,7 +21,7 @@ const (
 	kindSharedPrefix  = "shared_prefix" // inference-perf's groups of prompts, sent in stages of rising rates
 	kindSteadyDecodes = "decodes"       // a batch that decodes steadily, after prompts that take no time
 	kindRounds        = "rounds"        // SGLang's bench_multiturn: each round adds input tokens to every client's history
-	kindRepeats       = "repeats"       // prompts of which a share was sent before, and has left the GPU since
+	kindRepeats       = "repeats"       // prompts of which a fraction was sent before, and has left the GPU since
 	kindSessions      = "sessions"      // agents, whose every turn adds a tool's output to the context
 )
 
@@ -62,13 +62,14 @@ const (
 // stageMs is the time from the start of one stage to the next, in which it drains.
 const stageMs = 1e7
 
-// validate returns an error if the load cannot be drawn.
+// validate returns an error if the load cannot be generated.
 func (l *loadSpec) validate() error {
 	calls, shortest := 0.0, 0.0
 	switch l.Kind {
 	case kindIndependent, kindSteadyDecodes:
 		calls, shortest = float64(l.Requests), l.Input.lowOrMean()
 	case kindSharedPrefix:
+		// A stage is a rate and a duration in seconds. It may fill half of stageMs, which leaves time to drain.
 		for _, s := range l.Stages {
 			if !(s[0] > 0 && s[0]*s[1] >= 1 && s[1] <= stageMs/2000) {
 				return usererr.Invalid("a stage", s, fmt.Sprintf("a rate and at most %.0f seconds that give at least one request", stageMs/2000))
@@ -78,6 +79,7 @@ func (l *loadSpec) validate() error {
 		if l.Stages == nil {
 			calls = float64(l.Requests)
 		}
+
 		if l.Prefix < 0 {
 			return usererr.Invalid("prefix", l.Prefix, "at least 0 tokens")
 		}
@@ -106,6 +108,7 @@ func (l *loadSpec) validate() error {
 	default:
 		return usererr.Unknown("", "kind", l.Kind, []string{kindIndependent, kindSharedPrefix, kindRounds, kindRepeats, kindSessions, kindSteadyDecodes})
 	}
+
 	switch {
 	case calls < 1 || calls > maxCalls:
 		return usererr.New("the load must have 1 to %d requests, but has %.0f", maxCalls, calls)
@@ -161,7 +164,7 @@ func decodeStrictly(text []byte, v any) error {
 func (d *lengthDistribution) lowOrMean() float64 { return max(d.Low, d.Mean) }
 
 // sample returns n lengths with the distribution's mean, however few they are: evenly spaced quantiles
-// in random order, or scaled lognormal draws.
+// in random order, or scaled lognormal samples.
 func (d *lengthDistribution) sample(n int, r *arrival.Rand) []int32 {
 	values, sum := make([]float64, n), 0.0
 	for i := range values {
@@ -171,6 +174,7 @@ func (d *lengthDistribution) sample(n int, r *arrival.Rand) []int32 {
 		}
 		sum += values[i]
 	}
+
 	lengths := make([]int32, n)
 	for i, v := range values {
 		if d.Mean > 0 {
@@ -202,7 +206,6 @@ func (l *loadSpec) arrivalTimes(n int, rate float64, r *arrival.Rand) []float64 
 	return timesMs
 }
 
-// generateTrace draws the requests.
 func (l *loadSpec) generateTrace() trace.Trace {
 	r := arrival.NewRand(l.Seed, "accuracy")
 	switch l.Kind {
@@ -215,6 +218,7 @@ func (l *loadSpec) generateTrace() trace.Trace {
 	case kindSessions:
 		return trace.Of(trace.Header{Extended: true}, l.sessionTasks(r)...)
 	}
+
 	inputs, outputs := l.Input.sample(l.Requests, r), l.Output.sample(l.Requests, r)
 	tasks := make([]*trace.Task, l.Requests)
 	for i, ms := range l.arrivalTimes(l.Requests, l.Rate, r) {
@@ -238,15 +242,19 @@ func (l *loadSpec) stagedTasks(r *arrival.Rand) (tasks []*trace.Task) {
 		order[i] = i
 	}
 	shuffle(order, r)
+
 	stages := l.Stages
 	if stages == nil { // a closed loop
 		stages = [][2]float64{{1, float64(l.Requests)}}
 	}
+
 	for stage, s := range stages {
 		n := int(s[0] * s[1])
 		outputs := l.Output.sample(n, r)
 		for i, ms := range l.arrivalTimes(n, s[0], r) {
 			t := singleCallTask(len(tasks), float64(stageMs*float64(stage))+ms, int32(l.Prefix+l.Question), outputs[i])
+
+			// A prompt is its group's shared prefix, followed by its question. Equal names give equal tokens.
 			prompt, question := order[i%len(order)], t.ID
 			if l.PerGroup > 0 {
 				question = strconv.Itoa(prompt)
@@ -272,6 +280,8 @@ func (l *loadSpec) sessionTasks(r *arrival.Rand) (tasks []*trace.Task) {
 				ID: fmt.Sprint(s, "/", turn), Session: t.ID, Kind: trace.LLM,
 				Turn: int32(turn), Extends: int32(turn - 1), OutputTokens: outputs[turn],
 			}
+
+			// A later turn extends the previous turn's prompt and output, and is sent once the tool has run.
 			node.Input, node.Output = trace.PrivatePrompt(node.ID, added), trace.Generated(node.ID, int(node.OutputTokens))
 			if turn > 0 {
 				node.Input, node.Keep = context.Extend(context.Len(), node.Input), int32(context.Len())

@@ -15,6 +15,7 @@ func (l *loadSpec) roundTasks(r *arrival.Rand) (tasks []*trace.Task) {
 	for client := range order {
 		order[client] = client
 	}
+
 	for round := 1; round <= l.Rounds; round++ {
 		t := &trace.Task{ID: fmt.Sprint(round), ReleaseMs: stageMs * float64(round)}
 		for i, client := range shuffle(order, r) {
@@ -24,9 +25,12 @@ func (l *loadSpec) roundTasks(r *arrival.Rand) (tasks []*trace.Task) {
 				n.Input = past.Extend(past.Len(), n.Input)
 			}
 			n.InputTokens = int32(n.Input.Len())
+
+			// Each call waits for the one Parallel places before it, so at most Parallel calls run at once.
 			if i >= l.Parallel {
 				n.After = []trace.Edge{{From: int32(i - l.Parallel), Trigger: trace.Completion}}
 			}
+
 			histories[client] = n.Input.Extend(n.Input.Len(), trace.Generated(n.ID, int(n.OutputTokens)))
 			t.Nodes = append(t.Nodes, n)
 		}
@@ -44,16 +48,19 @@ func (l *loadSpec) repeatedTasks(r *arrival.Rand) (tasks []*trace.Task) {
 		t.Nodes[0].Input = trace.PrivatePrompt(name, tokens)
 		tasks = append(tasks, t)
 	}
+
 	var names []string
 	for i := range l.Requests {
 		names = append(names, fmt.Sprint("prompt ", i))
 	}
+
 	for _, name := range names[:int(l.Hits*float64(l.Requests))] {
 		send(0, name, int(l.Input.lowOrMean()))
 	}
 	for i := 0; i < l.Evict; i += evictingTokens {
 		send(0, fmt.Sprint("other ", i), evictingTokens)
 	}
+
 	for _, name := range shuffle(slices.Clone(names), r) {
 		send(1, name, int(l.Input.lowOrMean()))
 	}

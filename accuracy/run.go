@@ -21,12 +21,13 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// resolvePlan resolves the case's settings as `reprise simulate` does, and then more.
+// resolvePlan resolves the case's settings, followed by overrides, as `reprise simulate` does.
 func (c *Case) resolvePlan(overrides ...string) (*run.Plan, error) {
 	set, err := c.Settings()
 	if err != nil {
 		return nil, err
 	}
+
 	gpuFile, err := c.writeGPUFile()
 	if gpuFile != "" {
 		defer os.Remove(gpuFile) // the plan keeps what it has read
@@ -35,9 +36,12 @@ func (c *Case) resolvePlan(overrides ...string) (*run.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	resolved, err := config.Load(config.Sources{Set: append(set, overrides...), Traceless: true})
 	if err != nil {
 		message := firstStatement(err)
+
+		// The message names the GPU instead of the temporary file.
 		if gpuFile != "" {
 			message = strings.ReplaceAll(message, gpuFile, c.Hardware)
 		}
@@ -59,7 +63,7 @@ type Served struct {
 	Tokens  int64
 	ClockMs float64
 
-	promptTokens, cachedTokens int64   // tokens
+	promptTokens, cachedTokens int64
 	meanTaskMs                 float64 // mean time from a task's first arrival to its last end
 }
 
@@ -71,7 +75,7 @@ type callResult struct {
 	frontMs, transferMs                     float64 // before the engine; between the pools
 	inputTokens, outputTokens, cachedTokens int32
 	task                                    string
-	prefillInstance, decodeInstance         instanceKey // where its prompt and its output were computed
+	prefillInstance, decodeInstance         instanceKey
 }
 
 // simulateTrace runs a trace. Every call must complete.
@@ -84,11 +88,14 @@ func simulateTrace(ctx context.Context, plan *run.Plan, t trace.Trace, passes cl
 				incompleteErr = memoryError{incompleteErr}
 			}
 		}
+
 		c := callResult{
 			arrivalMs: r.ArrivalMs, ttftMs: r.TTFTMs(), tpotMs: r.TPOTMs(), e2eMs: r.E2EMs(), frontMs: r.SubmitMs - r.ArrivalMs,
 			inputTokens: r.InputTokens, outputTokens: r.OutputTokens, cachedTokens: r.CachedTokens, task: r.Task,
 			prefillInstance: instanceKey{0, r.Instance}, decodeInstance: instanceKey{0, r.Instance},
 		}
+
+		// A call with a handoff had its prefill in the first pool and its decode in the second.
 		if h := r.Handoff; h != nil {
 			c.prefillInstance.instance, c.decodeInstance.pool = h.PrefillInstance, 1
 			if ms := h.ActivatedMs - max(h.HeldMs, h.ReservedMs); ms > 0 {
@@ -113,6 +120,7 @@ func (list callResults) aggregate() *Served {
 	served, spanByTask := &Served{}, map[string][2]float64{}
 	var taskOrder []string
 	originMs := list[0].arrivalMs
+
 	for i := range list {
 		c := &list[i]
 		served.TTFT = append(served.TTFT, c.ttftMs)
@@ -121,16 +129,21 @@ func (list callResults) aggregate() *Served {
 		served.Arrival = append(served.Arrival, c.arrivalMs)
 		served.Tokens, served.promptTokens = served.Tokens+int64(c.outputTokens), served.promptTokens+int64(c.inputTokens)
 		served.cachedTokens += int64(c.cachedTokens)
-		if i > 0 && c.arrivalMs-list[i-1].arrivalMs > stageMs/2 { // the pause between stages is no part of the run
+
+		// The pause between stages is no part of the run.
+		if i > 0 && c.arrivalMs-list[i-1].arrivalMs > stageMs/2 {
 			originMs = c.arrivalMs - served.ClockMs
 		}
 		served.ClockMs = max(served.ClockMs, c.arrivalMs+c.e2eMs-originMs)
+
+		// A task spans from its first arrival to its last end.
 		span, known := spanByTask[c.task]
 		if !known {
 			span[0], taskOrder = c.arrivalMs, append(taskOrder, c.task)
 		}
 		spanByTask[c.task] = [2]float64{span[0], max(span[1], c.arrivalMs+c.e2eMs)}
 	}
+
 	for _, name := range taskOrder {
 		served.meanTaskMs += (spanByTask[name][1] - spanByTask[name][0]) / float64(len(taskOrder))
 	}
@@ -146,16 +159,20 @@ func predictStaticBatch(c *Case, m latency.Model, passes cluster.PassObserver) (
 		prompts.AddPrefill(int64(c.Input), 0)
 		decodes.AddDecode(int64(c.Input) + 1)
 	}
+
 	prefillCost, err := m.Cost(&prompts)
 	ends := make([]float64, max(1, c.Output))
 	if err := cmp.Or(err, m.Decodes(&decodes, ends[1:])); err != nil {
 		return nil, err
 	}
+
+	// Turn the durations of the passes into their end times.
 	ends[0] = prefillCost.Ms()
 	steps := len(ends) - 1
 	for i := range steps {
 		ends[i+1] += ends[i]
 	}
+
 	if passes != nil {
 		passes.Passes(nil, &prompts, 0, ends[:1])
 		if steps > 0 {

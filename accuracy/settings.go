@@ -12,7 +12,7 @@ import (
 	"github.com/reprise-sim/reprise/latency/hardware"
 )
 
-// settingList are arguments of --set.
+// settingList holds key=value arguments of --set.
 type settingList []string
 
 // set adds a key, unless its value is 0 or empty and so not stated.
@@ -38,12 +38,14 @@ func (c *Case) Settings() ([]string, error) {
 	} else if err := c.addColumnSettings(&s); err != nil {
 		return nil, err
 	}
+
 	if l, err := c.loadSpec(); err == nil && l.Concurrency > 0 {
 		s.set("arrival.mode", "concurrency")
 		s.set("arrival.concurrency", l.Concurrency)
 	} else if err == nil && (l.Stages != nil || l.Kind == kindRounds) { // a request's time tells its stage
 		s.set("arrival.origin", "recorded")
 	}
+
 	for _, key := range slices.Sorted(maps.Keys(c.Extra)) {
 		if strings.Contains(key, ".") && !strings.Contains(key, " ") {
 			s.set(key, c.Extra[key])
@@ -72,6 +74,7 @@ func (c *Case) addColumnSettings(s *settingList) error {
 	if err != nil {
 		return err
 	}
+
 	s.set("latency.gpu", gpu.Name)
 	s.set("latency.model_name", name)
 	s.set("latency.weights", weights)
@@ -85,10 +88,13 @@ func (c *Case) addColumnSettings(s *settingList) error {
 	if c.Saturated() { // offline benchmarks have no front end
 		s.set("latency.request_us", "0")
 	}
+
 	if c.Mode != "disagg" {
 		c.addPoolSettings(s, model, "", "cluster.", poolSizes{c.TP, c.DP, c.PP, c.ExpertEP, int(c.extraNumber("num_workers"))})
 		return nil
 	}
+
+	// A disaggregated run states the sizes of its two pools in the column extra.
 	for _, role := range []string{"prefill", "decode"} {
 		size := func(name string) int { return int(c.extraNumber(role + "_" + name)) }
 		if size("tp_size") == 0 {
@@ -107,6 +113,7 @@ func (c *Case) addEngineSettings(s *settingList) error {
 	if err != nil {
 		return err
 	}
+
 	backend, budgetKey := preset.Family(), "engine.max_num_batched_tokens"
 	switch backend {
 	case "sglang":
@@ -124,6 +131,7 @@ func (c *Case) addEngineSettings(s *settingList) error {
 		s.set("engine.rules", rules)
 		s.set("engine.vllm.async_scheduling", c.Async || !support.IsSerial(c.vllmVersion(), preset.Name))
 	}
+
 	s.set("engine.backend", backend)
 	if preset.Name != backend {
 		s.set("latency.engine", preset.Name)
@@ -139,7 +147,7 @@ func (c *Case) addEngineSettings(s *settingList) error {
 // poolSizes describes a pool; 0 means not stated.
 type poolSizes struct{ tp, dp, pp, ep, instances int }
 
-// addPoolSettings adds the sizes of a pool. engine and cluster are the prefixes of its keys.
+// addPoolSettings adds the sizes of a pool, under the prefixes of its keys.
 func (c *Case) addPoolSettings(s *settingList, model *arch.Model, enginePrefix, clusterPrefix string, sizes poolSizes) {
 	s.set(clusterPrefix+"num_instances", sizes.instances)
 	s.set(enginePrefix+"engine.tensor_parallel_size", sizes.tp)

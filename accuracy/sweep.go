@@ -18,11 +18,11 @@ type sweepSettings struct {
 	engine, gpu, model, weights string
 	version, origin             string // prefixes
 	since, until                string // YYYY-MM-DD; until is exclusive
-	tp, ep, minConcurrency      int    // parallel sizes; minimum concurrency
+	tp, ep, minConcurrency      int
 
 	skipReason                       string // why runs cannot be compared
 	maxSeqs, maxGraphSize            int
-	baseTokens, perInput, perSlot    int // token budget: tokens + perInput·prompt + perSlot·concurrency
+	baseTokens, perInput, perSlot    int // token budget: baseTokens + perInput·prompt + perSlot·concurrency
 	cacheFormat, moeBackend          string
 	utilization                      float64
 	asyncScheduling, delaysStreaming bool
@@ -51,6 +51,7 @@ func readSweeps(file string, text []byte) ([]sweepSettings, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var list []sweepSettings
 	for r := range t.Rows() {
 		list = append(list, sweepSettings{
@@ -87,6 +88,7 @@ func (c *Case) fillFromSweep() {
 	if err != nil {
 		return
 	}
+
 	if c.isClosedLoop() && c.Spread == "" {
 		c.FirstDoubt = unknownArrivals
 	}
@@ -94,6 +96,7 @@ func (c *Case) fillFromSweep() {
 		c.Doubt = unknownSpeculation
 		return
 	}
+
 	knownSweeps := sweeps()
 	for i := range knownSweeps {
 		if s := &knownSweeps[i]; s.covers(c, gpu.Name, model.Name) {
@@ -103,7 +106,7 @@ func (c *Case) fillFromSweep() {
 	}
 }
 
-// fillFromPublisherNotes adds what publishers say beside their figures: InferenceX in its scripts for
+// fillFromPublisherNotes adds what publishers say beside their results: InferenceX in its scripts for
 // TensorRT-LLM on one node, LMSYS in its post on large-scale expert parallelism, and SGLang's cookbook in
 // its commands.
 func (c *Case) fillFromPublisherNotes() {
@@ -137,6 +140,7 @@ func (c *Case) applySweep(s *sweepSettings) {
 	if s.delaysStreaming {
 		c.FirstDoubt = delayedStreaming
 	}
+
 	if s.maxGraphSize > 0 {
 		c.Extra["latency.max_cudagraph_capture_size"] = strconv.Itoa(s.maxGraphSize)
 	}
@@ -144,6 +148,7 @@ func (c *Case) applySweep(s *sweepSettings) {
 		c.Extra["latency.moe_backend"] = s.moeBackend
 	}
 	c.Extra["engine.enable_prefix_caching"] = "false"
+
 	if c.MaxSeqs == 0 {
 		c.MaxSeqs = cmp.Or(s.maxSeqs, c.Concurrency)
 	}

@@ -37,6 +37,7 @@ func CompareKernels(file string, r io.Reader, g *hardware.GPU, engine string) ([
 	if err != nil {
 		return nil, err
 	}
+
 	shapeErrors, pointErrors := map[string][]float64{}, map[string][]float64{}
 	kernels.LeaveOut(func(l profile.LeftOut) {
 		errors := pointErrors
@@ -45,10 +46,12 @@ func CompareKernels(file string, r io.Reader, g *hardware.GPU, engine string) ([
 		}
 		errors[l.Format] = append(errors[l.Format], l.Predicted/l.Measured-1)
 	})
+
 	lawAll, lawLong := lawErrors(kernels, g, engine)
 	if len(shapeErrors)+len(pointErrors) == 0 {
 		return nil, usererr.New("%s has too few measurements to leave one out", file).Remedy("Give a table of several shapes.")
 	}
+
 	var list []TableErrors
 	for _, format := range slices.Sorted(maps.Keys(lawAll)) {
 		list = append(list, TableErrors{

@@ -10,7 +10,7 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// instanceKey is an instance. pool is 1 for the decode pool of a pair, and otherwise 0.
+// instanceKey identifies an instance. pool is 1 for the decode pool of a pair, and otherwise 0.
 type instanceKey struct{ pool, instance int32 }
 
 // passTimelines adds up the time of a run's passes by instance and group.
@@ -24,6 +24,7 @@ func (t *passTimelines) Passes(in *cluster.Instance, first *latency.Pass, startM
 	if first.Idle() {
 		return
 	}
+
 	var key instanceKey
 	if in != nil {
 		key.instance = in.ID()
@@ -34,6 +35,7 @@ func (t *passTimelines) Passes(in *cluster.Instance, first *latency.Pass, startM
 	if t.byInstance[key] == nil {
 		t.byInstance[key] = &instanceTimeline{}
 	}
+
 	middle := *first
 	pool := &t.pools[key.pool]
 	timeline := t.byInstance[key]
@@ -44,19 +46,20 @@ func (t *passTimelines) Passes(in *cluster.Instance, first *latency.Pass, startM
 	addScaled(&pool.totalMs, fractions, ms)
 }
 
-// poolBreakdown splits the passes of one pool.
+// poolBreakdown splits the time of one pool's passes by group.
 type poolBreakdown struct {
 	setup             *roofline.Setup
 	model             *roofline.Model
 	fractionsByBucket map[passBucket]*roofline.Parts
-	totalMs           roofline.Parts // ms
+	totalMs           roofline.Parts
 }
 
-// passBucket buckets passes whose sums agree within 25 %, and thus have similar time shares.
+// passBucket groups passes whose sums agree within 25 %, and thus have similar time fractions.
 type passBucket [4]uint64
 
 // groupFractions returns the fraction of a pass's time that each group takes.
 func (b *poolBreakdown) groupFractions(p *latency.Pass) *roofline.Parts {
+	// The shift keeps the exponent and the first two bits of the mantissa.
 	coarse := func(n int64) uint64 { return math.Float64bits(float64(n)) >> 50 }
 	bucket := passBucket{coarse(p.PrefillNew), coarse(p.PrefillDeepest), coarse(p.DecodeSeqs), coarse(p.DecodeContext)}
 	if b.fractionsByBucket[bucket] == nil {
@@ -78,8 +81,8 @@ func addScaled(sum, p *roofline.Parts, factor float64) {
 
 // instanceTimeline holds the passes of one instance.
 type instanceTimeline struct {
-	startMs      []float64        // start of each stretch of passes, ms
-	cumulativeMs []roofline.Parts // cumulative time before each stretch
+	startMs      []float64        // of each stretch of passes
+	cumulativeMs []roofline.Parts // before each stretch
 	totalMs      roofline.Parts
 }
 
@@ -99,6 +102,8 @@ func (t *instanceTimeline) timeBefore(ms float64) roofline.Parts {
 	if i == 0 {
 		return roofline.Parts{}
 	}
+
+	// The last stretch that began before the instant counts in proportion to how far it has run.
 	sum, stretch := t.cumulativeMs[i-1], t.totalMs
 	if i < len(t.cumulativeMs) {
 		stretch = t.cumulativeMs[i]

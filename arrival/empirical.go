@@ -29,7 +29,7 @@ func init() {
 // NewEmpirical([]float64{10, 20, 500}, []float64{7, 2, 1}) yields, with one seed, 20 10 10 10.
 type Empirical struct {
 	values     []float64
-	cumWeights []float64 // cumulative weights, including that of value i
+	cumWeights []float64 // entry i includes the weight of value i; nil for equal weights
 }
 
 // NewEmpirical returns a distribution over values, which it retains. Values and weights must be finite
@@ -42,6 +42,7 @@ func NewEmpirical(values, weights []float64) (*Empirical, error) {
 	for i, v := range values {
 		problems.Check(notNegative(v), fmt.Sprintf("values.%d", i), v, wantNotNegative)
 	}
+
 	e := &Empirical{values: values}
 	if weights != nil {
 		if len(weights) != len(values) {
@@ -60,6 +61,7 @@ func NewEmpirical(values, weights []float64) (*Empirical, error) {
 			problems.Add(invalid.Setting("weights", fmt.Sprintf("sum %v", sum), wrongSum))
 		}
 	}
+
 	if err := problems.Err(); err != nil {
 		return nil, err
 	}

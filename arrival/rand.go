@@ -62,6 +62,7 @@ func (r *Rand) Gamma(shape float64) float64 {
 		boost := portablemath.Exp(portablemath.Ln(1-r.Float64()) / shape)
 		return float64(r.Gamma(shape+1) * boost)
 	}
+
 	d := shape - 1./3
 	c := 1 / math.Sqrt(9*d)
 	for {
@@ -70,6 +71,7 @@ func (r *Rand) Gamma(shape float64) float64 {
 		if v <= 0 {
 			continue
 		}
+
 		v = float64(v * v * v)
 		accept := float64(0.5*x*x) + d - float64(d*v) + float64(d*portablemath.Ln(v))
 		if portablemath.Ln(1-r.Float64()) < accept {

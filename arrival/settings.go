@@ -38,12 +38,11 @@ type policyKind[S, P any] struct {
 	description string
 	required    []string // parameters that must be set
 	optional    []string // parameters that may be set
-	// build checks the values and builds the policy. It may assume that all of needs are set.
+	// build checks the values and builds the policy. It may assume that all required parameters are set.
 	build func(S, *setting.Problems) P
 }
 
-// processKinds and distributions are the policies by name. Only init functions write
-// them.
+// processKinds and distributionKinds hold the policies by name. Only init functions write them.
 var (
 	processKinds      = map[string]policyKind[ProcessSettings, Process]{}
 	distributionKinds = map[string]policyKind[DistributionSettings, Distribution]{}
@@ -141,6 +140,7 @@ func buildPolicy[S, P any](kinds map[string]policyKind[S, P], category, name str
 	if err := problems.Err(); err != nil {
 		return zero, err
 	}
+
 	policy := kind.build(s, &problems)
 	if err := problems.Err(); err != nil {
 		return zero, err
@@ -172,6 +172,7 @@ func clipToBounds(d Distribution, s DistributionSettings, p *setting.Problems) D
 	if s.Min == nil && s.Max == nil {
 		return d
 	}
+
 	c := Clipped{Of: d, Min: math.Inf(-1), Max: math.Inf(1)}
 	if s.Min != nil {
 		c.Min = *s.Min
@@ -188,7 +189,7 @@ func clipToBounds(d Distribution, s DistributionSettings, p *setting.Problems) D
 	return c
 }
 
-// checkBounds refuses a max below the min. Both are finite.
+// checkBounds rejects a max below the min. Both are finite.
 func checkBounds(p *setting.Problems, low, high float64) {
 	if high < low {
 		valid := usererr.Words("at least %v, the value of %s", low, usererr.Sibling("min"))

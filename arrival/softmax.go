@@ -11,6 +11,7 @@ func Softmax(logits []float64, u float64) int {
 		logits[i] = portablemath.Exp(x)
 		sum += logits[i]
 	}
+
 	cumProbability := 0.0
 	for i, weight := range logits {
 		cumProbability += weight / sum

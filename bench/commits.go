@@ -21,7 +21,7 @@ const (
 	finalRounds   = 16
 )
 
-// cpuComparison is the CPU time of a workload against that of an earlier build. The figures are medians.
+// cpuComparison is the CPU time of a workload against that of an earlier build. The values are medians.
 type cpuComparison struct {
 	Workload string  `json:"workload"`
 	Before   string  `json:"before"`
@@ -52,6 +52,7 @@ func (o *options) compareBuilds(jobs []job) (err error) {
 			return err
 		}
 	}
+
 	var allComparisons []cpuComparison
 	for _, j := range jobs {
 		trace, err := j.trace.ensureFile(j.program, o.outDir)
@@ -74,7 +75,7 @@ func (o *options) compareBuilds(jobs []job) (err error) {
 	return errors.Join(o.writeJSON("commits.json", allComparisons), checkRegressions(allComparisons))
 }
 
-// currentBuild stands for the build that is judged.
+// currentBuild stands for the build under test.
 const currentBuild = ""
 
 // timeInRounds times a workload in rounds, each of which runs the current build and the earlier versions.
@@ -83,6 +84,7 @@ func timeInRounds(workload string, versions []string, rounds int, cpuS func(vers
 	for i, version := range versions {
 		comparisons[i] = cpuComparison{Workload: workload, Before: version}
 	}
+
 	var times []float64
 	for totalRounds := rounds; len(times) < totalRounds; {
 		currentS, err := cpuS(currentBuild)
@@ -90,6 +92,7 @@ func timeInRounds(workload string, versions []string, rounds int, cpuS func(vers
 			return nil, fmt.Errorf("%s: %w", workload, err)
 		}
 		times = append(times, currentS)
+
 		for i := range comparisons {
 			c := &comparisons[i]
 			c.CPUS = median(times)
@@ -102,6 +105,8 @@ func timeInRounds(workload string, versions []string, rounds int, cpuS func(vers
 				c.ratios = append(c.ratios, currentS/earlierS)
 				c.Ratio = median(c.ratios)
 			}
+
+			// A workload that seems slower gets more rounds, so that noise alone does not fail it.
 			if len(times) == rounds && c.Ratio > suspectRatio {
 				totalRounds = rounds + furtherRounds
 			}
@@ -126,6 +131,7 @@ func checkRegressions(comparisons []cpuComparison) error {
 	if !slices.ContainsFunc(comparisons, func(c cpuComparison) bool { return c.Refused == "" }) {
 		return errors.New("no workload was compared")
 	}
+
 	var slower []string
 	for _, c := range comparisons {
 		if c.Ratio > maxCPURatio {

@@ -20,8 +20,8 @@ func speculativeSetting(method, rates string) string {
 	return "engine.speculative={method: " + method + ", num_speculative_tokens: " + tokens + ", acceptance: [" + rates + "], seed: 42}"
 }
 
-// nvidiaWorkloads is speculation and data-parallel ranks as NVIDIA's replay can run them too. The figures are
-// its results on Mooncake's trace.
+// nvidiaWorkloads lists runs with speculation and data-parallel ranks that NVIDIA's replay can run too. The wanted
+// metrics are its results on Mooncake's trace.
 func nvidiaWorkloads(chat traceSource, isMooncake bool) []workload {
 	mtp, ranks := speculativeSetting("mtp", eagleRates), "engine.dp_size=8"
 	list := []workload{
@@ -32,6 +32,7 @@ func nvidiaWorkloads(chat traceSource, isMooncake bool) []workload {
 		{name: "chat-ranks-drafts", settings: poolSettings(referenceRules, 1, ranks, mtp), replayArgs: []string{"1", "{out}", "8", eagleRates},
 			want: summaryMetrics{3538841.2518939935, 393.1690374727668, 0.07623043422232176}},
 	}
+
 	for i := range list {
 		list[i].trace = chat
 		list[i].relativeTo = "chat"
@@ -71,6 +72,7 @@ func largeWorkloads(chat traceSource) (list []workload) {
 	runsAgents := wekaFiles()
 	eagle, stages := speculativeSetting("eagle", eagleRates), "engine.pipeline_parallel_size=2"
 	const hybrid = "--gpu h200-sxm --tp 2 --instances 8 --router kv_router --model "
+
 	for _, d := range []struct {
 		name   string
 		agents bool

@@ -28,10 +28,10 @@ type job struct {
 	workload
 	program           string
 	peerCommand       []string // a command line with {trace}, {instances} and {out}
-	peerWritesSummary bool     // the peer writes a summary.json
+	peerWritesSummary bool     // as summary.json
 }
 
-// runResult is the figures of a run, or their medians.
+// runResult holds the measurements of a run, or their medians.
 type runResult struct {
 	Workload string  `json:"workload"`
 	CPUS     float64 `json:"cpu_s"`  // user and system time of the process
@@ -51,6 +51,7 @@ func (j *job) run(trace, out string) (runResult, error) {
 		}
 		return args
 	}
+
 	switch {
 	case j.peerCommand != nil:
 		return j.timeProcess(expand(j.peerCommand), out, j.peerWritesSummary)
@@ -95,6 +96,7 @@ func (j *job) timeProcess(args []string, out string, hasSummary bool) (runResult
 	if err := os.RemoveAll(out); err != nil {
 		return runResult{}, err
 	}
+
 	cmd := exec.Command(args[0], args[1:]...)
 	cmd.Env = append(os.Environ(), j.env...)
 	started := time.Now()
@@ -103,10 +105,14 @@ func (j *job) timeProcess(args []string, out string, hasSummary bool) (runResult
 	cmd.Stderr = output
 	err := cmd.Run()
 	wall := time.Since(started)
+
+	// It is no failure if the watcher has killed the process, or if a search that may find no fleet says so with status
+	// 3.
 	isAnswer := output.hasStopped || j.mayFindNone && cmd.ProcessState.ExitCode() == 3
 	if err != nil && !isAnswer {
 		return runResult{}, fmt.Errorf("%w: %s", err, output.text)
 	}
+
 	r := runResult{
 		Workload: j.name, Against: j.relativeTo, Requests: j.numRequests(), WallS: wall.Seconds(),
 		CPUS:    (cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()).Seconds(),
@@ -118,7 +124,7 @@ func (j *job) timeProcess(args []string, out string, hasSummary bool) (runResult
 	return r, nil
 }
 
-// outputWatcher keeps the output of a job's process, and stops that if it only runs until its answer.
+// outputWatcher collects the output of a job's process. If the job stops at its answer, it kills the process there.
 type outputWatcher struct {
 	job        *job
 	cmd        *exec.Cmd
@@ -148,10 +154,12 @@ func (w *workload) checkSummary(dir string) error {
 			Reached bool
 		}
 	}
+
 	text, err := os.ReadFile(filepath.Join(dir, "summary.json"))
 	if err == nil {
 		err = json.Unmarshal(text, &summary)
 	}
+
 	switch got := (summaryMetrics{summary.DurationMs, summary.TTFTMs, summary.Reuse}); {
 	case err != nil:
 		return err

@@ -54,6 +54,7 @@ func (o *options) bench() error {
 	if err != nil {
 		return err
 	}
+
 	program, err := builds.Program(o.after, o.outDir)
 	if err != nil {
 		return err
@@ -61,6 +62,7 @@ func (o *options) bench() error {
 	for i := range jobs {
 		jobs[i].program = program
 	}
+
 	if o.before != "" {
 		return o.compareBuilds(jobs)
 	}
@@ -90,8 +92,10 @@ func (o *options) selectJobs() ([]job, error) {
 	if baseline != "" && !strings.Contains(baseline, "{trace}") {
 		return nil, fmt.Errorf("%s: %q: want a command line with {trace}", baselineVariable, baseline)
 	}
+
 	var jobs []job
 	for _, w := range allWorkloads() {
+		// Without a baseline simulator, a workload is compared with reprise's own run instead.
 		if baseline == "" {
 			w.relativeTo = strings.TrimSuffix(w.relativeTo, baselineSuffix)
 		}
@@ -103,10 +107,12 @@ func (o *options) selectJobs() ([]job, error) {
 			j.env = slices.Concat(w.env, []string{"DYN_LOG=error"})
 			jobs = append(jobs, j)
 		}
+
 		if o.before != "" {
 			jobs[len(jobs)-1].relativeTo = "" // it is compared with itself
 			continue
 		}
+
 		if w.runsOnPeers {
 			w.replayArgs = []string{"{instances}", "{out}"}
 		}
@@ -117,6 +123,7 @@ func (o *options) selectJobs() ([]job, error) {
 			addPeerJob(baselineSuffix, job{peerCommand: strings.Fields(baseline)})
 		}
 	}
+
 	wanted := map[string]bool{}
 	for _, j := range jobs {
 		if only.MatchString(j.name) {
@@ -146,12 +153,14 @@ func (o *options) measure(jobs []job, program string) (results []runResult, err 
 			runsByJob[i] = append(runsByJob[i], r)
 		}
 	}
+
 	cpuSByWorkload := map[string]float64{}
 	for _, runs := range runsByJob {
 		r := medianResult(runs)
 		results = append(results, r)
 		cpuSByWorkload[r.Workload] = r.CPUS
 	}
+
 	for i := range results {
 		if r := &results[i]; cpuSByWorkload[r.Against] > 0 {
 			r.Ratio = r.CPUS / cpuSByWorkload[r.Against]
@@ -162,7 +171,7 @@ func (o *options) measure(jobs []job, program string) (results []runResult, err 
 	return results, nil
 }
 
-// medianResult takes the median of each figure.
+// medianResult takes the median of each measurement.
 func medianResult(runs []runResult) runResult {
 	var cpu, wall, peak []float64
 	for _, r := range runs {
@@ -170,6 +179,7 @@ func medianResult(runs []runResult) runResult {
 		wall = append(wall, r.WallS)
 		peak = append(peak, r.PeakMiB)
 	}
+
 	r := runs[0]
 	r.CPUS = median(cpu)
 	r.WallS = median(wall)
@@ -177,7 +187,6 @@ func medianResult(runs []runResult) runResult {
 	return r
 }
 
-// printResults prints the table.
 func printResults(results []runResult) {
 	t := table.NewWriter()
 	t.SetOutputMirror(os.Stdout)

@@ -22,15 +22,18 @@ type traceSource struct {
 	write       func(w io.Writer, program string) error
 }
 
-// ensureFile returns the trace's file in dir, which it writes if necessary. The zero source has none.
+// ensureFile returns the trace's file in dir, which it writes if necessary. The zero value has none.
 func (s *traceSource) ensureFile(program, dir string) (string, error) {
 	if s.write == nil {
 		return "", nil
 	}
+
 	path := filepath.Join(dir, s.file)
 	if _, err := os.Stat(path); err == nil {
 		return path, nil
 	}
+
+	// The file gets its name only once it is complete, because later runs reuse it.
 	f, err := os.Create(path + ".tmp")
 	if err != nil {
 		return "", err
@@ -113,6 +116,7 @@ func sessionTrace(turns int) traceSource {
 			if turn > 0 {
 				start, extends = fmt.Sprintf(`"after":[{"id":"c%d"}]`, k-1), fmt.Sprintf(`"extends":"c%d","keep":%d,`, k-1, turn*added)
 			}
+
 			fmt.Fprintf(w, `{"id":"c%d","task":"s%d","kind":"llm",%s,"input":{%s"length":%d},"output":{"length":%d}}`+"\n", k, task, start, extends, added-output, output)
 		}
 		return nil
@@ -132,6 +136,7 @@ func agentTrace() traceSource {
 				if turn%20 == 0 {
 					pauseMs = 3_600_000
 				}
+
 				previousID := fmt.Sprintf("a%d/%d", task, turn-1)
 				fmt.Fprintf(w, `{"id":"a%d/%d","task":"a%[1]d","kind":"llm","after":[{"id":%[3]q,"delay_ms":%d}],"input":{"extends":%[3]q,"keep":%[5]d,"length":%d},"output":{"length":%d}}`+"\n",
 					task, turn, previousID, pauseMs, first+turn*(added+output)-added, added, output)

@@ -17,11 +17,11 @@ type workload struct {
 	flags        []string // arguments of `reprise simulate`
 	want         summaryMetrics
 	relativeTo   string // another workload or a peer; CPU time is also given as a ratio to it
-	runsOnPeers  bool   // other programs run it too; it must be of pool(reference, 8)
-	maxInstances int    // if above 0, `reprise fleet` tries 1 to sizes instances
+	runsOnPeers  bool   // other programs run it too; it must be of poolSettings(referenceRules, 8)
+	maxInstances int    // if above 0, `reprise fleet` tries 1 to maxInstances instances
 	numUsers     int    // if above 0, so many users repeat the trace
 	scale        int64  // if above 0, the settings multiply the requests by it
-	oneByOne     bool   // the sizes are separate runs of `reprise simulate` instead
+	oneByOne     bool   // the fleet sizes are separate runs of `reprise simulate` instead
 
 	// replayArgs, if set, are the arguments after the trace with which dynamo_replay.py does the same work.
 	replayArgs []string
@@ -30,7 +30,8 @@ type workload struct {
 	command []string
 	// mayFindNone accepts a search in which no fleet meets the SLO.
 	mayFindNone bool
-	// printsScreen has the command print its first screen instead of JSON. stopsAtAnswer also ends it once it names its answer.
+	// printsScreen has the command print its first screen instead of JSON. stopsAtAnswer also ends it once it names its
+	// answer.
 	printsScreen, stopsAtAnswer bool
 }
 
@@ -129,6 +130,7 @@ func deploymentWorkloads(chat traceSource) []workload {
 		{name: "16-runs", settings: poolSettings(referenceRules, 8, "sla.ttft_ms=1000"), maxInstances: 16, oneByOne: true, relativeTo: "chat"},
 		{name: "fleet-of-16-sizes", settings: poolSettings(referenceRules, 8, "sla.ttft_ms=1000"), maxInstances: 16, relativeTo: "16-runs"},
 	}
+
 	for i := range list {
 		w := &list[i]
 		w.trace = chat
@@ -160,10 +162,12 @@ func growthWorkloads() []workload {
 	paired := func(n int) []string {
 		return llama("cluster.num_instances=null", "cluster.prefill.num_instances="+strconv.Itoa(n), "cluster.decode.num_instances="+strconv.Itoa(n))
 	}
+
 	// 1,000 faults of 200 ms: hangs and slowdowns, with 0, 10 and 334 crashes among them.
 	faults := func(file string) []string {
 		return poolSettings(referenceRules, 64, "cluster.faults.0.path=bench/testdata/"+file)
 	}
+
 	return []workload{
 		{name: "uniform-10k-vllm", trace: short, settings: poolSettings(vllmRules, 8), relativeTo: "uniform-10k"},
 		{name: "uniform-10k-ranks", trace: short, settings: poolSettings(referenceRules, 1, "engine.dp_size=8"), relativeTo: "uniform-10k"},
@@ -233,6 +237,7 @@ func longOutputWorkloads() []workload {
 
 // depthWorkloads shows how cost follows the length of a queue and the turns of a session.
 func depthWorkloads() (list []workload) {
+	// A variant is a name, followed by its settings.
 	for _, variant := range [][]string{
 		{"vllm"}, {"sglang", sglang}, {"kv-router", kvRouter}, {"estimated-ttft", "cluster.router.mode=estimated_ttft"},
 		{"cache-aware", "cluster.router.mode=cache_aware"}, {"llm-d", "cluster.router.mode=llm_d"}, append([]string{"offload"}, offload...),

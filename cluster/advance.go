@@ -19,22 +19,27 @@ func (c EngineCrash) Error() string { return string(c) }
 // left to Start, so that it sees the arrivals at tMs. tMs must not decrease.
 func (in *Instance) AdvanceTo(tMs float64) error {
 	in.catchUp()
+
 	timeline := &in.timeline
 	for in.err == nil {
-		if timeline.schedulerDue { // the scheduler must run at timeline.nowMs
+		if timeline.schedulerDue {
 			if timeline.nowMs >= tMs {
 				break
 			}
 			in.runScheduler(tMs)
 			continue
 		}
+
 		eventMs, passEnds := in.nextEventMs()
 		if eventMs > tMs || eventMs == tMs && !passEnds { // a submission at tMs waits for Start
 			break
 		}
-		if passEnds && in.runSteadyRounds(tMs) { // decodes with speculation or a pipeline, without the full scheduler
+
+		// Decode passes with speculation or a pipeline can run without the full scheduler.
+		if passEnds && in.runSteadyRounds(tMs) {
 			continue
 		}
+
 		timeline.nowMs = eventMs
 		timeline.schedulerDue = true
 		if passEnds {
@@ -72,6 +77,7 @@ func (in *Instance) catchUp() {
 	if !in.roundCursor.observeNewRound() {
 		return
 	}
+
 	atMs := in.roundCursor.poolRounds.atMs
 	if in.timeline.nowMs < atMs && in.AdvanceTo(atMs) == nil {
 		in.Start(atMs) // the instance keeps the error
@@ -92,6 +98,7 @@ func (in *Instance) Start(tMs float64) error {
 		}
 		t.nowMs = tMs
 	}
+
 	in.runScheduler(tMs)
 	completesFreePasses := in.chainsFreePasses && !in.queriesTiers()
 	for completesFreePasses && in.err == nil && t.inFlight() > 0 && t.endMs <= tMs {
@@ -135,6 +142,7 @@ func (in *Instance) NextMs() float64 {
 	if t.schedulerDue {
 		return t.nowMs
 	}
+
 	eventMs, passEnds := in.nextEventMs()
 	// Any pass may concern a caller that streams tokens, a pending hand-off, or a placement that is told of admissions.
 	watchedEachPass := in.stopsEachPass || in.handoffQueue.needsPolling() || in.placementNeeds&routing.Admission != 0
@@ -149,6 +157,7 @@ func (in *Instance) NextMs() float64 {
 		}
 		return t.passLog.End(pass)
 	}
+
 	if t.full() && in.ensurePlan() {
 		lastMs := in.plan.lastMs()
 		if in.queriesTiers() {
@@ -175,9 +184,12 @@ func (in *Instance) nextEventMs() (ms float64, passEnds bool) {
 // completePasses applies the results of the n oldest passes.
 func (in *Instance) completePasses(n int) {
 	t := &in.timeline
-	if g, ok := in.engine.(*engine.Group); ok && in.inbound.inbox.nextMs() < t.nowMs { // a request arrived during the pass
-		g.Expect() // keeps the prefill cadence of the data-parallel ranks going
+
+	// If a request has arrived during the pass, keep the prefill cadence of the data-parallel ranks going.
+	if g, ok := in.engine.(*engine.Group); ok && in.inbound.inbox.nextMs() < t.nowMs {
+		g.Expect()
 	}
+
 	t.numCompleted += n
 	in.effects.Reset()
 	in.engine.Complete(n, &in.effects)
@@ -189,12 +201,15 @@ func (in *Instance) completePasses(n int) {
 func (in *Instance) runScheduler(untilMs float64) {
 	t := &in.timeline
 	t.schedulerDue = false
+
+	// Hand the engine the requests that have arrived by now.
 	for in.inbound.inbox.nextMs() <= t.nowMs {
 		in.dropPlanForArrival()
 		r := &in.inbound.inbox.pop().request
 		in.noteWaiting(r.Row, waitingPrompt{tokens: r.InputTokens})
 		in.engine.Submit(r)
 	}
+
 	for in.err == nil && !t.full() {
 		if in.commitStretch(untilMs) {
 			continue
@@ -203,6 +218,7 @@ func (in *Instance) runScheduler(untilMs float64) {
 			break
 		}
 	}
+
 	if t.inFlight() > 0 || in.err != nil {
 		return
 	}
@@ -221,6 +237,7 @@ func (in *Instance) scheduleStep() bool {
 	in.applyEffects(t.nowMs)
 	in.reporter.countPreempted(in.effects.Events)
 	in.tiers.collectEvents(in)
+
 	if decision == engine.Died {
 		_, reason, _ := in.engine.Stuck()
 		in.fail(EngineCrash(reason))
@@ -230,11 +247,13 @@ func (in *Instance) scheduleStep() bool {
 		// engine then waits for the pass in flight. So only an idle engine whose state has changed tries again at once.
 		return decision == engine.Changed && t.inFlight() == 0
 	}
+
 	cost, err := in.predictor.predictPass(&in.lastPass)
 	if err != nil {
 		in.fail(err)
 		return false
 	}
+
 	startMs := t.addPass(cost, in.lastPass.Continued)
 	if in.partsMeter != nil { // the run splits each request's latency by cause
 		in.partsMeter.meterPass(in, startMs)
@@ -285,17 +304,19 @@ func (in *Instance) sameBatchUntilMs() float64 {
 }
 
 // onlyDecodes reports whether all passes in flight and those of a plan decode the same requests, and free no block. The
-// timeline must be full, because the plan's times assume that pass i + depth is scheduled when pass i ends.
+// timeline must be full, because the plan's times assume that pass i + maxInFlight is scheduled when pass i ends.
 func (in *Instance) onlyDecodes() bool {
 	t := &in.timeline
 	if t.schedulerDue || !t.full() || in.freesInStretch { // freesInStretch: a model with sliding windows or Mamba states
 		return false
 	}
+
 	singlePassInFlight := t.afterLastSingle > t.numCompleted // a pass outside a stretch may compute a prompt
 	expectsWork := in.inbound.inbox.len() > 0 || in.handoffQueue.needsPolling()
 	if singlePassInFlight || expectsWork {
 		return false
 	}
+
 	_, requestEnds := in.engine.NextEffect(false)
 	return !requestEnds && in.ensurePlan()
 }

@@ -5,8 +5,8 @@ import (
 	"github.com/reprise-sim/reprise/latency"
 )
 
-// dpBarrier prices the steps of an instance with several data-parallel ranks. The ranks run each step together, so the
-// barrier also sums up how long they wait for the slowest one.
+// dpBarrier predicts the step times of an instance with several data-parallel ranks. The ranks run each step together,
+// so the barrier also sums up how long they wait for the slowest one.
 type dpBarrier struct {
 	waitMs        float64            // total over all ranks and scheduled steps
 	plannedWaitMs []float64          // the wait of each planned step
@@ -33,12 +33,13 @@ func (b *dpBarrier) withoutPadding(p *latency.Pass) *latency.Pass {
 	return &b.unpaddedPass
 }
 
-// predictStep prices the scheduled step, and adds the ranks' waits in it to the total.
+// predictStep returns the duration of the scheduled step, and adds the ranks' waits in it to the total.
 func (b *dpBarrier) predictStep(pricer latency.Pricer, ranks []latency.Pass) (latency.Duration, error) {
 	step, err := pricer.Step(ranks, b.rankCosts)
 	if err != nil {
 		return step, err
 	}
+
 	var slowestMs, sumMs float64
 	for _, rankCost := range b.rankCosts {
 		ms := rankCost.Ms()
@@ -51,15 +52,16 @@ func (b *dpBarrier) predictStep(pricer latency.Pricer, ranks []latency.Pass) (la
 	return step, nil
 }
 
-// predictStretch writes the duration of each step of a stretch to dst. It keeps the ranks' waits aside, because the steps may
-// never run; commit counts them. The results are bit-identical to those of [dpBarrier.predictStep].
+// predictStretch writes the duration of each step of a stretch to dst. It keeps the ranks' waits aside, because the
+// steps may never run; commitWaits counts them. The results are bit-identical to those of [dpBarrier.predictStep].
 func (b *dpBarrier) predictStretch(m latency.Model, s *engine.Stretch, dst []float64) error {
 	ranks := b.rankPasses(&s.First, s.Peers)
 	rankMs := b.rankMs[:len(dst)]
 	sums := b.stepWaitMs[:len(dst)]
 	clear(dst)
 	clear(sums)
-	// Price each rank alone. For each step, dst gets the longest of the ranks' times, and sums gets their total.
+
+	// Time each rank alone. For each step, dst gets the longest of the ranks' times, and sums gets their total.
 	for r := range ranks {
 		if ranks[r].Idle() {
 			continue
@@ -74,13 +76,16 @@ func (b *dpBarrier) predictStretch(m latency.Model, s *engine.Stretch, dst []flo
 			}
 		}
 	}
+
 	slowest := rankMs // the buffer is free again
 	copy(slowest, dst)
-	if _, grouped := m.(latency.Grouped); grouped { // the ranks share expert layers, so price each step as a whole
+	if _, grouped := m.(latency.Grouped); grouped { // the ranks share expert layers, so time each step as a whole
 		if err := latency.StepDecodes(m, ranks, dst); err != nil {
 			return err
 		}
 	}
+
+	// Turn each step's sum of rank times into the step's total wait.
 	for i := range sums {
 		sums[i] = waitMs(len(ranks), slowest[i], sums[i], dst[i])
 	}
@@ -91,7 +96,7 @@ func (b *dpBarrier) predictStretch(m latency.Model, s *engine.Stretch, dst []flo
 // waitMs returns the total time that the ranks wait in a step of stepMs. slowestMs is the longest of the times that
 // each rank would take alone, and sumMs is their sum. Each rank waits for the difference to the slowest.
 //
-// A rank's time alone prices the expert layers as if all ranks had its work. The real step can thus be shorter than
+// A rank's time alone counts the expert layers as if all ranks had its work. The real step can thus be shorter than
 // the slowest rank alone, and the wait then shrinks in proportion.
 func waitMs(ranks int, slowestMs, sumMs, stepMs float64) float64 {
 	ms := max(0, float64(float64(ranks)*slowestMs)-sumMs)

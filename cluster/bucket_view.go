@@ -20,9 +20,9 @@ func (k *bucket) resetFor(r *routing.Request, nowMs float64) {
 // bucketView is the current state of a bucket, as the global router sees it.
 type bucketView struct {
 	bucket        *bucket
-	hasCounts     bool // counts and tokens have been summed for the current decision
+	hasCounts     bool // counts and prefillTokens have been summed for the current decision
 	counts        routing.Counts
-	prefillTokens int64 // prefill tokens left to compute
+	prefillTokens int64 // left to compute
 }
 
 // Bucket implements [routing.BucketView].
@@ -51,6 +51,7 @@ func (v *bucketView) sumLoads() {
 	if v.hasCounts {
 		return
 	}
+
 	v.hasCounts = true
 	v.counts = routing.Counts{}
 	v.prefillTokens = 0
@@ -69,6 +70,7 @@ func (v *bucketView) addPool(c *Cluster) {
 	v.counts.Instances += int32(len(c.readyTargets) / c.dpSize)
 	v.counts.QueueSum += int32(c.Kept()) // requests that still wait in the router
 	v.counts.Active += int32(c.Kept())
+
 	totals := c.view.loadTotals()
 	v.counts.QueueSum += int32(totals.sum.Waiting)
 	v.counts.QueueMax = max(v.counts.QueueMax, totals.longestQueue())
@@ -84,8 +86,8 @@ func (k *bucket) drainMs(tokens int64) (float64, bool) {
 	return k.view.predictPrefillMs((tokens + n - 1) / n)
 }
 
-// delayedView is a bucket as it was delayMs ago, for a global router with view_delay_ms. The counts are saved after each
-// instant, and a copy of the meta store gets the real one's changes with the same delay.
+// delayedView is a bucket as it was delayMs ago, for a global router with view_delay_ms. The counts are saved after
+// each instant, and a copy of the meta store gets the real one's changes with the same delay.
 type delayedView struct {
 	bucket         *bucket
 	delayMs        float64
@@ -98,7 +100,7 @@ type delayedView struct {
 	longestPrefix  int32 // the result of Predicted for this decision, if hasLongest
 }
 
-// bucketSnapshot is a bucket at the end of the instant ms.
+// bucketSnapshot is a bucket at the end of the instant atMs.
 type bucketSnapshot struct {
 	atMs          float64
 	counts        routing.Counts
@@ -110,6 +112,7 @@ func newDelayedView(b *bucket, delayMs float64) *delayedView {
 	for _, in := range b.service.Instances() {
 		in.stopsEachPass = true // the counts change with every pass, and must be saved each time
 	}
+
 	if t := b.tiers; t != nil {
 		p.metaStore = kvcache.NewDirectory(b.view.Len(), 0, t.Visibility)
 		t.shareHashFormat(p.metaStore)
@@ -134,6 +137,8 @@ func (d *delayedView) saveState(nowMs float64) {
 	d.bucket.view.nowMs = nowMs
 	v.hasCounts = false
 	v.sumLoads()
+
+	// A later round of the same instant replaces the earlier round's snapshot.
 	if n := len(d.history); n > 0 && d.history[n-1].atMs == nowMs {
 		d.history = d.history[:n-1]
 	}
@@ -144,6 +149,8 @@ func (d *delayedView) saveState(nowMs float64) {
 func (d *delayedView) resetFor(nowMs float64) {
 	d.atMs = nowMs - d.delayMs
 	d.hasLongest = false
+
+	// Drop the snapshots before the last one that was taken by atMs.
 	numOutdated := 0
 	for numOutdated+1 < len(d.history) && d.history[numOutdated+1].atMs <= d.atMs {
 		numOutdated++
@@ -156,6 +163,7 @@ func (d *delayedView) state() bucketSnapshot {
 	if len(d.history) > 0 && d.history[0].atMs <= d.atMs {
 		return d.history[0]
 	}
+
 	empty := bucketSnapshot{atMs: math.Inf(-1)}
 	for _, in := range d.bucket.service.Instances() {
 		empty.counts.Instances++
@@ -184,13 +192,17 @@ func (d *delayedView) Predicted() int32 {
 	if d.hasLongest {
 		return d.longestPrefix
 	}
+
 	d.hasLongest = true
+
+	// Bring the copy of the meta store up to atMs.
 	n := 0
 	for n < len(d.pendingChanges) && d.pendingChanges[n].AtMs <= d.atMs {
 		d.metaStore.Apply(d.pendingChanges[n])
 		n++
 	}
 	d.pendingChanges = d.pendingChanges[n:]
+
 	v := &d.bucket.view
 	d.prefixByTarget = slices.Grow(d.prefixByTarget[:0], v.Len())[:v.Len()]
 	poolPrefix := d.metaStore.Prefix(d.prefixByTarget, v.blockHashes(), v.maxHitBlocks(), d.atMs) // the blocks may be on different instances

@@ -68,9 +68,11 @@ func NewBuckets(ranges []routing.Bucket, pools []*Cluster, setup ServiceSetup) *
 		for _, pool := range bucket.pools {
 			pool.decisionLog = b.newDecisionLog(pool, &setup)
 		}
+
 		bucket.currentView = bucketView{bucket: bucket}
 		b.buckets = append(b.buckets, bucket)
 		b.instances = append(b.instances, bucket.service.Instances()...)
+
 		var v routing.BucketView = &bucket.currentView
 		if setup.ViewDelayMs > 0 {
 			bucket.delayedView = newDelayedView(bucket, setup.ViewDelayMs)
@@ -87,6 +89,7 @@ func (b *Buckets) newDecisionLog(c *Cluster, s *ServiceSetup) *decisionLog {
 	if s.Log == nil {
 		return nil
 	}
+
 	log := &decisionLog{write: s.Log, mode: s.Modes[1], loadAlpha: s.LoadAlpha}
 	if c.routerSettings != nil {
 		log.mode = c.routerSettings.Mode
@@ -144,9 +147,11 @@ func (b *Buckets) Place(r *routing.Request, e *engine.Request, nowMs float64) er
 	for _, bucket := range b.buckets {
 		bucket.resetFor(r, nowMs)
 	}
+
 	decision := b.beginDecision(r, e, nowMs)
 	r.Decision = decision
 	decision.SeeBuckets(r, b.views)
+
 	home, err := routing.Home(r.InputTokens, b.views)
 	if err != nil {
 		return err
@@ -156,10 +161,12 @@ func (b *Buckets) Place(r *routing.Request, e *engine.Request, nowMs float64) er
 		return cmp.Or(b.err, err)
 	}
 	decision.ChooseBucket(choice, home)
+
 	if choice.Bucket < 0 {
 		b.reject(e.Row, choice.Reason, nowMs)
 		return b.logDecision(decision)
 	}
+
 	if int(choice.Bucket) >= len(b.buckets) {
 		return fmt.Errorf("the global router chose bucket %d of %d", choice.Bucket, len(b.buckets))
 	}
@@ -174,6 +181,8 @@ func (b *Buckets) placeIn(bucket *bucket, home int32, r *routing.Request, e *eng
 		w.Offered++
 		w.OfferedTokens += int64(r.InputTokens)
 	}
+
+	// Record whether the router has chosen the bucket that is meant for the prompt's length.
 	if home >= 0 {
 		row.Tiers.LengthMatch = metrics.Strayed
 		if home == bucket.ID {
@@ -183,6 +192,7 @@ func (b *Buckets) placeIn(bucket *bucket, home int32, r *routing.Request, e *eng
 	if bucket.tiers != nil && !bucket.tiers.eventsOnly { // with eventsOnly, the meta store is not kept
 		row.Tiers.PredictedPrefix = b.views[bucket.ID].Predicted()
 	}
+
 	if bucket.pair != nil {
 		return bucket.pair.Place(r, e, nowMs)
 	}
@@ -197,6 +207,7 @@ func (b *Buckets) beginDecision(r *routing.Request, e *engine.Request, nowMs flo
 	if b.decision == nil || b.decision.Queue != nil { // a request in a router's queue still owns the last record
 		b.decision = new(routing.Decision)
 	}
+
 	d := b.decision
 	d.Reset()
 	d.TimeMs = nowMs
@@ -237,6 +248,7 @@ func (b *Buckets) NextMs() float64 {
 	if len(b.rejections) > 0 {
 		return b.rejections[0].AtMs
 	}
+
 	next := math.Inf(1)
 	for _, bucket := range b.buckets {
 		next = min(next, bucket.service.NextMs())
@@ -250,6 +262,7 @@ func (b *Buckets) Settle(nowMs float64, ended func(Ended)) error {
 		ended(e)
 	}
 	b.rejections = b.rejections[:0]
+
 	for _, bucket := range b.buckets {
 		if err := bucket.service.Settle(nowMs, ended); err != nil {
 			return err
@@ -265,6 +278,7 @@ func (b *Buckets) Start(nowMs float64) error {
 			return err
 		}
 	}
+
 	if b.viewDelayMs > 0 {
 		for _, bucket := range b.buckets {
 			bucket.delayedView.saveState(nowMs)

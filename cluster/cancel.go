@@ -12,6 +12,7 @@ func (c *Cluster) Cancel(row int32, status metrics.Status, reason string, nowMs 
 		}
 		return nil
 	}
+
 	delayed, inTransit := c.tiers.cancelPrefetch(row)
 	if !inTransit {
 		delayed, inTransit = c.inTransit.remove(row)
@@ -22,6 +23,7 @@ func (c *Cluster) Cancel(row int32, status metrics.Status, reason string, nowMs 
 		c.markChanged(int(delayed.instance))
 		return nil
 	}
+
 	instance, _ := c.ledger.Row(row).Seat(c.role)
 	i := int(*instance)
 	if err := c.instances[i].AdvanceTo(nowMs); err != nil {

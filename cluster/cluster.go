@@ -44,13 +44,13 @@ type Service interface {
 //
 // It owns the instances and the requests that have not reached one yet. It caches each instance's next event and loads,
 // so that an event costs time only for the instances that it concerns. Whoever changes an instance must therefore call
-// touch. An instance's id is never reused.
+// markChanged. An instance's id is never reused.
 type Cluster struct {
 	instances      []*Instance // by id; nil after removal
 	liveInstances  []*Instance // the non-nil instances
 	readyTargets   []int32     // targets that the placement may choose, ascending
 	role           metrics.Pool
-	dpSize         int               // per instance
+	dpSize         int               // ranks per instance
 	pair           *Pair             // set for a prefill pool
 	routerSettings *routing.Settings // see [Setup]
 	placement      routing.Placement
@@ -66,18 +66,18 @@ type Cluster struct {
 	leastLoaded     leastLoaded
 	loadTotals      loadTotals
 	rounds          instantRounds
-	cachedLoads     []engine.Load // cached, by target
+	cachedLoads     []engine.Load // by target
 	loadsUntilMs    []float64     // by instance: when the cached loads expire
 
-	mayLag      bool       // instances may lag; see [Service].Relax
+	mayLag      bool       // see [Service].Relax
 	estimates   *Estimates // if set, NextMs may return a lower bound instead of an event's time
-	lastStartMs float64    // time of the last Start
+	lastStartMs float64
 
 	// Routing, and the way from the router to an instance.
 	view             poolView
 	declaredView     routing.View            // the part of view that the placement may read
 	queuedByRow      map[int32]queuedRequest // requests queued in the placement
-	choiceBuffer     []routing.Choice        // buffer for the placement's answers
+	choiceBuffer     []routing.Choice        // for the placement's answers
 	inTransit        transitQueue
 	placesAhead      bool            // requests are placed before the instances reach their time; see [PlaceAhead]
 	front            *latency.Front  // the front end (HTTP, tokenizing), if its time varies by request
@@ -146,6 +146,7 @@ func NewBucket(instances []*Instance, setup Setup) (*Cluster, error) {
 		c.role = instances[0].role
 		c.dpSize = len(instances[0].ranks)
 	}
+
 	c.scheduler, _ = setup.Placement.(routing.Scheduler)
 	c.view = poolView{pool: c, blockSize: setup.BlockSize, predictPrefillMs: setup.Price}
 	c.declaredView = c.view.declaredBy(setup.Placement.Needs())
@@ -153,9 +154,11 @@ func NewBucket(instances []*Instance, setup Setup) (*Cluster, error) {
 		c.addInstance(in)
 		c.readyTargets = append(c.readyTargets, in.targets()...)
 	}
+
 	events := newEventIndex(setup.Placement)
 	withoutTiers := setup.Tiers == nil
-	if events != nil && withoutTiers { // KV events come through the tiers, so empty ones are needed
+	// KV events come through the tiers, so a placement that needs the events gets at least empty tiers.
+	if events != nil && withoutTiers {
 		setup.Tiers = &TierSettings{BlockSize: setup.BlockSize}
 	}
 	if setup.Tiers != nil {
@@ -170,6 +173,7 @@ func NewBucket(instances []*Instance, setup Setup) (*Cluster, error) {
 			t.shareHashFormat(events.dir) // both indexes must use the same form of block hashes
 		}
 	}
+
 	placement := setup.Placement
 	if prepared, ok := placement.(routing.Prepared); ok {
 		prepared.Prepare(setup.Environment)
@@ -222,6 +226,8 @@ func (c *Cluster) submit(choice routing.Choice, r *routing.Request, e *engine.Re
 	if c.keepsRetryCopies && c.role == metrics.Aggregated { // a pair keeps its own copy until the hand-off ends
 		in.lifecycle.pool.keepForRetry(in, r, e)
 	}
+
+	// The placement's priority overrides the request's. The pool's default applies only if neither has one.
 	priority := choice.Priority
 	if priority == nil && e.NoPriority {
 		priority = c.defaultPriority
@@ -230,18 +236,22 @@ func (c *Cluster) submit(choice routing.Choice, r *routing.Request, e *engine.Re
 		e.Priority = *priority
 		e.NoPriority = false
 	}
-	if c.scheduler != nil { // the router may have reordered requests, and an engine breaks ties by when it got them
+
+	// The router may have reordered requests, and an engine breaks ties by the order in which they reach it.
+	if c.scheduler != nil {
 		e.Arrival = float64(c.numSubmitted)
 		c.numSubmitted++
 	}
 	if e.Output != nil && c.tiers != nil {
 		c.tiers.knownOutputs = true // later prompts may hit generated blocks
 	}
+
 	frontMs := c.frontMs
 	if c.front != nil {
 		frontMs = c.front.For(e.Tokenized).At(e.Row, in.inbound.burst.addPrompt(e.InputTokens, nowMs))
 	}
 	delayMs := choice.DelayMs + frontMs + c.preprocessImages(in, e, nowMs+choice.DelayMs)
+
 	prefetches := c.tiers.beginPrefetch(in, r, e, delayMs, nowMs)
 	if prefetches || delayMs > 0 {
 		if !prefetches { // otherwise the end of the prefetch sends it on
@@ -257,6 +267,7 @@ func (c *Cluster) submit(choice routing.Choice, r *routing.Request, e *engine.Re
 		c.invalidateIndexes(int(id))
 		return
 	}
+
 	in.Submit(e, nowMs)
 	c.markChanged(int(id))
 }
@@ -276,10 +287,10 @@ func (c *Cluster) submitDue(nowMs float64) (lastMs float64) {
 	return lastMs
 }
 
-// markChanged records that an instance has changed. Its cached loads and next event become invalid, and the next Settle and
-// Start visit it.
+// markChanged records that an instance has changed. Its cached loads and next event become invalid, and the next Settle
+// and Start visit it.
 func (c *Cluster) markChanged(i int) {
-	if c.instances[i] == nil { // it has left
+	if c.instances[i] == nil { // the instance has been removed
 		return
 	}
 	c.loadsUntilMs[i] = math.Inf(-1)
@@ -288,8 +299,8 @@ func (c *Cluster) markChanged(i int) {
 	c.invalidateIndexes(i)
 }
 
-// invalidateIndexes makes the pair, the routers' indexes of loads and the tiers read an instance again. Unlike touch, revisit
-// does not make Settle or Start visit the instance.
+// invalidateIndexes makes the pair, the routers' indexes of loads and the tiers read an instance again. Unlike
+// markChanged, it does not make Settle or Start visit the instance.
 func (c *Cluster) invalidateIndexes(i int) {
 	c.needsPoll.add(i)
 	c.leastLoaded.changedIDs.add(i)
@@ -306,12 +317,13 @@ func (c *Cluster) refreshVisitTimes() {
 	}
 }
 
-// visitTimeMs returns when instance i needs its next visit, from the cache unless that is stale. An instance that was removed
-// or may lag needs no visit.
+// visitTimeMs returns when instance i needs its next visit, from the cache unless that is stale. An instance that was
+// removed or may lag needs no visit.
 func (c *Cluster) visitTimeMs(i int) (ms float64) {
 	if !c.staleVisitTimes.has(i) {
 		return c.visitTimes.at(i)
 	}
+
 	switch in := c.instances[i]; {
 	case in == nil, c.mayLag && c.isSafeToLag(in):
 		ms = math.Inf(1)
@@ -322,6 +334,7 @@ func (c *Cluster) visitTimeMs(i int) (ms float64) {
 	default:
 		ms = in.NextMs()
 	}
+
 	c.staleVisitTimes.remove(i)
 	c.visitTimes.set(i, ms)
 	return ms
@@ -363,6 +376,7 @@ func (c *Cluster) NextMs() float64 {
 	if len(c.endedRequests) > 0 {
 		return c.endedRequests[0].AtMs
 	}
+
 	next := min(c.inTransit.nextMs(), c.nextReleaseMs())
 	if c.tiers != nil {
 		next = min(next, c.tiers.nextMs())
@@ -371,16 +385,19 @@ func (c *Cluster) NextMs() float64 {
 	return min(next, c.visitTimes.earliest())
 }
 
-// Settle implements [Service]. It visits the instances that are due or were touched, then ends the transfers between
+// Settle implements [Service]. It visits the instances that are due or have changed, then ends the transfers between
 // tiers, and last submits the requests whose transit is over.
 func (c *Cluster) Settle(nowMs float64, ended func(Ended)) error {
 	for _, e := range c.endedRequests {
 		ended(e)
 	}
 	c.endedRequests = c.endedRequests[:0]
-	if c.lastStartMs == nowMs { // another round of the same instant; see [Instance.catchUp]
+
+	// If Start has already run at nowMs, this is another round of the same instant; see [Instance.catchUp].
+	if c.lastStartMs == nowMs {
 		c.rounds = instantRounds{nowMs, c.rounds.numExtra + 1}
 	}
+
 	c.refreshVisitTimes()
 	c.visitTimes.collectDue(nowMs, &c.needsVisit)
 	for i := c.needsVisit.firstFrom(0); i >= 0; i = c.needsVisit.firstFrom(i + 1) {
@@ -392,11 +409,13 @@ func (c *Cluster) Settle(nowMs float64, ended func(Ended)) error {
 			}
 			c.markChanged(i)
 		}
+
 		in.Ended(ended)
 		if err := c.deliverNotices(i, nowMs); err != nil {
 			return err
 		}
 	}
+
 	if c.tiers != nil {
 		c.tiers.network.Finish(nowMs, func(l *fetch.Load) {
 			c.tiers.finishLoad(l, nowMs)
@@ -407,7 +426,7 @@ func (c *Cluster) Settle(nowMs float64, ended func(Ended)) error {
 	return nil
 }
 
-// Start implements [Service]. First the placement releases the queued requests that are due. Then the touched instances
+// Start implements [Service]. First the placement releases the queued requests that are due. Then the changed instances
 // schedule, in the order of their ids. Last, the transfers that those instances have queued start.
 func (c *Cluster) Start(nowMs float64) error {
 	if c.nextReleaseMs() <= nowMs {
@@ -415,6 +434,7 @@ func (c *Cluster) Start(nowMs float64) error {
 			return err
 		}
 	}
+
 	c.lastStartMs = nowMs
 	for i := c.needsVisit.firstFrom(0); i >= 0; i = c.needsVisit.firstFrom(i + 1) {
 		in := c.instances[i]
@@ -427,14 +447,18 @@ func (c *Cluster) Start(nowMs float64) error {
 		if err := c.deliverNotices(i, nowMs); err != nil {
 			return err
 		}
+
 		c.staleVisitTimes.add(i)
-		if len(in.endedRequests) == 0 { // else it stays touched, so that the next Settle reports the ended requests
+
+		// An instance with ended requests still needs a visit, so that the next Settle reports them.
+		if len(in.endedRequests) == 0 {
 			c.needsVisit.remove(i)
 		}
-		if in.timeline.nowMs == nowMs { // it may have scheduled
+		if in.timeline.nowMs == nowMs { // the instance may have scheduled a pass
 			c.invalidateIndexes(i)
 		}
 	}
+
 	if c.tiers != nil {
 		c.tiers.startTransfers(nowMs)
 	}

@@ -13,7 +13,7 @@ import (
 // dead instance. The second, deregister, follows when the router notices, and retries or fails the requests lost so
 // far.
 
-// recordLoss records in row rowID that its request is on a dead instance. resumes says whether it will be retried.
+// recordLoss records in a request's row that the request is on a dead instance.
 func (in *Instance) recordLoss(rowID int32, willRetry bool, nowMs float64) {
 	row := in.ledger.Row(rowID)
 	row.Lose(in.id, nowMs, willRetry, &in.timeline.passLog, in.wantedGaps(), in.ledger.KeepTokens)
@@ -32,13 +32,17 @@ func (p *managedPool) kill(in *Instance, willRetry bool) {
 	if p.tiers != nil {
 		p.tiers.wipeInstance(in, nowMs)
 	}
+
 	p.loseRequests(in, willRetry)
 	in.timeline.passLog.Fold(in.wantedGaps(), true) // collect the inter-token gaps before the log of passes is dropped
+
 	fresh := p.New(in.id)
 	fresh.takeOver(in, nowMs)
 	*in = *fresh // in place, because the pool and its timers point to the instance
 	p.connect(in)
-	for i := range in.faults.lostRequests { // until the router notices, it counts the lost requests as waiting here
+
+	// Until the router notices the crash, it counts the lost requests as waiting on this instance.
+	for i := range in.faults.lostRequests {
 		in.inbound.addInTransit(&in.faults.lostRequests[i].request, 1)
 	}
 	p.markChanged(int(in.id))
@@ -80,6 +84,7 @@ func (p *managedPool) loseRequests(in *Instance, willRetry bool) {
 		lost, err = pair.abortHandoffs(in)
 		p.fleet.recordError(err)
 	}
+
 	p.inTransit.removeFunc(func(delayed delayedRequest) bool { return delayed.instance == in.id })
 	for _, c := range lost {
 		in.recordLoss(c.row, willRetry, p.fleet.nowMs)
@@ -98,11 +103,13 @@ func (p *managedPool) deregister(in *Instance) {
 	if !in.faults.isDown {
 		return
 	}
+
 	p.pollPair()
 	p.loseRequests(in, true) // adds the requests that were sent here after the crash
 	lost := in.faults.markDetected(p)
 	in.timeline.nowMs = f.nowMs
 	in.inbound.forgetLost()
+
 	for _, c := range lost {
 		switch row := p.ledger.Row(c.row); {
 		case row.OutputTokens > 0 && row.OutputTokens >= row.RequestedTokens: // all tokens were delivered
@@ -124,7 +131,10 @@ func (p *managedPool) retry(lost *routedRequest, row *metrics.Row) error {
 	bucket := p.bucket
 	nowMs := p.fleet.nowMs
 	row.Retry()
+
+	// An earlier retry may have moved some of the delivered tokens into the prompt already.
 	lost.moveOutputToPrompt(row.InputTokens + row.OutputTokens - lost.request.InputTokens)
+
 	d := p.fleet.service.beginDecision(&lost.routingRequest, &lost.request, nowMs)
 	lost.routingRequest.Decision = d
 	if d != nil {
@@ -132,18 +142,20 @@ func (p *managedPool) retry(lost *routedRequest, row *metrics.Row) error {
 		d.ChosenBucketName = &bucket.Name
 		d.GlobalReason = routing.Retry
 	}
+
 	if bucket.pair == nil {
 		return p.Place(&lost.routingRequest, &lost.request, nowMs)
 	}
 	return bucket.pair.retry(lost, nowMs)
 }
 
-// moveOutputToPrompt moves the first n output tokens of a request into its prompt. The client already has those tokens, so a retry
-// prefills them and generates only the rest.
+// moveOutputToPrompt moves the first n output tokens of a request into its prompt. The client already has those tokens,
+// so a retry prefills them and generates only the rest.
 func (c *routedRequest) moveOutputToPrompt(n int32) {
 	if n == 0 {
 		return
 	}
+
 	request := &c.request
 	if request.Prompt != nil && request.Prompt.Len() >= int(request.InputTokens) { // the prompt's content is known
 		generated := token.Stream(token.Identity(request.ID), int(n)) // no later prompt contains these tokens
@@ -152,18 +164,21 @@ func (c *routedRequest) moveOutputToPrompt(n int32) {
 		}
 		request.Prompt = request.Prompt.Extend(int(request.InputTokens), generated)
 	}
+
 	request.Output = request.Output.Skip(int(n))
 	request.InputTokens = request.InputTokens + n
 	request.MaxTokens = request.MaxTokens - n
 	request.ClientLimit = max(request.ClientLimit-n, 0)
-	// request.Accepted lists the recorded tokens of each step of speculative decoding. Drop the steps that have produced the
-	// n tokens, and shorten the step in which they end.
+
+	// request.Accepted lists the recorded tokens of each step of speculative decoding. Drop the steps that have
+	// produced the n tokens, and shorten the step in which they end.
 	for ; len(request.Accepted) > 0 && request.Accepted[0] <= n; request.Accepted = request.Accepted[1:] {
 		n -= request.Accepted[0]
 	}
 	if len(request.Accepted) > 0 {
 		request.Accepted = slices.Concat([]int32{request.Accepted[0] - n}, request.Accepted[1:])
 	}
+
 	c.routingRequest.Prompt = request.Prompt
 	c.routingRequest.InputTokens = request.InputTokens
 }

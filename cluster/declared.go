@@ -10,10 +10,11 @@ import (
 
 // A router declares what it reads ([routing.Needs]). Cached prefixes are tracked only if it needs them, and a router
 // without needs is called ahead of time. But a routing log or a cache tier also turns tracking on and calls ahead of
-// time off. An undeclared read would thus be right in some runs and wrong in others, so these views refuse it in all
+// time off. An undeclared read would thus be right in some runs and wrong in others, so these views reject it in all
 // runs.
 
-// recordUndeclaredRead records that the router has called a method without declaring its need, unless *err is already set.
+// recordUndeclaredRead records that the router has called a method without declaring its need, unless *err is already
+// set.
 func recordUndeclaredRead(err *error, method, need string) {
 	if *err == nil {
 		*err = fmt.Errorf("the router calls %s but does not declare routing.%s: add it to the router's needs", method, need)

@@ -1,7 +1,7 @@
 // Package cluster simulates instances, and the pools, prefill/decode pairs and buckets that they form.
 //
 //	Buckets ──global router──▶ Cluster (a pool) ──placement──▶ Instance ──▶ engine.Rank
-//	   ▲                        │     └ two pools form a Pair      └ latency.Model prices its passes
+//	   ▲                        │     └ two pools form a Pair      └ latency.Model times its passes
 //	 Fleet scales pools         └ tiers: host memories, shared stores, the meta store
 //	 and injects faults
 //
@@ -14,21 +14,21 @@
 //   - A row is a request's index in the [metrics.Ledger], and identifies it everywhere.
 //   - A placement is the router of a pool. A notice tells it of a request's admission, first token or end.
 //   - The meta store is a pool's index of which target holds which KV blocks.
-//   - To price a pass (a forward pass) is to ask the latency model for its duration.
+//   - A pass is a forward pass. In exported names, a price is a duration that the latency model predicts.
 //
 // # An instance
 //
 // An [Instance] gives an engine, which has no clock, a timeline. Passes are numbered, and up to
 // [engine.Rank.Depth] of them are in flight:
 //
-//	  results applied │     in flight     │ planned: priced, but not committed
+//	  results applied │     in flight     │ planned: timed, but not committed
 //	──────────────────┼───────────────────┼────────────────────────────────────▶ pass number
 //	         timeline.numCompleted  timeline.numScheduled
 //
 // Instances advance lazily, when they have something to report or somebody reads them (advance.go). Advancing to t
 // completes the passes that end by t and runs the scheduler before t. The scheduling at t waits for Start(t), so that
 // it sees the arrivals at t. These invariants hold between any two calls:
-//   - completed ≤ scheduled ≤ completed + depth, and the instance's time never goes back.
+//   - numCompleted ≤ numScheduled ≤ numCompleted + maxInFlight, and the instance's time never goes back.
 //   - An instance is never advanced past a possible arrival, or past an effect that must be reported on time.
 //   - How often it is advanced or read changes no result.
 //   - A plan can be dropped at any time. Whoever changes the engine or the pass times drops it.
@@ -36,7 +36,7 @@
 // # How a run of decode passes advances at once
 //
 // When the scheduler is due, the instance first asks the engine for a stretch: passes that only decode the same
-// requests. The instance prices the stretch in one call and sums the durations into end times, the plan. It then
+// requests. The instance times the stretch in one call and sums the durations into end times, the plan. It then
 // commits the planned passes that are scheduled before the target time, with one [engine.Rank.Skip] and one Complete
 // (plan.go). Speculation and pipelines cannot be planned; they run as steady rounds (steady_rounds.go). Any other pass
 // goes through [engine.Rank.Schedule]. Admission and preemption are decided there, in engine/paged and engine/radix;

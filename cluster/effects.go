@@ -17,15 +17,19 @@ func (in *Instance) applyEffects(nowMs float64) {
 		}
 		in.tiers.applyEvent(in, e, atMs)
 	}
+
 	for i := range in.effects.Events {
 		event := &in.effects.Events[i]
 		row := in.ledger.Row(event.Row)
 		if in.partsMeter != nil { // the run splits each request's latency by cause
 			in.partsMeter.meterEvent(&in.timeline, event, row, nowMs)
 		}
-		if in.role != metrics.Aggregated && !in.applyHandoff(event, row.Handoff, nowMs) { // skips a prefill pool's tokens
+
+		// The client never sees the tokens of a prefill pool, so their events are skipped.
+		if in.role != metrics.Aggregated && !in.applyHandoff(event, row.Handoff, nowMs) {
 			continue
 		}
+
 		switch event.Kind {
 		case engine.Admitted:
 			in.waitingPrompts.remove(event.Row)
@@ -56,21 +60,26 @@ func (in *Instance) applyEffects(nowMs float64) {
 	}
 }
 
-// endRequest closes row rowID and reports the end to the placement, the scaling policies and the client. With status Open the
-// request only leaves this instance, and only the placement is told.
+// endRequest closes a request's row and reports the end to the placement, the scaling policies and the client. With
+// status Open the request only leaves this instance, and only the placement is told.
 func (in *Instance) endRequest(rowID int32, status metrics.Status, reason string, atMs float64) {
 	in.tiers.creditStore(rowID, nil) // forget its prefetch from the shared store
 	in.waitingPrompts.remove(rowID)
 	row := in.ledger.Row(rowID)
-	if row.Status != metrics.Open || status == metrics.Open { // it has ended in the pair's other pool, or will be retried
+
+	// A closed row means that the request has ended in the pair's other pool. Status Open means that it will be
+	// retried.
+	if row.Status != metrics.Open || status == metrics.Open {
 		in.queueNotice(routing.Ends, engine.Finished, rowID)
 		return
 	}
+
 	row.End(status, in.withPoolName(reason), atMs, &in.timeline.passLog, in.wantedGaps(), in.ledger.KeepTokens)
 	in.queueNotice(routing.Ends, engine.Finished, rowID)
 	if status == metrics.Completed && row.OutputTokens < row.RequestedTokens {
 		row.Reason = metrics.ContextClipped
 	}
+
 	if in.lifecycle.hasScaler() {
 		in.scalingMeter.recordEnd(in.lifecycle.pool, row, in.runsOtherRequests(rowID))
 	}

@@ -19,6 +19,7 @@ func (f *Fleet) scheduleFaults(faults []fleet.Fault) {
 		if err != nil || fault.LengthMs() == 0 {
 			continue
 		}
+
 		p := f.pools[i]
 		f.timers = append(f.timers, fleetTimer{*fault.AtMs, faultBegins, p, func() { p.injectFault(&fault) }})
 		if losesRequests(&fault) {
@@ -26,6 +27,7 @@ func (f *Fleet) scheduleFaults(faults []fleet.Fault) {
 			p.mayCrash[int32(*fault.Instance)] = true
 		}
 	}
+
 	f.numPendingFaults = len(f.timers)
 	slices.SortStableFunc(f.timers, func(a, b fleetTimer) int { return cmp.Compare(b.atMs, a.atMs) })
 }
@@ -41,12 +43,14 @@ func (f *Fleet) Fail(fault fleet.Fault, nowMs float64) error {
 	if !f.stopsEachPass {
 		return errors.New("faults by call need Fleet.Listen")
 	}
+
 	fault.AtMs = &nowMs
 	f.nowMs = nowMs
 	i, err := fault.Locate(f.poolInfos)
 	if err != nil {
 		return err
 	}
+
 	p := f.pools[i]
 	if fault.Kind != fleet.Restart {
 		if in := p.findInstance(*fault.Instance); in != nil && in.faults.active != nil {
@@ -54,6 +58,7 @@ func (f *Fleet) Fail(fault fleet.Fault, nowMs float64) error {
 				Remedy("Choose another instance, or wait until that fault has ended.")
 		}
 	}
+
 	p.injectFault(&fault)
 	return f.Act(nowMs)
 }
@@ -66,8 +71,8 @@ func (p *managedPool) findInstance(id int) *Instance {
 	return p.instances[id]
 }
 
-// injectFault begins a fault, and sets the timer that ends it. The fault is reported as missed if its instance is gone. So
-// is any fault but a restart if the instance already has a fault.
+// injectFault begins a fault, and sets the timer that ends it. The fault is reported as missed if its instance is gone.
+// So is any fault but a restart if the instance already has a fault.
 func (p *managedPool) injectFault(fault *fleet.Fault) {
 	if fault.LengthMs() == 0 {
 		return
@@ -76,6 +81,7 @@ func (p *managedPool) injectFault(fault *fleet.Fault) {
 		p.rollingRestart(*fault)
 		return
 	}
+
 	in := p.findInstance(*fault.Instance)
 	order := fleet.Order{Cause: string(fault.Kind)}
 	switch {
@@ -86,6 +92,7 @@ func (p *managedPool) injectFault(fault *fleet.Fault) {
 		p.restart(in, *cmp.Or(fault.ForMs, &p.StartupMs), order)
 		return
 	}
+
 	p.advanceInstance(in)
 	in.faults.active = fault
 	switch {
@@ -98,6 +105,7 @@ func (p *managedPool) injectFault(fault *fleet.Fault) {
 		in.slowBy(order.Factor)
 		p.logOrder(fleet.Slow, in.id, order)
 	}
+
 	p.setFaultTimer(in, fault, fault.LengthMs(), func() { p.endFault(in, order) })
 }
 
@@ -144,7 +152,7 @@ func (p *managedPool) rollingRestart(fault fleet.Fault) {
 func (p *managedPool) restart(in *Instance, startupMs float64, order fleet.Order) {
 	p.logOrder(fleet.Restart, in.id, order)
 	if in.lifecycle.state != fleet.Draining {
-		in.lifecycle.successorStartupMs = &startupMs // remove starts the replacement once the instance has drained
+		in.lifecycle.successorStartupMs = &startupMs // removeInstance starts the replacement once the instance has drained
 		p.stopInstance(in, order)
 	}
 }
@@ -157,12 +165,14 @@ func (p *managedPool) hang(in *Instance, fault *fleet.Fault, order fleet.Order) 
 	if in.lifecycle.state == fleet.Starting {
 		p.scheduleReady(in, in.lifecycle.readyMs+ms)
 	}
+
 	if p.tiers != nil {
 		p.tiers.network.Delay(in.hasTarget, ms)
 	}
 	if pair := p.bucket.pair; pair != nil {
 		pair.delayTransfers(in, ms)
 	}
+
 	p.logOrder(fleet.Hang, in.id, order)
 	p.setFaultTimer(in, fault, fault.UnnoticedMs(), func() { // the router notices the hang, and stops sending requests
 		p.logOrder(fleet.Detect, in.id, order)
@@ -174,7 +184,7 @@ func (p *managedPool) hang(in *Instance, fault *fleet.Fault, order fleet.Order) 
 // unless it was draining. A permanently hung instance is billed until the router detects it.
 func (p *managedPool) crash(in *Instance, fault *fleet.Fault, order fleet.Order) {
 	p.kill(in, fault.OnCrash != "fail")
-	restarts := fault.ForMs != nil && in.lifecycle.state != fleet.Draining // the instance restarts
+	restarts := fault.ForMs != nil && in.lifecycle.state != fleet.Draining
 	if restarts {
 		p.setState(in, fleet.Starting, fleet.Crash, order)
 		p.scheduleReady(in, max(in.lifecycle.readyMs, p.fleet.nowMs+*fault.ForMs))
@@ -185,7 +195,9 @@ func (p *managedPool) crash(in *Instance, fault *fleet.Fault, order fleet.Order)
 			p.setState(in, fleet.Gone, fleet.Leave, order)
 		}
 	}
-	delayMs := min(fault.UnnoticedMs(), fault.LengthMs()) // the router notices at the restart at the latest
+
+	// The router notices the crash after a delay, or at the restart if that comes first.
+	delayMs := min(fault.UnnoticedMs(), fault.LengthMs())
 	p.setFaultTimer(in, fault, delayMs, func() {
 		if delayMs > 0 {
 			p.logOrder(fleet.Detect, in.id, order)

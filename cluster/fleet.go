@@ -31,7 +31,7 @@ type Fleet struct {
 	removedInstances  []*Instance   // removed instances whose token gaps are not collected yet
 	removedUses       []metrics.Use // the totals of removed instances that have been collected
 	version           int           // see [Fleet.Version]
-	stopsEachPass     bool          // instances stop after each pass, and Fail may be called; see [Fleet.Listen]
+	stopsEachPass     bool          // also allows calls of Fail; see [Fleet.Listen]
 	err               error
 }
 
@@ -48,7 +48,7 @@ type FleetPool struct {
 	fleet.PoolInfo
 	StartupMs float64
 	New       func(id int32) *Instance // returns an idle instance with the pool's settings
-	// For the pool's [fleet.Profile]: the most prompt tokens in a pass of one rank (0: no limit), the
+	// For the pool's [fleet.Profile]: the maximum prompt tokens in a pass of one rank (0: no limit), the
 	// draft tokens per request and pass, and the pipeline stages (0: one).
 	BatchTokens, Drafts, Stages int
 }
@@ -60,11 +60,11 @@ type managedPool struct {
 	fleet           *Fleet
 	index           int32 // in Fleet.pools
 	bucket          *bucket
-	freeCopies      freeRequests        // unused copies of requests, for retries
-	demandGauge     fleet.Gauge         // measures the pool's demand for scaling policies
-	mayCrash        map[int32]bool      // ids with a scheduled fault that loses requests
-	countByState    [fleet.Gone + 1]int // instances by state
-	topologyChanged bool                // the placement got a topology change and awaits Settled
+	freeCopies      freeRequests   // unused copies of requests, for retries
+	demandGauge     fleet.Gauge    // measures the pool's demand for scaling policies
+	mayCrash        map[int32]bool // ids with a scheduled fault that loses requests
+	countByState    [fleet.Gone + 1]int
+	topologyChanged bool // the placement got a topology change and awaits Settled
 }
 
 // fleetTimer is a scheduled action. At equal times, faults end first, then faults begin, then instances
@@ -96,6 +96,7 @@ func NewFleet(b *Buckets, setup FleetSetup) (*Fleet, error) {
 	if len(setup.Pools) != len(f.pools) {
 		return nil, fmt.Errorf("a fleet of %d pools for a service of %d", len(setup.Pools), len(f.pools))
 	}
+
 	for i, p := range f.pools {
 		p.FleetPool = setup.Pools[i]
 		p.countByState[fleet.Ready] = len(p.liveInstances)
@@ -105,6 +106,7 @@ func NewFleet(b *Buckets, setup FleetSetup) (*Fleet, error) {
 			in.lifecycle.pool = p
 		}
 	}
+
 	for _, scaler := range setup.Scalers {
 		f.addScaler(scaler)
 	}
@@ -166,7 +168,7 @@ func (f *Fleet) Reap(nowMs float64) error {
 		}
 		if p := in.lifecycle.pool; p.isDrained(in) {
 			p.removeInstance(in, fleet.Order{})
-			i-- // remove has taken the instance out of f.drainingInstances
+			i-- // removeInstance has taken the instance out of f.drainingInstances
 		}
 	}
 	return f.settleTopology()
@@ -214,6 +216,7 @@ func Uses(s Service) (uses []metrics.Use) {
 		uses = slices.Clone(f.removedUses)
 		instances = slices.Concat(instances, f.removedInstances)
 	}
+
 	for _, in := range instances {
 		uses = append(uses, in.Use())
 	}
@@ -228,6 +231,7 @@ func (p *managedPool) setTimer(atMs float64, phase timerPhase, fire func()) {
 	if math.IsInf(atMs, 1) {
 		return
 	}
+
 	f := p.fleet
 	if phase == faultBegins {
 		f.numPendingFaults++
@@ -238,8 +242,8 @@ func (p *managedPool) setTimer(atMs float64, phase timerPhase, fire func()) {
 	f.timers = slices.Insert(f.timers, i, fleetTimer{atMs, phase, p, fire})
 }
 
-// settleTopology ends a batch of topology changes. Placements may release queued requests, and the requests that were parked
-// because no instance was ready are routed again.
+// settleTopology ends a batch of topology changes. Placements may release queued requests, and the requests that were
+// parked because no instance was ready are routed again.
 func (f *Fleet) settleTopology() error {
 	for _, p := range f.pools {
 		if p.topologyChanged && f.err == nil {
@@ -259,7 +263,7 @@ func (f *Fleet) recordError(err error) {
 	}
 }
 
-// logOrder reports a change to an instance. why supplies the cause, and the other fields are filled in here.
+// logOrder reports a change to an instance. The caller sets the order's cause, and the other fields are filled in here.
 func (p *managedPool) logOrder(kind fleet.OrderKind, id int32, order fleet.Order) {
 	f := p.fleet
 	f.version++

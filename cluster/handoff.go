@@ -38,7 +38,7 @@ func (q *handoffQueue) deferAction(a handoffAction) {
 	q.deferredActions = slices.Insert(q.deferredActions, index, a)
 }
 
-// takeDeferred moves the postponed actions to dst.
+// takeDeferred moves the deferred actions to dst.
 func (q *handoffQueue) takeDeferred(dst []handoffAction) []handoffAction {
 	dst = append(dst, q.deferredActions...)
 	q.deferredActions = q.deferredActions[:0]
@@ -53,11 +53,13 @@ func (in *Instance) reserveBlocks(r *engine.Request, nowMs float64) {
 	if in.AdvanceTo(nowMs) != nil { // the instance keeps the error
 		return
 	}
+
 	destination := in.ranks[r.Rank].(engine.Destination)
 	if reason := destination.Hopeless(r); reason != "" {
 		in.endRequest(r.Row, metrics.Failed, reason, nowMs)
 		return
 	}
+
 	in.handoffQueue.numReserving++
 	in.noteWaiting(r.Row, waitingPrompt{tokens: r.InputTokens})
 	in.changeRank(r.Rank, nowMs, func(engine.Rank) { destination.Reserve(r, &in.effects) })
@@ -73,18 +75,22 @@ func (in *Instance) changeRank(rank int32, nowMs float64, do func(engine.Rank)) 
 	if len(in.blockFeed.outbox.events) > 0 { // KV events for the router's index
 		in.tiers.eventIndex.deliverEvents(in, nowMs)
 	}
+
 	in.effects.Reset()
 	do(in.ranks[rank])
 	in.effects.MarkRank(0, int(rank))
+
 	for i := range in.effects.Blocks {
 		in.tiers.applyEvent(in, &in.effects.Blocks[i], nowMs)
 	}
 	in.effects.Blocks = in.effects.Blocks[:0]
 	in.applyEffects(nowMs)
 	in.tiers.collectEventsSince(in, in.timeline.numScheduled, nowMs)
+
 	if len(in.blockFeed.outbox.events) > 0 && in.timeline.inFlight() == 0 { // no pass will end and send these KV events
 		in.tiers.eventIndex.flush(in, nowMs)
 	}
+
 	in.plan.drop()
 	in.timeline.wakeScheduler(nowMs)
 }

@@ -21,14 +21,15 @@ func (q *imageQueues) enqueue(queue int, workMs, atMs float64) float64 {
 	return waitMs + workMs
 }
 
-// preprocessImages returns how long the images of a request delay it, if it reaches an instance at atMs. It derives the count
-// or the tokens of the images if one is missing, and records both. Every image takes time, even if its tokens are
+// preprocessImages returns how long the images of a request delay it, if it reaches an instance at atMs. It derives the
+// count or the tokens of the images if one is missing, and records both. Every image takes time, even if its tokens are
 // cached. A pool without an image encoder treats the tokens as text.
 func (c *Cluster) preprocessImages(in *Instance, e *engine.Request, atMs float64) (delayMs float64) {
 	textOnly := e.Images == 0 && e.ImageTokens == 0
 	if textOnly || c.role == metrics.DecodePool {
 		return 0
 	}
+
 	row := c.ledger.Row(e.Row)
 	if row.Images == nil {
 		row.Images = new(metrics.Images)
@@ -40,15 +41,18 @@ func (c *Cluster) preprocessImages(in *Instance, e *engine.Request, atMs float64
 			delayMs = in.inbound.imageQueues.enqueue(int(e.Rank)%m.Queues, row.Images.HostMs, atMs)
 		}
 	}
+
 	row.Images.Count = e.Images
 	row.Images.Tokens = e.ImageTokens
-	if row.Admissions == 0 { // else it resumes after a crash, and the delay counts as time lost to the fault
+
+	// After a crash, the delay of a request that was admitted before counts as time lost to the fault.
+	if row.Admissions == 0 {
 		row.Images.QueueMs = delayMs
 	}
 	return delayMs
 }
 
-// tooManyImages reports whether the server refuses a request before it preprocesses anything (vLLM's
+// tooManyImages reports whether the server rejects a request before it preprocesses anything (vLLM's
 // validate_num_items, SGLang's _validate_mm_limits).
 func (in *Instance) tooManyImages(e *engine.Request) bool {
 	return in.maxImages != nil && e.Images > *in.maxImages

@@ -27,8 +27,8 @@ type arrivalBurst struct {
 	longestPrompt int32
 }
 
-// addPrompt adds a prompt to the burst. It returns the length of the longest prompt so far, whose tokenizing the new prompt
-// must wait for.
+// addPrompt adds a prompt to the burst. It returns the length of the longest prompt so far, whose tokenizing the new
+// prompt must wait for.
 func (b *arrivalBurst) addPrompt(promptTokens int32, nowMs float64) int32 {
 	if nowMs != b.atMs {
 		*b = arrivalBurst{atMs: nowMs}
@@ -48,10 +48,12 @@ func (b *inboundRequests) addToLoad(l engine.Load, from, to int32, nowMs float64
 	for b.sentWhileDown.len() > 0 && b.sentWhileDown.nextMs() <= nowMs {
 		b.addInTransit(&b.sentWhileDown.pop().request, 1)
 	}
+
 	for rank := from; rank < to; rank++ {
 		l.Waiting += b.inTransit[rank].Waiting
 		l.PrefillTokens += b.inTransit[rank].PrefillTokens
 	}
+
 	waiting, tokens := b.inbox.countArrived(from, to, nowMs)
 	l.Waiting += waiting
 	l.PrefillTokens += tokens
@@ -73,8 +75,8 @@ type submission struct {
 // submissionQueue holds submissions in order of time.
 type submissionQueue struct {
 	entries    []submission
-	head       int                              // the entries before it have been popped
-	sumsByRank []struct{ requests, tokens int } // by rank
+	head       int // the entries before it have been popped
+	sumsByRank []struct{ requests, tokens int }
 }
 
 func (q *submissionQueue) len() int             { return len(q.entries) - q.head }
@@ -87,6 +89,7 @@ func (q *submissionQueue) push(r *engine.Request, atMs float64) {
 		q.head = 0
 		q.entries = slices.Grow(q.entries, len(q.entries)+1)
 	}
+
 	q.entries = q.entries[:len(q.entries)+1]
 	s := &q.entries[len(q.entries)-1]
 	s.atMs = atMs
@@ -112,6 +115,7 @@ func (q *submissionQueue) countArrived(from, to int32, nowMs float64) (requests,
 		}
 		return requests, tokens
 	}
+
 	for i := 0; i < q.len() && q.at(i).atMs <= nowMs; i++ {
 		if r := &q.at(i).request; from <= r.Rank && r.Rank < to {
 			requests = requests + 1

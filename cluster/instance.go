@@ -14,12 +14,12 @@ import (
 // Instance is one replica: an engine, whose ranks share a timeline. It is not safe for concurrent use, but
 // different instances may run in parallel.
 //
-// Its components (timeline, pricing, inbound and so on) keep their own state and do not point back to the instance. The
-// instance's methods pass requests and passes between the components and the engine.
+// Its components (timeline, predictor, inbound and so on) keep their own state and do not point back to the instance.
+// The instance's methods pass requests and passes between the components and the engine.
 type Instance struct {
 	bucketID, id int32
 	role         metrics.Pool
-	engine       engine.Rank // the engine: one rank or a group
+	engine       engine.Rank // one rank, or a group of ranks
 	ranks        []engine.Rank
 	blockSize    int32  // tokens
 	maxImages    *int32 // of a prompt; nil: no limit
@@ -48,7 +48,7 @@ type Instance struct {
 	reporter       passReporter
 	partsMeter     *partsMeter    // splits latencies by cause; nil unless MeasureParts was called
 	scalingMeter   scalingMeter   // what scaling policies see
-	waitingPrompts waitingPrompts // the waiting prompts, for the same policies
+	waitingPrompts waitingPrompts // for the same policies
 	sampleMeter    busyMeter      // busy time since the last sample
 	tokenGaps      metrics.Gaps   // inter-token latencies
 
@@ -89,9 +89,9 @@ type Equipment struct {
 	StoreMs float64 // a pass waits this long for each of its prompt tokens to reach the host memory
 	// FreesInStretch says that decoding requests may free blocks, as with sliding windows or Mamba states.
 	FreesInStretch bool
-	// Images prices the images of a pass. If nil, they count as text.
+	// Images predicts the time for the images of a pass. If nil, they count as text.
 	Images *latency.Images
-	// MaxImages, if set, is the most images that a prompt may have.
+	// MaxImages, if set, is the maximum number of images that a prompt may have.
 	MaxImages *int32
 }
 
@@ -154,6 +154,7 @@ func (in *Instance) Submit(r *engine.Request, atMs float64) {
 		in.recordLoss(r.Row, true, atMs)
 		return
 	}
+
 	if in.role == metrics.DecodePool {
 		in.reserveBlocks(r, atMs)
 		return
@@ -162,11 +163,13 @@ func (in *Instance) Submit(r *engine.Request, atMs float64) {
 		in.endRequest(r.Row, metrics.Rejected, reason, atMs)
 		return
 	}
+
 	if row.Admissions == 0 { // else it resumes after a crash
 		row.SubmitMs = atMs
 		// Any earlier load but a prefetch ran on an instance that crashed, and is no part of the queue time.
 		row.Tiers.ReloadWaitMs = max(0, row.Tiers.LoadWaitMs-row.Tiers.PrefetchMs)
 	}
+
 	in.inbound.inbox.push(r, atMs)
 	in.dropPlanForArrival()
 }
@@ -178,6 +181,7 @@ func (in *Instance) Cancel(row int32, status metrics.Status, reason string, nowM
 		in.endRequest(row, status, reason, nowMs)
 		return true
 	}
+
 	in.effects.Reset()
 	if !in.inbound.inbox.remove(row) && !in.engine.Cancel(row, &in.effects) {
 		return false
@@ -185,6 +189,7 @@ func (in *Instance) Cancel(row int32, status metrics.Status, reason string, nowM
 	if in.role == metrics.DecodePool && math.IsNaN(in.ledger.Row(row).Handoff.ReservedMs) { // still waiting for blocks
 		in.handoffQueue.numReserving--
 	}
+
 	in.plan.drop()
 	in.applyEffects(nowMs)
 	in.endRequest(row, status, reason, nowMs)
@@ -254,6 +259,7 @@ func (in *Instance) Sample(nowMs float64) (metrics.Sample, error) {
 	if err := in.Finish(nowMs); err != nil {
 		return metrics.Sample{}, err
 	}
+
 	l := in.Load(nowMs)
 	s := metrics.Sample{
 		TimeMs: nowMs, Bucket: in.bucketID, Instance: in.id, Pool: in.role, State: in.lifecycle.state.String(),
@@ -261,6 +267,7 @@ func (in *Instance) Sample(nowMs float64) (metrics.Sample, error) {
 		KVUsed: int32(l.BlocksUsed), KVTotal: int32(l.BlocksTotal),
 	}
 	s.BusyFraction = in.sampleMeter.read(&in.timeline, nowMs)
+
 	if in.tiers != nil {
 		in.tiers.collectEvents(in)
 		for rank := range int32(len(in.ranks)) {

@@ -42,8 +42,8 @@ func extendsEviction(e, before *engine.BlockEvent) bool {
 	return bothEvict && adjacent && sameSlice(e.Words, before.Words)
 }
 
-// mergeAdjacent merges the earlier event, before, into e if both store or both evict adjacent blocks of one sequence. It
-// reports whether it has merged them.
+// mergeAdjacent merges the earlier event, before, into e if both store or both evict adjacent blocks of one sequence.
+// It reports whether it has merged them.
 func mergeAdjacent(e, before *engine.BlockEvent) bool {
 	bothStore := e.Kind == engine.Stored && before.Kind == engine.Stored
 	follows := e.Rank == before.Rank && e.From == before.To && e.From > 0
@@ -70,6 +70,7 @@ func newEventIndex(p routing.Placement) *eventIndex {
 	if s, ok := p.(routing.Subscriber); ok {
 		lagMs, subscribes = s.KVEvents()
 	}
+
 	if !subscribes && p.Needs()&routing.Overlap == 0 {
 		return nil
 	}
@@ -84,6 +85,8 @@ func (x *eventIndex) queueEvent(in *Instance, e *engine.BlockEvent) {
 	if x == nil || e.Kind == engine.Used { // a cache hit changes nothing in this index
 		return
 	}
+
+	// Insert the event in pass order.
 	o := &in.blockFeed.outbox
 	index := len(o.events)
 	for index > 0 && o.events[index-1].Pass > e.Pass {
@@ -112,6 +115,7 @@ func (x *eventIndex) deliverEvents(in *Instance, nowMs float64) {
 	for ; outbox.numSent < len(outbox.events) && outbox.events[outbox.numSent].Pass < in.timeline.numCompleted; outbox.numSent++ {
 		outbox.events[outbox.numSent].dueMs = in.timeline.passLog.End(outbox.events[outbox.numSent].Pass) + x.lagMs
 	}
+
 	numApplied := 0
 	for ; numApplied < outbox.numSent && outbox.events[numApplied].dueMs <= nowMs; numApplied++ {
 		e := &outbox.events[numApplied]
@@ -125,15 +129,17 @@ func (x *eventIndex) deliverEvents(in *Instance, nowMs float64) {
 		}
 	}
 	outbox.numSent -= numApplied
-	if 2*numApplied >= len(outbox.events) { // few are left: move them and keep the storage
+
+	// Drop the applied events. If few are left, move the rest to the front so that the storage is reused.
+	if 2*numApplied >= len(outbox.events) {
 		outbox.events = slices.Delete(outbox.events, 0, numApplied)
 	} else {
 		outbox.events = outbox.events[numApplied:]
 	}
 }
 
-// deliverAndPeek calls receive, and returns when the next event that is already sent will arrive, or +Inf. x may be
-// nil.
+// deliverAndPeek calls deliverEvents, and returns when the next event that is already sent will arrive, or +Inf. x may
+// be nil.
 func (x *eventIndex) deliverAndPeek(in *Instance, nowMs float64) (nextMs float64) {
 	if x != nil {
 		x.deliverEvents(in, nowMs)
@@ -154,8 +160,10 @@ func (v *poolView) Overlap() []int32 {
 		recordUndeclaredRead(&v.err, "Overlapping.Overlap", "Overlap")
 		return make([]int32, v.Len())
 	}
+
 	t.syncAllBlocks(v.nowMs, nil)
 	v.err = cmp.Or(v.err, t.err)
+
 	index := t.eventIndex
 	index.overlap = slices.Grow(index.overlap[:0], v.Len())[:v.Len()]
 	index.dir.Prefix(index.overlap, v.blockHashes(), v.numBlocks(), v.nowMs)
@@ -168,6 +176,7 @@ func (v *poolView) OverlapWithHost() []int32 {
 	if t == nil || t.eventIndex == nil || t.HostBlocks == 0 {
 		return nil
 	}
+
 	index := t.eventIndex
 	index.overlapWithHost = slices.Grow(index.overlapWithHost[:0], v.Len())[:v.Len()]
 	t.metaStore.ExtendInHost(index.overlap, index.overlapWithHost, v.blockHashes())

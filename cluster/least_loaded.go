@@ -44,6 +44,8 @@ func (v *poolView) Lowest(order routing.Order) (target int, ok bool) {
 	if v.request.Rank >= 0 || logReadAllLoads { // only one rank is eligible, or all loads have been read anyway
 		return 0, false
 	}
+
+	// Rebuild the tree if the order has changed or the pool has outgrown it.
 	outgrown := 2*v.Len() > len(index.tree)
 	if index.order != order || outgrown {
 		index.reset(order, v.Len())
@@ -52,6 +54,7 @@ func (v *poolView) Lowest(order routing.Order) (target int, ok bool) {
 		}
 	}
 	index.refreshStale(v.nowMs, v.updateLoadKeys)
+
 	// The root holds the lowest bound. Replace it by its target's current load, until the same target stays at the
 	// root.
 	for lastRead := -1; index.tree[1].target != lastRead; {
@@ -74,6 +77,7 @@ func (v *poolView) updateLoadKeys(i int) (untilMs float64) {
 		}
 		index.set(target, key)
 	}
+
 	if !c.isReady(i) {
 		return math.Inf(1)
 	}

@@ -9,13 +9,13 @@ import (
 	"github.com/reprise-sim/reprise/routing"
 )
 
-// lifecycle is an instance's lifecycle state in its fleet. Only this file changes the field state.
+// lifecycle is an instance's state in its fleet. Only this file changes the field state.
 //
 //	Starting ──▶ Ready ──▶ Draining ──▶ Gone
 //	    ▲──crash───┘
 //
 // A crash without a restart leads to Gone from any state, and so does stopping an instance that is starting.
-// The placement learns of faults late, so the fields known and draining keep its belief apart from the true state.
+// The placement learns of faults late, so isRegistered and appearsDraining keep its belief apart from the true state.
 type lifecycle struct {
 	pool      *managedPool // nil without a fleet
 	state     fleet.State
@@ -32,7 +32,8 @@ type lifecycle struct {
 // hasScaler reports whether a scaling policy watches the instance's bucket.
 func (l *lifecycle) hasScaler() bool { return l.pool != nil && len(l.pool.bucket.trafficWindows) > 0 }
 
-// setRoutingState records the state that the placement is to be told, and reports whether the placement believed otherwise.
+// setRoutingState records the state that the placement is to be told, and reports whether the placement believed
+// otherwise.
 func (l *lifecycle) setRoutingState(s routing.State) (changed bool) {
 	if s == routing.Removed {
 		changed = l.isRegistered
@@ -55,6 +56,7 @@ func (p *managedPool) setState(in *Instance, s fleet.State, kind fleet.OrderKind
 	if in.lifecycle.state == fleet.Draining {
 		f.drainingInstances = withoutInstance(f.drainingInstances, in)
 	}
+
 	p.countByState[in.lifecycle.state]--
 	p.countByState[s]++
 	in.lifecycle.state = s
@@ -75,16 +77,19 @@ func withoutInstance(list []*Instance, in *Instance) []*Instance {
 func (p *managedPool) startInstance(startupMs float64, order fleet.Order) {
 	nowMs := p.fleet.nowMs
 	in := p.New(int32(len(p.instances)))
+
 	// The instance begins as Gone, which setState changes below. It counts as draining until it is announced as ready,
 	// so that the placement does not choose it.
 	in.lifecycle = lifecycle{pool: p, state: fleet.Gone, createdMs: nowMs, appearsDraining: true}
 	in.sampleMeter.atMs = nowMs
+
 	p.addInstance(in)
 	if p.tiers != nil {
 		p.tiers.grow()
 	}
 	p.connect(in)
 	p.fleet.service.rebuildInstanceLists()
+
 	p.setState(in, fleet.Starting, fleet.Start, order)
 	p.scheduleReady(in, nowMs+startupMs)
 }
@@ -113,7 +118,7 @@ func (p *managedPool) scheduleReady(in *Instance, ms float64) {
 	in.lifecycle.readyMs = ms
 	p.setTimer(ms, startupEnds, func() {
 		if in.lifecycle.state == fleet.Starting && in.lifecycle.readyMs == ms { // else it was stopped or rescheduled
-			in.scalingMeter.busy.read(&in.timeline, ms) // scaling policies measure its busy share from now on
+			in.scalingMeter.busy.read(&in.timeline, ms) // scaling policies measure its busy fraction from now on
 			p.setState(in, fleet.Ready, fleet.Join, fleet.Order{})
 			p.announceState(in, routing.Ready)
 		}
@@ -125,14 +130,18 @@ func (p *managedPool) announceState(in *Instance, s routing.State) {
 	if !in.lifecycle.setRoutingState(s) {
 		return
 	}
+
 	p.topologyChanged = true
 	p.invalidateIndexes(int(in.id))
 	change := routing.Change{State: s, Worker: in.id, Targets: in.targets()}
+
+	// Update the sorted list of ready targets. The state has changed, so an instance that is listed is no longer ready.
 	if index, listed := slices.BinarySearch(p.readyTargets, in.targetOf(0)); listed {
 		p.readyTargets = slices.Delete(p.readyTargets, index, index+p.dpSize)
 	} else if s == routing.Ready {
 		p.readyTargets = slices.Insert(p.readyTargets, index, change.Targets...)
 	}
+
 	f := p.fleet
 	f.recordError(p.dispatchReleased(p.placement.Topology(change, f.nowMs, nil), f.nowMs))
 }
@@ -162,11 +171,13 @@ func (p *managedPool) isDrained(in *Instance) bool {
 	if !in.Idle() || in.faults.isDown || in.timeline.hangEndMs > p.fleet.nowMs {
 		return false
 	}
+
 	l := in.Load(p.fleet.nowMs)
 	pair := p.bucket.pair
 	if l.Waiting+l.Running > 0 {
 		return false
 	}
+
 	movesBlocks := p.tiers != nil && p.tiers.network.Uses(in.hasTarget)
 	return !movesBlocks && (pair == nil || !pair.usesInstance(in))
 }
@@ -180,15 +191,18 @@ func (p *managedPool) removeInstance(in *Instance, order fleet.Order) {
 	p.deregister(in)
 	p.flushTraffic(in) // hands its last completions to the scaling policies
 	p.endedRequests = append(p.endedRequests, in.endedRequests...)
+
 	p.instances[in.id] = nil
 	p.liveInstances = withoutInstance(p.liveInstances, in)
 	p.loadsUntilMs[in.id] = math.Inf(1) // its cached loads, cleared below, never expire
 	p.needsVisit.remove(int(in.id))
 	p.staleVisitTimes.add(int(in.id))
 	clear(p.cachedLoads[in.targetOf(0):][:p.dpSize])
+
 	f.removedInstances = append(f.removedInstances, in)
 	f.service.rebuildInstanceLists()
 	in.faults.active = nil
+
 	if in.lifecycle.successorStartupMs != nil { // the instance was drained for a restart
 		p.startInstance(*in.lifecycle.successorStartupMs, fleet.Order{Cause: string(fleet.Restart)})
 	}

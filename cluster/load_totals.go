@@ -13,10 +13,10 @@ import (
 type loadTotals struct {
 	staleTracker
 	sum             engine.Load
-	loadByTarget    []engine.Load // by target: the load that sum includes for it
-	waitingByTarget []int32       // by target
-	weights         []float64     // by target: its [routing.Load] as the log has it, or +Inf if it is not ready
-	lightest        []int32       // scratch
+	loadByTarget    []engine.Load // the loads that sum includes
+	waitingByTarget []int32
+	weights         []float64 // by target: its [routing.Load] as the log has it, or +Inf if it is not ready
+	lightest        []int32   // scratch
 }
 
 // loadTotals brings the totals up to date.
@@ -29,7 +29,9 @@ func (v *poolView) loadTotals() *loadTotals {
 		totals.waitingByTarget = append(totals.waitingByTarget, 0)
 		totals.weights = append(totals.weights, 0)
 	}
-	totals.refreshStale(v.nowMs, func(i int) float64 { // reads instance i, and returns until when that reading holds
+
+	// Read each stale instance again. The callback returns when the new reading expires.
+	totals.refreshStale(v.nowMs, func(i int) float64 {
 		ready := c.isReady(i)
 		for target := i * c.dpSize; target < (i+1)*c.dpSize; target++ {
 			l := engine.Load{}
@@ -42,6 +44,7 @@ func (v *poolView) loadTotals() *loadTotals {
 			}
 			totals.replace(target, l, weight)
 		}
+
 		if !ready {
 			return math.Inf(1)
 		}
@@ -63,7 +66,7 @@ func (s *loadTotals) replace(target int, l engine.Load, weight float64) {
 	s.weights[target] = weight
 }
 
-// longestQueue returns the most requests that wait on one target.
+// longestQueue returns the largest number of requests that wait on one target.
 func (s *loadTotals) longestQueue() int32 {
 	if s.sum.Waiting == 0 {
 		return 0
@@ -83,6 +86,7 @@ func (v loggedView) Lightest(n int) []int32 {
 		if weight >= limit {
 			continue
 		}
+
 		index := len(best)
 		for index > 0 && weight < totals.weights[best[index-1]] {
 			index--
@@ -93,6 +97,7 @@ func (v loggedView) Lightest(n int) []int32 {
 			limit = totals.weights[best[n-1]]
 		}
 	}
+
 	totals.lightest = best
 	return best
 }

@@ -25,13 +25,13 @@ type Pair struct {
 	links           [2]linkSet // of the prefill and of the decode pool
 	nowMs           float64
 
-	handoffByRow map[int32]*pendingHandoff // by row
+	handoffByRow map[int32]*pendingHandoff
 	// arrivals enter their first pool in the next round of the instant, as in AISimulate.
 	arrivals       []*pendingHandoff
 	actions        []handoffAction   // first in, first out
 	transfers      []*pendingHandoff // ordered by transfer end
 	endedRequests  []Ended           // not reported yet
-	numEndsApplied int               // entries of ended already applied to their hand-offs
+	numEndsApplied int               // entries of endedRequests already applied to their hand-offs
 }
 
 // PairSetup configures a pair.
@@ -73,6 +73,7 @@ func NewPair(prefill, decode *Cluster, s PairSetup) (*Pair, error) {
 	if !sends || !receives || !rolesFit {
 		return nil, errors.New("P/D disaggregation needs a prefill pool and a decode pool whose engine supports KV transfer")
 	}
+
 	prefill.pair = &Pair{
 		PairSetup: s, prefill: prefill, decode: decode, handoffByRow: map[int32]*pendingHandoff{},
 		instances: slices.Concat(prefill.instances, decode.instances),
@@ -107,6 +108,7 @@ func (p *Pair) Place(r *routing.Request, e *engine.Request, nowMs float64) error
 	if r.Decision != nil {
 		h.routingRequest.Decision = new(r.Decision.Clone())
 	}
+
 	h.row.Handoff = metrics.NewHandoff()
 	p.handoffByRow[e.Row] = h
 	p.arrivals = append(p.arrivals, h)
@@ -119,6 +121,7 @@ func (p *Pair) NextMs() float64 {
 	if len(p.actions)+len(p.endedRequests) > 0 {
 		return p.nowMs
 	}
+
 	next := min(p.prefill.NextMs(), p.decode.NextMs())
 	if len(p.transfers) > 0 {
 		next = min(next, p.transfers[0].transferEndMs)
@@ -134,10 +137,12 @@ func (p *Pair) Settle(nowMs float64, ended func(Ended)) error {
 			return err
 		}
 	}
+
 	err := p.poll()
 	for ; len(p.transfers) > 0 && p.transfers[0].transferEndMs <= nowMs; p.transfers = p.transfers[1:] {
 		p.recordEvent(p.transfers[0], handoff.Transferred)
 	}
+
 	for _, e := range p.endedRequests {
 		ended(e)
 	}
@@ -155,6 +160,8 @@ func (p *Pair) Start(nowMs float64) error {
 		}
 	}
 	p.actions = p.actions[:0]
+
+	// An arrival's first action is only queued here, and runs in the next round of the instant.
 	for _, h := range p.arrivals {
 		p.recordEvent(h, handoff.Arrived)
 	}
@@ -172,7 +179,9 @@ func (p *Pair) Cancel(row int32, status metrics.Status, reason string, nowMs flo
 	if h == nil || h.Reached(handoff.Activated) { // the request is activated, and so belongs to the decode pool
 		return cmp.Or(p.decode.Cancel(row, status, reason, nowMs), p.poll())
 	}
-	if h.row.Status == metrics.Open { // in mid hand-off: end the row here, and poll withdraws the request
+
+	// The request is in mid hand-off. End its row here, and poll then withdraws the request from both pools.
+	if h.row.Status == metrics.Open {
 		h.row.End(status, reason, nowMs, nil, nil, false)
 		p.endedRequests = append(p.endedRequests, Ended{Row: row, Status: status, AtMs: nowMs})
 	}
@@ -217,6 +226,7 @@ func (p *Pair) pollPools() {
 			p.recordEnd(c, e)
 		}
 		c.endedRequests = c.endedRequests[:0]
+
 		for i := c.needsPoll.firstFrom(0); i >= 0; i = c.needsPoll.firstFrom(i + 1) {
 			c.needsPoll.remove(i)
 			if in := c.instances[i]; in != nil && (!in.handoffQueue.empty() || len(in.endedRequests) > 0) {
@@ -226,11 +236,12 @@ func (p *Pair) pollPools() {
 	}
 }
 
-// pollInstance takes an instance's ends and events, and its postponed actions if its pass has ended.
+// pollInstance takes an instance's ends and events, and its deferred actions if its pass has ended.
 func (p *Pair) pollInstance(c *Cluster, in *Instance) {
 	if in.timeline.betweenPasses(p.nowMs) {
 		p.actions = in.handoffQueue.takeDeferred(p.actions)
 	}
+
 	for _, e := range in.handoffQueue.events {
 		if h := p.handoffByRow[e.Row]; e.Kind == engine.Held {
 			p.recordEvent(h, handoff.Held)
@@ -253,6 +264,7 @@ func (p *Pair) withdraw(h *pendingHandoff) (err error) {
 		err = cmp.Or(err, p.prefill.Cancel(h.request.Row, h.row.Status, h.row.Reason, p.nowMs))
 		p.pollPools() // a zero-length pass may just have ended
 	}
+
 	p.transfers = slices.DeleteFunc(p.transfers, func(m *pendingHandoff) bool { return m == h })
 	p.recordEvent(h, handoff.Lost)
 	return err

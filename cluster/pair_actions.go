@@ -23,6 +23,7 @@ func (p *Pair) runAction(action handoffAction) error {
 	if h.aborted || h.Obsolete(action.kind) {
 		return nil
 	}
+
 	switch action.kind {
 	case handoff.Prefill: // the prefill pool generates one token, which the client never sees
 		prompt := h.request
@@ -60,6 +61,7 @@ func (p *Pair) place(c *Cluster, h *pendingHandoff, e engine.Request) error {
 		r.Decision.TimeMs = p.nowMs
 		r.Decision.Pool = c.role.String()
 	}
+
 	if err := c.Place(&r, &e, p.nowMs); err != nil {
 		return err
 	}
@@ -79,6 +81,7 @@ func (p *Pair) startTransfer(h *pendingHandoff) {
 		p.recordEvent(h, handoff.Transferred)
 		return
 	}
+
 	index, _ := slices.BinarySearchFunc(p.transfers, h, func(a, b *pendingHandoff) int {
 		return cmp.Or(cmp.Compare(a.transferEndMs, b.transferEndMs), cmp.Compare(a.request.Row, b.request.Row))
 	})
@@ -94,6 +97,7 @@ func (p *Pair) runBetweenPasses(c *Cluster, action handoffAction, do func(*pendi
 	if err := in.AdvanceTo(p.nowMs); err != nil {
 		return err
 	}
+
 	if !in.timeline.betweenPasses(p.nowMs) {
 		action.rank = *rank
 		in.handoffQueue.deferAction(action)
@@ -126,11 +130,13 @@ func (p *Pair) finishHandoff(h *pendingHandoff) error {
 		in := p.decode.instances[h.row.Instance]
 		in.lifecycle.pool.keepForRetry(in, &h.routingRequest, &h.request)
 	}
+
 	times := h.row.Handoff
 	times.Pending = false                         // the ledger may now hand out the row once it has ended
 	if h.sourceLost || !h.Reached(handoff.Held) { // the request has left the prefill pool, or never entered it
 		return nil
 	}
+
 	p.prefill.instances[times.PrefillInstance].queueNotice(routing.Ends, engine.Finished, h.request.Row)
 	return p.prefill.deliverNotices(int(times.PrefillInstance), p.nowMs)
 }

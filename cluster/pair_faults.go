@@ -52,6 +52,7 @@ func (p *Pair) abortHandoffs(in *Instance) (lost []retryCopy, err error) {
 	p.actions = in.handoffQueue.takeDeferred(p.actions)
 	in.handoffQueue = handoffQueue{}
 	p.linksOf(in).reschedule(in.id, func(float64) float64 { return 0 }) // its links become free
+
 	lost = in.faults.sentRequests
 	var affected []*pendingHandoff
 	for _, h := range p.handoffByRow {
@@ -61,6 +62,7 @@ func (p *Pair) abortHandoffs(in *Instance) (lost []retryCopy, err error) {
 	}
 	// Sort the hand-offs, so that the order of the map does not reach the results.
 	slices.SortFunc(affected, func(a, b *pendingHandoff) int { return cmp.Compare(a.request.Row, b.request.Row) })
+
 	for _, h := range affected {
 		isSource := in.role == metrics.PrefillPool
 		kvHasLeft := isSource && h.Reached(handoff.Transferred)
@@ -81,18 +83,22 @@ func (p *Pair) abortHandoffs(in *Instance) (lost []retryCopy, err error) {
 func (p *Pair) abort(h *pendingHandoff, dead *Instance) (err error) {
 	h.aborted = true
 	p.transfers = slices.DeleteFunc(p.transfers, func(m *pendingHandoff) bool { return m == h })
-	otherPool := p.decode     // the surviving pool
-	inOtherPool := h.inDecode // whether the request is in that pool
+
+	otherPool := p.decode
+	inOtherPool := h.inDecode
 	if dead.role == metrics.DecodePool {
 		otherPool = p.prefill
 		inOtherPool = h.inPrefill && !h.sourceLost
 	}
 	id, rank := h.row.Seat(otherPool.role)
-	if inOtherPool && *id >= 0 { // the request's instance there may lag, so collect its events first
+
+	// The request's instance in the other pool may lag, so collect its events first.
+	if inOtherPool && *id >= 0 {
 		err = otherPool.instances[*id].AdvanceTo(p.nowMs)
 		otherPool.needsPoll.add(int(*id))
 		p.pollPools()
 	}
+
 	switch row := h.request.Row; {
 	case !inOtherPool:
 	case otherPool == p.prefill && h.Reached(handoff.Held): // the prefill is done, and only its blocks are left
@@ -105,10 +111,12 @@ func (p *Pair) abort(h *pendingHandoff, dead *Instance) (err error) {
 	default:
 		err = cmp.Or(err, otherPool.Cancel(row, metrics.Open, "", p.nowMs)) // removes the request without ending it
 	}
+
 	if inOtherPool && *id >= 0 {
 		err = cmp.Or(err, otherPool.deliverNotices(int(*id), p.nowMs))
 	}
 	p.pollPools()
+
 	if otherPool == p.decode {
 		*id = -1 // the retry chooses a decode instance anew
 	}

@@ -6,10 +6,10 @@ type Link struct {
 	PerRank bool    // each rank has such a link, not each instance
 }
 
-// linkSet are the links of a pool. Each carries one transfer at a time, first come, first served.
+// linkSet holds the links of a pool. Each link carries one transfer at a time, first come, first served.
 type linkSet struct {
 	Link
-	perInstance int // links of an instance
+	perInstance int
 	states      []linkState
 }
 
@@ -28,10 +28,12 @@ func (l *linkSet) enqueue(instance, rank int32, bytes, atMs float64) (endMs floa
 	if l.GBps == 0 || bytes == 0 {
 		return atMs
 	}
+
 	i := int(instance)*l.perInstance + int(rank)%l.perInstance
 	if missing := i + 1 - len(l.states); missing > 0 {
 		l.states = append(l.states, make([]linkState, missing)...)
 	}
+
 	link := &l.states[i]
 	ms := bytes / (l.GBps * 1e6)
 	link.freeMs = max(link.freeMs, atMs) + ms
@@ -72,9 +74,11 @@ func (p *Pair) queueTransfer(h *pendingHandoff, startMs float64) float64 {
 	if p.Layout != nil {
 		bytes = p.Layout.TransferBytes(int(promptTokens), int(sentTokens), p.TensorParallel, p.TokenBytes)
 	}
+
 	if p.Links == [2]Link{} { // no shared links, so the transfer waits for no other
 		return startMs + p.Transfer.transferMs(bytes)
 	}
+
 	endMs := startMs
 	for side, c := range p.pools() {
 		instance, rank := h.row.Seat(c.role)

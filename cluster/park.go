@@ -13,8 +13,8 @@ type routedRequest struct {
 	request        engine.Request
 }
 
-// queuedRequest is a request that has no instance yet. Either the placement has put it in its own queue, or it is parked: no
-// instance was ready, so the pool keeps the request without asking the placement.
+// queuedRequest is a request that has no instance yet. Either the placement has put it in its own queue, or it is
+// parked: no instance was ready, so the pool keeps the request without asking the placement.
 type queuedRequest struct {
 	routedRequest
 	sinceMs float64
@@ -41,6 +41,7 @@ func (c *Cluster) unpark(nowMs float64) error {
 	if len(c.readyTargets) == 0 {
 		return nil
 	}
+
 	parked := c.parkedRequests
 	c.parkedRequests = nil
 	for i := range parked {
@@ -60,6 +61,7 @@ func (c *Cluster) removeQueued(row int32) bool {
 		c.placement.Cancel(row)
 		return true
 	}
+
 	before := len(c.parkedRequests)
 	c.parkedRequests = slices.DeleteFunc(c.parkedRequests, func(q queuedRequest) bool { return q.request.Row == row })
 	return len(c.parkedRequests) < before

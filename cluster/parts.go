@@ -92,11 +92,13 @@ func (m *partsMeter) meterPass(in *Instance, startMs float64) {
 		decodesNs := m.predictAloneNs(in, engine.Share{}, passNs) // the pass without any prompt
 		m.addDelay(prefillDelay{pass: in.timeline.numScheduled - 1, ns: passNs - decodesNs}, in.timeline.maxInFlight)
 	}
+
 	if rank, ok := in.engine.(engine.ChunkLister); ok {
 		m.chunks = rank.Chunks(m.chunks[:0])
 	} else {
 		m.chunks = in.Shares(m.chunks[:0])
 	}
+
 	end := m.mark(in.timeline.endMs)
 	for _, c := range m.chunks {
 		parts := &in.ledger.Row(c.Row).Parts
@@ -111,7 +113,8 @@ func (m *partsMeter) meterPass(in *Instance, startMs float64) {
 	}
 }
 
-// addDelay adds a pass's delay to the running sum. It remembers the last depth charges, whose passes may be in flight.
+// addDelay adds a pass's delay to the running sum. It remembers the last maxInFlight delays, whose passes may be in
+// flight.
 func (m *partsMeter) addDelay(delay prefillDelay, maxInFlight int) {
 	if len(m.inFlight) == maxInFlight {
 		m.inFlight = append(m.inFlight[:0], m.inFlight[1:]...)
@@ -131,8 +134,8 @@ func addImages(p *latency.Pass, chunk engine.Share, r *metrics.Row) {
 	}
 }
 
-// predictAloneNs prices the last pass with its decodes and one prompt chunk, which may be empty.
-// The price is at most realNs, the time of the real pass.
+// predictAloneNs returns how long the last pass would take with only its decodes and one prompt chunk, which may be
+// empty. The result is at most realNs, the time of the real pass.
 func (m *partsMeter) predictAloneNs(in *Instance, chunk engine.Share, realNs int64) int64 {
 	m.rankPasses = append(append(m.rankPasses[:0], in.lastPass.Cost), in.lastPass.Peers...)
 	maxRankTokens := int64(0)
@@ -152,9 +155,12 @@ func (m *partsMeter) predictAloneNs(in *Instance, chunk engine.Share, realNs int
 	if maxRankTokens == 0 {
 		return 0
 	}
-	for i := range m.rankPasses { // ranks are padded to the largest one, which may have shrunk
+
+	// Ranks are padded to the largest one, which may have shrunk without the other prompts.
+	for i := range m.rankPasses {
 		m.rankPasses[i].Padded = min(m.rankPasses[i].Padded, maxRankTokens)
 	}
+
 	cost, err := in.predictor.predictHypothetical(m.rankPasses)
 	if err != nil { // a latency table may lack this shape; a pass that never ran must not end the run
 		return realNs

@@ -16,6 +16,7 @@ func (p *pipeline) add(atMs, ms, lastMs float64) (endMs float64) {
 		endMs = max(endMs, lastMs-earlyMs) + stageMs // the pass must have left the previous stage, and this one be free
 		p.freeBeforeEndMs[i] = endMs                 // an absolute time, until the end of the pass is known
 	}
+
 	for i, freeMs := range p.freeBeforeEndMs {
 		p.freeBeforeEndMs[i] = endMs - freeMs
 	}

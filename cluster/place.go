@@ -32,13 +32,17 @@ func (c *Cluster) place(r *routing.Request, e *engine.Request, bestPrefix func()
 	if int(r.Rank) >= c.dpSize {
 		return usererr.New("request %d asks for data-parallel rank %d, but the highest rank is %d", r.Row, r.Rank, c.dpSize-1)
 	}
-	if len(c.readyTargets) == 0 || len(c.parkedRequests) > 0 { // a new request must not overtake those that wait for a ready instance
+
+	// Park the request if no instance is ready. A new request must not overtake the parked ones either.
+	if len(c.readyTargets) == 0 || len(c.parkedRequests) > 0 {
 		c.parkedRequests = append(c.parkedRequests, beginQueueTime(r, e, nowMs))
 		return nil
 	}
+
 	if err := c.deliverLateNotices(nowMs); err != nil {
 		return err
 	}
+
 	decision := r.Decision
 	if decision != nil && c.decisionLog != nil {
 		decision.SeeLater(loggedView{&c.view}, c.decisionLog.loadAlpha)
@@ -48,6 +52,7 @@ func (c *Cluster) place(r *routing.Request, e *engine.Request, bestPrefix func()
 			decision.Ranks = c.dpSize
 		}
 	}
+
 	choice, isQueued, err := c.placement.Place(r, c.declaredView, nowMs)
 	decision.Seen(choice, isQueued)
 	switch {
@@ -55,7 +60,7 @@ func (c *Cluster) place(r *routing.Request, e *engine.Request, bestPrefix func()
 		return err
 	case c.view.err != nil:
 		return c.view.err
-	case isQueued: // the placement has queued the request, and will release it
+	case isQueued: // the placement will release the request later
 		c.queuedByRow[e.Row] = beginQueueTime(r, e, nowMs)
 		return nil
 	case choice.Row != r.Row:
@@ -74,6 +79,7 @@ func (c *Cluster) dispatch(choice routing.Choice, r *routing.Request, e *engine.
 		}
 		c.submit(choice, r, e, nowMs)
 	}
+
 	d := r.Decision
 	if d == nil || c.decisionLog == nil {
 		return nil
@@ -134,6 +140,7 @@ func (c *Cluster) releaseDue(nowMs float64) error {
 	if err != nil || c.view.err != nil {
 		return cmp.Or(err, c.view.err)
 	}
+
 	for i := range choices {
 		if q, ok := c.queuedByRow[choices[i].Row]; ok && q.routingRequest.Rank >= 0 {
 			choices[i].Target += q.routingRequest.Rank - choices[i].Target%int32(c.dpSize)
@@ -150,6 +157,7 @@ func (c *Cluster) dispatchReleased(choices []routing.Choice, nowMs float64) erro
 		if !ok {
 			return fmt.Errorf("request row %d: the placement released it and does not keep it", choice.Row)
 		}
+
 		delete(c.queuedByRow, choice.Row)
 		c.endQueueTime(&q, nowMs)
 		if err := c.dispatch(choice, &q.routingRequest, &q.request, nowMs); err != nil {

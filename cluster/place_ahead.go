@@ -19,6 +19,7 @@ func PlaceAhead(s Service) *Ahead {
 	if s.Blind() { // stateless routing, and no front end: there is nothing to prepare
 		return a
 	}
+
 	switch s := s.(type) {
 	case *Cluster:
 		a.pools = append(a.pools, s)
@@ -33,6 +34,7 @@ func PlaceAhead(s Service) *Ahead {
 	if len(a.pools) == 0 || slices.ContainsFunc(a.pools, func(c *Cluster) bool { return c.pair != nil || !c.routesStatelessly() }) {
 		return nil
 	}
+
 	for _, c := range a.pools {
 		c.placesAhead = true
 	}

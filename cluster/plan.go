@@ -6,24 +6,24 @@ import (
 	"github.com/reprise-sim/reprise/engine"
 )
 
-// decodePlan is a stretch (passes that only decode the same requests) that is priced but not yet committed. It lets a lagging
-// instance catch up many passes at a time, and tells when the instance next needs attention. The engine has only
-// described these passes and not run them, so dropping the plan undoes nothing.
+// decodePlan is a stretch (passes that only decode the same requests) that is timed but not yet committed. It lets a
+// lagging instance catch up many passes at a time, and tells when the instance next needs attention. The engine has
+// only described these passes and not run them, so dropping the plan undoes nothing.
 type decodePlan struct {
 	stretch    engine.Stretch
-	endTimesMs []float64 // end times of the remaining passes
+	endTimesMs []float64 // of the remaining passes
 	buffer     []float64
-	stepMs     float64 // duration of the first priced pass, to guess how many are needed
+	stepMs     float64 // duration of the first timed pass, to guess how many are needed
 	// isWatched says that the event loop or a router has asked when a plan ends. Each end then costs a visit of the
 	// instance, so later plans are made longer.
 	isWatched bool
 }
 
 const (
-	// maxPlannedPasses is the maximum number of passes priced at once.
+	// maxPlannedPasses is the maximum number of passes timed at once.
 	maxPlannedPasses = 256
-	// watchedPasses is the least number of passes that a watched plan asks for. Shorter plans need more visits, and
-	// with longer ones an arrival discards more priced passes.
+	// watchedPasses is the minimum number of passes that a watched plan asks for. Shorter plans need more visits, and
+	// with longer ones an arrival discards more timed passes.
 	watchedPasses = 100
 	// sparePasses are added to an estimate, for rounding and for the passes that are scheduled ahead of their start. An
 	// estimate that is too low only costs another plan.
@@ -58,6 +58,7 @@ func (p *decodePlan) predictEndTimes(pricing *passPredictor, t *timeline) error 
 		p.drop()
 		return err
 	}
+
 	startMs := t.nextStartMs()
 	t.toEndTimes(startMs, p.endTimesMs)
 	p.stepMs = p.endTimesMs[0] - startMs
@@ -71,6 +72,7 @@ func (p *decodePlan) passesBefore(t *timeline, untilMs float64) int {
 	for n < min(len(p.endTimesMs), t.maxInFlight) && t.scheduledAtMs(t.numScheduled+n) < untilMs {
 		n++
 	}
+
 	// Any later pass i is scheduled at p.endTimesMs[i−t.maxInFlight], so each end before untilMs adds one pass.
 	if n < t.maxInFlight {
 		return n
@@ -83,6 +85,7 @@ func (p *decodePlan) estimatePasses(ms float64) int {
 	if p.stepMs <= 0 {
 		return maxPlannedPasses
 	}
+
 	n := int(min(ms/p.stepMs+sparePasses, maxPlannedPasses))
 	if p.isWatched {
 		return min(n+watchedPasses, maxPlannedPasses)
@@ -115,7 +118,7 @@ func (in *Instance) ensurePlan() bool {
 	return !in.plan.empty() || in.makePlan(watchedPasses)
 }
 
-// makePlan prices at most limit passes of the next stretch, and reports whether there is one.
+// makePlan times at most limit passes of the next stretch, and reports whether there is one.
 func (in *Instance) makePlan(limit int) bool {
 	if in.err != nil || in.noStretches || !in.engine.Stretch(limit, &in.plan.stretch) {
 		return false
@@ -133,17 +136,20 @@ func (in *Instance) commitStretch(untilMs float64) bool {
 	if arrivalMs := in.inbound.inbox.nextMs(); arrivalMs < untilMs && !in.engine.Quiet() { // the arrival may be admitted
 		untilMs = arrivalMs
 	}
+
 	p := &in.plan
 	t := &in.timeline
 	if p.empty() && !in.makePlan(p.estimatePasses(untilMs-t.nowMs)) {
 		return false
 	}
+
 	n := p.passesBefore(t, untilMs)
 	in.engine.Skip(n) // the engine's state changes as if it had scheduled n passes
 	in.reporter.reportPasses(in, &p.stretch.First, p.stretch.Peers, t.markBusy(), p.endTimesMs[:n])
 	in.predictor.commit(n)
 	p.moveTo(t, n)
 	in.tiers.collectEventsSince(in, t.numScheduled-n, t.nowMs)
+
 	// The clock moves to when the last of the n passes was scheduled. All but t.maxInFlight passes have ended by then.
 	if numEnded := t.inFlight() - t.maxInFlight; numEnded > 0 {
 		t.nowMs = t.scheduledAtMs(t.numScheduled - 1)

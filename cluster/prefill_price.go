@@ -8,14 +8,15 @@ import (
 	"github.com/reprise-sim/reprise/routing"
 )
 
-// Price returns a function that prices the prefill of one uncached prompt, in passes of at most budget tokens. The
-// function caches the times of the full passes, so that its cost does not grow with the prompt.
+// Price returns a function that predicts the prefill time of one uncached prompt, in passes of at most budget tokens.
+// The function caches the times of the full passes, so that its cost does not grow with the prompt.
 func Price(m latency.Model, budget int) func(tokens int64) (float64, bool) {
 	var mutex sync.Mutex
-	cumulativeMs := []float64{0} // whole[fullPasses] is the total time of the first fullPasses full passes
+	cumulativeMs := []float64{0} // entry i is the total time of the first i full passes
 	return func(tokens int64) (float64, bool) {
 		mutex.Lock()
 		defer mutex.Unlock()
+
 		passTokens := int64(budget)
 		fullPasses := max(tokens, 0) / passTokens
 		for k := int64(len(cumulativeMs)) - 1; k < fullPasses; k++ {
@@ -25,6 +26,8 @@ func Price(m latency.Model, budget int) func(tokens int64) (float64, bool) {
 			}
 			cumulativeMs = append(cumulativeMs, cumulativeMs[k]+ms)
 		}
+
+		// The remaining tokens take one shorter pass.
 		ms, ok := prefillMs(m, budget, tokens-fullPasses*passTokens, fullPasses*passTokens)
 		if !ok {
 			return 0, false
@@ -43,7 +46,7 @@ func Environment(s *engine.Settings, m latency.Model, seed uint64) routing.Envir
 	}
 }
 
-// prefillMs prices the chunked prefill of tokens that follow a prefix of length before, alone on an instance.
+// prefillMs predicts the time of a chunked prefill of tokens that follow a prefix, alone on an instance.
 func prefillMs(m latency.Model, budget int, tokens, prefixLen int64) (ms float64, ok bool) {
 	for end := prefixLen + tokens; prefixLen < end; {
 		n := min(end-prefixLen, int64(budget))

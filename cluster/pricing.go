@@ -11,10 +11,10 @@ import (
 // passPredictor says how long the passes of an instance take on its GPUs.
 type passPredictor struct {
 	model             latency.Model
-	pricer            latency.Pricer  // prices passes with model
+	pricer            latency.Pricer  // wraps model
 	barrier           *dpBarrier      // nil with one rank
-	phase             metrics.Pool    // under AISimulate's rules, the pool's role: only its work is priced
-	offloadMsPerToken float64         // time for each prompt token to be offloaded to the host memory
+	phase             metrics.Pool    // under AISimulate's rules, the pool's role: only its work takes time
+	offloadMsPerToken float64         // to the host memory, for each prompt token
 	images            *latency.Images // nil: images count as text
 	hostLoads         passLoads       // SGLang's loads from the host memory during the next pass
 }
@@ -30,7 +30,8 @@ func newPassPredictor(e *Equipment, ranks int) passPredictor {
 	return p
 }
 
-// predictPass prices a pass that the scheduler has decided, with its loads from and stores to the host memory.
+// predictPass returns the duration of a pass that the scheduler has decided, with its loads from and stores to the host
+// memory.
 func (p *passPredictor) predictPass(pass *engine.Pass) (cost latency.Duration, err error) {
 	if p.phase != metrics.Aggregated {
 		keepPhase(&pass.Cost, p.phase)
@@ -38,18 +39,20 @@ func (p *passPredictor) predictPass(pass *engine.Pass) (cost latency.Duration, e
 			keepPhase(&pass.Peers[i], p.phase)
 		}
 	}
+
 	if p.barrier != nil {
 		cost, err = p.barrier.predictStep(p.pricer, p.barrier.rankPasses(&pass.Cost, pass.Peers))
 	} else {
 		cost, err = p.model.Cost(&pass.Cost)
 	}
+
 	if len(p.hostLoads) > 0 {
 		cost = p.hostLoads.stall(cost)
 	}
 	return p.addPromptCosts(cost, &pass.Cost, pass.Peers), err
 }
 
-// predictDecodePass prices a pass without prompts, given the work of each rank.
+// predictDecodePass returns the duration of a pass without prompts, given the work of each rank.
 func (p *passPredictor) predictDecodePass(ranks []latency.Pass) (latency.Duration, error) {
 	if p.barrier != nil {
 		return p.barrier.predictStep(p.pricer, ranks)
@@ -57,7 +60,7 @@ func (p *passPredictor) predictDecodePass(ranks []latency.Pass) (latency.Duratio
 	return p.model.Cost(&ranks[0])
 }
 
-// predictHypothetical prices a pass that does not run, so no rank's wait is counted.
+// predictHypothetical returns the duration of a pass that does not run, so no rank's wait is counted.
 func (p *passPredictor) predictHypothetical(ranks []latency.Pass) (cost latency.Duration, err error) {
 	if len(ranks) == 1 {
 		cost, err = p.model.Cost(&ranks[0])
@@ -67,14 +70,15 @@ func (p *passPredictor) predictHypothetical(ranks []latency.Pass) (cost latency.
 	return p.addPromptCosts(cost, &ranks[0], ranks[1:]), err
 }
 
-// addPromptCosts adds the time to offload a pass's prompt tokens to the host memory, and to encode their images. The ranks
-// do both in parallel, so the slowest counts.
+// addPromptCosts adds the time to offload a pass's prompt tokens to the host memory, and to encode their images. The
+// ranks do both in parallel, so the slowest counts.
 func (p *passPredictor) addPromptCosts(cost latency.Duration, first *latency.Pass, peers []latency.Pass) latency.Duration {
 	tokens := first.PrefillNew
 	for i := range peers {
 		tokens = max(tokens, peers[i].PrefillNew)
 	}
 	cost.PrefillMs += float64(p.offloadMsPerToken * float64(tokens))
+
 	if p.images != nil {
 		ms := p.images.PassMs(first)
 		for i := range peers {

@@ -13,7 +13,7 @@ import (
 type retryCopy struct {
 	*routedRequest
 	row       int32
-	willRetry bool // whether it is retried or fails; set when the instance dies
+	willRetry bool // otherwise the request fails; set when the instance dies
 }
 
 // freeRequests is a free list of copies. Every request to an instance that may crash needs one, so they are reused.
@@ -26,6 +26,7 @@ func (o *freeRequests) take() *routedRequest {
 			o.put(&slab[i])
 		}
 	}
+
 	last := (*o)[len(*o)-1]
 	*o = (*o)[:len(*o)-1]
 	return last
@@ -51,7 +52,7 @@ func (p *managedPool) keepForRetry(in *Instance, r *routing.Request, e *engine.R
 // faultState holds the effects of faults on an instance, except those on pass times, which the [timeline] keeps. The
 // state outlasts a crash.
 //
-// A crash moves the open requests from the list sent to the list lost. They stay there while the instance is down, and
+// A crash moves the open requests from sentRequests to lostRequests. They stay there while the instance is down, and
 // are retried or fail when the router detects the crash.
 type faultState struct {
 	active        *fleet.Fault // nil: none
@@ -61,8 +62,8 @@ type faultState struct {
 	lostRequests  []retryCopy
 }
 
-// saveCopy adds a request to f.sentRequests. Ended requests are removed only when the list is full, and the list then grows by
-// a share of its length, so that the cost for each request stays constant.
+// saveCopy adds a request to f.sentRequests. Ended requests are removed only when the list is full, and the list then
+// grows by a fraction of its length, so that the cost for each request stays constant.
 func (f *faultState) saveCopy(p *managedPool, r *routing.Request, e *engine.Request) {
 	if len(f.sentRequests) == cap(f.sentRequests) {
 		f.sentRequests = p.dropEndedCopies(f.sentRequests)
@@ -81,8 +82,8 @@ func (f *faultState) markLost(copies []retryCopy, willRetry bool) {
 	f.sentRequests = f.sentRequests[:0]
 }
 
-// markDetected records that the router has noticed the crash. It returns the lost requests that are still open, in arrival
-// order.
+// markDetected records that the router has noticed the crash. It returns the lost requests that are still open, in
+// arrival order.
 func (f *faultState) markDetected(p *managedPool) []retryCopy {
 	lost := p.dropEndedCopies(f.lostRequests)
 	slices.SortFunc(lost, func(a, b retryCopy) int { return cmp.Compare(a.row, b.row) })

@@ -36,6 +36,7 @@ func (f *Fleet) addScaler(scaler Scaler) {
 		s.pools = append(s.pools, f.pools[i])
 		s.snapshot.Pools = append(s.snapshot.Pools, fleet.Pool{PoolInfo: f.poolInfos[i]})
 	}
+
 	s.nextTickMs = scaler.Policy.FirstMs()
 	if s.nextTickMs >= 0 && !math.IsInf(s.nextTickMs, 1) {
 		bucket := s.pools[0].bucket
@@ -62,11 +63,14 @@ func (f *Fleet) TickMs() float64 {
 // Tick runs the policies that are due and applies their targets. Call it at the end of an instant.
 func (f *Fleet) Tick(nowMs float64) error {
 	f.nowMs = nowMs
+
+	// Take all snapshots before any policy changes a pool.
 	for _, s := range f.scalers {
 		if s.nextTickMs <= nowMs {
 			f.takeSnapshot(s)
 		}
 	}
+
 	for _, s := range f.scalers {
 		if s.nextTickMs > nowMs || f.err != nil {
 			continue
@@ -81,6 +85,7 @@ func (f *Fleet) Tick(nowMs float64) error {
 // tick shows the policy its snapshot, resizes the pools to its targets, and begins the next window of traffic. A
 // policy whose next tick is not in the future has ended.
 func (s *scalerState) tick(nowMs float64) error {
+	// The targets start at the current sizes, and the policy changes them in place.
 	var targets []int
 	for _, p := range s.pools {
 		targets = append(targets, p.size())
@@ -89,6 +94,7 @@ func (s *scalerState) tick(nowMs float64) error {
 	if math.IsNaN(s.nextTickMs) || math.IsInf(s.nextTickMs, 0) {
 		return usererr.Invalid("the next tick", s.nextTickMs, "a finite time")
 	}
+
 	cause, err := s.cause()
 	if err != nil {
 		return err
@@ -98,6 +104,8 @@ func (s *scalerState) tick(nowMs float64) error {
 			return err
 		}
 	}
+
+	// Count the idle ticks, so that requests do not wait forever for a policy that starts no instance.
 	traffic := &s.snapshot.Traffic
 	s.idleTicks++
 	sawTraffic := traffic.Offered+len(traffic.Completed) > 0
@@ -105,6 +113,7 @@ func (s *scalerState) tick(nowMs float64) error {
 	if sawTraffic || !requestsWait {
 		s.idleTicks = 0
 	}
+
 	*traffic = fleet.Traffic{Completed: traffic.Completed[:0]}
 	if bucket := s.pools[0].bucket; s.nextTickMs <= nowMs {
 		s.nextTickMs = math.Inf(1)
@@ -113,7 +122,7 @@ func (s *scalerState) tick(nowMs float64) error {
 	return nil
 }
 
-// cause returns what the orders of the last tick are put down to, or why the tick failed.
+// cause returns the cause that is logged with the orders of the last tick, or the tick's error.
 func (s *scalerState) cause() (string, error) {
 	f, ok := s.Policy.(fleet.Fallible)
 	if !ok {
@@ -130,6 +139,7 @@ func (f *Fleet) Scale(bucket, pool string, target int, nowMs float64) error {
 	if err != nil {
 		return err
 	}
+
 	f.nowMs = nowMs
 	if err := f.pools[i].resize(fleet.Order{Cause: "call", Target: target}); err != nil {
 		return err
@@ -148,7 +158,7 @@ func (p *managedPool) size() int {
 	return n
 }
 
-// resize brings the pool to why.Target. To shrink, it drops planned replacements, then starting
+// resize brings the pool to order.Target. To shrink, it drops planned replacements, then starting
 // instances, then ready ones, each from the highest id down.
 func (p *managedPool) resize(order fleet.Order) error {
 	surplus := p.size() - order.Target
@@ -156,15 +166,18 @@ func (p *managedPool) resize(order fleet.Order) error {
 	if order.Target < 0 || growsTooLarge {
 		return usererr.Invalid("the target", order.Target, "from 0 to "+human.Count(fleet.MaxTarget)+" instances")
 	}
+
 	for ; surplus < 0; surplus++ {
 		p.startInstance(p.StartupMs, order)
 	}
+
 	for _, in := range slices.Backward(p.liveInstances) {
 		if surplus > 0 && in.lifecycle.successorStartupMs != nil {
 			in.lifecycle.successorStartupMs = nil
 			surplus = surplus - 1
 		}
 	}
+
 	for _, state := range []fleet.State{fleet.Starting, fleet.Ready} {
 		for i := len(p.liveInstances) - 1; i >= 0 && surplus > 0; i-- {
 			if in := p.liveInstances[i]; in.lifecycle.state == state {

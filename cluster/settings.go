@@ -100,13 +100,14 @@ func CheckBuckets(buckets []BucketSettings) error {
 			checkBucketSize(&problems, keyPrefix+"num_instances", b.NumInstances)
 		}
 	}
+
 	if problems.Err() == nil {
 		checkOverlaps(&problems, buckets)
 	}
 	return problems.Err()
 }
 
-// optionalValueError refuses the value of a setting that may be left out, and says for what purpose.
+// optionalValueError rejects the value of a setting that may be left out, and says for what purpose.
 func optionalValueError(field string, value any, valid, purpose string) error {
 	return invalid.Setting(field, value, usererr.Invalid(usererr.This, value, valid).Remedy("Correct it, or remove it %s.", purpose))
 }
@@ -254,7 +255,7 @@ func (s *CacheSettings) Validate() error {
 	return p.Err()
 }
 
-// twoSizesError refuses a size of a cache that another setting has sized already.
+// twoSizesError rejects a size of a cache that another setting has sized already.
 func twoSizesError(field string, value any, other usererr.Sibling, cache string) error {
 	conflict := usererr.Conflict(usererr.This, other).Because("both set the size of the %s", cache).
 		Remedy("Remove one of them, or set it to 0.")

@@ -30,6 +30,7 @@ func (f *Fleet) takeSnapshot(s *scalerState) {
 		f.recordError(in.Finish(f.nowMs))
 		in.lifecycle.pool.flushTraffic(in)
 	}
+
 	s.snapshot.WindowMs = f.nowMs - s.snapshot.AtMs
 	s.snapshot.AtMs = f.nowMs
 	for i, p := range s.pools {
@@ -37,8 +38,9 @@ func (f *Fleet) takeSnapshot(s *scalerState) {
 		poolSnapshot.Profile = p.demandGauge.Profile
 		poolSnapshot.Queued = p.Kept()
 		poolSnapshot.Instances = poolSnapshot.Instances[:0]
+
 		incoming := p.countIncoming()
-		slowdown := 0.0 // the mean share by which faults lengthen the passes of the ready instances
+		slowdown := 0.0 // the mean fraction by which faults lengthen the passes of the ready instances
 		for _, in := range p.liveInstances {
 			if in.lifecycle.state != fleet.Gone {
 				poolSnapshot.Instances = append(poolSnapshot.Instances, p.snapshotInstance(in, incoming[in.id]))
@@ -83,10 +85,13 @@ func (p *managedPool) snapshotInstance(in *Instance, incoming int) fleet.Instanc
 		KVUsage: float64(l.BlocksUsed) / float64(max(l.BlocksTotal, 1)),
 		Busy:    in.scalingMeter.busy.read(&in.timeline, nowMs),
 	}
+
 	if in.timeline.inFlight() > 0 {
 		s.Pass = in.scalingMeter.lastPass
 		s.Pass.Routed = nil // its storage is reused
 	}
+
+	// The instance's load exceeds the engine's by the requests that have not reached the engine yet.
 	inboundTokens := int64(l.PrefillTokens - in.engine.Load().PrefillTokens)
 	if p.role == metrics.DecodePool {
 		s.Incoming = min(incoming, l.Waiting)
@@ -97,7 +102,7 @@ func (p *managedPool) snapshotInstance(in *Instance, incoming int) fleet.Instanc
 	return s
 }
 
-// recordEnd keeps a completed or refused request for the policies of the bucket. shared is as in recordDeparture.
+// recordEnd keeps a completed or rejected request for the policies of the bucket. othersRun is as in recordDeparture.
 func (m *scalingMeter) recordEnd(p *managedPool, row *metrics.Row, othersRun bool) {
 	traffic := &m.traffic
 	neverFit := row.Status == metrics.Failed && row.Admissions == 0
@@ -105,12 +110,14 @@ func (m *scalingMeter) recordEnd(p *managedPool, row *metrics.Row, othersRun boo
 		traffic.Refused = traffic.Refused + 1
 		traffic.RefusedTokens = traffic.RefusedTokens + int64(row.InputTokens)
 	}
+
 	if row.Status != metrics.Completed {
 		if row.Admissions > 0 {
 			m.lastDepartureMs = row.EndMs
 		}
 		return
 	}
+
 	admitMs := row.AdmitMs
 	if row.Handoff != nil {
 		admitMs = row.Handoff.DecodeAdmitMs
@@ -120,16 +127,19 @@ func (m *scalingMeter) recordEnd(p *managedPool, row *metrics.Row, othersRun boo
 		InputTokens: row.InputTokens, CachedTokens: row.CachedTokens, OutputTokens: row.OutputTokens,
 		DecodeTokens: decoded, DecodePasses: decoded, TTFTMs: row.TTFTMs(), TPOTMs: row.TPOTMs(), E2EMs: row.E2EMs(), ArrivalMs: row.ArrivalMs,
 	}
+
+	// With speculative decoding, a pass may yield several tokens.
 	if b := row.Bursts; b != nil {
 		completion.DecodeTokens = b.Verifications + b.Accepted
 		completion.DecodePasses = b.Verifications
 	}
+
 	p.measureDelays(row, &completion, m.recordDeparture(othersRun, admitMs, row.EndMs))
 	traffic.Completed = append(traffic.Completed, completion)
 }
 
 // recordDeparture notes that a request has finished its work here, and reports whether it had the instance
-// to itself since admitMs. shared is the result of [Instance.runsOtherRequests].
+// to itself since admitMs. othersRun is the result of [Instance.runsOtherRequests].
 func (m *scalingMeter) recordDeparture(othersRun bool, admitMs, nowMs float64) bool {
 	noneLeftSince := m.lastDepartureMs <= admitMs
 	m.lastDepartureMs = nowMs
@@ -143,8 +153,8 @@ func (in *Instance) runsOtherRequests(row int32) bool {
 	return in.engine.Load().Running > 0 || slices.ContainsFunc(in.effects.Events, leavesToo)
 }
 
-// measureDelays compares a request that completed in this pool with its time on idle instances. Prices
-// are estimates, so a request that was alone counts as not slowed, whatever they say.
+// measureDelays compares a request that completed in this pool with its predicted time on idle instances. Predictions
+// are inexact, so a request that ran alone always counts as not slowed.
 func (p *managedPool) measureDelays(row *metrics.Row, completion *fleet.Completion, alone bool) {
 	prefill := p
 	prefillAlone := alone
@@ -152,6 +162,7 @@ func (p *managedPool) measureDelays(row *metrics.Row, completion *fleet.Completi
 	if h := row.Handoff; h != nil {
 		prefill = p.fleet.pools[p.index-1] // a decode pool follows its prefill pool
 		prefillAlone = h.PrefillAlone
+
 		// The wait for decode blocks belongs to the hand-off. RouterQueueMs covers both pools, so waitMs is capped by
 		// the time that passed on the way to the prefill instance.
 		reserveMs := h.ReservedMs - h.HeldMs
@@ -163,6 +174,7 @@ func (p *managedPool) measureDelays(row *metrics.Row, completion *fleet.Completi
 		}
 		completion.HandoffDelayMs = max(reserveMs, 0) + h.DecodeAdmitMs - h.ActivatedMs
 	}
+
 	completion.PrefillDelayMs = waitMs + row.QueueMs()
 	if !prefillAlone {
 		completion.PrefillDelayMs += excessMs(row.PrefillMs(), prefill.demandGauge.Profile.PrefillMs(completion))
@@ -172,7 +184,7 @@ func (p *managedPool) measureDelays(row *metrics.Row, completion *fleet.Completi
 	}
 }
 
-// excessMs returns the part of a time that exceeds its price, or all of it if the model has no price.
+// excessMs returns the part of a time that exceeds its prediction, or the whole time if the model has no prediction.
 func excessMs(ms, predictedMs float64) float64 {
 	if math.IsNaN(predictedMs) {
 		return ms

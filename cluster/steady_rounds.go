@@ -6,10 +6,10 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// steadyRunner runs the steady rounds of an instance; see [engine.Repeater]. In a steady round the oldest pass completes
-// and the same requests are scheduled again, so the full scheduler need not run. Speculative decoding and pipelines use
-// these rounds in place of a [decodePlan], because their passes cannot be priced in advance. Steady rounds are unrelated to
-// the rounds of an instant.
+// steadyRunner runs the steady rounds of an instance; see [engine.Repeater]. In a steady round the oldest pass
+// completes and the same requests are scheduled again, so the full scheduler need not run. Speculative decoding and
+// pipelines use these rounds in place of a [decodePlan], because their passes cannot be timed in advance. Steady rounds
+// are unrelated to the rounds of an instant.
 type steadyRunner struct {
 	engine.Repeater
 	work       []latency.Pass // by rank
@@ -31,7 +31,7 @@ func newSteadyRunner(e *Equipment, ranks int) *steadyRunner {
 func (in *Instance) numSteadyRounds() int {
 	r := in.steadyRunner
 	needsEachPass := in.stopsEachPass || in.ledger.KeepTokens         // tokens are streamed, or the time of each is kept
-	if r == nil || needsEachPass || len(in.predictor.hostLoads) > 0 { // a steady round would not price pending host loads
+	if r == nil || needsEachPass || len(in.predictor.hostLoads) > 0 { // a steady round would not count pending host loads
 		return 0
 	}
 	if n := r.SteadyRounds(r.work); n != engine.Resting { // Resting: the engine has nothing to do
@@ -48,11 +48,13 @@ func (in *Instance) runSteadyRounds(untilMs float64) bool {
 	if dueMs >= untilMs {
 		return false
 	}
+
 	maxRounds := in.numSteadyRounds()
 	numRounds := 0
 	if maxRounds == 0 {
 		return false
 	}
+
 	in.effects.Reset()
 	for ; numRounds < maxRounds && dueMs < untilMs && in.err == nil; numRounds++ {
 		in.timeline.nowMs = dueMs
@@ -60,6 +62,8 @@ func (in *Instance) runSteadyRounds(untilMs float64) bool {
 			dueMs = in.timeline.oldestEndMs()
 		}
 	}
+
+	// Record the tokens of all rounds in the requests' rows.
 	r := in.steadyRunner
 	r.yields = r.EndRounds(numRounds, r.yields[:0])
 	for _, y := range r.yields {
@@ -80,6 +84,7 @@ func (in *Instance) runRound(first bool) bool {
 	if hasBlockEvents || first { // the first round also collects the block events from between passes
 		in.tiers.collectEvents(in)
 	}
+
 	cost, err := in.predictor.predictDecodePass(work)
 	if err != nil {
 		in.fail(err)
@@ -90,14 +95,14 @@ func (in *Instance) runRound(first bool) bool {
 	return true
 }
 
-// maxEstimatedPasses limits the passes that the lower bound of earliestEndMs spans. The rounding errors in their sum then
-// stay below roundingMargin of the clock's value.
+// maxEstimatedPasses limits the passes that the lower bound of earliestEndMs spans. The rounding errors in their sum
+// then stay below roundingMargin of the clock's value.
 const (
 	maxEstimatedPasses = 1 << 12
 	roundingMargin     = 1e-9
 )
 
-// nextVisitMs is [Instance.NextMs], but does not stop at each steady round. The rounds' passes are not priced yet, so
+// nextVisitMs is [Instance.NextMs], but does not stop at each steady round. The rounds' passes are not timed yet, so
 // it returns the earliest time at which the rounds can end. That time is only a lower bound, and need not be an event.
 func (in *Instance) nextVisitMs() float64 {
 	t := &in.timeline
@@ -106,6 +111,7 @@ func (in *Instance) nextVisitMs() float64 {
 	if !midPass || expectsWork {
 		return in.NextMs()
 	}
+
 	rounds := in.numSteadyRounds()
 	if rounds == 0 {
 		return in.NextMs()
@@ -114,18 +120,20 @@ func (in *Instance) nextVisitMs() float64 {
 }
 
 // earliestEndMs returns a lower bound for the end of the pass that completes after so many steady rounds. It assumes
-// that each pass that is not scheduled yet takes the least time that the latency model allows for its batch.
+// that each pass that is not scheduled yet takes the shortest time that the latency model allows for its batch.
 func (r *steadyRunner) earliestEndMs(t *timeline, pricer latency.Pricer, rounds int) float64 {
 	inFlight := t.inFlight()
 	if rounds < inFlight { // that pass is already scheduled, so its end is known
 		return t.passLog.End(t.numCompleted + rounds)
 	}
+
 	fromMs := t.endMs
 	passes := rounds - inFlight + 1
 	if t.pipeline != nil { // in a pipeline, passes overlap, and only those of one micro-batch wait for each other
 		fromMs = t.oldestEndMs()
 		passes = rounds / inFlight
 	}
+
 	minPassMs := pricer.Least(r.work).Ms() + t.passOverheadMs
 	// A product rounds differently from the clock's running sum, so the result is lowered a little to remain a bound.
 	ms := float64((fromMs + float64(float64(min(passes, maxEstimatedPasses))*minPassMs)) * (1 - roundingMargin))

@@ -12,20 +12,20 @@ import (
 
 // sharedStores is the tier of a pool's shared KV stores (docs/design/buckets.md 6.2).
 //
-// Each instance has a seat, and consecutive seats share a store. A new instance takes the first free seat,
-// so a successor finds what its predecessor has stored.
+// Each instance has a slot, and consecutive slots share a store. A new instance takes the first free slot, so a
+// successor finds what its predecessor has stored.
 type sharedStores struct {
 	StoreSetup
 	blocks          *kvcache.Stores
-	instanceBySlot  []int32      // by seat: the id of the instance that has or last had it
-	storeByInstance []int32      // by instance id: its store
-	links           linkSet      // one for each store
-	pendingWrites   []storeWrite // not applied yet
+	instanceBySlot  []int32 // the id of the instance that has or last had the slot
+	storeByInstance []int32
+	links           linkSet // one for each store
+	pendingWrites   []storeWrite
 	writeTracker    staleTracker // tracks the instances that may have written more blocks
 
 	// Prefetches from a store into the host memory (store_prefetch.go).
-	prefetchingByRow map[int32]delayedRequest // by row: requests in mid prefetch; dueMs is the delay that follows it
-	prefetchedByRow  map[int32]kvcache.Source // by row, until admission: what was read, beyond the rank's own blocks
+	prefetchingByRow map[int32]delayedRequest // requests in mid prefetch; dueMs is the delay that follows it
+	prefetchedByRow  map[int32]kvcache.Source // until admission: what was read, beyond the rank's own blocks
 	prefetchQueuedMs float64                  // when a prefetch was queued that no Start has seen, or +Inf
 
 	uses     []StoreUse
@@ -60,10 +60,10 @@ func newSharedStores(s *StoreSetup) *sharedStores {
 	}
 }
 
-// assignSlot gives the next instance a seat, and so its store. pool lists the instances by id, with nil for those that have
-// left. pool itself is nil at the start, when no seat can be free.
+// assignSlot gives the next instance a slot, and so its store. pool lists the instances by id, with nil for those that
+// have left. pool itself is nil at the start, when no slot can be free.
 func (s *sharedStores) assignSlot(pool []*Instance, ranks int32) {
-	slot := len(s.instanceBySlot) // a new seat, unless one is free
+	slot := len(s.instanceBySlot) // a new slot, unless one is free
 	if pool != nil {
 		slot = slices.IndexFunc(s.instanceBySlot, func(id int32) bool { return pool[id] == nil })
 	}
@@ -72,10 +72,11 @@ func (s *sharedStores) assignSlot(pool []*Instance, ranks int32) {
 		s.instanceBySlot = append(s.instanceBySlot, 0)
 	}
 	s.instanceBySlot[slot] = int32(len(s.storeByInstance))
+
 	sharedBy := cmp.Or(s.SharedBy, math.MaxInt)
 	store := slot / sharedBy
 	s.storeByInstance = append(s.storeByInstance, int32(store))
-	s.blocks.Enlarge(int32(store), s.capacityBlocks(slot%sharedBy+1)) // a store grows with its taken seats, and never shrinks
+	s.blocks.Enlarge(int32(store), s.capacityBlocks(slot%sharedBy+1)) // a store grows with its taken slots, and never shrinks
 	if store == len(s.uses) {
 		s.uses = append(s.uses, StoreUse{})
 	}
@@ -93,8 +94,8 @@ func (t *cacheTiers) queueStoreWrite(target int32, w storeWrite) {
 	}
 }
 
-// copyHitsToStore writes a prompt's GPU hits to the store, in a pool without a host memory. The hits may be the output of
-// an earlier request, which the connectors store only as part of a prompt (vLLM 0.35 mooncake_store/worker.py).
+// copyHitsToStore writes a prompt's GPU hits to the store, in a pool without a host memory. The hits may be the output
+// of an earlier request, which the connectors store only as part of a prompt (vLLM 0.35 mooncake_store/worker.py).
 func (t *cacheTiers) copyHitsToStore(target int32, e *engine.BlockEvent, atMs float64) {
 	if t.knownOutputs && !t.KeepsOutputs && t.HostBlocks == 0 { // with KeepsOutputs, the store already got that output
 		t.queueStoreWrite(target, storeWrite{atMs: atMs, hashes: e.Words, to: e.To, fillsOnly: true})
@@ -121,6 +122,7 @@ func (t *cacheTiers) applyWrites(untilMs float64) {
 	slices.SortStableFunc(s.pendingWrites, func(a, b storeWrite) int {
 		return cmp.Or(cmp.Compare(a.atMs, b.atMs), cmp.Compare(a.instance, b.instance))
 	})
+
 	numApplied := 0
 	for ; numApplied < len(s.pendingWrites) && s.pendingWrites[numApplied].atMs <= untilMs; numApplied++ {
 		w := &s.pendingWrites[numApplied]
@@ -180,10 +182,12 @@ func (b *Buckets) StoreUses(bucket int) []StoreUse {
 	if t == nil || t.stores == nil {
 		return nil
 	}
+
 	for _, in := range t.pool.liveInstances {
 		t.collectEvents(in)
 	}
 	t.applyWrites(math.Inf(1))
+
 	uses := slices.Clone(t.stores.uses)
 	for i := range uses {
 		uses[i].Used, uses[i].Size = t.stores.blocks.Blocks(int32(i))

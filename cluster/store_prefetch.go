@@ -15,13 +15,14 @@ import (
 // into the host memory before the engine gets the request. The request holds no GPU blocks meanwhile, and other
 // requests overtake it, as in SGLang's HiCache (prefetch_from_storage) and vLLM's secondary tiers.
 
-// beginPrefetch starts the prefetch of a request that has just been routed, and reports whether there is anything to read.
-// If so, the request is submitted delayMs after the read ends.
+// beginPrefetch starts the prefetch of a request that has just been routed, and reports whether there is anything to
+// read. If so, the request is submitted delayMs after the read ends.
 func (t *cacheTiers) beginPrefetch(in *Instance, r *routing.Request, e *engine.Request, delayMs, nowMs float64) bool {
 	prefetches := t != nil && t.stores != nil && t.HostBlocks > 0
 	if !prefetches || in.faults.isDown {
 		return false
 	}
+
 	delete(t.stores.prefetchedByRow, e.Row)
 	v := &t.pool.view
 	if v.request != r { // the request has waited in the router's queue, so the pool's view shows another prompt
@@ -30,6 +31,7 @@ func (t *cacheTiers) beginPrefetch(in *Instance, r *routing.Request, e *engine.R
 	if v.maxHitBlocks() == 0 {
 		return false
 	}
+
 	t.syncSharedStores(nowMs, nil)
 	t.blockTracker.markFresh(int(in.id), t.syncInstance(int(in.id), nowMs, nil)) // the instance's own blocks must be up to date too
 	target := in.targetOf(e.Rank)
@@ -38,14 +40,18 @@ func (t *cacheTiers) beginPrefetch(in *Instance, r *routing.Request, e *engine.R
 		t.stores.prefetchedByRow[e.Row] = kvcache.Source{From: source.From} // lets the admission skip a second lookup
 		return false
 	}
+
 	hashes := v.blockHashes()
-	if !t.packsHashes { // packed hashes are not one for each block, so they cannot be cut by index
+	// Keep only the hashes that the load needs. Packed hashes are not one for each block, so they cannot be cut by
+	// index.
+	if !t.packsHashes {
 		hashes = hashes[:source.From+source.Blocks]
 	}
 	l := &fetch.Load{
 		Row: e.Row, Target: target, Hashes: slices.Clone(hashes), Prefetch: true,
 		Sources: []kvcache.Source{source}, FromBlock: source.From, ToBlock: source.From + source.Blocks,
 	}
+
 	t.beginLoad(l, nowMs)
 	t.stores.prefetchQueuedMs = nowMs
 	t.stores.prefetchingByRow[e.Row] = delayedRequest{dueMs: delayMs, instance: in.id, request: *e}
@@ -73,6 +79,7 @@ func (t *cacheTiers) finishPrefetch(in *Instance, load *fetch.Load, nowMs float6
 	if moved > 0 && t.Wires.ResumeBlocks > 0 { // a model with sliding windows or Mamba states
 		t.metaStore.Resume(load.Target, load.Hashes, load.ToBlock, t.Wires.ResumeBlocks, nowMs)
 	}
+
 	row := t.ledger.Row(load.Row)
 	waitMs := nowMs - load.BeganMs
 	row.Tiers.LoadWaitMs += waitMs
@@ -85,6 +92,7 @@ func (t *cacheTiers) finishPrefetch(in *Instance, load *fetch.Load, nowMs float6
 	if waitMs > prefetchTimeoutMs(int(load.ToBlock-load.FromBlock)*t.BlockSize) {
 		s.uses[t.storeOf(load.Target)].SlowPrefetches++
 	}
+
 	delayed := s.prefetchingByRow[load.Row]
 	delete(s.prefetchingByRow, load.Row)
 	delayed.dueMs += nowMs // until here, dueMs was the delay that follows the read
@@ -112,11 +120,13 @@ func (t *cacheTiers) creditStore(row int32, counts *metrics.Tiers) {
 	if t == nil || t.stores == nil {
 		return
 	}
+
 	read := t.stores.prefetchedByRow[row]
 	delete(t.stores.prefetchedByRow, row)
 	if counts == nil {
 		return
 	}
+
 	// Blocks [0, L0) were on the GPU, and the L1 hits in the host memory lie in [L0, Found). Count the overlap of that
 	// range with the prefetched blocks.
 	n := min(counts.L1, min(read.From+read.Blocks, counts.Found())-max(read.From, counts.L0))

@@ -34,30 +34,30 @@ type TierSettings struct {
 // canLoad reports whether requests may wait for loads.
 func (s *TierSettings) canLoad() bool { return s.HostBlocks > 0 || s.Store != nil || s.Remote }
 
-// cacheTiers holds a pool's cache state beyond the engines: the meta store, which says what each target holds in its GPU
-// and host memory, the shared stores, and the transfers between them.
+// cacheTiers holds a pool's cache state beyond the engines: the meta store, which says what each target holds in its
+// GPU and host memory, the shared stores, and the transfers between them.
 //
 // It learns of the GPU caches from the engines' block events. Instances advance lazily, so a reader must first sync the
 // instances that its answer depends on (tiers_sync.go).
 type cacheTiers struct {
 	TierSettings
-	metaStore                   *kvcache.Directory // the meta store, with the host memories
+	metaStore                   *kvcache.Directory // includes the host memories
 	stores                      *sharedStores      // nil without a store
 	network                     *fetch.Network
 	pool                        *Cluster
-	dpSize                      int32 // per instance; the directory and the lanes are indexed by target
+	dpSize                      int32 // ranks per instance; the meta store and the lanes are indexed by target
 	ledger                      *metrics.Ledger
 	predictPrefillMs            func(tokens int64) (float64, bool)
-	loadByRow                   map[int32]*fetch.Load // by row
-	blockObserver               BlockObserver         // may be nil
-	eventIndex                  *eventIndex           // nil unless the placement subscribes to KV events
-	packsHashes                 bool                  // block hashes are in the form [token.Packed]; see pack
-	otherIndexes                []*kvcache.Directory  // further indexes that need the same form; see share
-	blockTracker, promptTracker staleTracker          // the instances that syncAllBlocks and syncPromptBlocks must visit
-	err                         error                 // an error that arose while an instance was synced
-	hasDelayedView              bool                  // the global router sees the meta store with a delay
-	knownOutputs                bool                  // some output's tokens are known, so prompts may hit generated blocks
-	eventsOnly                  bool                  // the meta store is unused; blocks are watched only for KV events
+	loadByRow                   map[int32]*fetch.Load
+	blockObserver               BlockObserver        // may be nil
+	eventIndex                  *eventIndex          // nil unless the placement subscribes to KV events
+	packsHashes                 bool                 // block hashes are in the form [token.Packed]; see usePackedHashes
+	otherIndexes                []*kvcache.Directory // further indexes that need the same form; see shareHashFormat
+	blockTracker, promptTracker staleTracker         // the instances that syncAllBlocks and syncPromptBlocks must visit
+	err                         error                // an error that arose while an instance was synced
+	hasDelayedView              bool                 // the global router sees the meta store with a delay
+	knownOutputs                bool                 // some output's tokens are known, so prompts may hit generated blocks
+	eventsOnly                  bool                 // the meta store is unused; blocks are watched only for KV events
 }
 
 func newCacheTiers(c *Cluster, s *Setup) (*cacheTiers, error) {
@@ -68,12 +68,14 @@ func newCacheTiers(c *Cluster, s *Setup) (*cacheTiers, error) {
 		metaStore:    kvcache.NewDirectory(len(instances)*ranks, s.Tiers.HostBlocks, s.Tiers.Visibility),
 		pool:         c, dpSize: int32(ranks), ledger: s.Ledger, predictPrefillMs: s.Price, loadByRow: map[int32]*fetch.Load{}, blockObserver: s.Blocks,
 	}
+
 	if t.Store != nil {
 		t.stores = newSharedStores(t.Store)
 		for range instances {
 			t.stores.assignSlot(nil, t.dpSize)
 		}
 	}
+
 	t.network = t.newNetwork(len(instances)*ranks, s.Transfers)
 	for _, in := range instances {
 		if err := t.attach(in); err != nil {
@@ -94,6 +96,7 @@ func (t *cacheTiers) attach(in *Instance) error {
 			p.Pack()
 			t.usePackedHashes()
 		}
+
 		in.tiers = t
 		in.blockFeed.ranks = append(in.blockFeed.ranks, rank)
 		rank.Attach(&lowerTiers{tiers: t, instance: in, rank: int32(i), finder: kvcache.Finder{
@@ -106,8 +109,8 @@ func (t *cacheTiers) attach(in *Instance) error {
 	return nil
 }
 
-// usePackedHashes switches all indexes from one hash for each block to the shorter [token.Packed] form. SGLang's engine uses that
-// form, because its blocks can be single tokens. pack must be called before any index holds a block.
+// usePackedHashes switches all indexes from one hash for each block to the shorter [token.Packed] form. SGLang's engine
+// uses that form, because its blocks can be single tokens. It must be called before any index holds a block.
 func (t *cacheTiers) usePackedHashes() {
 	t.packsHashes = true
 	t.metaStore.Pack()
@@ -172,6 +175,7 @@ func (t *cacheTiers) applyEvent(in *Instance, event *engine.BlockEvent, atMs flo
 		}
 		return
 	}
+
 	if t.blockObserver != nil {
 		t.blockObserver(in, event, atMs)
 	}
@@ -179,6 +183,7 @@ func (t *cacheTiers) applyEvent(in *Instance, event *engine.BlockEvent, atMs flo
 	if t.eventsOnly {
 		return
 	}
+
 	switch target := in.targetOf(event.Rank); event.Kind {
 	case engine.Stored:
 		t.metaStore.Store(target, event.Words, event.From, event.To, atMs)           // the GPU has the blocks
@@ -206,8 +211,8 @@ func (t *cacheTiers) offloadEnd(e *engine.BlockEvent) int32 {
 	return min(e.To, e.Prompt)
 }
 
-// copyHitsToHost copies to the host memory, and to the store, those of a prompt's first n blocks that the host lacks. These
-// may be the output of an earlier request, which vLLM offloads only as part of a prompt
+// copyHitsToHost copies to the host memory, and to the store, those of a prompt's first n blocks that the host lacks.
+// These may be the output of an earlier request, which vLLM offloads only as part of a prompt
 // (offloading/store_triggers/on_compute.py).
 func (t *cacheTiers) copyHitsToHost(target int32, hashes []uint64, n int32, atMs float64) {
 	if t.KeepsHits && t.knownOutputs {

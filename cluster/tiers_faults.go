@@ -9,8 +9,8 @@ func (t *cacheTiers) grow() {
 	}
 }
 
-// wipeInstance discards an instance's blocks and aborts its transfers, as a crash does. The indexes go on listing the blocks
-// until forget is called, because the router has not noticed yet.
+// wipeInstance discards an instance's blocks and aborts its transfers, as a crash does. The indexes go on listing the
+// blocks until removeFromIndexes is called, because the router has not noticed yet.
 func (t *cacheTiers) wipeInstance(in *Instance, nowMs float64) {
 	for row, l := range t.loadByRow {
 		if in.hasTarget(l.Target) {
@@ -18,6 +18,7 @@ func (t *cacheTiers) wipeInstance(in *Instance, nowMs float64) {
 		}
 	}
 	t.network.Abort(in.hasTarget, nowMs)
+
 	if t.eventIndex != nil {
 		t.eventIndex.deliverEvents(in, nowMs)
 	}

@@ -13,8 +13,8 @@ import (
 // A load brings cached blocks from a lower tier into a rank's GPU memory while its request waits outside the batch.
 // A request's row counts its blocks by where they were found: L0 is the GPU memory, and L1 the host memory.
 
-// beginLoad queues a load. The blocks that it reads from the host memory are pinned until it ends, and those from a store
-// are marked as recently used.
+// beginLoad queues a load. The blocks that it reads from the host memory are pinned until it ends, and those from a
+// store are marked as recently used.
 func (t *cacheTiers) beginLoad(l *fetch.Load, nowMs float64) {
 	t.loadByRow[l.Row] = l
 	t.pin(l)
@@ -37,8 +37,8 @@ func (t *cacheTiers) cancelLoad(row int32) {
 	l.Cancelled = true
 }
 
-// blockSharer is a rank in which a loading request can free the blocks that it has allocated, and share copies that have
-// reached the GPU meanwhile.
+// blockSharer is a rank in which a loading request can free the blocks that it has allocated, and share copies that
+// have reached the GPU meanwhile.
 type blockSharer interface{ Share(row, blocks int32) }
 
 // finishLoad completes a load whose last transfer has ended, as vLLM's Scheduler._update_waiting_for_remote_kv
@@ -47,6 +47,7 @@ func (t *cacheTiers) finishLoad(load *fetch.Load, nowMs float64) {
 	if load.Cancelled {
 		return
 	}
+
 	in := t.pool.instances[load.Target/t.dpSize]
 	in.AdvanceTo(nowMs) // the instance keeps the error
 	delete(t.loadByRow, load.Row)
@@ -54,12 +55,16 @@ func (t *cacheTiers) finishLoad(load *fetch.Load, nowMs float64) {
 		t.finishPrefetch(in, load, nowMs)
 		return
 	}
+
 	t.unpin(load)
 	rank := in.blockFeed.ranks[load.Target%t.dpSize]
-	if r, ok := rank.(blockSharer); ok && load.Skipped != nil { // some blocks were not moved, because the GPU had got them
+
+	// If the GPU got some of the blocks meanwhile, they were not moved, and the request shares those copies.
+	if r, ok := rank.(blockSharer); ok && load.Skipped != nil {
 		r.Share(load.Row, load.ToBlock)
 	}
 	rank.Loaded(load.Row, load.ToBlock)
+
 	in.plan.drop()
 	t.publishLoaded(in, load, nowMs)
 	t.recordLoad(load, nowMs-load.BeganMs)
@@ -74,6 +79,7 @@ func (t *cacheTiers) publishLoaded(in *Instance, l *fetch.Load, nowMs float64) {
 		Kind: engine.Stored, Words: l.Hashes, From: l.FromBlock, To: l.ToBlock,
 		Pass: in.timeline.numScheduled, Rank: l.Target % t.dpSize,
 	})
+
 	for _, s := range slices.Backward(l.Sources) {
 		to := min(s.From+s.Blocks, l.ToBlock)
 		if s.Tier() > tier.Host { // the tiers are ordered Device, Host, Store, Remote
@@ -95,6 +101,7 @@ func (t *cacheTiers) recordLoad(l *fetch.Load, waitMs float64) {
 		row.Tiers.ReloadWaitMs += waitMs
 		return
 	}
+
 	initTierCounts(&row.Tiers, l.FromBlock)
 	for i, s := range l.Sources {
 		loaded, skipped := l.Got(i)
@@ -110,6 +117,7 @@ func (t *cacheTiers) recordAdmission(rowID int32, row *metrics.Row, blockSize in
 		t.creditStore(rowID, nil)
 		return
 	}
+
 	if counts.L0 < 0 { // recordLoad has not set the counts, so all hits were on the GPU
 		initTierCounts(counts, row.CachedTokens/blockSize)
 	}
@@ -126,12 +134,13 @@ func initTierCounts(t *metrics.Tiers, hits int32) {
 }
 
 // alreadyArrived counts the leading blocks of a source that need no transfer, because they have reached the target's
-// GPU since the load began. For a prefetch, the host memory counts too. decided says that the instances have scheduled
-// at nowMs.
+// GPU since the load began. For a prefetch, the host memory counts too. afterScheduling says that the instances have
+// scheduled at nowMs.
 func (t *cacheTiers) alreadyArrived(l *fetch.Load, s kvcache.Source, nowMs float64, afterScheduling bool) int32 {
 	if t.Wires.SeparateLoads {
 		return 0
 	}
+
 	in := t.pool.instances[l.Target/t.dpSize]
 	t.syncBlocks(in, nowMs, afterScheduling) // the instance keeps the error
 	t.pool.needsPoll.add(int(in.id))

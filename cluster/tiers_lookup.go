@@ -30,6 +30,7 @@ func (l *lowerTiers) Find(row int32, hashes []uint64, from, limit int32) int32 {
 	if !l.tiers.canLoad() {
 		return 0
 	}
+
 	l.tiers.collectEvents(l.instance)
 	if l.tiers.Remote { // without fetches between instances, only this instance's blocks matter
 		l.tiers.syncPromptBlocks(l.instance.timeline.nowMs, l.instance)
@@ -41,6 +42,7 @@ func (l *lowerTiers) Find(row int32, hashes []uint64, from, limit int32) int32 {
 		l.tiers.syncAllBlocks(l.instance.timeline.nowMs, l.instance)
 		l.sources = l.tiers.metaStore.Find(l.sources[:0], &l.finder, hashes, from, limit, l.instance.timeline.nowMs)
 	}
+
 	if l.needsStoreLookup(row, from) {
 		l.tiers.syncSharedStores(l.instance.timeline.nowMs, l.instance)
 		l.locateSources(hashes, from, limit)
@@ -49,6 +51,7 @@ func (l *lowerTiers) Find(row int32, hashes []uint64, from, limit int32) int32 {
 		l.instance.err = l.tiers.err
 		return 0
 	}
+
 	// With sliding windows or Mamba states, a hit can end only at a resume point, where those are cached too.
 	if uncutEnd := endOf(l.sources); l.tiers.Wires.ResumeBlocks > 0 {
 		l.keepResumable(hashes)
@@ -58,12 +61,14 @@ func (l *lowerTiers) Find(row int32, hashes []uint64, from, limit int32) int32 {
 			l.unresumableEnd = uncutEnd
 		}
 	}
+
 	if l.tiers.Cheaper { // load_policy: cheaper
 		l.sources = l.sources[:l.numCheaperSources()]
 		if l.tiers.Wires.ResumeBlocks > 0 {
 			l.keepResumable(hashes)
 		}
 	}
+
 	if len(l.sources) == 0 {
 		return 0
 	}
@@ -74,14 +79,15 @@ func (l *lowerTiers) Find(row int32, hashes []uint64, from, limit int32) int32 {
 // freshLookupMs is how long after a request's submission the store lookup of its prefetch is still trusted.
 const freshLookupMs = 1000
 
-// needsStoreLookup reports whether an admission must look at the shared store. It need not if the request's prefetch has just
-// looked, and the GPU and host memory still have all blocks that were found then. With sliding windows, Mamba states or
-// fetches from other instances, an admission always looks.
+// needsStoreLookup reports whether an admission must look at the shared store. It need not if the request's prefetch
+// has just looked, and the GPU and host memory still have all blocks that were found then. With sliding windows, Mamba
+// states or fetches from other instances, an admission always looks.
 func (l *lowerTiers) needsStoreLookup(row, from int32) bool {
 	t := l.tiers
 	if t.stores == nil {
 		return false
 	}
+
 	prefetch, lookedUp := t.stores.prefetchedByRow[row]
 	fresh := lookedUp && l.instance.timeline.nowMs-t.ledger.Row(row).SubmitMs < freshLookupMs
 	if len(l.sources) > 0 && l.sources[0].Host {
@@ -91,8 +97,8 @@ func (l *lowerTiers) needsStoreLookup(row, from int32) bool {
 	return !fresh || lostBlocks || t.Wires.ResumeBlocks > 0 || t.Remote
 }
 
-// locateSources lists the sources of blocks [from, limit) of hashes, up to the first block that has none. For each run of
-// blocks it prefers the host memory, then the store, then another instance.
+// locateSources lists the sources of blocks [from, limit) of hashes, up to the first block that has none. For each run
+// of blocks it prefers the host memory, then the store, then another instance.
 func (l *lowerTiers) locateSources(hashes []uint64, from, limit int32) {
 	t := l.tiers
 	l.sources = l.sources[:0]
@@ -107,6 +113,7 @@ func (l *lowerTiers) locateSources(hashes []uint64, from, limit int32) {
 				next = stored
 			}
 		}
+
 		if next.Blocks == 0 {
 			return
 		}
@@ -154,7 +161,7 @@ func endOf(sources []kvcache.Source) int32 {
 // Unresumable implements [engine.Brancher].
 func (l *lowerTiers) Unresumable() int32 { return l.unresumableEnd }
 
-// numCheaperSources counts the leading runs that are faster to load than to compute.
+// numCheaperSources counts the leading sources that are faster to load than to compute.
 func (l *lowerTiers) numCheaperSources() int {
 	for i, s := range l.sources {
 		if !l.tiers.beatsComputing(l.tiers.loadMs(s), s.Blocks) {
@@ -192,6 +199,7 @@ func (l *lowerTiers) LoadInPass() bool {
 	if len(l.sources) > 1 || l.sources[0].Tier() != tier.Host {
 		return false
 	}
+
 	load := l.plannedLoad
 	in := l.instance
 	load.Sources = l.sources
@@ -202,6 +210,7 @@ func (l *lowerTiers) LoadInPass() bool {
 	if started := l.tiers.network.Started; started != nil {
 		started(&move)
 	}
+
 	l.tiers.publishLoaded(in, load, in.timeline.nowMs)
 	l.tiers.recordLoad(load, 0) // the request has not waited outside the batch
 	return true

@@ -51,18 +51,21 @@ func (t *cacheTiers) collectEvents(in *Instance) {
 	}
 }
 
-// collectEventsSince applies the pending block events of an instance, and gives each its time. A block is cached when its
-// pass ends, and evicted when the pass that needs its room is scheduled. first is the earliest pass whose evictions may
-// be pending, and firstMs is when that pass was scheduled.
+// collectEventsSince applies the pending block events of an instance, and gives each its time. A block is cached when
+// its pass ends, and evicted when the pass that needs its room is scheduled. firstPass is the earliest pass whose
+// evictions may be pending, and firstMs is when that pass was scheduled.
 func (t *cacheTiers) collectEventsSince(in *Instance, firstPass int, firstMs float64) {
 	if t == nil {
 		return
 	}
+
 	events := in.blockFeed.flush()
 	mayMerge := t.ignoresEvictionTimes()
 	completed := in.timeline.numScheduled - in.timeline.maxInFlight // the passes before this one have ended
 	for i := range events {
 		e := &events[i]
+
+		// Merge an eviction into the next event if that one evicts the adjacent blocks.
 		if mayMerge && i+1 < len(events) {
 			next := &events[i+1]
 			if next.Pass < completed && extendsEviction(next, e) {
@@ -70,6 +73,7 @@ func (t *cacheTiers) collectEventsSince(in *Instance, firstPass int, firstMs flo
 				continue
 			}
 		}
+
 		atMs := firstMs
 		switch {
 		case e.Kind == engine.Stored:
@@ -110,7 +114,8 @@ func (t *cacheTiers) markStale(i int) {
 	}
 }
 
-// syncInstancePrompts is syncInstance, but returns a later time if the instance only decodes: when its batch may next change.
+// syncInstancePrompts is syncInstance, but returns a later time if the instance only decodes: when its batch may next
+// change.
 func (t *cacheTiers) syncInstancePrompts(i int, nowMs float64, asker *Instance) (untilMs float64) {
 	untilMs = t.syncInstance(i, nowMs, asker)
 	t.blockTracker.markFresh(i, untilMs)
@@ -129,11 +134,13 @@ func (t *cacheTiers) syncInstance(i int, nowMs float64, asker *Instance) (untilM
 	case asker: // the asker is in mid scheduling, and must be read again next time
 		return math.Inf(-1)
 	}
+
 	t.err = cmp.Or(t.err, t.syncBlocks(in, nowMs, asker != nil && in.id < asker.id))
 	t.pool.needsPoll.add(i)
 	if in.timeline.schedulerDue { // a pass has just ended, so it must schedule in this round
 		t.pool.markChanged(i)
 	}
+
 	untilMs = t.eventIndex.deliverAndPeek(in, nowMs)
 	// Any pass may change an index if prompts can hit generated blocks, or if KV events are pending. Otherwise only a
 	// pass that takes another block can.
@@ -143,9 +150,9 @@ func (t *cacheTiers) syncInstance(i int, nowMs float64, asker *Instance) (untilM
 	return in.sameBlocksUntilMs()
 }
 
-// syncBlocks advances an instance to nowMs and collects its block events. If decided is set, it also lets the instance
-// schedule at nowMs. An instance that has already scheduled at nowMs is not advanced again: that would complete a pass
-// of zero length, which must end only in the instant's next round.
+// syncBlocks advances an instance to nowMs and collects its block events. If alsoSchedule is set, it also lets the
+// instance schedule at nowMs. An instance that has already scheduled at nowMs is not advanced again: that would
+// complete a pass of zero length, which must end only in the instant's next round.
 func (t *cacheTiers) syncBlocks(in *Instance, nowMs float64, alsoSchedule bool) error {
 	var err error
 	if in.timeline.nowMs < nowMs || in.timeline.schedulerDue {
@@ -166,6 +173,7 @@ func (t *cacheTiers) longestPrefix(prefix []int32, hashes []uint64, limit int32,
 	if poolPrefix == 0 {
 		return 0
 	}
+
 	// Without fetches between instances, only the target with the longest prefix counts. A further sync can only reveal
 	// evictions and shorten prefixes. So if that target keeps its length, the other instances need no sync.
 	if !t.Remote {
@@ -175,12 +183,14 @@ func (t *cacheTiers) longestPrefix(prefix []int32, hashes []uint64, limit int32,
 		if t.blockTracker.isFresh(i, nowMs) {
 			return longest
 		}
+
 		t.blockTracker.markFresh(i, t.syncInstance(i, nowMs, nil))
 		t.metaStore.Prefix(prefix, hashes, limit, nowMs)
 		if prefix[holder] == longest {
 			return longest
 		}
 	}
+
 	t.syncAllBlocks(nowMs, nil)
 	poolPrefix = t.metaStore.Prefix(prefix, hashes, limit, nowMs)
 	if t.Remote {

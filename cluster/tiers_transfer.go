@@ -31,7 +31,7 @@ type Transfer struct {
 	EndMs         float64
 }
 
-// newNetwork gives each tier its route. started, if set, is called for each transfer that starts.
+// newNetwork gives each tier its route. onStart, if set, is called for each transfer that starts.
 func (t *cacheTiers) newNetwork(targets int, onStart func(*Transfer)) *fetch.Network {
 	w := &t.Wires
 	network := &fetch.Network{BlockBytes: w.BlockBytes, Extra: w.ResumeBlocks, HangEndMs: t.hangEndMs, Arrived: t.alreadyArrived}
@@ -40,6 +40,7 @@ func (t *cacheTiers) newNetwork(targets int, onStart func(*Transfer)) *fetch.Net
 	if t.stores != nil {
 		network.Routes[tier.Store] = t.storeRoute()
 	}
+
 	if onStart != nil {
 		network.Started = func(m *fetch.Move) {
 			onStart(&Transfer{
@@ -48,6 +49,7 @@ func (t *cacheTiers) newNetwork(targets int, onStart func(*Transfer)) *fetch.Net
 			})
 		}
 	}
+
 	network.Grow(targets)
 	return network
 }

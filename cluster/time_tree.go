@@ -23,7 +23,8 @@ func (s idSet) remove(i int) {
 	}
 }
 
-// firstFrom returns the first member that is at least i, or −1. A loop over it also sees the higher ids that the loop adds.
+// firstFrom returns the first member that is at least i, or −1. A loop over it also sees the higher ids that the loop
+// adds.
 func (s idSet) firstFrom(i int) int {
 	mask := ^uint64(0) << (i & 63) // hides the ids below i in the first word
 	for word := i >> 6; word < len(s); word++ {
@@ -58,6 +59,7 @@ func (a *timeTree) set(i int, ms float64) {
 	if i >= len(*a)/2 {
 		a.grow(i)
 	}
+
 	tree := *a
 	for n := len(tree)/2 + i; n > 0 && tree[n] != ms; n /= 2 {
 		tree[n] = ms
@@ -104,7 +106,7 @@ type staleTracker struct {
 	untilMs    timeTree // by instance: when its last reading expires
 }
 
-// refreshStale calls look for each stale instance, in the order of their ids. look returns until when its reading holds.
+// refreshStale calls read for each stale instance, in the order of their ids. read returns when its reading expires.
 func (w *staleTracker) refreshStale(nowMs float64, read func(i int) (untilMs float64)) {
 	w.untilMs.collectDue(nowMs, &w.changedIDs)
 	for i := w.changedIDs.firstFrom(0); i >= 0; i = w.changedIDs.firstFrom(i + 1) {
@@ -112,13 +114,13 @@ func (w *staleTracker) refreshStale(nowMs float64, read func(i int) (untilMs flo
 	}
 }
 
-// markFresh records a look at an instance.
+// markFresh records a reading of an instance.
 func (w *staleTracker) markFresh(i int, untilMs float64) {
 	w.untilMs.set(i, untilMs)
 	w.changedIDs.remove(i)
 }
 
-// isFresh reports whether the last look at an instance still holds.
+// isFresh reports whether the last reading of an instance still holds.
 func (w *staleTracker) isFresh(i int, nowMs float64) bool {
 	return !w.changedIDs.has(i) && nowMs < w.untilMs.at(i)
 }

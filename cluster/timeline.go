@@ -9,13 +9,13 @@ import (
 
 // timeline is an instance's clock, and says when each of its passes runs. It knows nothing of requests.
 //
-// Passes [0, completed) have had their results applied, and [completed, scheduled) are in flight. They run
-// back to back, so pass i + depth is scheduled when pass i ends, unless the engine has nothing to do.
+// Passes [0, numCompleted) have had their results applied, and [numCompleted, numScheduled) are in flight. They run
+// back to back, so pass i + maxInFlight is scheduled when pass i ends, unless the engine has nothing to do.
 type timeline struct {
 	nowMs        float64 // time of the last event
 	schedulerDue bool    // the scheduler must run at nowMs
 
-	maxInFlight     int // the most passes in flight
+	maxInFlight     int
 	numScheduled    int
 	numCompleted    int
 	afterLastSingle int             // the pass after the last one that was added singly; later ones are stretches
@@ -93,13 +93,14 @@ func (t *timeline) addPass(cost latency.Duration, continued int) (startMs float6
 	} else { // passes overlap in a pipeline, but startMs shows each as starting no earlier than the end of the last
 		t.endMs = t.pipeline.add(max(t.nowMs, t.hangEndMs), t.passEndMs(0, cost), lastMs)
 	}
+
 	t.passLog.Append(t.endMs, int32(continued))
 	t.numScheduled++
 	t.afterLastSingle = t.numScheduled
 	return startMs
 }
 
-// addStretch appends planned passes, after a call of occupy. More than depth passes may then be in flight,
+// addStretch appends planned passes, after a call of markBusy. More than maxInFlight passes may then be in flight,
 // and the caller must complete the surplus.
 func (t *timeline) addStretch(ends []float64, continued int) {
 	t.passLog.Extend(ends, int32(continued))
@@ -128,6 +129,7 @@ func (t *timeline) toEndTimes(startMs float64, passes []float64) {
 		}
 		return
 	}
+
 	// The fast path without slowdown or overhead gives the same bits with one addition for each pass.
 	for i, ms := range passes {
 		endMs += ms
@@ -163,7 +165,7 @@ func (t *timeline) busyUntil(nowMs float64) float64 {
 // busyMeter measures how busy a timeline is from one reading to the next.
 type busyMeter struct{ atMs, busyMs float64 }
 
-// read returns the busy share of the time since the last reading.
+// read returns the busy fraction of the time since the last reading.
 func (m *busyMeter) read(t *timeline, nowMs float64) (fraction float64) {
 	busyMs := t.busyUntil(nowMs)
 	if nowMs > m.atMs {

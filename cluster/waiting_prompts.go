@@ -17,6 +17,7 @@ func (in *Instance) noteWaiting(row int32, p waitingPrompt) {
 	if !in.lifecycle.hasScaler() {
 		return
 	}
+
 	if w.byRow == nil {
 		w.byRow = map[int32]waitingPrompt{}
 	}

@@ -32,7 +32,7 @@ func (s *Sources) AddFiles(paths ...string) error {
 	return nil
 }
 
-// pipeAdvice follows the refusal of a pipe that may hold a trace.
+// pipeAdvice follows the error about a pipe that may hold a trace.
 const pipeAdvice = "Put --trace before a pipe that holds a trace, since a pipe is otherwise read as a configuration."
 
 // isPipe reports whether path names something that can be read only once.
@@ -54,6 +54,7 @@ var (
 func isConfiguration(path string) bool {
 	extension := strings.ToLower(filepath.Ext(path))
 	isYAML := extension == ".yaml" || extension == ".yml"
+
 	info, err := os.Stat(path)
 	switch {
 	case path == "-" || slices.Contains([]string{".csv", ".tsv", ".jsonl", ".ndjson", ".gz", ".zst", ".parquet"}, extension):
@@ -65,6 +66,8 @@ func isConfiguration(path string) bool {
 	case !info.Mode().IsRegular(): // reading a pipe would consume it
 		return true
 	}
+
+	// A run.json counts even if it cannot be read here.
 	text, err := readFile(path)
 	if err != nil || isYAML {
 		return isYAML && !traceV2.Match(text) || filepath.Base(path) == rundir.InfoFile
@@ -77,6 +80,7 @@ func startsLikeConfiguration(text []byte) bool {
 	if m == nil {
 		return false
 	}
+
 	isFirstKey := func(k keys.Key) bool { return k.Path == string(m[1]) }
 	return len(m[1]) == 0 || strings.Contains(string(text), `"`+rundir.InfoSchema+`"`) ||
 		slices.ContainsFunc(keys.Walk(Defaults()), isFirstKey)

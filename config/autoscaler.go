@@ -90,7 +90,8 @@ const fixedFleetNote = "An autoscaler controls the number of servers (%s), but t
 // isAutoscalerNote reports whether the notes under a key are those of [fleetReader.readAutoscaler].
 func isAutoscalerNote(key string) bool { return strings.HasSuffix(key, ".scaling.policy") }
 
-// hasAutoscaler reports whether a pool to which policyKey applies has an autoscaler. [scalingPolicyKey] applies to all pools.
+// hasAutoscaler reports whether a pool to which policyKey applies has an autoscaler. [scalingPolicyKey] applies to all
+// pools.
 func hasAutoscaler(pools []*pool, policyKey string) bool {
 	return slices.ContainsFunc(pools, func(p *pool) bool {
 		keyApplies := policyKey == scalingPolicyKey || policyKey == p.sectionKey()+".scaling.policy"

@@ -54,15 +54,19 @@ func (b *Base) With(set ...keys.Assignment) (*Base, error) {
 	next := b.clone()
 	c := next.config
 	for _, a := range set {
+		// A snapshot of the origins later shows which keys an assignment from a file has set.
 		before := c.keyTracker
 		if a.File() != "" {
 			before = before.Fork(c)
 		}
+
 		path := c.keyTracker.Apply(a)
 		c.serverSync().yieldToKey(path, true)
 		if a.File() == "" {
 			continue
 		}
+
+		// Paths in the keys that this assignment has set are relative to its file.
 		c.anchorPaths(func(key string) string {
 			oldOrigin, _ := before.Written(key)
 			if newOrigin, _ := c.keyTracker.Written(key); newOrigin != oldOrigin {
@@ -71,6 +75,7 @@ func (b *Base) With(set ...keys.Assignment) (*Base, error) {
 			return ""
 		})
 	}
+
 	c.applyDescriptions()
 	return next, c.keyTracker.Err()
 }
@@ -119,6 +124,7 @@ func (b *Base) Fixes(key string) bool {
 	if !b.Mentions(key) || c.isFromServer(key) {
 		return false
 	}
+
 	within := func(other string) bool { return keys.Within(other, key) }
 	return c.storedRun == nil || slices.ContainsFunc(slices.Concat(c.keyTracker.Overrides(), keys.Diff(new(Defaults()), c)), within)
 }
@@ -158,12 +164,15 @@ func (b *Base) Changes(earlier *Base) []keys.Leaf {
 func (b *Base) Leaves() []keys.Leaf {
 	return slices.DeleteFunc(b.config.keyTracker.Leaves(), func(l keys.Leaf) bool {
 		defaultValue, known := keys.Lookup(new(Defaults()), l.Path)
+
+		// A default value still counts if it replaces a server's flag, a version's default or a derived value.
 		replacesFlag := slices.ContainsFunc(b.config.userServers.Overridden, func(key string) bool { return keys.Within(key, l.Path) })
 		replacesVersion := l.Path == deploy.AsyncKey &&
 			(support.IsSerial(b.config.userServers.Version, "") || support.IsSerial("", b.config.Latency.Engine))
 		if b.config.storedRun == nil || !known || replacesFlag || replacesVersion || slices.Contains(derivableKeys, l.Path) || b.config.isHostRate(l.Path) {
 			return false
 		}
+
 		value, _ := json.Marshal(defaultValue.Interface())
 		return string(value) == string(l.Value)
 	})
@@ -188,6 +197,7 @@ func (b *Base) OpenTrace() (trace.Trace, error) {
 	if err := c.Trace.Validate(); err != nil {
 		return nil, c.locateErrors(invalid.In("trace", err))
 	}
+
 	before := c.Trace
 	t, err := c.openTrace()
 	for _, key := range keys.Diff(before, c.Trace) {
@@ -232,10 +242,13 @@ func (p Point) Identity(content func(path string) (string, error)) (text []byte,
 			return nil, fmt.Errorf("%s: %w", f.key, err)
 		}
 	}
+
 	var identity any = &c
 	if p.loader.FactorOnly {
 		identity = map[string]*Config{"without_terms": &c}
 	}
+
+	// Facts about the servers affect a run although no key holds them.
 	for _, p := range p.pools() {
 		if facts := p.deployment().Facts; !reflect.ValueOf(facts).IsZero() {
 			identity = []any{identity, facts}

@@ -20,13 +20,14 @@ const (
 	storeRateKey = "cluster.cache.l1_store_gbps"
 )
 
-// deriveHostRates fills in the rates of a host memory that the user has left open. If the pools differ,
+// deriveHostRates fills in the rates of a host memory that the user has not set. If the pools differ,
 // the configuration shows the first one's.
 func (c *Config) deriveHostRates() {
 	cache, pools := &c.Cluster.Cache, c.pools()
 	if !cache.Host() || len(pools) == 0 {
 		return
 	}
+
 	if !c.isSet(hostRateKey) {
 		cache.L1GBps = cmp.Or(setting.Rate(pools[0].deployment().HostGBps()), cache.L1GBps)
 	}
@@ -58,6 +59,7 @@ func (s serverKeySync) resizeHostCache(assignedKey string) {
 	if !s.config.isSet(tunable.HostGiB) || !s.config.isFromServer(tunable.HostGiB) {
 		return
 	}
+
 	gib := s.fleet.Pools[0].Command().HostGiBPerGPU()
 	for _, key := range parallelKeys {
 		if prefillKey := poolKey(servercmd.Prefill, key); s.config.keyTracker.Wrote(prefillKey) {
@@ -95,12 +97,16 @@ func (c *Config) CacheTiers() (tiers []CacheTier, bytesPerToken float64) {
 		if p.role == metrics.DecodePool { // only prefill looks up prefixes
 			continue
 		}
+
 		e := &p.deployment().Engine
 		gpuTokens := e.Layout.Tokens(e.NumGPUBlocks*e.DPSize, e.BlockSize)
 		hostTokens := p.hostBlocks() * e.DPSize * e.BlockSize
+
+		// A write-back tier adds to the GPU's capacity, while a write-through tier duplicates the GPU's blocks.
 		if c.Cluster.Cache.WritesBack() {
 			hostTokens += gpuTokens
 		}
+
 		firstInstanceTokens = cmp.Or(firstInstanceTokens, gpuTokens)
 		l0Tokens += p.numInstances * gpuTokens
 		tokensWithL1 += p.numInstances * max(gpuTokens, hostTokens)
@@ -109,6 +115,7 @@ func (c *Config) CacheTiers() (tiers []CacheTier, bytesPerToken float64) {
 			bytesPerToken = cmp.Or(bytesPerToken, *e.KVCacheBytesPerToken)
 		}
 	}
+
 	tiers = []CacheTier{{"L0 of one instance", firstInstanceTokens}, {"L0 of all instances", l0Tokens}}
 	if c.Cluster.Cache.Host() {
 		tiers = append(tiers, CacheTier{"with L1", tokensWithL1})
@@ -139,6 +146,7 @@ func (p *pool) storeTokens() int {
 	if !s.On() {
 		return 0
 	}
+
 	baseBlocks, perInstance := run.StoreBlocks(p.deployment(), s)
 	stores := math.Ceil(float64(p.numInstances) / float64(*cmp.Or(s.SharedBy, &p.numInstances)))
 	blocks := float64(stores*baseBlocks) + float64(float64(p.numInstances)*perInstance)

@@ -69,6 +69,7 @@ func (c *Cluster) resolve() error {
 	default:
 		cluster.CheckInstances(&p, "num_instances", *c.NumInstances)
 	}
+
 	p.Under("router", c.Router.Validate())
 	p.Under("global_router", c.GlobalRouter.Validate())
 	p.Under("meta_store", c.MetaStore.Validate())
@@ -77,8 +78,7 @@ func (c *Cluster) resolve() error {
 	return p.Err()
 }
 
-// checkCluster reports settings that conflict with the cluster. derived says whether the engines have their
-// derived values.
+// checkCluster reports settings that conflict with the cluster.
 func (c *Config) checkCluster(enginesResolved bool) error {
 	var p setting.Problems
 	p.Add(c.checkFleet())
@@ -88,6 +88,7 @@ func (c *Config) checkCluster(enginesResolved bool) error {
 				usererr.This, usererr.Key("cluster.buckets.0.num_instances").To(*clusterCfg.NumInstances))
 		p.Add(invalid.Setting(numInstancesKey, *clusterCfg.NumInstances, conflict))
 	}
+
 	c.resolveTopology(&p)
 	errs, pools := []error{p.Err()}, c.pools()
 	for i, pool := range pools {
@@ -95,6 +96,8 @@ func (c *Config) checkCluster(enginesResolved bool) error {
 		if slices.ContainsFunc(pool.layers, func(l overrideLayer) bool { return l.Router != nil }) {
 			errs = append(errs, pool.renameErrorKeys(invalid.In("cluster.router", pool.Cluster.Router.Validate())))
 		}
+
+		// A decode pool directly follows the prefill pool of its bucket.
 		if pool.role == metrics.DecodePool {
 			errs = append(errs, checkPair(pools[i-1], pool))
 		}
@@ -113,14 +116,18 @@ func (p *pool) checkTiers(enginesResolved bool) error {
 	} else if cache.L1Ratio > 0 {
 		sizeKey, size = "cluster.cache.l1_ratio", cache.L1Ratio
 	}
+
 	if cache.Host() && p.Engine.KVCacheBytesPerToken != nil {
 		problems.Check(p.hostBlocks() != 0, sizeKey, size, holdsBlock)
 	}
+
 	storeKey, storeSize := p.storeSize()
 	if cache.Store.On() && p.Engine.KVCacheBytesPerToken != nil && p.role != metrics.DecodePool {
 		baseBlocks, perInstance := run.StoreBlocks(p.deployment(), cache.Store)
 		problems.Check(!(baseBlocks+perInstance < 1), storeKey, storeSize, holdsBlock)
 	}
+
+	// Each enabled tier needs the size of a token's KV cache and, outside a decode pool, prefix caching.
 	for _, tier := range []struct {
 		on    bool
 		field string
@@ -163,11 +170,13 @@ func (c *Config) checkFleet() error {
 	for _, l := range c.allLayers() {
 		checkPrice(l.key, l.USDPerGPUHour)
 	}
+
 	for i, f := range c.Cluster.Faults {
 		if f.Path == "" {
 			p.Under(fmt.Sprintf("cluster.faults.%d", i), f.Validate())
 		}
 	}
+
 	errs := []error{p.Err()}
 	for _, pool := range c.pools() {
 		s := &pool.Cluster.Scaling

@@ -36,8 +36,8 @@ const (
 // has for them.
 type userServers struct {
 	commandRecord *rundir.ServerCommand // nil unless keys came from a description of servers
-	sourceName    string                // of the input with their commands
-	sourceKind    keys.Kind             // likewise: Server, File for a run.json, or Described
+	sourceName    string                // the input that has the servers' commands
+	sourceKind    keys.Kind             // Server, File for a run.json, or Described
 	ownedGPUs     int                   // see [Sources].GPUs
 	fleet         *fleetcmd.Fleet       // their commands, or nil
 	deployment    *manifest.Deployment  // the files of that fleet, or nil
@@ -100,9 +100,9 @@ func (s *userServers) restore(record *rundir.ServerCommand) (err error) {
 	return err
 }
 
-// serverKeySync keeps the keys of a configuration in step with the user's own servers. It sets the keys
-// that their text stands for, takes them back when an argument overrides them, and reports where the
-// run differs from that text.
+// serverKeySync keeps the keys of a configuration in step with the user's own servers. It sets the keys that their
+// commands or deployment files stand for, takes them back when an argument overrides them, and reports where the run
+// differs from those servers.
 type serverKeySync struct {
 	*userServers
 	config *Config
@@ -176,9 +176,10 @@ func (c *Config) acceptsKey(key, engine string) bool {
 		return c.Engine.Backend == engine
 	case key == "engine.max_num_batched_tokens":
 		return c.Engine.Backend != "sglang"
-	case section == "cluster" && name == "cache": // loads are priced by the bytes of a token
+	case section == "cluster" && name == "cache": // the time of a load depends on the bytes of a token
 		return c.namesGPU() || c.Engine.KVCacheBytesPerToken != nil
 	}
+
 	if section != "latency" {
 		return true
 	}
@@ -192,6 +193,7 @@ func (s serverKeySync) unsetCommandKeys() {
 		return
 	}
 	for _, key := range s.commandRecord.Keys {
+		// The mere presence of these sections turns a feature on, so they are removed as a whole.
 		for _, section := range []string{"engine.speculative", "cluster.prefill", "cluster.decode"} {
 			if keys.Within(key, section) {
 				key = section
@@ -200,6 +202,7 @@ func (s serverKeySync) unsetCommandKeys() {
 		s.config.keyTracker.Forget(key)
 		s.config.resetValue(key)
 	}
+
 	if e := s.config.Latency.Experts; e != nil && *e == (latency.Experts{}) {
 		s.config.Latency.Experts = nil
 	}
@@ -211,9 +214,12 @@ func (s serverKeySync) effectiveRecord() *rundir.ServerCommand {
 	if s.commandRecord == nil {
 		return nil
 	}
+
 	record := *s.commandRecord
 	record.Keys = slices.DeleteFunc(slices.Clone(record.Keys), s.isOverridden)
 	record.Notes = maps.Clone(record.Notes)
+
+	// A note is dropped with its key. General notes and those on autoscalers stay.
 	maps.DeleteFunc(record.Notes, func(key string, _ []string) bool {
 		return key != "" && !isAutoscalerNote(key) && !slices.Contains(record.Keys, key)
 	})
@@ -227,17 +233,20 @@ func (s serverKeySync) isOverridden(key string) bool {
 }
 
 // yieldToKey takes back or adjusts the servers' keys that an assigned key contradicts. With includePools, these include
-// the values of single pools, so that the assignment reaches all.
+// the values of single pools, so that the assignment reaches all pools.
 func (s serverKeySync) yieldToKey(assignedKey string, includePools bool) {
 	if assignedKey == numInstancesKey && s.sourceKind == keys.Described { // [Config.applyDescriptions] decides on the pools
 		return
 	}
+
 	for _, role := range poolRoles {
 		if key := poolKey(role, assignedKey); includePools && s.Engine != "" && key != assignedKey && s.config.isSet(key) && s.config.isFromServer(key) {
 			s.config.keyTracker.Forget(key)
 			s.config.resetValue(key)
 		}
 	}
+
+	// Another engine has no use for some flags of the servers' engine.
 	if assignedKey == tunable.Engine && s.Engine != "" && s.Engine != s.config.Engine.Backend {
 		for _, key := range s.effectiveRecord().Keys {
 			if !s.config.acceptsKey(toCommonKey(key), s.Engine) {
@@ -245,9 +254,12 @@ func (s serverKeySync) yieldToKey(assignedKey string, includePools bool) {
 			}
 		}
 	}
+
+	// The logged size of a checkpoint does not hold for another model.
 	if assignedKey == tunable.Model && includePools && s.sourceKind != keys.Described && s.config.isFromServer(checkpointBytesKey) {
 		s.config.unsetKey(checkpointBytesKey)
 	}
+
 	s.dropOverriddenAutoscaler(assignedKey)
 	s.resizeHostCache(assignedKey)
 }
@@ -262,6 +274,7 @@ func (s serverKeySync) blameUnreadFlags(err error) error {
 	if len(names) == 0 {
 		return err
 	}
+
 	unreadFlags := strings.Join(names, ", ")
 	var p setting.Problems
 	for _, e := range setting.All(err) {
@@ -287,6 +300,7 @@ func (s serverKeySync) unmodelledFlags(pools []*pool) []string {
 			if choices == nil {
 				continue
 			}
+
 			used, exists := keys.Lookup(pools[poolIndex].Config, servercmd.Key(command.Engine(), name))
 			names[i] = fmt.Sprintf("%s %.40q (it uses %s, and knows %s)", flag, command.Value(name), cmp.Or(textIf(exists, used.String()), "the default"), strings.Join(choices, ", "))
 		}
@@ -311,6 +325,7 @@ func (s serverKeySync) findings(pools []*pool) (findings metrics.Findings) {
 		unmodelled = slices.Delete(unmodelled, i, i+1)
 		findings.Add("unmodelled_flag", "This run does not model --no-enable-prefix-caching beside a cache tier, and keeps prefixes in GPU memory too: expect the server to load those hits from the tier, which takes longer.")
 	}
+
 	remedy := "check the figures against a replay on that server"
 	if s.hasAdapters() {
 		remedy = "expect that server to be slower, because published runs lose a third to a half of their throughput with LoRA adapters; reprise fit can measure its loss"
@@ -327,15 +342,20 @@ func (s serverKeySync) findings(pools []*pool) (findings metrics.Findings) {
 	if slices.Contains(s.commandRecord.Unmodelled, "--prefill-context-parallel-size") {
 		findings.Add("unmodelled_flag", "vLLM's --prefill-context-parallel-size multiplies the GPUs of an instance, so this run's GPU count and cost are too low: multiply them by that size.")
 	}
+
 	instances, maxTargets := 0, 0
 	for _, p := range pools {
 		instances += p.numInstances
 		maxTargets = max(maxTargets, p.numInstances*p.Engine.DPSize)
 	}
+
 	findings.Join(s.startupFindings(pools)...)
 	findings.Join(s.kvEventFindings(pools)...)
+
+	// A note on the router matters only if a router has a choice, and one on an autoscaler only if the run lacks that
+	// autoscaler.
 	notes := s.effectiveRecord().Notes
-	if maxTargets < 2 { // no router has a choice
+	if maxTargets < 2 {
 		delete(notes, servercmd.RouterKey)
 	}
 	maps.DeleteFunc(notes, func(key string, _ []string) bool { return isAutoscalerNote(key) && hasAutoscaler(pools, key) })
@@ -348,6 +368,7 @@ func (s serverKeySync) findings(pools []*pool) (findings metrics.Findings) {
 			findings.Join(metrics.Finding{Code: "deployment_reading", Text: note, Advice: s.AdviceByNote[note]}.AtMost(severity))
 		}
 	}
+
 	if n := s.commandRecord.Replicas; n > 1 && n != instances && !s.searchChoseCount() {
 		findings.Add("server_replicas", "The server command starts %d data-parallel replicas, each an instance, but the run has %d in all: count the replicas of all servers, and leave the flag out.", n, instances)
 	}

@@ -56,6 +56,9 @@ func (b *Base) StoreIn(card *fit.Card) (err error) {
 	servers.commandRecord.Routine = nil
 	servers.Engine = card.Deployment.Backend
 	servers.Cache = nil // the card has fields for it
+
+	// The size of the fleet, a router that the servers' commands lack, and the choices of a search do not describe a
+	// server.
 	hasRouter := servers.fleet != nil && (servers.fleet.Router != nil || servers.fleet.Pools[0].Command().BalancesRanks())
 	pools := c.pools()
 	for _, l := range b.Leaves() {
@@ -65,6 +68,7 @@ func (b *Base) StoreIn(card *fit.Card) (err error) {
 				key = strings.TrimPrefix(key, layer.key+".")
 			}
 		}
+
 		origin, _ := c.keyTracker.Written(l.Path)
 		isOfRouter := keys.Within(toCommonKey(key), "cluster.router")
 		isOfFleet := key == numInstancesKey || isOfRouter && !(hasRouter && c.isFromServer(key))
@@ -72,11 +76,13 @@ func (b *Base) StoreIn(card *fit.Card) (err error) {
 			stored.Keys[key] = l.Value
 		}
 	}
+
 	set := func(key string, value any) { stored.Keys[key], _ = json.Marshal(value) } // numbers and texts
 	set(tunable.Engine, card.Deployment.Backend)
 	set(rulesKey, card.Deployment.Rules) // the factor is relative to them
 	set(tunable.GPU, card.Settings.GPU)
 	set(tunable.Model, card.Settings.ModelName)
+
 	if c.Cluster.Decode != nil {
 		for _, p := range pools {
 			set(poolKey(p.role.String(), numInstancesKey), p.numInstances)
@@ -84,9 +90,12 @@ func (b *Base) StoreIn(card *fit.Card) (err error) {
 	} else if servers.commandRecord.Replicas > 1 {
 		set(numInstancesKey, servers.commandRecord.Replicas)
 	}
+
+	// The number of servers in a single pool is not stored.
 	if servers.fleet != nil && len(servers.fleet.Pools) == 1 {
 		servers.fleet = &fleetcmd.Fleet{Pools: []servercmd.Pool{{Commands: servers.fleet.Pools[0].Commands}}, Router: servers.fleet.Router}
 	}
+
 	limits := card.Server
 	for key, field := range map[string]any{
 		tunable.MemoryShare: &limits.MemoryShare, tunable.Sequences: &limits.Sequences,
@@ -94,6 +103,7 @@ func (b *Base) StoreIn(card *fit.Card) (err error) {
 	} {
 		_ = json.Unmarshal(stored.Keys[key], field) // it stays zero unless it is stated
 	}
+
 	stored.Command = servers.recordToStore()
 	card.Description, err = json.Marshal(stored)
 	return err
@@ -110,6 +120,7 @@ func (c *Config) correctionPaths() map[string]string {
 			paths[section] = l.Path
 		}
 	}
+
 	add("", c.Latency)
 	for _, l := range (&Config{Cluster: c.Cluster}).allLayers() { // a search calls this often, and origins are costly to copy
 		if c.isSet(l.key+".latency.path") && l.Latency != nil {
@@ -125,6 +136,7 @@ func (c *Config) readCorrection(path string) *reportedSettings {
 	description := &reportedSettings{sourceName: filepath.Base(path)}
 	err := jsonfield.UnmarshalText(c.loader.CorrectionOf(latency.Settings{Model: "fitted", Path: path}).Description, &stored)
 	err = cmp.Or(err, description.servers.restore(cmp.Or(stored.Command, &rundir.ServerCommand{})))
+
 	for _, key := range slices.Sorted(maps.Keys(stored.Keys)) {
 		if !describesServers(key) || strings.ContainsAny(key, "=[]") {
 			err = cmp.Or[error](err, usererr.New("the key %q does not describe a server", key))
@@ -136,6 +148,7 @@ func (c *Config) readCorrection(path string) *reportedSettings {
 		c.keyTracker.Check(&setting.Error{Field: "latency.path", Cause: damaged})
 		return &reportedSettings{}
 	}
+
 	description.valuesByKey = stored.Keys
 	return description
 }
@@ -143,8 +156,9 @@ func (c *Config) readCorrection(path string) *reportedSettings {
 // checkpointSpecificKeys lists the keys that describe a checkpoint rather than its architecture.
 var checkpointSpecificKeys = []string{tunable.Model, checkpointBytesKey, tunable.Weights, "latency.linear_backend", tunable.KVCache}
 
-// applicableSettings returns the part of a correction's description that holds beside the other inputs. It applies wherever
-// the factor does, and another model gets only its GPU. A command replaces its flags, also by silence.
+// applicableSettings returns the part of a correction's description that holds beside the other inputs. The description
+// applies wherever the correction's factor does, and another model gets only its GPU. A command replaces the
+// description's flags, including those that the command omits.
 func (c *Config) applicableSettings(description *reportedSettings, section string, hasCommand bool) *reportedSettings {
 	measuredModel := gjson.ParseBytes(description.valuesByKey[tunable.Model]).Str
 	configuredModel := cmp.Or(c.explicitValue(section+tunable.Model), c.Latency.ModelName, measuredModel)
@@ -153,6 +167,7 @@ func (c *Config) applicableSettings(description *reportedSettings, section strin
 	isReplaced := func(key string) bool {
 		return withinAny(key, report.reportedKeys...) || !sameCheckpoint && slices.Contains(checkpointSpecificKeys, key)
 	}
+
 	part := &reportedSettings{sourceName: description.sourceName, valuesByKey: maps.Clone(description.valuesByKey)}
 	maps.DeleteFunc(part.valuesByKey, func(key string, _ json.RawMessage) bool {
 		switch common := toCommonKey(key); {
@@ -170,6 +185,7 @@ func (c *Config) applicableSettings(description *reportedSettings, section strin
 	if !sameShape {
 		return part
 	}
+
 	c.adaptAcceptance(part, description)
 	part.servers = description.servers
 	part.servers.fleet = description.servers.fleet.Without(func(_, flag, key string) bool {
@@ -177,10 +193,13 @@ func (c *Config) applicableSettings(description *reportedSettings, section strin
 		isOfOtherCheckpoint := !sameCheckpoint && flag == "revision"
 		return isReplaced(key) || isLeftToReport || isOfOtherCheckpoint
 	})
+
+	// Beside a command, the defaults of an old measured version still hold, unless other keys decide the matter.
 	utilization, isOld := servercmd.EarlierShare(description.servers.Engine, description.servers.Version)
 	if isOld && hasCommand && !c.isSet(rulesKey) && !c.isSet(cacheBytesKey) && !c.isSet(tunable.Blocks) {
 		part.valuesByKey[utilization.Key] = json.RawMessage(utilization.Value)
 	}
+
 	model, _ := c.loader.Model(configuredModel) // Resolve reports an unknown one
 	caching, isOff := servercmd.EarlierCaching(description.servers.Engine, description.servers.Version, model)
 	if isOff && hasCommand && !c.isSet(rulesKey) && !c.isExplicit("cluster.cache") && description.valuesByKey[caching.Key] != nil {
@@ -189,7 +208,8 @@ func (c *Config) applicableSettings(description *reportedSettings, section strin
 	return part
 }
 
-// explicitDrafts returns the method and the number of draft tokens that the inputs above the descriptions state, or zeros.
+// explicitDrafts returns the method and the number of draft tokens that the inputs above the descriptions set, or
+// zeros.
 func (c *Config) explicitDrafts() (method string, tokens int) {
 	if c.isExplicit(tunable.Drafts + ".num_speculative_tokens") {
 		tokens = c.Engine.Speculative.NumTokens
@@ -197,8 +217,8 @@ func (c *Config) explicitDrafts() (method string, tokens int) {
 	return c.explicitValue(tunable.Drafts + ".method"), tokens
 }
 
-// adaptAcceptance fits the acceptance rates in a part of a description to the stated drafts. They do not hold for
-// another method, and further draft tokens get the last rate.
+// adaptAcceptance fits the acceptance rates in a part of a description to the explicit draft settings. They do not hold
+// for another method, and further draft tokens get the last rate.
 func (c *Config) adaptAcceptance(part, description *reportedSettings) {
 	method, tokens := c.explicitDrafts()
 	for key, value := range part.valuesByKey {
@@ -216,7 +236,7 @@ func (c *Config) adaptAcceptance(part, description *reportedSettings) {
 
 // ratesFor cuts or extends acceptance rates to a number of draft tokens.
 func ratesFor(tokens int, rates []float64) json.RawMessage {
-	tokens = min(tokens, 256) // so many are refused later
+	tokens = min(tokens, 256) // validation later rejects so many
 	text, _ := json.Marshal(slices.Concat(rates, slices.Repeat(rates[len(rates)-1:], tokens))[:tokens])
 	return text
 }
@@ -228,6 +248,7 @@ func (c *Config) adoptLegacyCorrection() (adopted []string) {
 	if card == nil || card.Description != nil {
 		return nil
 	}
+
 	server := card.Deployment
 	limits := cmp.Or(card.Server, &fit.ServerCard{})
 	measured := keys.Copy(Config{Latency: *card.Settings, Engine: engine.Settings{
@@ -235,6 +256,7 @@ func (c *Config) adoptLegacyCorrection() (adopted []string) {
 		DecodeContextParallelSize: &server.DecodeContextParallel, MaxNumSeqs: limits.Sequences,
 		MaxNumBatchedTokens: limits.BatchedTokens, MaxModelLen: limits.Context,
 	}})
+
 	adopt := func(applies bool, section, names string) {
 		for name := range strings.FieldsSeq(textIf(applies, names)) {
 			key := section + "." + name
@@ -245,6 +267,8 @@ func (c *Config) adoptLegacyCorrection() (adopted []string) {
 			}
 		}
 	}
+
+	// Without a model of its own, the configuration stands for the measured deployment.
 	l := &c.Latency
 	namesNoModel := l.ModelName == ""
 	l.GPU = cmp.Or(l.GPU, measured.Latency.GPU)
@@ -252,9 +276,12 @@ func (c *Config) adoptLegacyCorrection() (adopted []string) {
 	adopt(namesNoModel, "engine", "backend tensor_parallel_size dp_size")
 	adopt(namesNoModel && server.DecodeContextParallel > 1 && c.Engine.TensorParallelSize == server.TensorParallel, "engine", "decode_context_parallel_size")
 	adopt(namesNoModel, "latency", "pipeline_parallel_size expert_parallel_size enable_expert_parallel weights kv_cache_dtype")
+
 	sameEngine := c.Engine.Backend == server.Backend
 	adopt(namesNoModel && sameEngine, "engine", "max_num_seqs max_num_batched_tokens max_model_len")
 	adopt(namesNoModel && sameEngine, "latency", "engine max_position_embeddings language_model_only mm_encoder_tp_mode mm_feature_transport")
+
+	// The remaining keys are adopted only where the correction applies.
 	if correction := c.loader.Correction(*l, deploy.Server(c.Engine)); correction == nil || !correction.Applies {
 		return adopted
 	}
@@ -276,6 +303,7 @@ func (c *Config) compareModels(measured, named string) (sameShape, sameCheckpoin
 	if err != nil { // its file may lie elsewhere by now
 		return sameFile, sameFile
 	}
+
 	namedModel, err := c.loader.Model(named)
 	sameShape = err == nil && measuredModel.SameShape(namedModel)
 	return sameShape, sameShape && (measuredModel.Name == namedModel.Name || sameFile) && measuredModel.Weights == namedModel.Weights

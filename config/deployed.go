@@ -18,6 +18,7 @@ func (b *Base) AsDeployed() (*Base, error) {
 	if b.config.userServers.fleet == nil {
 		return b, nil
 	}
+
 	var keysToUnset []string
 	var keptArgs Sources
 	for _, l := range b.config.keyTracker.Leaves() {
@@ -27,6 +28,7 @@ func (b *Base) AsDeployed() (*Base, error) {
 		if !isArgument || !withinAny(l.Path, "engine", "latency", "cluster") {
 			continue
 		}
+
 		keysToUnset = append(keysToUnset, l.Path)
 		if !b.config.serverSync().needsOtherFlags(l.Path, nil) {
 			keptArgs.Set = append(keptArgs.Set, l.Path+"="+string(l.Value))
@@ -37,6 +39,8 @@ func (b *Base) AsDeployed() (*Base, error) {
 	if len(keysToUnset) == len(keptArgs.Set) {
 		return b, nil
 	}
+
+	// Remove all of these arguments, restore the servers' values, and then apply the kept arguments again.
 	next := b.Without(keysToUnset...)
 	c := next.config
 	var err error
@@ -58,6 +62,7 @@ func (b *Base) AsDeployed() (*Base, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	c.applyArguments(&keptArgs)
 	c.applyDescriptions()
 	return next, c.keyTracker.Err()
@@ -87,8 +92,8 @@ func commonKey(role, key string) string {
 	return key
 }
 
-// needsOtherFlags reports whether the servers or the router would have to be started otherwise for a key, which is
-// set or among some more.
+// needsOtherFlags reports whether the servers or the router would have to be started differently for a key, which is
+// set in the configuration or in extraValues.
 func (s serverKeySync) needsOtherFlags(path string, extraValues map[string]json.RawMessage) bool {
 	return slices.ContainsFunc(s.fleet.Pools, func(p servercmd.Pool) bool {
 		key, command := commonKey(p.Role, path), p.Command()
@@ -96,6 +101,7 @@ func (s serverKeySync) needsOtherFlags(path string, extraValues map[string]json.
 		if section == "" && keys.Within(key, "cluster.cache") { // they describe tiers, if the servers have any
 			section = "cluster.cache"
 		}
+
 		switch {
 		case keys.Within(key, "cluster.router"):
 			return s.showsRouter(p)
@@ -106,6 +112,8 @@ func (s serverKeySync) needsOtherFlags(path string, extraValues map[string]json.
 		case keys.Within(key, "engine") && s.config.Engine.Backend != command.Engine():
 			return true
 		}
+
+		// Whether a key needs a flag can depend on other keys. The configuration's values override extraValues.
 		settings := map[string]json.RawMessage{}
 		for path, value := range extraValues {
 			settings[commonKey(p.Role, path)] = value
@@ -128,6 +136,7 @@ func (s serverKeySync) showsRouter(p servercmd.Pool) bool {
 		_, gap := router.Translate(p.Role)
 		return gap == nil
 	}
+
 	if s.deployment != nil {
 		return p.Servers <= 1 && p.Command().BalancesRanks()
 	}
@@ -143,6 +152,7 @@ func (s serverKeySync) leavesOpen(command *servercmd.Command, key string) bool {
 	for _, flag := range s.commandRecord.Unmodelled {
 		unreadKeys = append(unreadKeys, servercmd.Key(command.Engine(), strings.TrimPrefix(flag, "--")))
 	}
+
 	if m, err := s.config.loader.Model(command.Model()); err != nil || checkpoint.Inferred(command.Model(), m) {
 		unreadKeys = append(unreadKeys, "latency.model_name", "latency.weights")
 	}

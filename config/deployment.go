@@ -43,7 +43,9 @@ func (s serverKeySync) applyDeployment(sources *Sources) error {
 		}
 		files = append(files, f)
 	}
+
 	d, err := manifest.Read(files, sources.Workload)
+	// A single file that is no manifest may be a script that starts the servers.
 	if err != nil && len(files) == 1 && sources.Workload == "" && !mappingLine.Match(files[0].Text) {
 		fleet, scriptErr := fleetcmd.ParseFleet(string(files[0].Text), readFile)
 		switch {
@@ -60,6 +62,7 @@ func (s serverKeySync) applyDeployment(sources *Sources) error {
 	if err != nil {
 		return err
 	}
+
 	return s.readDeployment(sources, d)
 }
 
@@ -67,16 +70,20 @@ func (s serverKeySync) applyDeployment(sources *Sources) error {
 func (s serverKeySync) readDeployment(sources *Sources, d *manifest.Deployment) error {
 	r := s.newFleetReader(sources, deploymentFlag, &d.Fleet)
 	r.locationOf = d.Where
-	if !r.finalConfig.isSet("latency.model") { // one that the user chose may need neither
+
+	// A latency model that the user chose may need neither a GPU nor a model name.
+	if !r.finalConfig.isSet("latency.model") {
 		if err := r.requireWholeGPUs(d); err != nil {
 			return err
 		}
 		r.requireHardware(d)
 	}
+
 	for i, site := range d.Sites {
 		r.finalConfig.Latency.GPU = cmp.Or(r.finalConfig.Latency.GPU, site.GPU)
 		r.readSite(i, site)
 	}
+
 	r.noteUnread(&d.Unread)
 	if d.Unread.PickerHasAffinity {
 		r.chooseBaselineProfile()
@@ -84,11 +91,12 @@ func (s serverKeySync) readDeployment(sources *Sources, d *manifest.Deployment) 
 	if d.AssumedRouter != "" {
 		r.addNote(servercmd.RouterKey, "%s", d.AssumedRouter)
 	}
+
 	s.deployment = d
 	return r.applyKeys()
 }
 
-// requireWholeGPUs refuses servers on parts of GPUs, unless a file of the user's describes such a part.
+// requireWholeGPUs rejects servers on parts of GPUs, unless a file of the user's describes such a part.
 func (r *fleetReader) requireWholeGPUs(d *manifest.Deployment) error {
 	gpu := r.finalConfig.Latency.GPU
 	_, notInCatalogue := gpus.Find(gpu)
@@ -112,6 +120,7 @@ func (r *fleetReader) noteUnread(u *manifest.Unread) {
 	if u.Timeouts != nil {
 		r.addNote("", "The run lets every request finish, but the files have a timeout: %s. %s.", strings.Join(u.Timeouts, ", "), timeoutAdvice)
 	}
+
 	if u.Others != nil {
 		r.addRoutineNote("", "These parts of the deployment are not read: %s.", strings.Join(u.Others, ", "))
 	}
@@ -129,6 +138,7 @@ func (r *fleetReader) requireHardware(d *manifest.Deployment) {
 		if d.Sites[i].GPU == "" && !r.finalConfig.namesGPU() {
 			r.addGaps(p.Role, servercmd.Gap{Key: gpuKey, Subject: "the GPU", Cause: "no node selector names a GPU of the catalogue", Word: command.Start()})
 		}
+
 		commandModel, _ := r.config.modelOf(command)
 		name := cmp.Or(commandModel, r.finalConfig.Latency.ModelName)
 		if _, err := r.config.loader.Model(name); err != nil {
@@ -158,7 +168,8 @@ func (r *fleetReader) readSite(poolIndex int, site *manifest.Site) {
 }
 
 // readVersion gives a pool the rules for the version of its engine. It returns the defaults of an old version: its
-// memory share, unless something else sizes the KV cache, and its prefix caching, unless a cache tier needs that.
+// GPU memory utilization, unless something else sizes the KV cache, and its prefix caching, unless a cache tier needs
+// that.
 func (r *fleetReader) readVersion(poolIndex int, model *arch.Model) (defaults []servercmd.Setting) {
 	command := r.fleet.Pools[poolIndex].Command()
 	backend := command.Engine()
@@ -166,6 +177,8 @@ func (r *fleetReader) readVersion(poolIndex int, model *arch.Model) (defaults []
 	if !r.finalConfig.acceptsKey(rulesKey, backend) || r.isOverridden(rulesKey) {
 		return nil
 	}
+
+	// A command without a version gets the newest rules.
 	rules, exact := rulesFor(backend, cmp.Or(command.Version, "9999.0"))
 	if command.Version == "" {
 		if card := r.finalConfig.loader.CorrectionOf(r.finalConfig.Latency); card != nil && card.Server != nil && card.Deployment.Backend == backend {
@@ -177,6 +190,7 @@ func (r *fleetReader) readVersion(poolIndex int, model *arch.Model) (defaults []
 		}
 		return nil
 	}
+
 	r.addSetting(poolIndex, command.Start(), servercmd.Setting{Key: rulesKey, Value: cmp.Or(rules, backend)})
 	utilization, isOld := servercmd.EarlierShare(backend, command.Version)
 	isSized := slices.ContainsFunc([]string{tunable.MemoryShare, cacheBytesKey, tunable.Blocks}, func(key string) bool {
@@ -189,6 +203,7 @@ func (r *fleetReader) readVersion(poolIndex int, model *arch.Model) (defaults []
 	if isOld && !isSized && r.finalConfig.namesGPU() {
 		defaults = append(defaults, utilization)
 	}
+
 	caching, isOff := servercmd.EarlierCaching(backend, command.Version, model)
 	hasTier := r.setsCache(poolIndex) || r.finalConfig.isExplicit("cluster.cache")
 	if isOff && !hasTier && r.isUnset(poolIndex, caching.Key) && !command.Resolved.Get("enable_prefix_caching").Bool() {
@@ -206,9 +221,11 @@ func rulesFor(backend, version string) (rules string, exact bool) {
 		_, _ = fmt.Sscanf(text, "%d.%d", &major, &minor) // all callers give numbers
 		return []int{major, minor}
 	}
+
 	if backend == "vllm" && slices.Equal(majorMinor(version), []int{0, 34}) { // it already divides its memory as 0.35 does
 		return "vllm-0.35", false
 	}
+
 	for _, b := range engine.Builders() {
 		for _, set := range b.RuleSets { // from the newest
 			rulesVersion, versioned := strings.CutPrefix(set.Name, backend+"-")

@@ -21,6 +21,7 @@ func (c *Config) Derivations() (lines []string) {
 	if c.keyTracker != nil {
 		lines = c.sourceLines()
 	}
+
 	seen := map[string]bool{}
 	for _, p := range c.pools() {
 		if d := c.derivedEngines[p.engineKey()]; d != nil && !seen[p.engineKey()] {
@@ -41,8 +42,8 @@ func (p *pool) deployment() *deploy.Deployment {
 	return &deploy.Deployment{Engine: p.Engine, Latency: p.Latency}
 }
 
-// engineRole returns the job for which an engine's defaults are derived. One that prefill and decode pools
-// share has those of a prefill pool, which leave less memory for the cache.
+// engineRole returns the role for which an engine's defaults are derived. An engine that prefill and decode pools share
+// has the defaults of a prefill pool, which leave less memory for the cache.
 func engineRole(pools []*pool, engineKey string) metrics.Pool {
 	role, found := metrics.Aggregated, false
 	for _, p := range pools {
@@ -61,13 +62,16 @@ func (c *Config) resolveEngine(derived *derivedEngine, stored *engine.Settings, 
 	if stored != nil && stored.Backend == e.Backend && !c.isSet("engine.rules") {
 		e.Rules = stored.Rules
 	}
+
+	// Zero draft tokens turn speculative decoding off, so that a sweep over their number can include its baseline.
 	if e.Speculative != nil && e.Speculative.NumTokens == 0 && c.isSet("engine.speculative.num_speculative_tokens") {
-		e.Speculative = nil // so that an axis of drafts can hold its baseline
+		e.Speculative = nil
 	}
 	if e.Speculative != nil && e.Speculative.Seed == nil {
 		e.Speculative = clone(e.Speculative)
 		e.Speculative.Seed = new(c.Seed)
 	}
+
 	c.chooseLatencyModel()
 	adopted := c.adoptLegacyCorrection()
 	isSet := func(key string) bool {
@@ -75,6 +79,7 @@ func (c *Config) resolveEngine(derived *derivedEngine, stored *engine.Settings, 
 		return c.isSet(key) && !isCleared || slices.Contains(adopted, key)
 	}
 	derived.Deployment, derived.notes, err = c.serverSync().facts(derived.role).Resolve(c.loader, *e, c.Latency, derived.role, isSet)
+
 	if stored != nil && repeated {
 		stored.Speculative = e.Speculative
 		if stored.NumGPUBlocks != derived.Engine.NumGPUBlocks {
@@ -82,6 +87,7 @@ func (c *Config) resolveEngine(derived *derivedEngine, stored *engine.Settings, 
 		}
 		derived.Deployment, err = derived.Repeat(*stored)
 	}
+
 	*e = derived.Stated()
 	return c.addFootprintToErrors(err)
 }

@@ -22,7 +22,7 @@ type reportedSettings struct {
 	sourceName  string
 	valuesByKey map[string]json.RawMessage
 	servers     userServers
-	// reportedKeys are those that a report states, if only by a default. whole: it has all arguments.
+	// reportedKeys are the keys that a report states, if only by a default.
 	reportedKeys []string
 	hasAllArgs   bool
 	// cacheWarnings says why the KV cache of a report may not be that of the described servers.
@@ -34,25 +34,28 @@ type reportedSettings struct {
 //
 //	defaults, correction, report, configuration file, command or deployment, flags
 //
-// The later inputs name them and decide whether they apply, so they fill in what those have left open.
+// The later inputs name the descriptions and decide whether they apply. So the descriptions are applied last, and fill
+// in only the keys that are still unset.
 type serverDescriptions struct {
 	report             *reportedSettings
 	correction         *reportedSettings // it stays if latency.path is taken away, as for a new fit
 	drafts             *loggedDrafts     // of a log, also if that is the deployment
-	appliedFingerprint string            // what their keys depended on
+	appliedFingerprint string            // the inputs on which their keys depended
 }
 
 // applyDescriptions sets the keys of the report and of the corrections, and does so anew once the user names
-// another correction, model, engine or topology. Problems stay in the reading.
+// another correction, model, engine or topology. Problems stay in the key tracker.
 func (c *Config) applyDescriptions() {
 	descriptions := &c.descriptions
 	paths := c.correctionPaths()
 	if len(paths) == 0 && descriptions.report == nil && descriptions.correction == nil && descriptions.drafts == nil {
 		return
 	}
+
 	isDisaggregated := c.isExplicit("cluster.prefill") || c.isExplicit("cluster.decode")
 	statesAggregated := c.isExplicit("cluster.topology") && c.Cluster.Topology == topologyAggregated
 	isAggregated := !isDisaggregated && (c.isExplicit(numInstancesKey) || c.isExplicit("cluster.buckets") || statesAggregated)
+
 	fingerprint := func() string {
 		method, tokens := c.explicitDrafts()
 		overridesPools := isAggregated && (descriptions.report.hasPools() || descriptions.correction.hasPools())
@@ -61,14 +64,18 @@ func (c *Config) applyDescriptions() {
 	if descriptions.appliedFingerprint == fingerprint() {
 		return
 	}
+
 	c.retractDescriptions()
 	if paths[""] != "" {
 		descriptions.correction = c.readCorrection(paths[""])
 	}
 	descriptions.appliedFingerprint = fingerprint()
+
 	hasCommand := c.userServers.fleet != nil
 	commandHasOnePool := hasCommand && len(c.userServers.fleet.Pools) == 1
 	isAggregated = isAggregated || !isDisaggregated && c.storedRun != nil || commandHasOnePool
+
+	// The first description to set a key wins: the report, then the corrections of pools, then the common correction.
 	if descriptions.report != nil {
 		c.fillUnsetKeys(descriptions.report.forTopology(!isAggregated), "")
 	}
@@ -89,7 +96,7 @@ func (c *Config) isExplicit(key string) bool {
 	return exists && !v.IsZero() && c.keyTracker.States(key)
 }
 
-// explicitValue returns the text that such an input gives to a key, or "".
+// explicitValue returns the text that an input above the descriptions gives to a key, or "".
 func (c *Config) explicitValue(key string) string {
 	v, _ := keys.Lookup(c, key)
 	return textIf(c.isExplicit(key), v.String())
@@ -108,10 +115,13 @@ func (c *Config) retractDescriptions() {
 	c.descriptions.appliedFingerprint = ""
 }
 
-// fillUnsetKeys sets those keys of a description that are open and of use. section is "", or that of a pool with a dot.
+// fillUnsetKeys sets those keys of a description that are unset and of use. section is "", or that of a pool with a
+// dot.
 func (c *Config) fillUnsetKeys(description *reportedSettings, section string) {
 	leaves := (&Base{c}).Leaves()
-	if c.storedRun != nil && c.isExplicit(tunable.Model) { // a run.json does not say which defaults were chosen, but its layout stands
+
+	// A run.json does not say which defaults were chosen, but its engine and layout stand.
+	if c.storedRun != nil && c.isExplicit(tunable.Model) {
 		for _, key := range []string{
 			tunable.Engine, tunable.TensorParallel, tunable.DataParallel, tunable.PipelineParallel,
 			tunable.ExpertParallel, tunable.AllExpertParallel, deploy.DCPKey,
@@ -119,6 +129,7 @@ func (c *Config) fillUnsetKeys(description *reportedSettings, section string) {
 			leaves = append(leaves, keys.Leaf{Path: key})
 		}
 	}
+
 	isTaken := func(key string) bool {
 		return slices.ContainsFunc(leaves, func(l keys.Leaf) bool {
 			return keys.Within(l.Path, key) || keys.Within(key, l.Path) && string(l.Value) != "{}"
@@ -136,20 +147,23 @@ func (c *Config) fillUnsetKeys(description *reportedSettings, section string) {
 	if section != "" {
 		return
 	}
+
+	// Whether a key is of use depends on the engine and the GPU, which may only just have been set.
 	for _, key := range supplied {
 		lacksRule := strings.HasPrefix(c.Engine.Rules, "aisimulate") && keys.Within(key, "engine."+description.servers.Engine)
 		if lacksRule || !c.acceptsKey(toCommonKey(key), description.servers.Engine) {
 			c.unsetKey(key)
 		}
 	}
+
 	c.serverSync().mergeDescription(&description.servers, supplied)
 	if c.isExplicit(tunable.TensorParallel) || c.isExplicit(tunable.DataParallel) || c.isExplicit(tunable.PipelineParallel) {
 		c.serverSync().resizeHostCache(tunable.TensorParallel)
 	}
 }
 
-// mergeDescription takes from a description what is not yet known of the servers, and counts its keys as theirs. The command
-// of a correction replaces that of a report, which lacks the unmodelled flags.
+// mergeDescription takes from a description what is not yet known of the servers, and counts its keys as theirs. The
+// command of a correction replaces that of a report, which lacks the unmodelled flags.
 func (s serverKeySync) mergeDescription(from *userServers, supplied []string) {
 	record := *cmp.Or(s.commandRecord, &rundir.ServerCommand{})
 	supplied = sortedSet(slices.Concat(record.Keys, supplied))
@@ -162,6 +176,7 @@ func (s serverKeySync) mergeDescription(from *userServers, supplied []string) {
 		record = *from.commandRecord
 		record.Unmodelled = sortedSet(slices.Concat(unmodelled, record.Unmodelled))
 	}
+
 	record.Keys = supplied
 	s.commandRecord = &record
 	s.Engine = cmp.Or(s.Engine, from.Engine)
@@ -178,12 +193,13 @@ func (s *reportedSettings) hasPools() bool {
 	return s != nil && s.valuesByKey[poolKey(servercmd.Decode, numInstancesKey)] != nil
 }
 
-// forTopology returns the description for a fleet that may have prefill and decode pools, or that has not. The latter
-// gets the servers that decode.
+// forTopology returns the description for a fleet with or without prefill and decode pools. An aggregated fleet gets
+// the settings of the decode servers.
 func (s *reportedSettings) forTopology(allowsPools bool) *reportedSettings {
 	if allowsPools || !s.hasPools() {
 		return s
 	}
+
 	single := *s
 	single.valuesByKey = maps.Clone(s.valuesByKey)
 	for key, value := range s.valuesByKey {
@@ -208,11 +224,13 @@ func (c *Config) sourceLines() (lines []string) {
 		if !c.isFromServer(l.Path) {
 			continue
 		}
+
 		if bySource[origin.At] == nil {
 			bySource[origin.At] = map[string]json.RawMessage{}
 		}
 		bySource[origin.At][l.Path] = l.Value
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(bySource)) {
 		text := servercmd.Brief(c.Engine.Backend, bySource[name])
 		if d := c.pools()[0].deployment(); d.CacheOrigin() != "" && d.ObservedCache().Source == name {

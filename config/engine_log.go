@@ -23,12 +23,13 @@ const checkpointBytesKey = "latency.checkpoint_bytes"
 
 var serverCountAdvice = advice.On(numInstancesKey, "give their number with --instances")
 
-// applyLog sets the keys that an engine's log stands for, with the rank of a command.
+// applyLog sets the keys that an engine's log stands for, with the precedence of a command.
 func (s serverKeySync) applyLog(sources *Sources, path string) error {
 	if len(sources.Deployments) > 1 || sources.Workload != "" {
 		return usererr.Conflict("an engine's log", "another file or --workload").Because("it describes its server alone").
 			Remedy("Give only the log, or only the other files.")
 	}
+
 	log, err := enginelog.Open(path)
 	if err != nil {
 		return err
@@ -38,16 +39,19 @@ func (s serverKeySync) applyLog(sources *Sources, path string) error {
 		return usererr.New("the log lacks the start-up line with the server's arguments").At(log.Name).
 			Remedy("Give the log from its start, or use a manifest or %s in its place.", commandFlag)
 	}
+
 	command, _, err := servercmd.Logged(report)
 	if err != nil {
 		return unreadableArguments(log.Name, err)
 	}
+
 	name := filepath.Base(log.Name)
 	r := s.newFleetReader(sources, name, &fleetcmd.Fleet{Pools: []servercmd.Pool{{Commands: []*servercmd.Command{command}}}})
 	description, err := r.finalConfig.readLogSettings(report)
 	if err != nil {
 		return err
 	}
+
 	r.fleet = description.servers.fleet
 	r.noteLog(report, description)
 	s.Cache = description.servers.Cache
@@ -68,10 +72,12 @@ func (c *Config) readLogSettings(report *serverinfo.Report) (*reportedSettings, 
 		}
 		return description, err
 	}
+
 	card := c.loader.CorrectionOf(c.Latency)
 	if card == nil || card.Server == nil {
 		return readForGPU(c.Latency.GPU)
 	}
+
 	description, err := readForGPU(card.Settings.GPU)
 	if err == nil && description.servers.Cache != nil && math.Abs(card.Server.CacheBytes/description.servers.Cache.CacheBytes-1) < tolerance {
 		return description, nil
@@ -85,6 +91,7 @@ func (r *fleetReader) noteLog(report *serverinfo.Report, description *reportedSe
 	for _, note := range report.LeftOut() {
 		r.addRoutineNote("", "%s", note)
 	}
+
 	for _, warning := range description.cacheWarnings {
 		r.addNote("", "%s", warning.Text)
 	}
@@ -94,6 +101,7 @@ func (r *fleetReader) noteLog(report *serverinfo.Report, description *reportedSe
 	if log.Acceptance() != nil && description.drafts == nil {
 		r.addRoutineNote("", "The run does not use the logged acceptance rates: they apply only to the logged model with speculative decoding, and not to ngram, whose rates count only the forward passes with draft tokens.")
 	}
+
 	if log.Servers > 1 && !r.finalConfig.isSet(numInstancesKey) {
 		r.addNote("", "%s has lines of %d servers, but the fleet takes only their settings from it: %s.", description.sourceName, log.Servers, serverCountAdvice)
 	}
@@ -110,12 +118,13 @@ type loggedDrafts struct {
 	rates           []float64
 }
 
-// draftsOf returns those of a log, whose server has a configuration, or nil.
+// draftsOf returns the acceptance rates in the log of a server, or nil if they do not apply.
 func draftsOf(log *enginelog.Log, server *Config) *loggedDrafts {
 	s := server.Engine.Speculative
 	if s == nil || !s.HasDraftModel() || log.Acceptance() == nil {
 		return nil
 	}
+
 	d := &loggedDrafts{logName: filepath.Base(log.Name), method: s.Method}
 	for _, rate := range log.Acceptance() {
 		d.rates = append(d.rates, math.Round(1000*rate)/1000) // as many digits as the log has
@@ -139,6 +148,7 @@ func (r *fleetReader) readCheckpoint(command *servercmd.Command, model *arch.Mod
 	if !command.IsLogged || model == nil || !r.finalConfig.runsCheckpointOf(command) {
 		return
 	}
+
 	translation.Defaults = append(translation.Defaults, command.CheckpointDefaults(model)...)
 	size := command.CheckpointBytes
 	if size == 0 {

@@ -10,7 +10,7 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// facts returns what is known of the servers of a pool with a job, beyond their keys. A version holds only with
+// facts returns what is known of the servers of a pool with a role, beyond their keys. A version holds only with
 // its own rules.
 func (s serverKeySync) facts(role metrics.Pool) (f deploy.Facts) {
 	f.Cache = s.Cache
@@ -19,6 +19,7 @@ func (s serverKeySync) facts(role metrics.Pool) (f deploy.Facts) {
 		f.AttentionBackend = command.Value("attention-backend")
 		f.Version = cmp.Or(textIf(s.sourceKind != keys.Described, command.Version), s.Version)
 	}
+
 	if rules, _ := rulesFor(s.config.Engine.Backend, f.Version); rules != s.config.Engine.Rules {
 		f.Version = ""
 	}
@@ -28,10 +29,12 @@ func (s serverKeySync) facts(role metrics.Pool) (f deploy.Facts) {
 
 func (s serverKeySync) behaviour(role metrics.Pool) (b deploy.Behaviour) {
 	command := s.commandFor(role)
+
 	// Other graphs than TensorRT-LLM's default need an options file, and those of the measured servers pad.
 	hasOptions := command != nil && command.UnreadOptions()
 	hasDefaultGraphs := optional.Or(s.config.Latency.GraphTokens, 0) == servercmd.TRTLLMLargestGraph
 	b.Unpadded = s.config.Engine.Backend == "trtllm" && hasDefaultGraphs && !hasOptions
+
 	// Beside a correction, whose command is the one that stays, a report of all arguments still decides.
 	if report := s.config.descriptions.report; s.sourceKind == keys.Described && report != nil && report.hasAllArgs {
 		s.userServers = &report.servers
@@ -40,6 +43,7 @@ func (s serverKeySync) behaviour(role metrics.Pool) (b deploy.Behaviour) {
 	if command == nil {
 		return b
 	}
+
 	b.MaxImages = command.MaxImages()
 	if s.config.Engine.SGLang.Priorities {
 		b.DefaultPriority = command.DefaultPriority()
@@ -47,7 +51,7 @@ func (s serverKeySync) behaviour(role metrics.Pool) (b deploy.Behaviour) {
 	return b
 }
 
-// commandFor returns the user's command for a pool with a job, or nil if its engine has none.
+// commandFor returns the user's command for a pool with a role, or nil if its engine has none.
 func (s serverKeySync) commandFor(role metrics.Pool) *servercmd.Command {
 	if s.fleet == nil || s.fleet.Pools[0].Command().Engine() != s.config.Engine.Backend {
 		return nil

@@ -18,11 +18,13 @@ func (c *Config) findings() (findings metrics.Findings) {
 				p.Engine.NumGPUBlocks, memory.Blocks)
 		}
 	}
+
 	if c.policyProgram != nil && len(c.policies().programUses()) == 0 {
 		unused := metrics.NoEffect(policyFlag, "the run uses the program neither for routing nor for scaling")
 		unused.Setting = policyFlag
 		findings.Join(unused)
 	}
+
 	findings.Join(c.serverSync().findings(pools)...)
 	if r := c.descriptions.report; r != nil && !c.isSet(tunable.Blocks) {
 		findings.Join(r.cacheWarnings...)
@@ -41,6 +43,7 @@ func stalePriceFindings(c *Config) (findings metrics.Findings) {
 	if c.pricedGPU == "" || price == nil || slices.Contains(c.keyTracker.Overrides(), tunable.Price) {
 		return nil
 	}
+
 	pricedGPU, pricedErr := c.loader.GPU(c.pricedGPU)
 	currentGPU, currentErr := c.loader.GPU(c.Latency.GPU)
 	if pricedErr == nil && currentErr == nil && pricedGPU.Name != currentGPU.Name {

@@ -36,6 +36,7 @@ func (r *fleetReader) noteConfigFileSettings(fileSettings map[string]string) {
 		return s.Autoscaler != nil && (s.Autoscaler.NotModelled != nil || s.Autoscaler.NeedsOverrides)
 	}
 	statesSize := r.config.userServers.deployment != nil && !slices.ContainsFunc(r.config.userServers.deployment.Sites, leavesSizeOpen)
+
 	var kept, replaced []string
 	for _, key := range slices.Sorted(maps.Keys(fileSettings)) {
 		switch {
@@ -49,6 +50,7 @@ func (r *fleetReader) noteConfigFileSettings(fileSettings map[string]string) {
 			kept = append(kept, fileSettings[key])
 		}
 	}
+
 	if kept != nil {
 		r.addNote("", "The run has %s from the configuration, which %s does not say: to simulate the servers as they are started, remove that from the configuration.", strings.Join(kept, ", "), r.sourceName)
 	}

@@ -49,6 +49,7 @@ type fleetReader struct {
 
 func (s serverKeySync) newFleetReader(sources *Sources, flag string, fleet *fleetcmd.Fleet) *fleetReader {
 	s.unsetCommandKeys()
+
 	final := new(keys.Copy(*s.config))
 	final.keyTracker = s.config.keyTracker.Fork(final)
 	first := fleet.Pools[0].Command()
@@ -56,6 +57,7 @@ func (s serverKeySync) newFleetReader(sources *Sources, flag string, fleet *flee
 	model, _ := s.config.modelOf(first)
 	final.Latency.ModelName = cmp.Or(model, final.Latency.ModelName)
 	final.applyArguments(sources)
+
 	return &fleetReader{
 		config: s.config, sourceName: flag, fleet: fleet, finalConfig: final,
 		locationOf: func(script.Word) string { return "" }, settingsByPool: make([][]servercmd.Setting, len(fleet.Pools)),
@@ -102,25 +104,26 @@ func (r *fleetReader) addNote(key, format string, args ...any) {
 	}
 }
 
-// addRoutineNote is [fleetReader.addNote] for what is routine.
+// addRoutineNote is [fleetReader.addNote] for an assumption that is no reason for caution.
 func (r *fleetReader) addRoutineNote(key, format string, args ...any) {
 	r.addNote(key, format, args...)
 	r.record.Routine = sortedSet(append(r.record.Routine, fmt.Sprintf(format, args...)))
 }
 
-// addSetting gives a pool a setting that was read at a word.
+// addSetting gives a pool a setting that was read at a word of a command.
 func (r *fleetReader) addSetting(poolIndex int, word script.Word, s servercmd.Setting) {
 	s.Flag = strings.Join(strings.Fields(r.locationOf(word)+" "+s.Flag), " ")
 	r.settingsByPool[poolIndex] = append(r.settingsByPool[poolIndex], s)
 }
 
-// applyKeys sets the keys.
+// applyKeys reads all pools and sets their keys in the configuration.
 func (r *fleetReader) applyKeys() error {
 	for i := range r.fleet.Pools {
 		if err := r.readPool(i); err != nil {
 			return err
 		}
 	}
+
 	if err := r.gapError(); err != nil {
 		return r.addFootprintToGaps(err)
 	}
@@ -128,16 +131,20 @@ func (r *fleetReader) applyKeys() error {
 		noModel := usererr.New("the command names no model, or names it only by a variable").Advise(tunable.Model, "Add --model MODEL.")
 		return r.errorAt(r.fleet.Pools[0].Command().Start(), noModel)
 	}
+
+	// The configuration file's values are read before the servers' settings replace them.
 	configured := r.configFileSettings()
 	for i, settings := range r.settingsByPool {
 		for _, s := range settings {
 			r.applySetting(i, s)
 		}
 	}
+
 	r.record.Keys = sortedSet(r.record.Keys)
 	r.record.Unmodelled = sortedSet(r.record.Unmodelled)
 	r.record.Tuning = sortedSet(r.record.Tuning)
 	r.record.OfImages = sortedSet(r.record.OfImages)
+
 	r.config.userServers.sourceName = r.sourceName
 	r.config.userServers.sourceKind = keys.Server
 	r.config.userServers.Engine = r.fleet.Pools[0].Command().Engine()
@@ -169,12 +176,14 @@ func (r *fleetReader) readPool(poolIndex int) error {
 	if err != nil {
 		return r.errorAt(command.Start(), err)
 	}
+
 	r.inferModel(command, translation)
 	r.inferWeights(command, model, translation)
 	r.readCheckpoint(command, model, translation)
 	r.addGaps(p.Role, command.Gaps()...)
 	r.shareStore(translation, command)
 	r.assumeDisk(translation)
+
 	r.record.Unmodelled = append(r.record.Unmodelled, translation.Unmodelled...)
 	r.record.Tuning = append(r.record.Tuning, translation.Tuning...)
 	r.record.OfImages = append(r.record.OfImages, command.UnmodelledForImages()...)
@@ -183,6 +192,8 @@ func (r *fleetReader) readPool(poolIndex int) error {
 	}
 	r.checkDtype(command, model)
 	r.checkQuantization(command, model)
+
+	// A flag for whose key the configuration has no use counts as unmodelled.
 	for _, s := range translation.Settings {
 		switch {
 		case r.finalConfig.acceptsKey(s.Key, command.Engine()):
@@ -195,6 +206,7 @@ func (r *fleetReader) readPool(poolIndex int) error {
 			r.record.Unmodelled = append(r.record.Unmodelled, s.Flag)
 		}
 	}
+
 	r.readDefaults(poolIndex, append(translation.Defaults, r.readVersion(poolIndex, model)...))
 	r.readCount(poolIndex, translation.Replicas)
 	r.readRouter(poolIndex, translation.Replicas)
@@ -211,6 +223,7 @@ func (r *fleetReader) readDefaults(poolIndex int, defaults []servercmd.Setting) 
 			assumed = append(assumed, s.Key+"="+s.Value)
 		}
 	}
+
 	if assumed != nil && command.UnreadOptions() {
 		r.addNote("", "The run assumes the server's defaults, although its unread options may change them: %s. %s.",
 			strings.Join(assumed, ", "), optionsAdvice)
@@ -238,6 +251,7 @@ func (r *fleetReader) checkDtype(command *servercmd.Command, model *arch.Model) 
 	if command.Engine() != "vllm" {
 		return
 	}
+
 	switch dtype := command.Value("dtype"); dtype {
 	case "bfloat16":
 		if gpu, err := r.config.loader.GPU(r.finalConfig.Latency.GPU); err == nil && support.OnlyFloat16(&gpu) {
@@ -256,6 +270,7 @@ func (r *fleetReader) checkQuantization(command *servercmd.Command, model *arch.
 	if model == nil || r.isOverridden("latency.weights") || !command.Contradicts(model) {
 		return
 	}
+
 	stored := model.Weights[arch.Experts]
 	if stored.Bytes < 2 || !r.isOverridden("latency.model_name") {
 		r.addNote("", "The weights of %s are in %s, and the server does not convert them for --quantization %s: it refuses to start, or ignores the flag. "+
@@ -270,10 +285,12 @@ func (r *fleetReader) shareStore(translation *servercmd.Translation, command *se
 	if !translation.StorePerNode || r.finalConfig.keyTracker.Mentions(key) {
 		return
 	}
+
 	gpusPerNode := deploy.NodeGPUs(nil)
 	if gpu, err := r.config.loader.GPU(r.finalConfig.Latency.GPU); err == nil { // Resolve reports an unknown one
 		gpusPerNode = deploy.NodeGPUs(&gpu)
 	}
+
 	instances := max(1, gpusPerNode*translation.Replicas/command.GPUs())
 	translation.Settings = append(translation.Settings, servercmd.Setting{Flag: translation.Settings[storeIndex].Flag, Key: key, Value: fmt.Sprint(instances)})
 	r.addNote(key, "Each node has its own store, so the run lets %s share one: set %s if the nodes hold another number.", human.Plural(instances, "instance"), key)
@@ -286,16 +303,18 @@ func (r *fleetReader) assumeDisk(translation *servercmd.Translation) {
 	if !translation.StoreOnDisk || r.finalConfig.keyTracker.Mentions(key) {
 		return
 	}
+
 	storeIndex := slices.IndexFunc(translation.Settings, func(s servercmd.Setting) bool { return s.Key == servercmd.StoreKey })
 	translation.Settings = append(translation.Settings, servercmd.Setting{Flag: translation.Settings[storeIndex].Flag, Key: key, Value: gbps})
 	r.addNote(key, "The KV store is a folder, so the run reads it at the %s GB/s of one PCIe 4.0 NVMe disk: set %s for other storage.", gbps, key)
 }
 
-// readCount sets the number of a pool's instances. Each of its servers starts so many engines.
+// readCount sets the number of a pool's instances.
 func (r *fleetReader) readCount(poolIndex, enginesPerServer int) {
 	p := &r.fleet.Pools[poolIndex]
 	clusterCfg := &r.finalConfig.Cluster
 	configHasPools := p.Role == "" && (clusterCfg.Buckets != nil || clusterCfg.isDisaggregated()) // the configuration has its own counts
+
 	switch {
 	case configHasPools && enginesPerServer > 1:
 		r.record.Replicas = enginesPerServer
@@ -313,11 +332,11 @@ func (r *fleetReader) readCount(poolIndex, enginesPerServer int) {
 	}
 }
 
-// readRouter sets the router of a pool, unless an argument or a program replaces it. Each server
-// starts so many engines.
+// readRouter sets the router of a pool, unless an argument or a program replaces it.
 func (r *fleetReader) readRouter(poolIndex, enginesPerServer int) {
 	p, router := &r.fleet.Pools[poolIndex], r.fleet.Router
 	byProgram := r.config.policyProgram != nil && r.config.policyProgram.Plays(policy.Router)
+
 	switch {
 	case byProgram, r.replacesRouter(p.Role):
 	case router != nil:
@@ -331,6 +350,7 @@ func (r *fleetReader) readRouter(poolIndex, enginesPerServer int) {
 				r.noteRouter(s.Value)
 			}
 		}
+
 		r.record.Unmodelled = append(r.record.Unmodelled, translation.Unmodelled...)
 		if flag := router.RanksFlag(p.Command().Ranks()); flag != "" {
 			r.addNote("", "The run lets the router choose among each server's data-parallel ranks, but %s does so only with %s: without it, expect fewer cache hits.", router.Name(), flag)
@@ -371,6 +391,7 @@ func (r *fleetReader) applySetting(poolIndex int, s servercmd.Setting) {
 	poolsDiffer := slices.ContainsFunc(r.settingsByPool, func(settings []servercmd.Setting) bool {
 		return !slices.ContainsFunc(settings, func(other servercmd.Setting) bool { return other.Key == s.Key && other.Value == s.Value })
 	})
+
 	key := s.Key
 	switch perPoolKey := poolKey(r.fleet.Pools[poolIndex].Role, key); {
 	case key == numInstancesKey, keys.Within(key, "cluster.scaling") && !r.sharesAutoscaler:
@@ -383,12 +404,13 @@ func (r *fleetReader) applySetting(poolIndex int, s servercmd.Setting) {
 		if r.finalConfig.Engine.Backend == "vllm" {
 			r.addNote("", "Only the prefill servers offload KV, but the run gives the decode pool a CPU offload cache too, from which it reloads preempted requests.")
 		}
-	default: // the pools share it, and the prefill pool's cache is the one that saves work
+	default: // the key exists only for all pools, and the prefill pool's cache is the one that saves work
 		r.record.Unmodelled = append(r.record.Unmodelled, s.Flag[strings.LastIndexByte(s.Flag, ' ')+1:])
 		if poolIndex > 0 {
 			return
 		}
 	}
+
 	r.config.keyTracker.SetAs(keys.Server, strings.TrimSpace(r.sourceName+" "+s.Flag), key+"="+s.Value)
 	r.record.Keys = append(r.record.Keys, key)
 }
@@ -398,7 +420,7 @@ func (r *fleetReader) setsCache(pool int) bool {
 	return slices.ContainsFunc(r.settingsByPool[pool], func(s servercmd.Setting) bool { return keys.Within(s.Key, "cluster.cache") })
 }
 
-// gapError refuses the settings that cannot be read, and says how to give each.
+// gapError reports the settings that cannot be read, and says how to give each.
 func (r *fleetReader) gapError() error {
 	var gapErrors []error
 	for _, gap := range r.gaps {

@@ -12,14 +12,18 @@ func (s serverKeySync) startupFindings(pools []*pool) (findings metrics.Findings
 	if s.fleet == nil || len(s.fleet.Pools) != len(pools) {
 		return nil
 	}
+
 	for i, serverPool := range s.fleet.Pools {
 		command := serverPool.Command()
 		reasons := []string{command.Refusal()}
 		instanceGPUs := int(pools[i].deployment().GPUs())
-		sameSize := instanceGPUs == command.GPUs() || instanceGPUs*command.Ranks() == command.GPUs() // independent ranks are instances
+
+		// Independent data-parallel ranks count as instances, so one command may start several.
+		sameSize := instanceGPUs == command.GPUs() || instanceGPUs*command.Ranks() == command.GPUs()
 		if s.deployment != nil && sameSize {
 			reasons = append(reasons, s.deployment.Sites[i].Refusal())
 		}
+
 		for _, reason := range reasons {
 			if reason != "" {
 				findings.Add("would_not_start", "Your %s would not start: %s.", strings.TrimSpace(serverPool.Role+" server"), reason)

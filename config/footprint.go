@@ -14,7 +14,7 @@ import (
 	"github.com/reprise-sim/reprise/setting"
 )
 
-// withFootprint lets a refusal lead to the size of the model.
+// withFootprint wraps an error so that a command can go on to show the model's memory footprint.
 func (c *Config) withFootprint(err error) *footprint.Refusal {
 	return &footprint.Refusal{Cause: err, Question: footprint.Question{
 		Loader: c.loader, Latency: c.Latency, Context: c.Engine.MaxModelLen, GPUs: []string{c.Latency.GPU}, Count: c.userServers.ownedGPUs,
@@ -25,7 +25,8 @@ func namesHardware(key string) bool { return key == tunable.GPU || key == tunabl
 
 func lacksMemory(err error) bool { return errors.As(err, new(*capacity.Shortage)) }
 
-// addFootprintToErrors applies [Config.withFootprint] to the problems of the GPU and the model. A lack of memory has its own figures.
+// addFootprintToErrors applies [Config.withFootprint] to the problems of the GPU and the model. A lack of memory
+// already states the sizes.
 func (c *Config) addFootprintToErrors(err error) error {
 	var p setting.Problems
 	for _, e := range setting.All(err) {
@@ -38,12 +39,14 @@ func (c *Config) addFootprintToErrors(err error) error {
 	return cmp.Or(p.Err(), err)
 }
 
-// addFootprintIfOtherEngine applies [Config.withFootprint] if err refuses the command of an engine that is not simulated.
+// addFootprintIfOtherEngine applies [Config.withFootprint] if err rejects the command of an engine that is not
+// simulated.
 func (c *Config) addFootprintIfOtherEngine(err error, s *Sources) error {
 	other, ok := errors.AsType[*servercmd.OtherEngineError](err)
 	if !ok {
 		return err
 	}
+
 	c.Latency.ModelName = cmp.Or(other.Model, c.Latency.ModelName)
 	c.Engine.MaxModelLen = cmp.Or(other.Context, c.Engine.MaxModelLen)
 	c.applyArguments(s)
@@ -59,6 +62,7 @@ func (r *fleetReader) addFootprintToGaps(err error) error {
 	if translateErr != nil || !slices.ContainsFunc(r.gaps, func(g servercmd.Gap) bool { return namesHardware(g.Key) }) {
 		return err
 	}
+
 	for _, s := range translation.Settings {
 		if s.Key != tunable.Model && !r.isOverridden(s.Key) {
 			r.finalConfig.keyTracker.SetAs(keys.Server, r.sourceName, s.Key+"="+s.Value)

@@ -20,8 +20,11 @@ func Help(key string) (string, error) {
 	var b strings.Builder
 	var paths []string
 	var visit func(sectionKeys []keys.Key, parentShown bool)
+
+	// The key may be typed with hyphens, with a list index, or as an alias.
 	name := strings.NewReplacer("-", "_", "[]", "", "[0]", "", ".0", "").Replace(strings.ToLower(key))
 	suffix, aliasedKey := "."+name, cmp.Or(keysByAlias()[name], keysByAlias()["engine."+name], keysByAlias()["sla."+name])
+
 	visit = func(sectionKeys []keys.Key, parentShown bool) {
 		for _, k := range sectionKeys {
 			path := strings.ReplaceAll(k.Path, "[]", "")
@@ -35,6 +38,7 @@ func Help(key string) (string, error) {
 		}
 	}
 	visit(keys.Walk(Defaults()), key == "")
+
 	if b.Len() == 0 {
 		return "", usererr.New("unknown key %q. Did you mean %s?", key, nearestKey(key, paths)).
 			Remedy("List all keys: reprise help config")
@@ -79,6 +83,7 @@ func describeKey(b *strings.Builder, k *keys.Key) {
 	if k.Keys != nil {
 		facts = "section"
 	}
+
 	fmt.Fprintf(b, "%s (%s)\n", k.Path, facts)
 	for line := range strings.Lines(text.WrapSoft(doc, 84)) {
 		fmt.Fprintf(b, "    %s\n", strings.TrimSpace(line))

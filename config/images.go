@@ -30,6 +30,7 @@ func (t *Trace) checkImages() error {
 	if t.Images == nil {
 		return p.Err()
 	}
+
 	n := *t.Images
 	p.Check(n >= 0 && n <= imagesize.MostImages, "images", n, "from 0 to "+human.Count(imagesize.MostImages)+" images in a request")
 	if len(t.Path) > 0 {
@@ -65,12 +66,13 @@ func (c *Config) imageTokens(l *latency.Settings) int {
 	return size.In(c.imageEncoder(l).ImageTokens)
 }
 
-// checkEncoders refuses the images of assumed traffic if a pool could not take them.
+// checkEncoders rejects the images of assumed traffic if a pool could not take them.
 func (c *Config) checkEncoders() error {
 	n := c.Trace.imagesPerRequest()
 	if n == 0 {
 		return nil
 	}
+
 	for _, p := range c.pools() {
 		var message *usererr.Error
 		switch l := &p.Latency; {

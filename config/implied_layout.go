@@ -8,20 +8,22 @@ import (
 	"github.com/reprise-sim/reprise/internal/run/deploy"
 )
 
-// inferLayout deals with several GPUs of which nothing says how they are used. A server's command always does, if
-// only by its defaults. They form one instance if a single GPU cannot hold the model. Otherwise the user must choose
-// among the layouts that start. If none does, the widest is taken, so that its refusal or its findings say why.
+// inferLayout handles several GPUs for which no input gives a layout. A server's command always gives one, if only by
+// its defaults. The GPUs form one instance if a single GPU cannot hold the model. Otherwise the user must choose among
+// the layouts that start. If none does, the widest is taken, so that its error or its findings say why.
 func (c *Config) inferLayout() error {
 	ownedGPUs := c.userServers.ownedGPUs
 	if ownedGPUs < 2 || c.mentionsLayout() || c.userServers.commandRecord != nil || c.userServers.fleet != nil {
 		return nil
 	}
+
 	var sizes []int
 	for tp := 1; tp <= ownedGPUs; tp++ {
 		if isPowerOfTwo := tp&(tp-1) == 0; ownedGPUs%tp == 0 || isPowerOfTwo {
 			sizes = append(sizes, tp)
 		}
 	}
+
 	starting, rejected := c.trySizes(tunable.TensorParallel, sizes)
 	widest := slices.Max(slices.Concat([]int{1}, starting, rejected))
 	if isOnlyChoice := slices.Contains(starting, ownedGPUs) && starting[0] > 1; !isOnlyChoice {
@@ -29,6 +31,7 @@ func (c *Config) inferLayout() error {
 			return fmt.Errorf("--gpu: %w", &deploy.NoLayoutError{GPUs: ownedGPUs, Offers: offers})
 		}
 	}
+
 	c.keyTracker.SetBy("--gpu", fmt.Sprint(tunable.TensorParallel, "=", widest))
 	return nil
 }
@@ -43,6 +46,7 @@ func (c *Config) layoutOffers(starting []int, widest int) (offers []deploy.Offer
 		}
 		return nil
 	}
+
 	for _, tp := range slices.Compact([]int{slices.Max(starting), starting[0]}) {
 		offers = append(offers, deploy.OfferOf(ownedGPUs, tp))
 	}
@@ -62,6 +66,7 @@ func (c *Config) trySizes(key string, sizes []int) (starting, rejected []int) {
 			return &probe.derivedEngines[""].Deployment, nil
 		},
 	}
+
 	starting = slices.Collect(search.Starting(sizes))
 	return starting, search.Refused
 }

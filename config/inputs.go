@@ -33,6 +33,7 @@ func (c *Config) inputDigests() (inputs []rundir.Input) {
 			inputs = append(inputs, rundir.Input{Key: f.key, Name: filepath.Base(path), Digest: digest})
 		}
 	}
+
 	for _, f := range c.latencyFiles() {
 		if f.namesModel() && *f.path != "" && !f.isPath("") {
 			inputs = append(inputs, c.userModelDigest(f)...)
@@ -74,6 +75,7 @@ func namedByFit(path string) (paths []string) {
 	if err != nil || card.Settings == nil {
 		return nil
 	}
+
 	fitted := Config{Latency: *card.Settings}
 	fitted.Latency.Path = ""
 	for _, f := range fitted.filesToRead() {
@@ -89,14 +91,18 @@ func (c *Config) userModelDigest(f pathSetting) []rundir.Input {
 	if err != nil {
 		return nil
 	}
+
+	// A model of the built-in catalogue needs no digest.
 	spelling, _ := arch.Match(*f.path)
 	if builtIn, err := arch.Find(spelling); err == nil && builtIn.Name == m.Name && builtIn.Source == m.Source {
 		return nil
 	}
+
 	name := m.Name + " in " + filepath.Base(predict.ModelsFile())
 	if checkpoint.ID(m) != "" {
 		name = m.Source
 	}
+
 	sum := sha256.New()
 	header, rows := m.Rows()
 	for _, row := range rows {
@@ -115,12 +121,15 @@ func (c *Config) checkInputs() error {
 	if c.storedRun.repeatedTrace(c.keyTracker) == nil {
 		return nil
 	}
+
 	currentInputs := c.inputDigests()
 	namedAnew := func(in rundir.Input) bool {
 		return slices.ContainsFunc(c.keyTracker.Overrides(), func(key string) bool {
 			return keys.Within(in.Key, key) || strings.HasSuffix(in.Key, "."+key)
 		})
 	}
+
+	// A model name that stood for a built-in model in the stored run must not stand for a downloaded one now.
 	for _, current := range currentInputs {
 		wasRead := slices.ContainsFunc(c.storedRun.inputs, func(stored rundir.Input) bool { return stored.Key == current.Key })
 		if id, ok := strings.CutPrefix(current.Name, hub.Scheme); ok && !wasRead && !namedAnew(current) {
@@ -128,12 +137,14 @@ func (c *Config) checkInputs() error {
 				Remedy("Add --model %s to repeat the run, or --model %s to use the config.json.", filepath.Base(id), id)
 		}
 	}
+
 	for _, stored := range c.storedRun.inputs {
 		named := namedAnew(stored)
 		i := slices.IndexFunc(currentInputs, func(current rundir.Input) bool { return current.Key == stored.Key && current.Name == stored.Name })
 		if id, ok := strings.CutPrefix(stored.Name, hub.Scheme); ok && i < 0 && !named {
 			return usererr.Needs("the run", "the config.json of "+id).At(c.storedRun.file).Remedy("Download it: reprise catalog add %s", id)
 		}
+
 		if named || i < 0 || currentInputs[i].Digest == stored.Digest {
 			continue
 		}

@@ -39,17 +39,20 @@ func (c *Config) convertLegacyBlocks(d *derivedEngine, old *ungroupedEngine, rep
 	if e.Layout == nil || !c.isSet("engine.num_gpu_blocks") && !repeatsUngrouped {
 		return
 	}
+
 	if repeatsUngrouped && e.Rules == "sglang-0.5" { // the run keeps the approximation that these rules had
 		e.Layout = nil
 		d.Engine.Layout = nil
 		d.Memory = cmp.Or(d.Memory.Reserved, d.Memory)
 		return
 	}
+
 	memory := d.Memory // the start-up check reports a lack of memory
 	overridden := slices.ContainsFunc(c.keyTracker.Overrides(), func(key string) bool { return strings.HasSuffix(key, "num_gpu_blocks") })
 	if e.Layout.States > 0 && e.NumGPUBlocks <= memory.Blocks { // SGLang's pages never included the states
 		return
 	}
+
 	if bytes := old.cacheBytes(&d.Deployment); bytes > 0 && !overridden {
 		blocks := max(2, int((bytes-memory.States)/memory.BlockBytes))
 		if e.NumGPUBlocks == old.engine.NumGPUBlocks || e.NumGPUBlocks == blocks { // Resolve may run again
@@ -60,15 +63,20 @@ func (c *Config) convertLegacyBlocks(d *derivedEngine, old *ungroupedEngine, rep
 			return
 		}
 	}
+
 	if !e.Layout.Grouped() || e.NumGPUBlocks >= memory.Blocks-memory.Blocks/10 { // about as many as a real server has
 		return
 	}
+
+	// Work out what the number of blocks would have meant to an earlier version, which by default halved max_num_seqs
+	// until the states fitted.
 	legacyMemory := memory.Reserved
-	for fewer := *e; legacyMemory.States > legacyMemory.Cache && fewer.MaxNumSeqs > 1 && !c.isSet("engine.max_num_seqs"); { // the former default
+	for fewer := *e; legacyMemory.States > legacyMemory.Cache && fewer.MaxNumSeqs > 1 && !c.isSet("engine.max_num_seqs"); {
 		fewer.MaxNumSeqs /= 2
 		withFewer, _ := d.MemoryUnder(fewer)
 		legacyMemory = withFewer.Reserved
 	}
+
 	bytes := legacyMemory.Bytes(e.NumGPUBlocks)
 	if equivalentBlocks := int(bytes / memory.BlockBytes); equivalentBlocks > e.NumGPUBlocks {
 		d.notes.Findings.Add("hybrid_blocks", "The %d KV blocks are %.1f GB and hold this model's sliding-window or Mamba layers too, as in vLLM: if the number is from an earlier Reprise, it meant %.1f GB, so set engine.num_gpu_blocks=%d.",

@@ -25,12 +25,14 @@ func Like(s *trace.Server) map[string]string {
 		}
 		valuesByKey[numInstancesKey] = textIf(s.Parallel.Data > 0 && valuesByKey[tunable.DataParallel] == "", strconv.Itoa(translation.Replicas))
 	}
+
 	if rules, _ := rulesFor(s.Engine, command.Version); command.Version != "" {
 		valuesByKey[rulesKey] = cmp.Or(rules, s.Engine)
 	}
 	if s.Args["num_speculative_tokens"] != nil || s.Args["speculative_algorithm"] != nil {
 		valuesByKey[tunable.Drafts] = "" // servers do not report acceptance rates
 	}
+
 	valuesByKey[tunable.Engine] = s.Engine
 	valuesByKey[tunable.Model] = ""
 	maps.Copy(valuesByKey, hardwareOf(s))
@@ -44,6 +46,7 @@ func (c *Config) applyRecordedServer(printLine func(string)) error {
 		return usererr.New("the trace must be the file of a recording, whose header describes the server").
 			Remedy("Name a file that reprise record wrote, or remove --like-server.")
 	}
+
 	t, err := files.Open()
 	if err != nil {
 		return err
@@ -52,6 +55,7 @@ func (c *Config) applyRecordedServer(printLine func(string)) error {
 		return usererr.New("the header of %s describes no server", strings.Join(files.Path, ", ")).
 			Remedy("Use recordings that reprise record made on one server, or replace --like-server with --model and --gpu.")
 	}
+
 	err = c.applyReport(&serverinfo.Report{Name: files.Path[0], Server: *t.Header().Server}, false)
 	for _, line := range c.sourceLines() {
 		printLine(line)

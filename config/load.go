@@ -67,7 +67,7 @@ func Load(s Sources) (*Config, error) {
 	return c, nil
 }
 
-// readSources applies the sources to the defaults. Problems with single keys stay in the reading.
+// readSources applies the sources to the defaults. Problems with single keys stay in the key tracker.
 func readSources(s Sources) (*Config, error) {
 	c := Defaults()
 	c.loader = new(predict.Loader)
@@ -77,6 +77,7 @@ func readSources(s Sources) (*Config, error) {
 	if err := c.describePolicy(s.Policy); err != nil {
 		return nil, err
 	}
+
 	c.keyTracker = newKeyTracker(&c)
 	c.keyTracker.Flags = s.Flags
 	if s.File != "" {
@@ -84,6 +85,8 @@ func readSources(s Sources) (*Config, error) {
 			return nil, err
 		}
 	}
+
+	// Only the file's paths are relative to the file, so they are resolved before any argument is applied.
 	c.anchorPaths(func(key string) string {
 		origin, _ := c.keyTracker.Origin(key)
 		return origin.Dir
@@ -91,6 +94,7 @@ func readSources(s Sources) (*Config, error) {
 	if c.Cluster.USDPerGPUHour != nil {
 		c.pricedGPU = c.Latency.GPU
 	}
+
 	if len(s.Trace) > 0 {
 		c.keyTracker.Give("--trace", "trace.path", s.Trace)
 	}
@@ -100,6 +104,7 @@ func readSources(s Sources) (*Config, error) {
 	if s.OnUnroutable != "" {
 		c.keyTracker.Give("--on-unroutable", "cluster.on_unroutable", s.OnUnroutable)
 	}
+
 	if err := c.serverSync().applySources(&s); err != nil {
 		return nil, c.addFootprintIfOtherEngine(err, &s)
 	}
@@ -127,9 +132,12 @@ func (c *Config) applyArguments(s *Sources) {
 	for _, argument := range s.Set {
 		c.keyTracker.Set(argument)
 	}
+
+	// A concurrency in an argument implies the arrival mode, as its flag does.
 	if origin, set := c.keyTracker.Written("arrival.concurrency"); set && c.Arrival.Concurrency != nil && origin.Kind != keys.File && !c.isSet("arrival.mode") {
-		c.keyTracker.SetBy(origin.At, "arrival.mode="+workload.ModeConcurrency) // as its flag does
+		c.keyTracker.SetBy(origin.At, "arrival.mode="+workload.ModeConcurrency)
 	}
+
 	for _, key := range c.keyTracker.Overrides() {
 		if origin, _ := c.keyTracker.Written(key); origin.Kind != keys.Server {
 			c.serverSync().yieldToKey(key, c.userServers.sourceKind == keys.File && key != numInstancesKey)
@@ -147,6 +155,7 @@ func (c *Config) loadFile(s *Sources) error {
 	if err != nil {
 		return err
 	}
+
 	d, err := keys.Parse(s.File, text)
 	if err == nil && d.Text("schema") == rundir.InfoSchema {
 		return c.readRun(s, text, d)
@@ -154,6 +163,8 @@ func (c *Config) loadFile(s *Sources) error {
 	if err == nil {
 		c.keyTracker.Document(d)
 	}
+
+	// A pipe cannot be inspected in advance, so it may turn out to hold a trace.
 	if readErr := cmp.Or(err, c.keyTracker.Err()); readErr != nil && isPipe(s.File) && !startsLikeConfiguration(text) {
 		return usererr.New("the pipe %s holds no valid configuration", s.File).Wrap(readErr).
 			Remedy(pipeAdvice).
@@ -175,14 +186,18 @@ func readFile(path string) ([]byte, error) {
 	if info, err := f.Stat(); err == nil && info.IsDir() {
 		return nil, usererr.New("%s is a folder, not a configuration", path).Remedy("Name a YAML file, or the run.json of a run.")
 	}
+
 	r, err := textfile.NewReader(f)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
+
+	// One byte beyond the limit reveals a file that is too large.
 	text, err := io.ReadAll(io.LimitReader(r, maxConfigBytes+1))
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
+
 	if enginelog.Is(text) {
 		return nil, usererr.New("%s is an engine's log, not a configuration", path).
 			Remedy("To take the server's settings from it, use %s %s", deploymentFlag, shell.Quote(path))

@@ -27,7 +27,7 @@ type LoadPoint struct {
 	Dir      string
 	Requests []fit.Request // completed requests, in arrival order
 	LeftOut  int           // number of incomplete calls
-	// Cached is the share of prompt tokens served from the prefix cache, or NaN if unknown.
+	// Cached is the fraction of prompt tokens served from the prefix cache, or NaN if unknown.
 	Cached float64
 
 	config *Config
@@ -41,6 +41,7 @@ func OpenLoadPoint(dir string, c *Config) (*LoadPoint, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if c == nil {
 		if r.Info.Kind == rundir.KindLive {
 			return nil, usererr.New("a live run does not say how its servers are set").At(dir).
@@ -51,17 +52,20 @@ func OpenLoadPoint(dir string, c *Config) (*LoadPoint, error) {
 			return nil, err
 		}
 	}
+
 	p := &LoadPoint{Dir: dir, config: c}
 	arrivals, err := p.readRequests(r)
 	if err != nil {
 		return nil, err
 	}
+
 	if err := c.Resolve(); err != nil {
 		return nil, c.locateErrors(err)
 	}
 	if c.Trace.isAssumed() {
 		return nil, fmt.Errorf("%s: %w", dir, errNoTrace)
 	}
+
 	input, err := c.openTrace()
 	if err != nil {
 		return nil, c.locateErrors(err)
@@ -79,6 +83,7 @@ func callsAtArrivals(input trace.Trace, arrivals map[uint64]float64) (trace.Trac
 	err := trace.Each(input, func(t *trace.Task) error {
 		for _, call := range t.Nodes {
 			if atMs, ok := arrivals[token.Identity(trace.CurrentID(call.ID))]; ok && call.Kind == trace.LLM {
+				// The arrival time in the run replaces the call's dependencies on other calls.
 				call.After = nil
 				call.NotBeforeMs = 0
 				call.Extends = -1
@@ -88,6 +93,7 @@ func callsAtArrivals(input trace.Trace, arrivals map[uint64]float64) (trace.Trac
 		}
 		return nil
 	})
+
 	if err == nil && len(calls) != len(arrivals) {
 		err = usererr.New("the run completed %d requests, but %d calls of the trace match them", len(arrivals), len(calls)).
 			Remedy("Give the trace that this run replayed.")
@@ -113,6 +119,7 @@ func (p *LoadPoint) readRequests(r *rundir.Run) (arrivals map[uint64]float64, er
 		return nil, err
 	}
 	defer rows.Close()
+
 	arrivals = map[uint64]float64{}
 	cacheHits := cacheHitCounter{}
 	for {
@@ -127,11 +134,13 @@ func (p *LoadPoint) readRequests(r *rundir.Run) (arrivals map[uint64]float64, er
 			p.LeftOut++
 			continue
 		}
+
 		id := token.Identity(trace.CurrentID(row.Request))
 		arrivals[id] = row.ArrivalMs
 		p.Requests = append(p.Requests, fit.Request{TTFTMs: row.TTFTMs, TPOTMs: row.TPOTMs, E2EMs: row.E2EMs, ID: id})
 		cacheHits.add(row.Admissions > 0, row.CachedTokens, row.InputTokens)
 	}
+
 	p.Cached = cacheHits.hitRate()
 	if len(p.Requests) == 0 {
 		return nil, usererr.New("no request completed in this run").At(p.Dir).Remedy("Leave it out, or measure it again.")
@@ -139,7 +148,7 @@ func (p *LoadPoint) readRequests(r *rundir.Run) (arrivals map[uint64]float64, er
 	return arrivals, nil
 }
 
-// Simulate runs the calls again, priced by m, with requestUs of front-end time per request.
+// Simulate runs the calls again, timed by m, with requestUs of front-end time per request.
 func (p *LoadPoint) Simulate(ctx context.Context, m latency.Model, requestUs float64) (requests []fit.Request, cached float64, err error) {
 	return p.simulate(ctx, m, func(l *latency.Settings) { l.RequestUs, l.PromptTokenUs = &requestUs, nil })
 }
@@ -161,12 +170,14 @@ func (p *LoadPoint) simulate(ctx context.Context, m latency.Model, adjust func(*
 	plan.Limits = workload.Limits{}
 	plan.Window = metrics.Window{}
 	plan.Arrival.Origin = workload.OriginRecorded
+
 	for i, pool := range p.config.pools() {
 		if !pool.overridesEngine() {
 			plan.Pools[i].Model = m
 			adjust(&plan.Pools[i].Latency)
 		}
 	}
+
 	var cacheHits cacheHitCounter
 	var incompleteErr error
 	_, err = run.Rows(ctx, plan, p.calls, run.Options{Row: func(r *metrics.Row) {
@@ -180,6 +191,7 @@ func (p *LoadPoint) simulate(ctx context.Context, m latency.Model, adjust func(*
 		})
 		cacheHits.add(true, r.CachedTokens, r.InputTokens)
 	}})
+
 	if err := cmp.Or(p.config.explainRunError(err), incompleteErr); err != nil {
 		return nil, 0, err
 	}

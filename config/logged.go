@@ -11,6 +11,7 @@ func (s *Simulation) sampleLog(o *run.Options) (err error) {
 	if !measurement.Comparable(s.trace, s.config.Arrival) {
 		return nil
 	}
+
 	s.loggedTimes, err = measurement.NewSample(s.trace, s.config.SLA)
 	observe := o.Row
 	o.Row = func(r *metrics.Row) {

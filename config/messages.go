@@ -37,12 +37,12 @@ func exampleHardware(model string) fmt.Stringer {
 	return usererr.Words("%s %s", usererr.Key(tunable.Model).To(model), usererr.Key(tunable.GPU).To(example.GPU))
 }
 
-// damagedRunError refuses a run.json that no version of Reprise has written like that.
+// damagedRunError reports a run.json that no version of Reprise has written like that.
 func damagedRunError(file, format string, args ...any) error {
 	return usererr.New(format, args...).At(file).Remedy("Use the file as Reprise wrote it, or give a configuration and a trace instead.")
 }
 
-// unreadableArguments refuses the arguments that a server has reported or logged.
+// unreadableArguments returns the error for invalid arguments that a server has reported or logged.
 func unreadableArguments(source string, err error) error {
 	return usererr.New("in the server's arguments, %w", err).At(source)
 }

@@ -24,9 +24,12 @@ import (
 func (c *Config) modelOf(command *servercmd.Command) (name, flag string) {
 	name = command.Model()
 	configured := name == "" && c.Latency.ModelName != ""
+
 	if _, err := c.loader.Model(name); configured || !errors.As(err, new(*invalid.Name)) {
 		return name, ""
 	}
+
+	// The first hint that agrees with the path wins, unless a later hint names a model of another shape.
 	var first *arch.Model
 	for _, hint := range command.Hints() {
 		spelling, _ := arch.Match(hint.Name)
@@ -56,10 +59,12 @@ func (r *fleetReader) inferModel(command *servercmd.Command, translation *server
 	if warning := command.MountDoubt(); warning != "" && !r.isOverridden(tunable.Model) {
 		r.addNote(tunable.Model, "%s: %s.", warning, modelAdvice)
 	}
+
 	name, flag := r.config.modelOf(command)
 	if flag == "" || r.isOverridden(tunable.Model) {
 		return
 	}
+
 	translation.Settings = slices.DeleteFunc(translation.Settings, func(s servercmd.Setting) bool { return s.Key == tunable.Model })
 	translation.Settings = append(translation.Settings, servercmd.Setting{Flag: flag, Key: tunable.Model, Value: strconv.Quote(name)})
 	r.addNote(tunable.Model, "The command's checkpoint is not on this machine, so the run takes %s from %s: %s.", name, flag, modelAdvice)
@@ -79,13 +84,15 @@ func (r *fleetReader) inferWeights(command *servercmd.Command, model *arch.Model
 
 var modelAdvice = advice.On(tunable.Model, "if it has another architecture or number format, give --model its config.json")
 
-// modelAndGPUFindings says which models were taken from a part of their names, and whether GPUs of the user's stay unused.
+// modelAndGPUFindings says which models were taken from a part of their names, and whether GPUs of the user's stay
+// unused.
 func (c *Config) modelAndGPUFindings(pools []*pool) (findings metrics.Findings) {
 	for _, p := range pools {
 		if spelling, isFullMatch := checkpoint.Matched(p.Latency.ModelName, p.deployment().Checkpoint()); spelling != "" && !isFullMatch {
 			findings.Add("deployment_reading", "%s is not on this machine, so the run takes %s from its name: %s.", p.Latency.ModelName, spelling, modelAdvice)
 		}
 	}
+
 	if c.userServers.ownedGPUs == 0 {
 		return findings
 	}
@@ -99,14 +106,14 @@ func (c *Config) modelAndGPUFindings(pools []*pool) (findings metrics.Findings) 
 	return findings
 }
 
-// gpusPerInstance returns the number of GPUs of an instance.
 func (p *pool) gpusPerInstance() int { return int(p.deployment().GPUs()) }
 
-// checkOwnedGPUs refuses a fleet that needs more GPUs than the user has.
+// checkOwnedGPUs rejects a fleet that needs more GPUs than the user has.
 func (c *Config) checkOwnedGPUs() error {
 	if c.userServers.ownedGPUs == 0 {
 		return nil
 	}
+
 	used, largest := sumOverInstances(c.pools(), (*pool).gpusPerInstance)
 	if used <= int64(c.userServers.ownedGPUs) {
 		return nil
@@ -129,7 +136,8 @@ func (c *Config) mentionsLayout() bool {
 	return slices.ContainsFunc(layout, c.keyTracker.Mentions)
 }
 
-// blameMissingFlag tells programs that the flag of a missing GPU or model is at fault, if a flag gave the other of the two.
+// blameMissingFlag tells programs that the flag of a missing GPU or model is at fault, if a flag gave the other of the
+// two.
 func (c *Config) blameMissingFlag(err error) error {
 	missingKey := tunable.GPU
 	presentKey := tunable.Model
@@ -137,6 +145,7 @@ func (c *Config) blameMissingFlag(err error) error {
 		missingKey = tunable.Model
 		presentKey = tunable.GPU
 	}
+
 	problems, _ := errors.AsType[keys.Problems](err)
 	origin, _ := c.keyTracker.Written(presentKey)
 	byFlag := origin.Kind == keys.Flag || origin.Kind == keys.Server || origin.Kind == keys.Described || origin.Kind == keys.Varied

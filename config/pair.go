@@ -45,6 +45,7 @@ func (c *Config) resolveTopology(p *setting.Problems) {
 	p.Check(clusterCfg.Topology == topologyDisaggregated || !c.isSet(topologyKey), topologyKey, clusterCfg.Topology, "disaggregated with prefill and decode pools")
 	clusterCfg.Topology = topologyDisaggregated
 	p.Under("cluster.transfer", clusterCfg.Transfer.Validate())
+
 	if firstPoolKey := c.checkPoolSizes(p, "cluster", clusterCfg.Prefill, clusterCfg.Decode); firstPoolKey != "" {
 		if clusterCfg.NumInstances != nil {
 			p.Add(countBesidePair("cluster", *clusterCfg.NumInstances, firstPoolKey))
@@ -54,6 +55,7 @@ func (c *Config) resolveTopology(p *setting.Problems) {
 			p.Add(invalid.Setting("cluster.buckets", "a list", conflict))
 		}
 	}
+
 	for i, b := range clusterCfg.Buckets {
 		key := fmt.Sprintf("cluster.buckets.%d", i)
 		if firstPoolKey := c.checkPoolSizes(p, key, b.Prefill, b.Decode); firstPoolKey != "" && b.NumInstances != 0 {
@@ -80,12 +82,12 @@ func pairSizes(section string, instances int) fmt.Stringer {
 	return usererr.Words("%s %s", prefill.To(instances), decode.To(instances))
 }
 
-// needsPair refuses a setting of disaggregated serving in a fleet that has no such pools.
+// needsPair returns the error for a setting of disaggregated serving in a fleet that has no such pools.
 func needsPair(subject any) *usererr.Error {
 	return usererr.Needs(subject, "a prefill and a decode pool").Remedy("Remove it, or add the pools: %s", pairSizes("cluster", 1))
 }
 
-// countBesidePair refuses the number of instances of a section whose pools have their own.
+// countBesidePair returns the error for the number of instances of a section whose pools have their own.
 func countBesidePair(section string, instances int, pool usererr.Key) error {
 	conflict := usererr.Conflict(usererr.This, pool).Because("each pool has its own number of instances").
 		Remedy("Remove %s, and size the pools instead: %s", usererr.This, pairSizes(section, max(1, instances/2)))
@@ -104,10 +106,12 @@ func (c *Config) checkPoolSizes(p *setting.Problems, key string, prefill, decode
 		if firstPoolKey == "" {
 			firstPoolKey = usererr.Key(thisKey)
 		}
+
 		if s.NumInstances == nil {
 			s.NumInstances = new(1)
 		}
 		cluster.CheckInstances(p, thisKey+".num_instances", *s.NumInstances)
+
 		if pools[1-i] == nil && c.keyTracker != nil {
 			c.keyTracker.Blame(otherKey, thisKey)
 		}
@@ -120,10 +124,11 @@ func (c *Config) checkPoolSizes(p *setting.Problems, key string, prefill, decode
 	return firstPoolKey
 }
 
-// checkPair refuses pools that cannot transfer KV to each other.
+// checkPair rejects pools that cannot transfer KV to each other.
 func checkPair(prefill, decode *pool) error {
 	var p setting.Problems
 	requireSame := func(key string, valueOf func(*pool) any) bool {
+		// The error names the decode pool only if that pool overrides the key.
 		blamed, other := decode, prefill
 		if decode.keyOf(key) == key {
 			blamed, other = prefill, decode
@@ -135,6 +140,7 @@ func checkPair(prefill, decode *pool) error {
 		}
 		return valueOf(blamed) == valueOf(other)
 	}
+
 	if requireSame("engine.backend", func(p *pool) any { return p.Engine.Backend }) {
 		requireSame("engine.block_size", func(p *pool) any { return p.Engine.BlockSize })
 	}
@@ -142,6 +148,7 @@ func checkPair(prefill, decode *pool) error {
 	if differentModels(prefill.deployment().Sharded, decode.deployment().Sharded) {
 		requireSame("latency.model_name", func(p *pool) any { return p.Latency.ModelName })
 	}
+
 	// Named hardware either supplies the bytes per token or reports its own error.
 	knowsTokenBytes := predict.Hardware(prefill.Latency) || prefill.Engine.KVCacheBytesPerToken != nil
 	if t := prefill.Cluster.Transfer; t.GBps != nil && t.Validate() == nil && !knowsTokenBytes {

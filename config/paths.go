@@ -32,6 +32,7 @@ func (c *Config) latencyFiles() []pathSetting {
 		}
 		return files
 	}
+
 	files := append(pathSettingsOf("latency", &c.Latency), pathSetting{"trace.tokenizer", &c.Trace.Tokenizer})
 	for _, l := range c.allLayers() {
 		if l.Latency != nil {
@@ -63,6 +64,7 @@ func (c *Config) anchorPaths(dirOf func(key string) string) {
 			*f.path = relativeTo(dirOf(f.key), *f.path)
 		}
 	}
+
 	files := c.inputFiles()
 	if c.Output.Dir != nil {
 		files = append(files, pathSetting{"output.dir", c.Output.Dir})
@@ -105,10 +107,12 @@ func (c *Config) portableJSON() (json.RawMessage, error) {
 	for i, path := range stored.Trace.Path {
 		stored.Trace.Path[i] = traffic.Public(path)
 	}
+
 	if t := c.assumedTraffic(); t != nil {
-		_, _ = c.sampleTraffic(t) // it lowers an open spread as the run does, which reports any error
+		_, _ = c.sampleTraffic(t) // it lowers an unset spread as the run does, which reports any error
 		stored.Trace.Spread = &t.Spread
 	}
+
 	if c.Output.Dir == nil {
 		return json.Marshal(&stored)
 	}
@@ -127,7 +131,7 @@ func (c *Config) filesToRead() []pathSetting {
 	return append(files, slices.DeleteFunc(c.inputFiles(), isNoFile)...)
 }
 
-// relocatePaths makes the paths of those relative to dir.
+// relocatePaths makes the paths of [Config.filesToRead] relative to dir.
 func (c *Config) relocatePaths(dir string) {
 	for _, f := range c.filesToRead() {
 		*f.path = relativePath(dir, *f.path)

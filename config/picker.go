@@ -8,7 +8,8 @@ import (
 	"github.com/reprise-sim/reprise/routing"
 )
 
-// chooseBaselineProfile gives that profile to llm_d, whether the files or the user have named the router.
+// chooseBaselineProfile gives the optimized baseline profile to llm_d, whether the files or the user have named the
+// router.
 func (r *fleetReader) chooseBaselineProfile() {
 	mode := r.finalConfig.Cluster.Router.Mode
 	if router := r.fleet.Router; router != nil && !r.isOverridden(servercmd.RouterKey) {
@@ -19,6 +20,7 @@ func (r *fleetReader) chooseBaselineProfile() {
 	if mode != "llm_d" {
 		return
 	}
+
 	for i := range r.fleet.Pools {
 		r.addSetting(i, script.Word{}, servercmd.Setting{Flag: "EndpointPickerConfig", Key: "cluster.router.profile", Value: routing.OptimizedBaseline})
 	}

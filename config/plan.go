@@ -27,7 +27,9 @@ func (c *Config) Plan() *run.Plan {
 	if c.policyProgram != nil {
 		plan.ProgramKeys = parameter.Fill(c.policyProgram.DefaultKeys(), c.Policy)
 	}
+
 	for i, p := range pools {
+		// Some properties of the servers have no key, and come directly from their commands.
 		use := run.Use(p.role, &clusterCfg.Cache)
 		use.OtherConnector = c.userServers.fleet != nil && c.userServers.fleet.Pools[0].Role != "" &&
 			c.userServers.fleet.Pools[0].Command().HasOtherConnector()
@@ -37,10 +39,12 @@ func (c *Config) Plan() *run.Plan {
 			use.NamesAllToAll = command.Value("moe-a2a-backend")+command.Value("all2all-backend") != ""
 			use.ShardsTokens = command.Value("moe-a2a-backend") == "megamoe" || command.Value("enable-layernorm-sp") == "true"
 		}
+
 		d := p.deployment().For(use)
 		if p.role == metrics.DecodePool {
 			d = d.After(plan.Pools[i-1].Deployment)
 		}
+
 		plan.Pools = append(plan.Pools, run.Pool{
 			Name: p.name, Bucket: p.bucket, Role: p.role, Instances: p.numInstances,
 			Deployment: d,
@@ -50,6 +54,7 @@ func (c *Config) Plan() *run.Plan {
 		plan.Pools[i].Router.Parameters = c.Policy
 		plan.Pools[i].Scaling.Parameters = c.Policy
 	}
+
 	plan.Buckets = run.Sized(c.bucketRanges(), plan.Pools)
 	return plan
 }
@@ -61,12 +66,15 @@ func (c *Config) fillRunInfo(plan *run.Plan, tool rundir.Tool) (err error) {
 		ServerCommand: c.serverSync().recordToStore(), Inputs: c.inputDigests(),
 	}
 	plan.Info.CacheGroups = slices.ContainsFunc(plan.Pools, func(p run.Pool) bool { return p.Engine.Layout != nil })
+
+	// An empty list of derived keys must not be nil, which means that the derived keys are unknown.
 	if c.storedRun == nil || !c.storedRun.lacksDerivedList {
 		plan.Info.Derived = append([]string{}, c.derivedKeys...)
 		if c.assumedTraffic() != nil && c.Trace.Spread == nil {
 			plan.Info.Derived = sortedSet(append(plan.Info.Derived, spreadKey))
 		}
 	}
+
 	plan.Info.Policy, err = c.policies().record(&plan.Findings)
 	if err != nil {
 		return err

@@ -27,15 +27,17 @@ func (p *pool) minInstances() int {
 	return optional.Or(minByRole[p.role], s.Planner.MinEndpoint)
 }
 
-// checkPlanner refuses a pool that one Planner cannot size together with the others of its bucket.
+// checkPlanner rejects a pool that one Planner cannot size together with the others of its bucket.
 func (p *pool) checkPlanner(pools []*pool) error {
 	var problems setting.Problems
 	problems.Add(p.renameErrorKeys(p.checkPlannerRanks()))
 	problems.Add(p.checkPlannerBudget())
+
 	for _, other := range pools {
 		if other.bucket != p.bucket {
 			continue
 		}
+
 		const sizesBoth = "one Planner sizes the prefill and the decode pool"
 		if !other.usesPlanner() {
 			policy := other.Cluster.Scaling.Policy
@@ -43,6 +45,7 @@ func (p *pool) checkPlanner(pools []*pool) error {
 				Remedy("Use %s, since %s.", usererr.This.To("planner"), sizesBoth)
 			problems.Add(invalid.Setting(other.keyOf(scalingPolicyKey), policy, differs))
 		}
+
 		for _, name := range keys.Diff(&other.Cluster.Scaling.Planner, &p.Cluster.Scaling.Planner) {
 			key := "cluster.scaling.planner." + name
 			if p.keyOf(key) != key {
@@ -56,7 +59,7 @@ func (p *pool) checkPlanner(pools []*pool) error {
 
 const dpSizeKey = "engine.dp_size"
 
-// checkPlannerRanks refuses data-parallel ranks under the Planner.
+// checkPlannerRanks rejects data-parallel ranks under the Planner.
 func (p *pool) checkPlannerRanks() error {
 	if p.Engine.DPSize <= 1 {
 		return nil
@@ -66,7 +69,7 @@ func (p *pool) checkPlannerRanks() error {
 	return invalid.Setting(dpSizeKey, p.Engine.DPSize, message)
 }
 
-// checkPlannerBudget refuses a Planner that may take more GPUs than the user has.
+// checkPlannerBudget rejects a Planner that may take more GPUs than the user has.
 func (p *pool) checkPlannerBudget() error {
 	budget, ownedGPUs := p.Cluster.Scaling.Planner.MaxGPUBudget, p.userServers.ownedGPUs
 	if ownedGPUs == 0 || (budget >= 0 && budget <= ownedGPUs) {
@@ -82,6 +85,7 @@ func (p *pool) whyPlannerKeyUnused(name string) string {
 		return textIf(s.OptimizationTarget != target, "the Planner ignores it unless its optimization_target is "+target)
 	}
 	ifAggregated := textIf(p.role == metrics.Aggregated, "the fleet is not disaggregated")
+
 	switch strings.TrimPrefix(name, "planner.") {
 	case "min", "max":
 		return "the Planner has min_endpoint and max_gpu_budget instead"

@@ -33,18 +33,21 @@ func (c *Config) restatesPlanner() bool {
 	return slices.ContainsFunc(c.userServers.commandRecord.Keys, func(key string) bool { return strings.HasPrefix(key, plannerPrefix) })
 }
 
-// settlePlanner decides whether the Planner of a deployment can be simulated, now that all arguments are applied and the
-// engines are resolved. If not, its keys are dropped. What the user's own keys of the Planner cause is left to be refused.
+// settlePlanner decides whether the Planner of a deployment can be simulated, now that all arguments are applied and
+// the engines are resolved. If not, its keys are dropped. Problems that the user's own Planner keys cause are left to
+// validation.
 func (c *Config) settlePlanner() {
 	if !c.hasDeployedPlanner() && !c.restatesPlanner() {
 		return
 	}
+
 	pools := c.pools()
 	obstacles := c.plannerObstacles(pools)
 	if len(obstacles) == 0 {
 		return
 	}
 
+	// Check again without the user's own Planner keys, to see whether the deployment's settings are at fault.
 	for _, leaf := range c.keyTracker.Leaves() {
 		if strings.HasPrefix(leaf.Path, plannerPrefix) && (&Base{c}).Fixes(leaf.Path) {
 			obstacles = slices.DeleteFunc(obstacles, func(e *setting.Error) bool { return e.Field == leaf.Path })
@@ -58,9 +61,9 @@ func (c *Config) settlePlanner() {
 	}
 }
 
-// plannerObstacles lists the keys for which a run would refuse the Planner of some pools.
+// plannerObstacles lists the keys for which a run would reject the Planner of some pools.
 func (c *Config) plannerObstacles(pools []*pool) []*setting.Error {
-	if len(pools) == 0 { // an empty list of buckets, which is refused
+	if len(pools) == 0 { // an empty list of buckets, which validation rejects
 		return nil
 	}
 
@@ -82,7 +85,7 @@ func (c *Config) plannerObstacles(pools []*pool) []*setting.Error {
 // plannerTargets are the values of optimization_target that a warning may quote.
 var plannerTargets = []string{"throughput", "latency", "load", "sla"}
 
-// describeObstacle words an obstacle for a warning. It quotes no free text of the files, which may be a secret.
+// describeObstacle phrases an obstacle for a warning. It quotes no free text of the files, which may be a secret.
 func (c *Config) describeObstacle(obstacle *setting.Error) string {
 	name := strings.TrimPrefix(obstacle.Field, plannerPrefix)
 	planner := &c.Cluster.Scaling.Planner

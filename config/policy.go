@@ -61,7 +61,7 @@ func (c *Config) assignRoles() {
 type policySet struct {
 	config        *Config
 	program       *policy.Program // nil unless [Sources].Policy named one
-	storedProgram *rundir.Policy  // the program of the run.json that c was read from, or nil
+	storedProgram *rundir.Policy  // the program of the run.json that config was read from, or nil
 }
 
 func (c *Config) policies() policySet {
@@ -81,6 +81,7 @@ func (ps policySet) programUses() (uses []programUse) {
 			uses = append(uses, u)
 		}
 	}
+
 	add(ps.config.Cluster.GlobalRouter.Mode == routing.Program, policy.BucketRouter, roleKeys[policy.BucketRouter])
 	for _, p := range ps.config.pools() {
 		add(p.Cluster.Router.Mode == routing.Program, policy.Router, p.keyOf(roleKeys[policy.Router]))
@@ -103,13 +104,14 @@ func (ps policySet) missingProgram(role string) *usererr.Error {
 		Advise("", "Add the command of a %s, such as %s 'python3 my_%[1]s.py'.", role, policyFlag)
 }
 
-// check refuses roles that no program takes, and values that cannot be sent to it.
+// check rejects roles that no program takes, and values that cannot be sent to it.
 func (ps policySet) check(p *setting.Problems) {
 	for _, u := range ps.programUses() {
 		if ps.program == nil || !ps.program.Plays(u.role) {
 			p.Add(invalid.Setting(u.key, routing.Program, ps.missingProgram(u.role)))
 		}
 	}
+
 	ps.checkKeys(p)
 	for _, key := range keys.Diff(&Config{}, &Config{Policy: ps.config.Policy}) {
 		if v, _ := keys.Lookup(ps.config, key); v.CanFloat() {
@@ -137,6 +139,7 @@ func (ps policySet) record(findings *metrics.Findings) (*rundir.Policy, error) {
 	if digest == "" || len(ps.programUses()) == 0 {
 		return nil, err
 	}
+
 	if ps.storedProgram != nil && ps.storedProgram.Digest != digest {
 		findings.Add("policy_changed", "The command of %s, or a file that it names, differs from the one that made this run.json, so the results may differ too.", policyFlag)
 	}

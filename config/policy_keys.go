@@ -43,9 +43,11 @@ func (ps policySet) usedKeys() (list []parameter.Parameter) {
 	if ps.config.Policy == nil && registeredKeys() == nil {
 		return nil
 	}
+
 	if len(ps.programUses()) > 0 {
 		list = ps.programKeys()
 	}
+
 	pools := ps.config.pools()
 	for _, router := range routing.Policies() {
 		if slices.ContainsFunc(pools, func(p *pool) bool { return p.Cluster.Router.Mode == router.Mode }) {
@@ -65,7 +67,7 @@ func (ps policySet) usedKeys() (list []parameter.Parameter) {
 	return list
 }
 
-// checkKeys refuses a policy that would get the default of another one's key.
+// checkKeys rejects a policy that would get the default of another one's key.
 func (ps policySet) checkKeys(p *setting.Problems) {
 	for _, param := range ps.usedKeys() {
 		firstDefault := parameter.Find(slices.Concat(ps.programKeys(), registeredKeys()), param.Name)
@@ -82,7 +84,7 @@ func (ps policySet) checkKeys(p *setting.Problems) {
 // program's keys, so that the run can be repeated with other policies.
 func (c *Config) readWithoutProgram(config json.RawMessage, d *keys.Document) {
 	var stored struct{ Policy map[string]any }
-	_ = json.Unmarshal(config, &stored) // the reading reports a section of another shape
+	_ = json.Unmarshal(config, &stored) // the key tracker reports a section of another shape
 	known := registeredKeys()
 	var skipped []parameter.Parameter
 	for _, name := range slices.Sorted(maps.Keys(stored.Policy)) {
@@ -91,6 +93,7 @@ func (c *Config) readWithoutProgram(config json.RawMessage, d *keys.Document) {
 			skipped = append(skipped, parameter.Parameter{Name: name, Value: value})
 		}
 	}
+
 	// The section exists even if it has no keys, as older runs stored it.
 	c.Policy = cmp.Or(parameter.Section(slices.Concat(known, skipped)), any(&struct{}{}))
 	c.keyTracker.Document(d)

@@ -33,12 +33,13 @@ type overrideLayer struct {
 // overridableSections pairs each key of [cluster.Overrides] with the common section that it overrides.
 var overridableSections = [...][2]string{{"engine", "engine"}, {"latency", "latency"}, {"router", "cluster.router"}, {"scaling", "cluster.scaling"}}
 
-// pools lists the pools by (bucket, job).
+// pools lists the pools by (bucket, role).
 func (c *Config) pools() (pools []*pool) {
 	clusterCfg := &c.Cluster
 	if clusterCfg.Buckets == nil {
 		return c.poolsOf(pool{numInstances: *cmp.Or(clusterCfg.NumInstances, new(1))}, "cluster", clusterCfg.Prefill, clusterCfg.Decode)
 	}
+
 	sorted, _ := cluster.ByLength(clusterCfg.Buckets)
 	for id := range sorted {
 		i := slices.Index(clusterCfg.Buckets, sorted[id])
@@ -54,6 +55,7 @@ func (c *Config) poolsOf(bucketPool pool, key string, prefill, decode *cluster.P
 	if prefill == nil || decode == nil {
 		return []*pool{c.withLayers(bucketPool)}
 	}
+
 	poolFor := func(role metrics.Pool, s *cluster.PoolSettings) *pool {
 		p := bucketPool
 		p.role = role
@@ -80,6 +82,7 @@ func (c *Config) applyLayer(l overrideLayer) {
 	c.Cluster.Router = *cmp.Or(l.Router, &c.Cluster.Router)
 	c.Cluster.Scaling = *cmp.Or((*Scaling)(l.Scaling), &c.Cluster.Scaling)
 	c.Cluster.USDPerGPUHour = cmp.Or(l.USDPerGPUHour, c.Cluster.USDPerGPUHour)
+
 	for _, s := range overridableSections {
 		if c.keyTracker != nil && *l.Overrides != (cluster.Overrides{}) {
 			c.keyTracker = c.keyTracker.Over(l.key+"."+s[0], s[1])
@@ -87,8 +90,8 @@ func (c *Config) applyLayer(l overrideLayer) {
 	}
 }
 
-// inheritCommonKeys fills unset pool and bucket keys from the common sections. An opaque run.json sets all
-// keys, so there command-line values for common keys take precedence.
+// inheritCommonKeys fills unset pool and bucket keys from the common sections. A run.json without a list of derived
+// keys sets all keys, so there command-line values for common keys take precedence.
 func (c *Config) inheritCommonKeys() {
 	for _, p := range c.pools() {
 		parent := *c
@@ -144,6 +147,7 @@ func (c *Config) resolveEngines() error {
 		}
 		return err
 	}
+
 	for _, p := range pools {
 		if p.overridesEngine() {
 			errs = append(errs, p.renameErrorKeys(resolve(p.Config, p.engineKey())))
@@ -151,6 +155,8 @@ func (c *Config) resolveEngines() error {
 			innermost.Engine, innermost.Latency = new(p.Engine), new(p.Latency)
 		}
 	}
+
+	// errs has one entry, perhaps nil, for each pool that overrides the engine.
 	usesCommonEngine := len(pools) == 0 || len(errs) < len(pools)
 	if err := resolve(c, ""); usesCommonEngine {
 		errs = append(errs, err)
@@ -182,7 +188,7 @@ func (p *pool) keyOf(common string) string {
 }
 
 // joinDistinct joins setting errors without duplicates, which arise when pools share an invalid key, or two
-// checks refuse it.
+// checks reject it.
 func joinDistinct(errs []error) error {
 	var p setting.Problems
 	seen := map[string]bool{}

@@ -34,6 +34,7 @@ func (t *Trace) rebuildFromMetrics(files []*trace.Input, contextTokens int) (tra
 			Remedy("Remove the others, or join them first with reprise trace mix.")
 		p.Add(invalid.Setting("path", human.Plural(len(t.Path), "trace"), notAlone))
 	}
+
 	for _, key := range keys.Diff(Defaults().Trace, *t) {
 		applies := slices.Contains([]string{"path", "match", "period", "sharing"}, key) || key == "rows" && t.fillsGaps()
 		if !applies {
@@ -45,6 +46,7 @@ func (t *Trace) rebuildFromMetrics(files []*trace.Input, contextTokens int) (tra
 	if p.Err() != nil {
 		return nil, p.Err()
 	}
+
 	var rebuilt *frommetrics.Traffic
 	if files == nil {
 		rebuilt, err = traffic.Fetch(t.Path[0], selection, contextTokens)
@@ -54,6 +56,9 @@ func (t *Trace) rebuildFromMetrics(files []*trace.Input, contextTokens int) (tra
 	if err != nil {
 		return nil, err
 	}
+
+	// An explicit trace.sharing says where the cache hits lie: in one shared prefix, in conversations (no prefixes), or
+	// nowhere.
 	if t.Sharing != "" && t.Sharing != formats.Auto {
 		rebuilt.Verdict = frommetrics.Stated
 		rebuilt.Prefixes = 0
@@ -74,18 +79,21 @@ func (t *Trace) useRebuiltFile() {
 	t.Period = ""
 }
 
-// checkRebuiltTraffic returns rebuilt traffic after it has been tried on the servers that counted it, and any other trace as it is.
+// checkRebuiltTraffic returns rebuilt traffic after it has been tried on the servers that counted it, and any other
+// trace as it is.
 func (c *Config) checkRebuiltTraffic(t trace.Trace) trace.Trace {
 	rebuiltTrace, ok := t.(*frommetrics.Trace)
 	if !ok || rebuiltTrace.Verdict != "" {
 		return t
 	}
+
 	rebuilt := rebuiltTrace.Traffic
 	_ = rebuilt.Check(func(t trace.Trace, row func(*metrics.Row) bool) error { // the verdict tells of an error
 		plan, hasRouter, err := c.observedFleet(&rebuilt)
 		if err != nil {
 			return err
 		}
+
 		pool := &plan.Pools[0]
 		rebuilt.Fleet = human.Plural(pool.Instances, "simulated server")
 		if gpu := pool.GPUName(); gpu != "" {
@@ -97,6 +105,7 @@ func (c *Config) checkRebuiltTraffic(t trace.Trace) trace.Trace {
 		}
 		return simulateRows(plan, t, row)
 	})
+
 	if rebuilt.Router != "" && !rebuilt.IgnoresPrefixes && rebuilt.HitRate() > 0 && c.addsRouter() {
 		rebuilt.Notes = slices.Concat([]string{"your deployment shows no router, so the cache hits are taken to be those of " + rebuilt.Router +
 			"; if that router is new, its gain is missing, so save a run with today's router and try the new one on that run"}, rebuilt.Notes)
@@ -112,7 +121,7 @@ func (c *Config) addsRouter() bool {
 }
 
 // observedFleet returns the plan of today's servers in the observed number, under the traffic as it came. Unless their
-// router is known, they get one that suits the guess.
+// router is known, they get one that suits the guess of where the cache hits lie.
 func (c *Config) observedFleet(t *frommetrics.Traffic) (_ *run.Plan, hasRouter bool, _ error) {
 	unresolved := new(keys.Copy(*c))
 	unresolved.unresolve()
@@ -121,10 +130,12 @@ func (c *Config) observedFleet(t *frommetrics.Traffic) (_ *run.Plan, hasRouter b
 	if err != nil {
 		return nil, false, err
 	}
+
 	var set []string
 	if d := deployed.Deployment(); d != nil && len(d.Sites) > 0 && d.Sites[0].GPU != "" {
 		set = append(set, tunable.GPU+"="+strconv.Quote(d.Sites[0].GPU))
 	}
+
 	hasRouter = deployed.Mentions("cluster.router")
 	if !hasRouter {
 		router := "least_loaded"
@@ -133,16 +144,19 @@ func (c *Config) observedFleet(t *frommetrics.Traffic) (_ *run.Plan, hasRouter b
 		}
 		set = append(set, tunable.Router+"="+router)
 	}
+
 	resolved, err := deployed.Without("arrival", "limits", "metrics", "output", "cluster.faults").config.With(set...)
 	if err != nil {
 		return nil, false, err
 	}
+
 	plan := resolved.Plan()
 	pool := &plan.Pools[0]
 	hasSpeed := pool.GPUName() != "" || deployed.Mentions("latency.model")
 	if len(plan.Pools) > 1 || plan.Program != nil || !hasSpeed {
 		return nil, false, errors.New("today's servers are unknown")
 	}
+
 	pool.Instances = max(t.Servers, t.Ranks/pool.Engine.DPSize)
 	pool.Scaling.Policy = fleet.None
 	plan.Seed = Defaults().Seed

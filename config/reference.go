@@ -53,7 +53,6 @@ type referencePage struct {
 	headings map[reflect.Type]sectionHeading // so that each section type is described once
 }
 
-// sectionHeading is that of a section.
 type sectionHeading struct{ prefix, path string }
 
 // link returns a Markdown link to the heading.
@@ -91,10 +90,12 @@ func (p *referencePage) writeSection(sectionKeys []keys.Key, isTopLevel bool) {
 			sections = append(sections, k)
 		}
 	}
+
 	p.writeTables(rows)
 	if overrides != nil {
 		fmt.Fprintf(p, "\nThe keys %s override the common sections.\n", strings.Join(overrides, ", "))
 	}
+
 	for _, k := range sections {
 		doc := k.Doc
 		if meaning := defaultInWords(&k); meaning != "" {
@@ -128,6 +129,7 @@ func (p *referencePage) writeTable(rows []referenceRow) {
 		}
 		return
 	}
+
 	p.WriteString("\n| key | default | meaning |\n|---|---|---|\n")
 	for _, r := range rows {
 		fmt.Fprintf(p, "| `%s` | %s | %s |\n", r.key, escapeCell(r.defaultValue), escapeCell(r.doc))
@@ -149,10 +151,12 @@ func rowOf(k *keys.Key, parent string) referenceRow {
 			row.defaultValue = "`" + plainDefault + "`"
 		}
 	}
+
 	values := choices(k)
 	if values == nil {
 		return row
 	}
+
 	var listed []string
 	for _, v := range values {
 		if v == plainDefault {
@@ -161,6 +165,7 @@ func rowOf(k *keys.Key, parent string) referenceRow {
 			listed = append(listed, "`"+v+"`")
 		}
 	}
+
 	list := strings.Join(listed, ", ")
 	if plainDefault != "" && !slices.Contains(values, plainDefault) {
 		list = "**" + row.defaultValue + "**; " + list
@@ -201,6 +206,7 @@ func typeName(k *keys.Key) string {
 	case values != nil:
 		return strings.Join(values, ", ")
 	}
+
 	t := k.Type
 	if k.Optional() {
 		t = t.Elem()

@@ -36,15 +36,18 @@ type reportReader struct {
 	fleet         *fleetcmd.Fleet
 	reportedKeys  []string
 	hardwareByKey map[string]string // the GPU and the model that it names, if the user's latency model takes them
-	arguments     Sources           // those, and what only the user can say of the servers
+	arguments     Sources           // that GPU and model, and what only the user can say of the servers
 }
 
 func (c *Config) newReportReader(report *serverinfo.Report) (*reportReader, error) {
 	r := &reportReader{Report: report, userConfig: c, fleet: &fleetcmd.Fleet{}, hardwareByKey: hardwareOf(&report.Server)}
+
 	pools := []servercmd.Pool{{}}
 	if r.Prefill != nil {
 		pools = []servercmd.Pool{{Role: servercmd.Prefill, Servers: r.Prefills}, {Role: servercmd.Decode, Servers: r.Decodes}}
 	}
+
+	// With a single pool, the slice skips the prefill server.
 	for i, s := range []*trace.Server{r.Prefill, &r.Server}[2-len(pools):] {
 		command, reportedKeys, err := servercmd.Reported(s)
 		if r.HasCommand() {
@@ -57,6 +60,7 @@ func (c *Config) newReportReader(report *serverinfo.Report) (*reportReader, erro
 		r.reportedKeys = append(r.reportedKeys, reportedKeys...)
 	}
 	r.fleet.Pools = pools
+
 	var loggedModel string
 	if r.HasCommand() {
 		loggedModel = c.knownModelOf(pools[0].Command())
@@ -65,9 +69,11 @@ func (c *Config) newReportReader(report *serverinfo.Report) (*reportReader, erro
 	if logsModel {
 		r.hardwareByKey[tunable.Model] = loggedModel
 	}
+
 	if c.isSet("latency.model") && c.Latency.Model != "roofline" && !c.hasCorrection() {
 		clear(r.hardwareByKey)
 	}
+
 	setIf := func(applies bool, key string, value any) {
 		if applies {
 			r.arguments.Set = append(r.arguments.Set, fmt.Sprintf("%s=%#v", key, value))
@@ -79,6 +85,7 @@ func (c *Config) newReportReader(report *serverinfo.Report) (*reportReader, erro
 	if !knowsHardware {
 		clear(r.hardwareByKey)
 	}
+
 	backend := cmp.Or(r.Engine, c.Engine.Backend)
 	setIf(knowsHardware, tunable.GPU, gpu)
 	setIf(knowsHardware && !logsModel, tunable.Model, model)
@@ -108,11 +115,12 @@ func (r *reportReader) resolve(fleet *fleetcmd.Fleet) (*Config, error) {
 	c := new(Defaults())
 	c.loader = r.userConfig.loader
 	c.keyTracker = newKeyTracker(c)
+
 	if err := c.serverSync().newFleetReader(&r.arguments, r.Name, fleet).applyKeys(); err != nil {
 		return nil, unreadableArguments(r.Name, err)
 	}
 	c.applyArguments(&r.arguments)
-	_ = c.Resolve() // the user's own keys may mend it
+	_ = c.Resolve() // the user's own keys may make it valid
 	if r.Log == nil && c.pools()[0].deployment().Approximated() && fleet.Pools[0].Command().Value("block-size") != "" {
 		// vLLM reports the smallest block of its groups, which the simulation of this model does not have.
 		r.reportedKeys = slices.DeleteFunc(r.reportedKeys, func(key string) bool { return key == tunable.BlockSize })
@@ -126,6 +134,7 @@ func (r *reportReader) withoutDefaults(c *Config) *Config {
 	if r.Log != nil && !r.Log.HasDefaults {
 		return c
 	}
+
 	for _, p := range c.userServers.fleet.Pools {
 		for _, a := range slices.Backward(p.Command().Arguments()) {
 			if !servercmd.IsReported(a.Name) || servercmd.IsOfDrafts(a.Name) ||
@@ -179,8 +188,10 @@ func (c *Config) readReport(report *serverinfo.Report) (*reportedSettings, *Conf
 		return nil, nil, err
 	}
 	serverConfig = r.withoutDefaults(serverConfig)
+
 	description := &reportedSettings{sourceName: filepath.Base(r.Name), valuesByKey: map[string]json.RawMessage{}, servers: serverConfig.userServers, reportedKeys: r.reportedKeys}
-	// Only the page with all arguments tells of both.
+
+	// Only a report of all arguments has both the tensor-parallel size and the CUDA graph size.
 	isExcerpt := r.Log != nil && !r.HasCommand()
 	description.hasAllArgs = r.Engine != "" && !isExcerpt &&
 		slices.Contains(r.reportedKeys, tunable.TensorParallel) && slices.Contains(r.reportedKeys, cudaGraphKey)
@@ -188,11 +199,13 @@ func (c *Config) readReport(report *serverinfo.Report) (*reportedSettings, *Conf
 	if r.Engine == "" || !hasFlags {
 		description.servers.fleet = nil
 	}
+
 	for _, l := range serverConfig.keyTracker.Leaves() {
 		if serverConfig.isFromServer(l.Path) || r.hardwareByKey[l.Path] != "" {
 			description.valuesByKey[l.Path] = l.Value
 		}
 	}
+
 	if r.HasCommand() && !c.runsCheckpointOf(r.fleet.Pools[0].Command()) {
 		delete(description.valuesByKey, checkpointBytesKey)
 	} else if r.HasCommand() {
@@ -208,6 +221,7 @@ func (c *Config) applyReport(r *serverinfo.Report, isMeasured bool) error {
 	if err != nil {
 		return err
 	}
+
 	tokens := r.BlockSize * r.NumBlocks
 	if !serverConfig.namesGPU() && r.NumBlocks > 0 { // nothing else can size the cache
 		blocks := r.NumBlocks
@@ -216,21 +230,25 @@ func (c *Config) applyReport(r *serverinfo.Report, isMeasured bool) error {
 		}
 		description.valuesByKey[tunable.Blocks] = json.RawMessage(strconv.Itoa(blocks))
 	}
+
 	c.retractDescriptions()
 	c.userServers.Cache = nil
 	c.descriptions.report = description
 	c.descriptions.drafts = cmp.Or(description.drafts, c.descriptions.drafts)
+
+	// The reported KV cache is matched to the user's configuration, with the report's values in place of the user's.
 	if isMeasured {
-		replaced := slices.DeleteFunc(slices.Clone(description.reportedKeys), func(key string) bool { return key == tunable.Weights }) // a method need not tell their format
+		replaced := slices.DeleteFunc(slices.Clone(description.reportedKeys), func(key string) bool { return key == tunable.Weights }) // a quantization method need not tell the weights' format
 		point, _ := (&Base{c}).Without(replaced...).Resolve()                                                                          // as in reportReader.resolve
 		serverConfig = point.Config
 	}
+
 	description.observeCache(r, serverConfig, isMeasured && c.userServers.fleet != nil)
 	c.applyDescriptions()
 	return nil
 }
 
-// cacheOf returns the simulated blocks that the KV cache of a report holds, or 0, and a function that words a number
+// cacheOf returns the simulated blocks that the KV cache of a report holds, or 0, and a function that formats a number
 // of them. Tokens are exact, but engines count them in their own ways beside windows and states, so bytes stand in.
 func cacheOf(r *serverinfo.Report, deployment *deploy.Deployment) (blocks int, formatSize func(blocks float64) string) {
 	inTokens := func(blocks float64) string {
@@ -239,6 +257,7 @@ func cacheOf(r *serverinfo.Report, deployment *deploy.Deployment) (blocks int, f
 	inBytes := func(blocks float64) string {
 		return fmt.Sprintf("%.1f GiB", deployment.Memory.Bytes(int(blocks))/(1<<30))
 	}
+
 	switch log := r.Log; {
 	case deployment.Memory == nil:
 	case log == nil && r.BlockSize > 0 && !deployment.Approximated():
@@ -251,8 +270,8 @@ func cacheOf(r *serverinfo.Report, deployment *deploy.Deployment) (blocks int, f
 	return 0, nil
 }
 
-// observeCache takes the KV cache of a report as that of some resolved servers. The silence of a command means the
-// default share.
+// observeCache takes the KV cache of a report as that of some resolved servers. A command without a GPU memory
+// utilization means the default one.
 func (s *reportedSettings) observeCache(r *serverinfo.Report, servers *Config, hasCommand bool) {
 	pools := servers.pools()
 	deployment := pools[0].deployment()
@@ -260,8 +279,10 @@ func (s *reportedSettings) observeCache(r *serverinfo.Report, servers *Config, h
 	if len(pools) > 1 || blocks <= 0 {
 		return
 	}
+
 	knowsUtilization := hasCommand || slices.Contains(s.reportedKeys, tunable.MemoryShare) || pools[0].isSet(tunable.MemoryShare)
 	s.servers.Cache = deployment.Observe(s.sourceName, blocks, knowsUtilization)
+
 	if cache := s.servers.Cache; cache != nil && cache.Inferred {
 		s.cacheWarnings.Add("description_in_doubt", "%s does not report its GPU memory utilization, and has a KV cache of only %s, so a utilization of %.2f is assumed: %s.",
 			s.sourceName, formatSize(float64(blocks)), cache.MemoryShare, checkOrDescribeAdvice)
@@ -294,12 +315,14 @@ func (p Point) Differences(report *serverinfo.Report) (differences []serverinfo.
 	if err != nil {
 		return nil, err
 	}
+
 	pools := p.pools()
 	for i, reportedPool := range reported.pools() {
 		configuredPool := pools[min(i, len(pools)-1)]
 		differs := func(key string) []serverinfo.Difference {
 			return []serverinfo.Difference{{Key: configuredPool.keyOf(key), Reported: reportedPool.effectiveValue(key), Described: configuredPool.effectiveValue(key)}}
 		}
+
 		sameShape, _ := p.compareModels(cmp.Or(r.hardwareByKey[tunable.Model], configuredPool.Latency.ModelName), configuredPool.Latency.ModelName)
 		switch {
 		case r.Engine != "" && r.Engine != configuredPool.Engine.Backend:
@@ -313,6 +336,8 @@ func (p Point) Differences(report *serverinfo.Report) (differences []serverinfo.
 		case reportedPool.role == metrics.Aggregated && reportedPool.numInstances > configuredPool.numInstances*configuredPool.Engine.DPSize:
 			differences = append(differences, differs(numInstancesKey)...)
 		}
+
+		// Compare the keys that both the report and the user state.
 		compared := slices.Concat(r.reportedKeys, slices.Collect(maps.Keys(r.hardwareByKey)))
 		for _, key := range reported.serverSync().effectiveRecord().Keys {
 			compared = append(compared, toCommonKey(key))

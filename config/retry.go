@@ -23,7 +23,7 @@ func (c *Config) withRetry(err error) error {
 			continue
 		}
 
-		unreported := *c // its reading does not get the problems of this attempt
+		unreported := *c // its key tracker does not get the problems of this attempt
 		unreported.keyTracker = new(*c.keyTracker)
 
 		plainErr := *settingErr
@@ -66,7 +66,7 @@ func (c *Config) rewordProblem(settingErr setting.Error, message *usererr.Error)
 	return reworded.Message()
 }
 
-// retry resolves a copy of a refused configuration with new values for some keys.
+// retry resolves a copy of a rejected configuration with new values for some keys.
 func (c *Config) retry(valuesByKey map[string]any) (pools []deploy.RetriedPool, err error) {
 	base := (&Base{c}).clone()
 	base.config.unresolve()

@@ -18,6 +18,7 @@ func Schema() ([]byte, error) {
 		section, name, _ := strings.Cut(alias, ".")
 		root.Properties[section].Properties[name] = &jsonSchema{Ref: schemaRef(key)}
 	}
+
 	root.Properties["policy"] = &jsonSchema{Type: []string{"object", "null"}, Description: "the keys of the program that --policy starts, and of policies registered in Go"}
 	root.Dialect = "https://json-schema.org/draft/2020-12/schema"
 	root.Title = "Reprise configuration"
@@ -57,6 +58,7 @@ func keySchema(k *keys.Key) *jsonSchema {
 	if k.Optional() {
 		t = t.Elem()
 	}
+
 	s := &jsonSchema{}
 	switch {
 	case k.Type == reflect.TypeFor[setting.Switch]():
@@ -88,6 +90,7 @@ func keySchema(k *keys.Key) *jsonSchema {
 	default:
 		s.Type = jsonType(t)
 	}
+
 	if t.Kind() == reflect.Uint64 {
 		s.Minimum = new(int)
 	}
@@ -97,6 +100,7 @@ func keySchema(k *keys.Key) *jsonSchema {
 	if s.Enum != nil && k.Optional() {
 		s.Enum = append(s.Enum, nil)
 	}
+
 	s.Description, s.Default = k.Doc, defaultOf(k)
 	return s
 }
@@ -128,6 +132,7 @@ func defaultOf(k *keys.Key) any {
 		}
 		v = v.Elem()
 	}
+
 	switch {
 	case k.Keys != nil, k.Word() != "", v.Kind() == reflect.Slice, v.Kind() == reflect.String && v.Len() == 0:
 		return nil

@@ -79,6 +79,7 @@ func (f *runFolder) begin(c *Config, o *Options) (*run.Plan, run.Options, error)
 	if o.Begun != nil {
 		o.Begun(f.abort)
 	}
+
 	err := c.resolveFor(o.Trace)
 	if err == nil && c.Output.Dir != nil {
 		options.Draft, err = rundir.Create(*c.Output.Dir, o.Overwrite)
@@ -87,6 +88,7 @@ func (f *runFolder) begin(c *Config, o *Options) (*run.Plan, run.Options, error)
 	if err != nil {
 		return nil, options, err
 	}
+
 	plan := c.Plan()
 	return plan, options, plan.BuildModels()
 }
@@ -97,6 +99,7 @@ func (c *Config) resolveFor(t trace.Trace) error {
 		return usererr.Conflict("trace."+string(c.Trace.firstAssumedKey()), "the trace that the run is given").
 			Remedy("Remove one of them.")
 	}
+
 	if t != nil {
 		c.Trace.Path = nil
 		for _, f := range t.Report().Files {
@@ -115,6 +118,7 @@ func (f *runFolder) save(r *run.Result, err error) (*Result, error) {
 	if err != nil {
 		return nil, errors.Join(err, f.abort())
 	}
+
 	result := &Result{Summary: r.Summary, Info: r.Info, Findings: r.Summary.Findings}
 	if d := f.draft.Load(); d != nil {
 		result.Dir = d.Dir()
@@ -148,11 +152,13 @@ func (s *Simulation) prepare(ctx context.Context, o *Options) error {
 		c.Output.Dir = &o.predictionDir
 		markAsPrediction(plan, s.trace)
 	}
+
 	if err == nil && s.trace == nil {
 		s.trace, err = c.openTrace()
 	} else if err == nil {
 		s.trace = c.checkRebuiltTraffic(s.trace)
 	}
+
 	if err == nil {
 		_, c.savesRebuiltTrace = s.trace.(*frommetrics.Trace)
 		err = cmp.Or(ctx.Err(), c.fillRunInfo(plan, o.Tool), frommetrics.Keep(s.trace, options.Draft))
@@ -160,11 +166,13 @@ func (s *Simulation) prepare(ctx context.Context, o *Options) error {
 	if err != nil {
 		return err
 	}
+
 	if traceKeys := keys.Diff(Defaults().Trace, c.Trace); o.Trace != nil {
 		for _, key := range slices.DeleteFunc(traceKeys, func(key string) bool { return key == "path" }) {
 			plan.Findings.Join(metrics.NoEffect("trace."+key, "the run was given a trace that is already read"))
 		}
 	}
+
 	if err := s.sampleLog(&options); err != nil {
 		return err
 	}

@@ -16,7 +16,7 @@ import (
 // maxServedInstances limits the instances of a server. The Prometheus metrics of each take about 60 kB.
 const maxServedInstances = 50_000
 
-// maxInstances returns the most instances that the pool may have, and the key that says so. The targets
+// maxInstances returns the largest number of instances that the pool may have, and the key that says so. The targets
 // of a schedule are checked when its file is read, and the Planner's budget for all pools by [pool.checkPlannerBudget].
 func (p *pool) maxInstances() (instances int, key string) {
 	s := &p.Cluster.Scaling
@@ -27,6 +27,7 @@ func (p *pool) maxInstances() (instances int, key string) {
 		}
 		return limit, p.keyOf("cluster.scaling.max")
 	}
+
 	key = p.sectionKey() + ".num_instances"
 	if startsAtMinimum := s.Policy != fleet.None && p.numInstances > 1 && p.numInstances == s.Min && !p.isSet(key); startsAtMinimum {
 		key = p.keyOf("cluster.scaling.min")
@@ -42,8 +43,8 @@ func (p *pool) sectionKey() string {
 	return p.layers[len(p.layers)-1].key
 }
 
-// sumOverInstances sums a size over the pools at their largest, each instance counting as much as per says. It
-// also returns the pool with the largest share.
+// sumOverInstances sums perInstance over all instances, with each pool at its maximum size. It also returns the pool
+// that contributes most.
 func sumOverInstances(pools []*pool, perInstance func(*pool) int) (sum int64, largest *pool) {
 	maxPoolSum := int64(-1)
 	for _, p := range pools {
@@ -59,12 +60,13 @@ func sumOverInstances(pools []*pool, perInstance func(*pool) int) (sum int64, la
 
 func (p *pool) ranksPerInstance() int { return p.Engine.DPSize }
 
-// checkSizes refuses valid pools that together cannot fit in memory.
+// checkSizes rejects valid pools that together cannot fit in memory.
 func (c *Config) checkSizes() error {
 	tooMany := func(p *pool, want string) error {
 		instances, key := p.maxInstances()
 		return &setting.Error{Field: key, Value: instances, Want: want}
 	}
+
 	pools := c.pools()
 	if ranks, p := sumOverInstances(pools, (*pool).ranksPerInstance); ranks > cluster.MaxRanks {
 		return tooMany(p, cluster.FewerRanks(p.keyOf("engine.dp_size"), p.ranksPerInstance(), ranks))
@@ -76,7 +78,7 @@ func (c *Config) checkSizes() error {
 	return nil
 }
 
-// checkTrialSize refuses a size of one pool with which the service cannot fit in memory.
+// checkTrialSize rejects a size of one pool with which the service cannot fit in memory.
 func checkTrialSize(pools []*pool, poolIndex, instances int) error {
 	p := pools[poolIndex]
 	p.numInstances, p.Cluster.Scaling.Policy = instances, fleet.None
@@ -98,6 +100,7 @@ func (c *Config) startAtMinimum() {
 		if !isBelow || size.Kind() != reflect.Pointer { // a bucket must state its size
 			continue
 		}
+
 		record := c.serverSync().effectiveRecord()
 		deployed := c.userServers.deployment != nil && record != nil && slices.Contains(record.Keys, key)
 		if size.IsNil() || deployed || p.usesPlanner() {

@@ -29,7 +29,7 @@ type Sizing struct {
 	Bucket, Pool string // the pool to size; empty where there is no choice
 	Instances    []int  // sizes to try, ascending; at least one
 	WindowMs     float64
-	Attain       float64 // share of a window's requests that must meet the SLA
+	Attain       float64 // fraction of a window's requests that must meet the SLA
 	Jobs         int     // trials that run at once; 0: one for each core
 }
 
@@ -43,7 +43,7 @@ type Study struct {
 	noEffectFindings metrics.Findings
 }
 
-// PrepareStudy is like [Prepare], but also refuses configurations that cannot be sized.
+// PrepareStudy is like [Prepare], but also rejects configurations that cannot be sized.
 func PrepareStudy(ctx context.Context, c *Config, sizing Sizing, o Options) (_ *Study, err error) {
 	if c.hasDeployedPlanner() && c.plansTwoPools() {
 		c = new(keys.Copy(*c))
@@ -57,11 +57,14 @@ func PrepareStudy(ctx context.Context, c *Config, sizing Sizing, o Options) (_ *
 	if err := c.checkStudy(); err != nil {
 		return nil, c.locateErrors(err)
 	}
+
 	empty := fleet.Attainment{SLA: c.SLA, WindowMs: sizing.WindowMs}
 	study := &Study{runner: trial.NewRunner(sizing.Jobs, nil), progress: o.Progress, results: fleet.Study{Attain: sizing.Attain, Actual: empty}}
 	for _, n := range sizing.Instances {
 		study.results.Trials = append(study.results.Trials, fleet.Trial{Instances: n, Attainment: empty})
 	}
+
+	// The configured run counts its SLO attainment as the trials do, but only the trials report progress.
 	callerRow := o.Row
 	o.Progress = nil
 	o.Workers = 1
@@ -76,9 +79,11 @@ func PrepareStudy(ctx context.Context, c *Config, sizing Sizing, o Options) (_ *
 	if err != nil {
 		return nil, err
 	}
+
 	pools := study.configuredRun.run.Plan().PoolInfos()
 	study.poolIndex, err = fleet.FindPool(pools, sizing.Bucket, sizing.Pool)
 	if err != nil {
+		// The error calls the bucket and the pool by their flags.
 		err = usererr.Of(err).Named(func(key string) usererr.Name { return usererr.Name{Text: "--" + key, Setter: "--" + key + " "} })
 	} else if c.Limits.Requests == nil && study.configuredRun.run.ArrivalSpanMs()/sizing.WindowMs >= fleet.MaxWindows {
 		err = tooManyWindows(sizing.WindowMs)
@@ -88,6 +93,7 @@ func PrepareStudy(ctx context.Context, c *Config, sizing Sizing, o Options) (_ *
 	if err != nil {
 		return nil, errors.Join(err, study.configuredRun.Abort(), study.configuredRun.run.Close())
 	}
+
 	study.results.Pool = pools[study.poolIndex]
 	if study.results.Pool.Job == fleet.Aggregated && sizing.Pool != "" && sizing.Pool != study.results.Pool.Bucket {
 		study.noEffectFindings.Join(metrics.NoEffect("--pool", "the fleet is not disaggregated"))
@@ -156,15 +162,19 @@ func (y *Study) Run(ctx context.Context) (*fleet.Ideal, error) {
 	var trials sync.WaitGroup
 	defer trials.Wait()
 	defer cancel(nil)
+
 	if calls := y.configuredRun.trace.Report().Calls; y.progress != nil {
 		y.runner.Progress = func(done int) { y.progress(done*calls, len(y.results.Trials)*calls) }
 	}
+
+	// The trials run in the background, beside the configured run, and share its trace.
 	y.configuredRun.trace = transform.Pooled(y.configuredRun.trace)
 	trials.Go(func() {
 		if err := y.runner.Each(ctx, len(y.results.Trials), y.runTrial); err != nil {
 			cancel(err)
 		}
 	})
+
 	var ideal *fleet.Ideal
 	y.configuredRun.run.AbandonWith(ctx)
 	r, err := y.configuredRun.run.Run(ctx)
@@ -175,6 +185,7 @@ func (y *Study) Run(ctx context.Context) (*fleet.Ideal, error) {
 	if err == nil {
 		ideal, err = y.conclude(r)
 	}
+
 	saved, err := y.configuredRun.folder.save(r, err)
 	if err != nil {
 		return nil, err
@@ -202,10 +213,12 @@ func (y *Study) conclude(r *run.Result) (*fleet.Ideal, error) {
 	if y.results.Actual.Overflow {
 		return nil, tooManyWindows(y.results.Actual.WindowMs)
 	}
+
 	y.results.Sizes, y.results.EndMs = r.Summary.Scaling.Pools[y.poolIndex].Sizes, r.ClockMs
 	r.Summary.Findings.Join(y.noEffectFindings...)
 	y.results.Configured = r.Summary
 	ideal := y.results.Ideal()
+
 	d := y.configuredRun.folder.draft.Load()
 	if d == nil {
 		return ideal, nil

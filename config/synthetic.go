@@ -22,6 +22,7 @@ func LoadSpec(file string, short []Short, set []string) (synth.Spec, error) {
 	r := keys.Read(&spec, nil)
 	r.Help = func(string) string { return "reprise trace generate --help" }
 	r.Flags = map[string]string{"tokens_per_image": "--image-size"}
+
 	if file != "" {
 		text, err := readFile(file)
 		if err != nil {
@@ -33,12 +34,14 @@ func LoadSpec(file string, short []Short, set []string) (synth.Spec, error) {
 		}
 		r.Document(d)
 	}
+
 	for _, s := range short {
 		r.SetBy(s.Flag, s.Set)
 	}
 	for _, argument := range set {
 		r.Set(argument)
 	}
+
 	r.Check(spec.Validate())
 	return spec, r.Err()
 }

@@ -38,6 +38,7 @@ func (c *Config) resolveAndReport() error {
 	if err := c.inferLayout(); err != nil {
 		return cmp.Or(c.keyTracker.Err(), err)
 	}
+
 	err := c.Resolve()
 	if err == nil {
 		err = c.checkOwnedGPUs()
@@ -61,6 +62,7 @@ func (c *Config) unresolve() {
 	if c.lastResolved == nil {
 		return
 	}
+
 	var assigned []string
 	for _, key := range keys.Diff(c.lastResolved, c) {
 		if !c.looksUnset(key) {
@@ -68,6 +70,8 @@ func (c *Config) unresolve() {
 			assigned = append(assigned, key)
 		}
 	}
+
+	// A derived value stays if code has assigned its key, a key below it or a section above it.
 	for _, key := range c.derivedKeys {
 		if !slices.ContainsFunc(assigned, func(a string) bool { return keys.Within(a, key) || keys.Within(key, a) }) {
 			c.resetValue(key)
@@ -83,6 +87,7 @@ func (c *Config) looksUnset(key string) bool {
 	if i < 0 || key != derivableKeys[i] && c.isSet(derivableKeys[i]) {
 		return false
 	}
+
 	value, _ := keys.Lookup(c, key)
 	equals := func(other *Config) bool {
 		v, _ := keys.Lookup(other, derivableKeys[i])
@@ -121,6 +126,7 @@ func (c *Config) recordDerivedKeys(beforeDerivation *Config) {
 	if !c.isSet(deploy.AsyncKey) { // unlike the other derivable keys, it can be set to its zero value
 		derived = append(derived, deploy.AsyncKey)
 	}
+
 	for _, key := range slices.Concat(derivableKeys, keys.Diff(beforeDerivation, c)) {
 		v, ok := keys.Lookup(beforeDerivation, key)
 		unset := !ok || v.IsZero() || !c.isSet(key)
@@ -128,6 +134,8 @@ func (c *Config) recordDerivedKeys(beforeDerivation *Config) {
 			derived = append(derived, key)
 		}
 	}
+
+	// The previous copy is dropped first, so that the copies do not form a chain.
 	slices.Sort(derived)
 	c.derivedKeys, c.lastResolved = derived, nil
 	c.lastResolved = new(keys.Copy(*c))

@@ -18,7 +18,7 @@
 //
 //   - A request that can never run is rejected. AISimulate stalls or fails.
 //   - Percentiles of gaps and token rates are exact; AISimulate's are off by up to 0.1 %. An undefined
-//     figure is null, not 0.
+//     metric is null, not 0.
 //   - The default acceptance of drafts follows measurements; AISimulate's is [0.85, 0.3].
 //   - cluster.transfer.latency_ms also applies when a bandwidth is set. As in AISimulate, every transfer
 //     gets the whole bandwidth under its rules.

@@ -25,7 +25,7 @@ type Drafter interface {
 // acceptance stream 0 of its settings.
 type Speculator interface{ Speculate(Acceptance) }
 
-// NewAcceptance returns the acceptance of one rank. Each rank draws from its own stream, numbered
+// NewAcceptance returns the acceptance of one rank. Each rank samples from its own stream, numbered
 // instance × dp_size + rank.
 func (s *Speculative) NewAcceptance(stream int) Acceptance {
 	a := &rateAcceptance{stream: chacha.New(s.seed() + uint64(stream)), thresholds: make([]uint64, s.NumTokens)}
@@ -35,6 +35,7 @@ func (s *Speculative) NewAcceptance(stream int) Acceptance {
 			a.thresholds[i] = uint64(p * (1 << 64)) // a uniform uint64 is below this with probability p
 		}
 	}
+
 	if s.Acceptance.Recorded {
 		return recordedAcceptance{a}
 	}
@@ -44,10 +45,10 @@ func (s *Speculative) NewAcceptance(stream int) Acceptance {
 // rateAcceptance accepts each draft with its own probability, if all drafts before it were accepted.
 type rateAcceptance struct {
 	stream     *chacha.Stream
-	thresholds []uint64 // a draw below the bound accepts
+	thresholds []uint64 // a random number below a draft's threshold accepts that draft
 }
 
-// alwaysAccept marks a rate of 1. It takes no draw, as in Bernoulli of Rust's rand 0.9.
+// alwaysAccept marks a rate of 1. It consumes no random number, as in Bernoulli of Rust's rand 0.9.
 const alwaysAccept = math.MaxUint64
 
 func (a *rateAcceptance) Tokens(_ *Request, _, drafts int32) int32 {
@@ -61,8 +62,8 @@ func (a *rateAcceptance) Tokens(_ *Request, _, drafts int32) int32 {
 	return n
 }
 
-// recordedAcceptance replays a trace's acceptance lengths, the tokens that each pass yielded. It looks them up by output
-// position, so that a preemption, a truncated burst or a different batch does not shift later entries.
+// recordedAcceptance replays a trace's acceptance lengths, the tokens that each pass yielded. It looks them up by
+// output position, so that a preemption, a truncated burst or a different batch does not shift later entries.
 type recordedAcceptance struct{ fallback *rateAcceptance }
 
 // recordCursor is a place in [Request.Accepted]: the index of an entry, and the output position at which it starts.
@@ -76,14 +77,18 @@ func (a recordedAcceptance) Tokens(r *Request, outputs, drafts int32) int32 {
 	if r.Accepted == nil {
 		return a.fallback.Tokens(r, outputs, drafts)
 	}
+
 	cursor := &r.cursor
 	if !cursor.started || outputs < cursor.startPosition { // the first call, or the request has started over
 		*cursor = recordCursor{startPosition: r.recordStart(), started: true}
 	}
+
+	// Advance past the entries that end before the next output.
 	for int(cursor.index) < len(r.Accepted) && r.Accepted[cursor.index] <= outputs-cursor.startPosition {
 		cursor.startPosition += r.Accepted[cursor.index]
 		cursor.index++
 	}
+
 	if outputs < cursor.startPosition || int(cursor.index) == len(r.Accepted) {
 		return 1
 	}

@@ -98,6 +98,7 @@ func (s *Settings) RuleSet() (RuleSet, error) {
 	if err != nil {
 		return RuleSet{}, err
 	}
+
 	var suggestions []string
 	for _, r := range b.RuleSets {
 		if s.Rules == "" || s.Rules == r.Name || s.Rules == r.family() {
@@ -105,7 +106,9 @@ func (s *Settings) RuleSet() (RuleSet, error) {
 		}
 		suggestions = append(suggestions, r.family())
 	}
-	if slices.Contains(suggestions, RuleSet{Name: s.Rules}.family()) { // an unknown version
+
+	// If only the version is unknown, suggest the full names of the rule sets.
+	if slices.Contains(suggestions, RuleSet{Name: s.Rules}.family()) {
 		suggestions = slices.Clone(b.Rules)
 	}
 	unknown := usererr.Unknown(usererr.This, productName(s.Backend)+" rule set", s.Rules, slices.Compact(suggestions))
@@ -142,6 +145,7 @@ func NewInstance(s *Settings, instance int) Rank {
 	if err != nil {
 		panic(err)
 	}
+
 	ranks := make([]Rank, max(1, s.DPSize))
 	for i := range ranks {
 		ranks[i] = b.New(s)
@@ -152,6 +156,7 @@ func NewInstance(s *Settings, instance int) Rank {
 	if len(ranks) == 1 {
 		return ranks[0]
 	}
+
 	set, _ := s.RuleSet() // a backend without rule sets does not pad
 	g := NewGroup(ranks, s.PrefillScheduleInterval, set.Pads)
 	g.configureBalancer(&s.TRTLLM.AttentionDP)

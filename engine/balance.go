@@ -8,13 +8,13 @@ type Balanced interface {
 	Pending() (prompt, decodes bool)
 }
 
-// promptBalancer holds prompts back until every rank of a group has one (TensorRT-LLM 1.2 PyExecutor._balance_adp_requests). A
-// prompt on any rank slows the step of all ranks, so it is cheaper to compute the ranks' prompts in the same step. The
-// counters advance in steps without a waiting prompt too.
+// promptBalancer holds prompts back until every rank of a group has one (TensorRT-LLM 1.2
+// PyExecutor._balance_adp_requests). A prompt on any rank slows the step of all ranks, so it is cheaper to compute the
+// ranks' prompts in the same step. The counters advance in steps without a waiting prompt too.
 type promptBalancer struct {
 	timeoutIters, batchingIters int // timeout_iters and batching_wait_iters
-	waitedSteps                 int // consecutive steps in which some rank had no prompt, modulo timeout
-	batchingSteps               int // steps in which every rank had a prompt, modulo batching + 1
+	waitedSteps                 int // consecutive steps in which some rank had no prompt, modulo timeoutIters
+	batchingSteps               int // steps in which every rank had a prompt, modulo batchingIters + 1
 }
 
 // configureBalancer turns balancing on if the settings ask for it. The ranks must then be [Balanced].
@@ -26,8 +26,8 @@ func (g *Group) configureBalancer(s *AttentionDP) {
 	}
 }
 
-// holdPrompts counts a step and reports whether that step must compute no prompt. Prompts wait only while all ranks have
-// something to decode, and are let go whenever the counter of the case at hand wraps around to 0.
+// holdPrompts counts a step and reports whether that step must compute no prompt. Prompts wait only while all ranks
+// have something to decode, and are let go whenever the counter of the case at hand wraps around to 0.
 func (b *promptBalancer) holdPrompts(members []groupMember) bool {
 	allHavePrompts := true
 	allDecode := true
@@ -38,6 +38,7 @@ func (b *promptBalancer) holdPrompts(members []groupMember) bool {
 		allDecode = allDecode && (decodes || !hasPrompt) // an idle rank decodes a dummy request
 		allEmpty = allEmpty && !hasPrompt && !decodes
 	}
+
 	switch {
 	case allEmpty:
 		return false
@@ -48,7 +49,9 @@ func (b *promptBalancer) holdPrompts(members []groupMember) bool {
 		b.waitedSteps, b.batchingSteps = 0, (b.batchingSteps+1)%(b.batchingIters+1)
 		return b.batchingSteps > 0
 	}
-	b.countWaitSteps(1) // only some ranks have a prompt, or none has
+
+	// Only some ranks have a prompt, or none has.
+	b.countWaitSteps(1)
 	return b.waitedSteps > 0
 }
 

@@ -30,6 +30,7 @@ func (s *Settings) checkShared() error {
 	}
 	checkCount(&problems, "max_num_seqs", s.MaxNumSeqs, math.MaxInt32)
 	checkCount(&problems, "max_num_batched_tokens", s.MaxNumBatchedTokens, math.MaxInt32)
+
 	problems.Check(s.TensorParallelSize > 0, "tensor_parallel_size", s.TensorParallelSize, "at least 1")
 	if n := s.DecodeContextParallelSize; n != nil {
 		checkCount(&problems, "decode_context_parallel_size", *n, maxRanks)
@@ -38,6 +39,7 @@ func (s *Settings) checkShared() error {
 		problems.Check(*bytes > 0 && *bytes <= math.MaxFloat64, "kv_cache_bytes_per_token", *bytes, "a finite number above 0")
 	}
 	problems.Check(s.KVCacheMemoryBytes >= 0, "kv_cache_memory_bytes", s.KVCacheMemoryBytes, "at least 0")
+
 	checkCount(&problems, "dp_size", s.DPSize, maxRanks)
 	checkCount(&problems, "prefill_schedule_interval", s.PrefillScheduleInterval, math.MaxInt32)
 	if s.PrefillScheduleInterval > 1 && s.Backend != "vllm" {
@@ -92,6 +94,7 @@ func firstNonDefault(section, defaults any) (key string, value any) {
 	for reflect.DeepEqual(v.Field(i).Interface(), d.Field(i).Interface()) {
 		i++
 	}
+
 	key, _, _ = strings.Cut(v.Type().Field(i).Tag.Get("yaml"), ",")
 	if v.Field(i).Kind() == reflect.Struct {
 		inner, value := firstNonDefault(v.Field(i).Interface(), d.Field(i).Interface())

@@ -28,15 +28,15 @@ type Coupled interface {
 // have the same numbers of scheduled and of completed passes.
 type Group struct {
 	members         []groupMember
-	prefillInterval int             // prefills start in every interval-th step
+	prefillInterval int             // prefills start in every prefillInterval-th step
 	padsRanks       bool            // see [RuleSet]
-	waveSteps       int             // steps since all ranks were last empty; prefills start when it is a multiple of interval
+	waveSteps       int             // steps since all ranks were last empty; prefills start when it is a multiple of prefillInterval
 	expectsRequest  bool            // a request is about to be submitted; see Expect
 	deadRank        Rank            // the rank that returned Died
 	balancer        *promptBalancer // nil: prompts run as they come
-	scratchPass     Pass            // scratch
-	scratchStretch  Stretch         // scratch
-	scratchWork     [1]latency.Pass // scratch for staysIdle
+	scratchPass     Pass
+	scratchStretch  Stretch
+	scratchWork     [1]latency.Pass // for staysIdle
 
 	repeatingRanks   []int // the ranks that have work in steady rounds; see [Repeater]
 	lastUnsteadyRank int   // the rank that last ruled steady rounds out, and is asked first
@@ -110,6 +110,7 @@ func (g *Group) Depth() int { return g.members[0].Depth() }
 func (g *Group) Schedule(p *Pass, fx *Effects) Decision {
 	*p = Pass{Peers: g.resizePeers(p.Peers), Throttled: g.waveSteps%g.prefillInterval != 0}
 	p.HoldsPrompts = g.balancer != nil && g.balancer.holdPrompts(g.members)
+
 	decision, prefills := Idle, false
 	g.scratchPass = Pass{Throttled: p.Throttled, HoldsPrompts: p.HoldsPrompts}
 	for i := range g.members {
@@ -120,12 +121,14 @@ func (g *Group) Schedule(p *Pass, fx *Effects) Decision {
 			g.deadRank = member.Rank
 			return rankDecision
 		}
+
 		decision = max(decision, rankDecision) // Decided outranks Changed, which outranks Idle
 		member.isResting = rankDecision != Decided
 		if member.isResting {
 			*workOf(i, &p.Cost, p.Peers) = latency.Pass{}
 			continue
 		}
+
 		p.Index = g.scratchPass.Index
 		p.Tokens += g.scratchPass.Tokens
 		p.Continued += g.scratchPass.Continued
@@ -133,6 +136,8 @@ func (g *Group) Schedule(p *Pass, fx *Effects) Decision {
 		*workOf(i, &p.Cost, p.Peers) = g.scratchPass.Cost
 		g.scratchPass = Pass{Throttled: p.Throttled, HoldsPrompts: p.HoldsPrompts}
 	}
+
+	// Each rank learns what the whole group does. Idle ranks count the pass too, so that all pass numbers agree.
 	for i := range g.members {
 		m := &g.members[i]
 		if m.isResting && decision == Decided {
@@ -142,6 +147,7 @@ func (g *Group) Schedule(p *Pass, fx *Effects) Decision {
 			m.coupled.Stepped(prefills, p.Tokens > 0)
 		}
 	}
+
 	if decision != Idle {
 		g.waveSteps++
 		g.padRanks(&p.Cost, p.Peers)
@@ -169,6 +175,7 @@ func (g *Group) padRanks(first *latency.Pass, peers []latency.Pass) {
 	if !g.padsRanks {
 		return
 	}
+
 	first.Padded = first.PrefillNew + first.DecodeNew
 	for i := range peers {
 		first.Padded = max(first.Padded, peers[i].PrefillNew+peers[i].DecodeNew)
@@ -214,9 +221,11 @@ func (g *Group) NextEffect(first bool) (pass int, ok bool) {
 
 // Stretch implements [Rank]: the shortest stretch of the ranks that have work.
 func (g *Group) Stretch(limit int, s *Stretch) bool {
-	if g.balancer != nil && g.promptPending() { // the balancer must decide pass by pass when that prompt runs
+	// While a prompt is pending, the balancer must decide pass by pass when that prompt runs.
+	if g.balancer != nil && g.promptPending() {
 		return false
 	}
+
 	*s = Stretch{Passes: limit, Peers: g.resizePeers(s.Peers)}
 	rankStretch, anyHasWork := &g.scratchStretch, false
 	for i := range g.members {
@@ -229,6 +238,7 @@ func (g *Group) Stretch(limit int, s *Stretch) bool {
 			*workOf(i, &s.First, s.Peers) = latency.Pass{}
 			continue
 		}
+
 		anyHasWork = true
 		keepsLength := rankStretch.Passes == s.Passes // a shorter stretch stops before the earlier ranks' requests end
 		s.Ends = rankStretch.Ends || s.Ends && keepsLength
@@ -236,6 +246,7 @@ func (g *Group) Stretch(limit int, s *Stretch) bool {
 		s.Continued += rankStretch.Continued
 		*workOf(i, &s.First, s.Peers) = rankStretch.First
 	}
+
 	g.padRanks(&s.First, s.Peers)
 	return anyHasWork
 }
@@ -252,6 +263,7 @@ func (g *Group) Skip(n int) {
 	if g.balancer != nil {
 		g.balancer.countWaitSteps(n)
 	}
+
 	for i := range g.members {
 		if m := &g.members[i]; m.isResting {
 			m.rester.Rest(n)
@@ -276,6 +288,7 @@ func (g *Group) Stuck() (row int32, reason string, ok bool) {
 	if g.deadRank != nil {
 		return g.deadRank.Stuck()
 	}
+
 	for i := range g.members {
 		row, reason, ok = g.members[i].Stuck()
 		if ok {

@@ -12,19 +12,21 @@ func (g *Group) Shares(dst []Share) []Share { return g.appendShares(dst, false) 
 // Chunks implements [ChunkLister], rank by rank.
 func (g *Group) Chunks(dst []Share) []Share { return g.appendShares(dst, true) }
 
-// appendShares appends the shares of the ranks that computed in the last pass, each marked with its rank. If chunksSuffice is
-// set, a rank may leave out the requests that only decode.
+// appendShares appends the shares of the ranks that computed in the last pass, each marked with its rank. If
+// chunksSuffice is set, a rank may leave out the requests that only decode.
 func (g *Group) appendShares(dst []Share, chunksSuffice bool) []Share {
 	for i, m := range g.members {
 		if m.isResting {
 			continue
 		}
+
 		from := len(dst)
 		if r, ok := m.Rank.(ChunkLister); ok && chunksSuffice {
 			dst = r.Chunks(dst)
 		} else if r, ok := m.Rank.(Inspector); ok {
 			dst = r.Shares(dst)
 		}
+
 		for ; from < len(dst); from++ {
 			dst[from].Rank = int32(i)
 		}

@@ -10,7 +10,7 @@ import (
 // the same requests again, with the effect of [Rank.Complete] and [Rank.Schedule].
 //
 // Rounds are the fast path for speculation and pipelines. A [Stretch] cannot be planned there, because the accepted
-// drafts are drawn at random, or the requests take turns. So a round runs only when its time has come, and is never
+// drafts are sampled at random, or the requests take turns. So a round runs only when its time has come, and is never
 // undone.
 //
 // work has one element for each rank. Between SteadyRounds and EndRounds, only Round and
@@ -47,10 +47,11 @@ var _ Repeater = (*Group)(nil)
 // SteadyRounds implements [Repeater]: the smallest count of any rank.
 func (g *Group) SteadyRounds(work []latency.Pass) int {
 	balancesStages := g.balancer != nil && g.Depth() > 1 // the balancer also counts steps that schedule nothing
-	// Asking the rank that refused last time first usually saves asking the others.
+	// The rank that ruled rounds out last time usually does so again, which saves asking the others.
 	if balancesStages || g.members[g.lastUnsteadyRank].steadyRounds(work[g.lastUnsteadyRank:]) == 0 {
 		return 0
 	}
+
 	rounds := Resting
 	g.repeatingRanks = g.repeatingRanks[:0]
 	for i := range g.members {
@@ -65,6 +66,7 @@ func (g *Group) SteadyRounds(work []latency.Pass) int {
 			rounds = min(rounds, n)
 		}
 	}
+
 	g.padRanks(&work[0], work[1:])
 	return rounds
 }
@@ -88,7 +90,9 @@ func (g *Group) Round(work []latency.Pass, fx *Effects) (continued int, looks bo
 		looks = looks || mayHaveEvents
 		maxTokens = max(maxTokens, work[i].DecodeNew)
 	}
-	if maxTokens != work[0].Padded { // otherwise the padding of the last round still holds
+
+	// The padding of the last round still holds unless the busiest rank's token count has changed.
+	if maxTokens != work[0].Padded {
 		g.padRanks(&work[0], work[1:])
 	}
 	return continued, looks
@@ -101,6 +105,7 @@ func (g *Group) EndRounds(n int, dst []Yield) []Yield {
 	if g.balancer != nil {
 		g.balancer.countWaitSteps(n)
 	}
+
 	for i := range g.members {
 		dst = g.members[i].repeater.EndRounds(n, dst)
 	}

@@ -58,7 +58,7 @@ const maxDrafts = 255
 // HasDraftModel reports whether the drafter is a model with KV of its own.
 func (s *Speculative) HasDraftModel() bool { return s.Method != "ngram" }
 
-// effectiveRates returns the effective rates. Drafts without a rate are never accepted.
+// effectiveRates returns the configured rates, or else the method's defaults. Drafts without a rate are never accepted.
 func (s *Speculative) effectiveRates() []float64 {
 	switch {
 	case s.Acceptance.Rates != nil:
@@ -82,9 +82,11 @@ func (s *Speculative) validate() error {
 	if methods := []string{"ngram", "eagle", "mtp", "dflash", "dspark"}; !slices.Contains(methods, s.Method) {
 		problems.Add(invalid.Setting("method", cmp.Or(s.Method, "not set"), invalid.NotAmong("method", s.Method, methods...)))
 	}
+
 	checkCount(&problems, "num_speculative_tokens", s.NumTokens, maxDrafts)
 	s.checkRates(&problems, "acceptance", s.Acceptance.Rates)
 	s.checkRates(&problems, "fallback_acceptance", s.Fallback)
+
 	if s.Fallback != nil && !s.Acceptance.Recorded {
 		acceptance := usererr.Sibling("acceptance")
 		unused := usererr.New("%s applies only if %s is %q", usererr.This, acceptance, recordedKeyword).

@@ -50,7 +50,7 @@ type runSettings struct {
 // engineSettings are the keys of an engine that an explanation needs.
 type engineSettings struct {
 	BlockSize int32 `json:"block_size"`
-	DCP       int32 `json:"decode_context_parallel_size"` // a block spans so many times its size
+	DCP       int32 `json:"decode_context_parallel_size"` // a block spans DCP × BlockSize tokens
 }
 
 // Find looks up a request in a run folder.
@@ -59,6 +59,7 @@ func Find(dir, request string) (*Story, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	s := &Story{}
 	if err := s.findDecision(run, request); err != nil {
 		recordErr := s.findRecord(run, request)
@@ -66,20 +67,24 @@ func Find(dir, request string) (*Story, error) {
 		if noLog && recordErr != nil {
 			return nil, recordErr
 		}
+
 		// Where there is a log, a record stands in for a decision only if it has more to tell than a placement.
 		hasRecord := recordErr == nil && s.Record != nil
 		recordSuffices := hasRecord && (noLog || hasRoutingEvents(s.Record))
 		if !recordSuffices {
 			return nil, err
 		}
+
 		r := s.Record
 		s.Decision = routing.Decision{RequestID: r.Request, SessionID: r.Session, TimeMs: r.ArrivalMs, InputLength: r.InputTokens}
 		s.fromRecordOnly = true
 	}
+
 	s.Decision.Outside = run.Info.Kind == rundir.KindLive
 	if err := jsonfield.UnmarshalText(run.Info.Config, &s.settings); err != nil {
 		return nil, usererr.New("the run's config cannot be read, because %w", err).At(filepath.Join(dir, rundir.InfoFile))
 	}
+
 	if s.fromRecordOnly {
 		return s, nil
 	}
@@ -104,6 +109,7 @@ func (s *Story) findDecision(run *rundir.Run, request string) error {
 		return err
 	}
 	defer f.Close()
+
 	s.decisionLine, err = searchLog(f, request, &s.Decision)
 	var notFound *notFoundError
 	switch {
@@ -125,6 +131,9 @@ func (s *Story) findRecord(run *rundir.Run, request string) error {
 		return err
 	}
 	defer rows.Close()
+
+	// With a logged decision, the id comes from the log and must match exactly. Otherwise the id is the user's, so
+	// collect similar ones for the error.
 	notFound, hasDecision := &notFoundError{request: request}, s.decisionLine != nil
 	for {
 		r := &rundir.Record{}
@@ -138,6 +147,7 @@ func (s *Story) findRecord(run *rundir.Run, request string) error {
 		case err != nil:
 			return err
 		}
+
 		if r.Request == request || !hasDecision && trace.CurrentID(r.Request) == trace.CurrentID(request) {
 			s.Record = r
 			return nil
@@ -178,6 +188,7 @@ func searchLog(log io.ReadSeeker, request string, d *routing.Decision) ([]byte, 
 	if err != nil {
 		return nil, err
 	}
+
 	line, err := findLine(log, func(line []byte) (bool, error) {
 		if !bytes.Contains(line, quotedID) {
 			return false, nil
@@ -188,6 +199,9 @@ func searchLog(log io.ReadSeeker, request string, d *routing.Decision) ([]byte, 
 	if line != nil || err != nil {
 		return line, err
 	}
+
+	// No line has the exact id. The second pass also accepts the ids of older runs, and collects similar ids for the
+	// error.
 	if _, err := log.Seek(0, io.SeekStart); err != nil {
 		return nil, err
 	}
@@ -221,6 +235,7 @@ func findLine(r io.Reader, match func(line []byte) (bool, error)) ([]byte, error
 				return line, nil
 			}
 		}
+
 		switch {
 		case readErr == io.EOF:
 			return nil, nil

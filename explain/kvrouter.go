@@ -36,6 +36,7 @@ func writeQueueWait(b *textBuilder, d *routing.Decision) {
 	if d.Class != "" {
 		queue += " of class " + human.Printable(d.Class)
 	}
+
 	switch q := d.Queue; {
 	case d.ChosenInstance == nil && d.LocalReason != nil:
 		b.WriteByte('\n')
@@ -58,6 +59,7 @@ func writeCostTable(b *textBuilder, d *routing.Decision, s *routing.Settings) {
 				terms.Requests, terms.PrefillTokens, terms.Overlap, formatNumber(terms.PrefillBlocks), formatNumber(terms.Credit), terms.DecodeBlocks, formatOptional(c.Score))
 		}
 	}
+
 	b.writeTable(t)
 	noteTruncated(b, len(d.Instances), d.InstancesTotal)
 	fmt.Fprintf(b, "  cost = %s × max(prefill blocks − credit, 0) + decode blocks + %s × requests\n",

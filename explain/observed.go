@@ -10,6 +10,7 @@ import (
 
 // writeObservedTable lists the instances as cache_aware or llm_d saw them, and the rule that it applied.
 func writeObservedTable(b *textBuilder, d *routing.Decision, s *routing.Settings) {
+	// The last columns and the rule depend on the policy. These are for cache_aware, and llm_d replaces them.
 	headings, cells := []string{"open requests"}, func(c *instanceCandidate) []any { return []any{c.Queue + c.Running} }
 	rule := fmt.Sprintf("%s: cache_threshold %s, balance_abs_threshold %d, balance_rel_threshold %s",
 		s.Gateway, formatNumber(s.CacheThreshold), s.BalanceAbsThreshold, formatNumber(s.BalanceRelThreshold))
@@ -35,6 +36,7 @@ func writeObservedTable(b *textBuilder, d *routing.Decision, s *routing.Settings
 		rule = fmt.Sprintf("score = %s × (most waiting − waiting) ÷ (most − fewest) + %s × (1 − KV usage) + %s × match",
 			formatNumber(s.QueueWeight), formatNumber(s.KVWeight), formatNumber(s.PrefixWeight))
 	}
+
 	t := screen.NewTable(append([]string{"", "<" + targetHeading(d), "match"}, headings...)...)
 	for i := range d.Instances {
 		if c := &d.Instances[i]; c.Observed != nil {
@@ -43,6 +45,7 @@ func writeObservedTable(b *textBuilder, d *routing.Decision, s *routing.Settings
 	}
 	b.writeTable(t)
 	noteTruncated(b, len(d.Instances), d.InstancesTotal)
+
 	fmt.Fprintf(b, "  match: the share of the prompt that the router had sent there before\n  %s\n", rule)
 	hasSaturationFilter := s.QueueDepthThreshold > 0 || s.KVCacheUtilThreshold > 0
 	if hasSaturationFilter && len(d.Considered) > 0 && slices.ContainsFunc(d.Instances, hasGauges) {

@@ -14,7 +14,7 @@ import (
 	"github.com/reprise-sim/reprise/rundir"
 )
 
-// layerSettings is a bucket or a pool, which may have an engine and a router of its own.
+// layerSettings are the keys of a bucket or a pool, which may have an engine and a router of its own.
 type layerSettings struct {
 	Name            string
 	Engine          *engineSettings
@@ -34,7 +34,7 @@ func (s *Story) bucketAndPool() (bucket, pool *layerSettings) {
 	return bucket, cmp.Or(map[string]*layerSettings{"prefill": bucket.Prefill, "decode": bucket.Decode}[d.Pool], bucket)
 }
 
-// routerSettings returns the router that made the decision.
+// routerSettings returns the settings of the router that made the decision.
 func (s *Story) routerSettings() *routing.Settings {
 	bucket, pool := s.bucketAndPool()
 	return cmp.Or(pool.Router, bucket.Router, s.settings.Router, &s.settings.Cluster.Router)
@@ -61,12 +61,15 @@ func (s *Story) findLaterDecisions(run *rundir.Run) error {
 	if s.Record != nil && !hasRoutingEvents(s.Record) {
 		return nil
 	}
+
 	f, err := os.Open(filepath.Join(run.Dir, rundir.RoutingFile))
 	if err != nil {
 		return err
 	}
 	defer f.Close()
+
 	quotedID, _ := json.Marshal(s.Decision.RequestID)
+	// The callback never reports a match, so that findLine visits every line.
 	_, err = findLine(f, func(line []byte) (bool, error) {
 		var d routing.Decision
 		mayBeAnother := bytes.Contains(line, quotedID) && !bytes.Equal(line, s.decisionLine)
@@ -84,6 +87,7 @@ func (s *Story) writeDecisions(b *textBuilder) {
 		writeParagraph(b, "The run logged no routing decision for it (see output.routing_log).")
 		return
 	}
+
 	s.writeBucketChoice(b)
 	for _, d := range append([]routing.Decision{s.Decision}, s.Later...) {
 		step := Story{Decision: d, settings: s.settings}
@@ -91,6 +95,7 @@ func (s *Story) writeDecisions(b *textBuilder) {
 			b.WriteByte('\n')
 			writeParagraph(b, "At %s ms it was placed again, with %s to compute.", formatNumber(d.TimeMs), human.Plural(d.InputLength, "token"))
 		}
+
 		writeQueueWait(b, &d)
 		step.writeInstanceChoice(b)
 		if d.Pool != "decode" {
@@ -105,6 +110,7 @@ func writeLoss(b *textBuilder, r *rundir.Record) {
 	if l == nil {
 		return
 	}
+
 	when := "its instance"
 	if l.Instance >= 0 {
 		when = fmt.Sprintf("its instance, %d, at %s ms", l.Instance, formatExactMs(l.AtMs))
@@ -122,17 +128,20 @@ func writeHandoff(b *textBuilder, r *rundir.Record) {
 	if !math.IsNaN(r.TTFTMs) {
 		writeParagraph(b, "First token after %s ms:", formatNumber(r.TTFTMs))
 	}
+
 	writePhase := func(ms float64, format string, args ...any) {
 		if !math.IsNaN(ms) {
 			fmt.Fprintf(b, "%9s ms  %s\n", formatNumber(ms), fmt.Sprintf(format, args...))
 		}
 	}
+
 	phases := r.TTFTParts()
 	h := r.Handoff
 	routingLabel := "routing and tokenization"
 	if h.ReservedMs <= r.SubmitMs {
 		routingLabel = "routing, tokenization, and waiting for blocks in the decode pool"
 	}
+
 	writePhase(phases.Routing, "%s", routingLabel)
 	writePhase(phases.Queue, "queue of prefill instance %d", h.PrefillInstance)
 	writePhase(phases.Prefill, "prefill")

@@ -9,19 +9,19 @@ import (
 	"github.com/reprise-sim/reprise/routing"
 )
 
-// choiceReason explains a policy's choice: the clause that follows "because", and the measure that the
+// choiceReason explains a policy's choice: the clause that follows "because", and the metric that the
 // policy compared, if it is logged.
 type choiceReason[C any] struct {
 	clause   string
 	metric   *rankingMetric[C]
-	tieBreak string // the tie-break rule
+	tieBreak string
 }
 
 // rankingMetric is a quantity by which a policy ranks candidates.
 type rankingMetric[C any] struct {
 	name       string
 	value      func(*C) (v float64, ok bool) // ok is false if the candidate has no value
-	higherWins bool                          // higher is better
+	higherWins bool
 }
 
 // derefScore dereferences an optional score.
@@ -37,13 +37,13 @@ type (
 	instanceCandidate = routing.InstanceCandidate
 )
 
-// Bucket measures.
+// Metrics that rank buckets.
 var (
 	bucketScore = rankingMetric[bucketCandidate]{name: "score", value: func(b *bucketCandidate) (float64, bool) { return derefScore(b.Score) }}
 	bucketLoad  = rankingMetric[bucketCandidate]{name: "load", value: func(b *bucketCandidate) (float64, bool) { return b.Load, true }}
 )
 
-// Instance measures.
+// Metrics that rank instances.
 var (
 	instanceScore   = rankingMetric[instanceCandidate]{name: "score", value: func(i *instanceCandidate) (float64, bool) { return derefScore(i.Score) }}
 	instanceCost    = rankingMetric[instanceCandidate]{name: "cost", value: instanceScore.value}
@@ -129,13 +129,14 @@ func lookupReason[C any](reasons map[string]choiceReason[C], mode, name string) 
 	default:
 		return choiceReason[C]{clause: `the program says "` + human.Printable(name) + `"`}
 	}
+
 	if r, ok := reasons[name]; ok {
 		return r
 	}
 	return choiceReason[C]{clause: "of " + name}
 }
 
-// formatMargin compares the winner with the runner-up, or returns "" if the measure is not logged. label
+// formatMargin compares the winner with the runner-up, or returns "" if the metric is not logged. label
 // formats a candidate's name.
 func (r *choiceReason[C]) formatMargin(winner *C, others []C, label func(*C) string) string {
 	if r.metric == nil || winner == nil {
@@ -146,6 +147,7 @@ func (r *choiceReason[C]) formatMargin(winner *C, others []C, label func(*C) str
 	if !ok {
 		return ""
 	}
+
 	others = slices.DeleteFunc(slices.Clone(others), func(c C) bool {
 		_, ok := metric.value(&c)
 		return !ok
@@ -153,6 +155,7 @@ func (r *choiceReason[C]) formatMargin(winner *C, others []C, label func(*C) str
 	if len(others) == 0 {
 		return fmt.Sprintf("%s %s; it was the only candidate.", metric.name, formatNumber(winnerValue))
 	}
+
 	runnerUp := slices.MinFunc(others, func(a, b C) int {
 		x, _ := metric.value(&a)
 		y, _ := metric.value(&b)

@@ -16,6 +16,7 @@ func writeBucketTable(b *textBuilder, d *routing.Decision) {
 			chosenMark(d.ChosenBucket, c.ID), c.Name, formatLengthRange(c), formatNumber(c.LengthPenalty), formatNumber(c.Load), formatNumber(c.Miss), formatOptional(c.Score),
 			c.QueueSum, c.Active, formatPercent(c.BlocksUsed, c.BlocksTotal), c.PredictedPrefix, formatOptional(c.DrainMs))
 	}
+
 	b.writeTable(t)
 	noteTruncated(b, len(d.Buckets), d.BucketsTotal)
 }
@@ -33,6 +34,7 @@ func writeInstanceTable(b *textBuilder, d *routing.Decision) {
 			chosenMark(d.ChosenInstance, c.ID), formatTarget(d, c.ID), formatServerCount(d, c.Queue), c.Running,
 			formatServerCount(d, c.BlocksUsed), formatNumber(c.Load), formatServerCount(d, c.Prefix), formatOptional(c.Score), probed)
 	}
+
 	b.writeTable(t)
 	noteTruncated(b, len(d.Instances), d.InstancesTotal)
 }
@@ -76,7 +78,7 @@ func formatOptional(v *float64) string {
 	return formatNumber(*v)
 }
 
-// formatPercent formats part / whole as a percentage.
+// formatPercent formats part / total as a percentage.
 func formatPercent(part, total int64) string {
 	if total == 0 {
 		return "–"

@@ -60,12 +60,14 @@ func (s *Story) writeBucketChoice(b *textBuilder) {
 	if len(d.Buckets) == 1 && d.BucketsTotal == 0 {
 		return
 	}
+
 	reason := lookupReason(bucketReasons, d.GlobalMode, d.GlobalReason)
 	b.WriteByte('\n')
 	writeParagraph(b, "Bucket %s, by %s, because %s.", *d.ChosenBucketName, d.GlobalMode, reason.clause)
 	winner, others := splitWinner(d.Buckets, func(c *bucketCandidate) bool { return c.ID == *d.ChosenBucket })
 	writeParagraph(b, "%s", human.Capital(reason.formatMargin(winner, others, func(c *bucketCandidate) string { return c.Name })))
 	s.noteLengthMismatch(b)
+
 	writeBucketTable(b, d)
 	switch g := &s.settings.Cluster.GlobalRouter; d.GlobalMode {
 	case "bucket_score":
@@ -100,18 +102,23 @@ func (s *Story) writeInstanceChoice(b *textBuilder) {
 	if d.ChosenInstance == nil || d.LocalReason == nil {
 		return
 	}
+
 	reason := lookupReason(instanceReasons, d.LocalMode, *d.LocalReason)
 	b.WriteByte('\n')
 	writeParagraph(b, "%s %s, by %s, because %s.", human.Capital(strings.TrimSpace(d.Pool+" "+targetHeading(d))), formatTarget(d, *d.ChosenInstance), d.LocalMode, reason.clause)
 	if d.Priority != nil {
 		writeParagraph(b, "The program gave it the priority %d; smaller ones are served first.", *d.Priority)
 	}
+
+	// The runner-up must be a candidate that the policy considered. An empty d.Considered means all of them.
 	winner, others := splitWinner(d.Instances, func(c *instanceCandidate) bool { return c.ID == *d.ChosenInstance })
 	others = slices.DeleteFunc(others, func(c instanceCandidate) bool { return len(d.Considered) > 0 && !slices.Contains(d.Considered, c.ID) })
 	writeParagraph(b, "%s", human.Capital(reason.formatMargin(winner, others, func(c *instanceCandidate) string { return "instance " + formatTarget(d, c.ID) })))
 	if len(d.Considered) > 0 && len(d.Considered) < max(len(d.Instances), d.InstancesTotal) {
 		writeParagraph(b, "The choice was among %s.", formatInstanceIDs(d.Considered))
 	}
+
+	// The KV router, cache_aware and llm_d log other values than the remaining policies, and have their own tables.
 	if hasCosts(d) {
 		writeCostTable(b, d, s.routerSettings())
 		return
@@ -120,12 +127,14 @@ func (s *Story) writeInstanceChoice(b *textBuilder) {
 		writeObservedTable(b, d, s.routerSettings())
 		return
 	}
+
 	writeInstanceTable(b, d)
 	switch d.LocalMode {
 	case "cache_score", "cache_affinity":
 		router := s.routerSettings()
 		fmt.Fprintf(b, "  score = %s × load + %s × missing share of the prompt's blocks\n", formatNumber(router.ScoreAlpha), formatNumber(router.ScoreBeta))
 	}
+
 	if d.ProbeMs > 0 {
 		numProbed := int32(0)
 		for i := range d.Instances {
@@ -143,11 +152,13 @@ func (s *Story) writeRegret(b *textBuilder) {
 	if d.Regret == nil {
 		return
 	}
+
 	b.WriteByte('\n')
 	cachedPrefix := "nothing"
 	if n := d.BestAvailable - *d.Regret; n > 0 {
 		cachedPrefix = "the first " + human.Plural(n, "block")
 	}
+
 	switch {
 	case hasCosts(d):
 		writeParagraph(b, "According to the KV events that the router had received, the instance held %s of the prompt. The best overlap was %d, so the regret is %s.",
@@ -169,6 +180,7 @@ func (s *Story) writeOutcome(b *textBuilder) {
 		writeParagraph(b, "Its outcome is unknown: the run wrote no per_request.csv.")
 		return
 	}
+
 	s.writeCacheHits(b, &s.Record.Tiers)
 	writeLoss(b, s.Record)
 	s.writeLatencies(b, s.Record)
@@ -176,9 +188,11 @@ func (s *Story) writeOutcome(b *textBuilder) {
 
 // writeCacheHits describes the prompt's cache hits by tier.
 func (s *Story) writeCacheHits(b *textBuilder, tiers *metrics.Tiers) {
+	// The counts are -1 if the sources of the blocks are unknown.
 	if tiers.Miss < 0 {
 		return
 	}
+
 	var hitsByTier []string
 	verb := "came "
 	for _, source := range tier.Shown(s.settings.Cluster.Cache.Storage != nil) {
@@ -186,12 +200,14 @@ func (s *Story) writeCacheHits(b *textBuilder, tiers *metrics.Tiers) {
 		verb = ""
 	}
 	writeParagraph(b, "Of its %s %s, and %d had to be computed.", human.Plural(s.fullBlocks(), "full block"), strings.Join(hitsByTier, ", "), tiers.Miss)
+
 	if saved := tiers.Found(); saved > 0 {
 		writeParagraph(b, "That saved the prefill of %s.", human.Plural(saved*s.blockSize(), "token"))
 	}
 	if tiers.RemoteStale > 0 {
 		writeParagraph(b, "%s listed on other instances but evicted before the fetch.", countWithVerb(tiers.RemoteStale, "block"))
 	}
+
 	if tiers.PrefetchMs > 0 {
 		writeParagraph(b, "Reading from the shared store into the CPU offload cache took %s ms, which count as routing.", formatNumber(tiers.PrefetchMs))
 	}
@@ -216,6 +232,7 @@ func (s *Story) writeLatencies(b *textBuilder, r *rundir.Record) {
 		writeParagraph(b, "First token after %s ms: %s routing, %s waiting, %s prefill.",
 			formatNumber(r.TTFTMs), formatNumber(r.SubmitMs-r.ArrivalMs), formatNumber(r.QueueMs), formatNumber(r.PrefillMs))
 	}
+
 	end := "It ended as " + r.Status.String()
 	if r.Reason != "" {
 		end += " (" + r.Reason + ")"
@@ -228,12 +245,14 @@ func (s *Story) writeLatencies(b *textBuilder, r *rundir.Record) {
 		end += ", and " + human.Plural(r.Preemptions, "preemption")
 	}
 	writeParagraph(b, "%s.", end)
+
 	if r.Status == metrics.Completed {
 		writeLatencyParts(b, r)
 	}
 }
 
-// writeLatencyParts divides the latencies of a request. That of a hand-off has its TTFT divided already.
+// writeLatencyParts breaks down the latencies of a request. It omits the TTFT of a disaggregated request, which
+// writeHandoff has covered.
 func writeLatencyParts(b *textBuilder, r *rundir.Record) {
 	ttftLines, tpotLines := misses.OfRequest(r)
 	if r.Handoff != nil {

@@ -56,16 +56,20 @@ func FindUnreleased(dir, request string, notFound error, open func() (trace.Trac
 	if released, err := recordsWhere(run, func(r *rundir.Record) bool { return r.Request == request }); err != nil || released != nil {
 		return nil, notFound
 	}
+
 	u := &Unreleased{Request: request, Reasons: slices.Sorted(maps.Keys(run.Summary.Accounting.Reasons["not_released"]))}
 	t, err := open()
 	if err != nil || len(run.Info.Traces) != 1 || run.Info.Traces[0].Digest != rundir.Digest(t) {
 		return nil, u.missingTraceError(dir, run)
 	}
+
+	// A repeated task and its calls have a round suffix, which the ids in the trace lack.
 	id := tasks.Original(request)
 	task, node, err := findCall(t, id)
 	if task == nil {
 		return nil, errors.Join(notFound, err)
 	}
+
 	u.Task, u.Line = task.ID+request[len(id):], task.Nodes[node].Line
 	records, err := recordsWhere(run, func(r *rundir.Record) bool { return r.Task == u.Task })
 	u.narrowReasons(records, dependents(task, node))
@@ -85,22 +89,25 @@ func (u *Unreleased) missingTraceError(dir string, run *rundir.Run) error {
 	return message.Remedy("Name the run's unchanged trace with --trace FILE to see whether this is one of them.")
 }
 
-// narrowReasons keeps the reasons that fit the released calls of the task. later holds the request and its
+// narrowReasons keeps the reasons that fit the released calls of the task. downstream holds the request and its
 // dependents.
 func (u *Unreleased) narrowReasons(records []*rundir.Record, downstream map[string]bool) {
 	primed, failed := false, false
 	for _, r := range records {
+		// A call that depends on the request can have run only if a snapshot resumed the task beyond the request.
 		id, _, priming := strings.Cut(r.Request, tasks.PrimeMark)
 		if downstream[tasks.Original(id)] && slices.Contains(u.Reasons, metrics.BeforeSnapshot) {
 			u.Reasons, u.Lost = []metrics.Reason{metrics.BeforeSnapshot}, nil
 			return
 		}
+
 		primed = primed || priming
 		if r.Status != metrics.Completed && !failed {
 			u.Lost = &LostCall{r.Request, r.Status.String(), r.Reason, r.EndMs}
 			failed = r.Status == metrics.Failed || r.Status == metrics.Cancelled
 		}
 	}
+
 	if failed && slices.Contains(u.Reasons, metrics.PredecessorFailed) {
 		u.Reasons = []metrics.Reason{metrics.PredecessorFailed}
 	}
@@ -144,6 +151,7 @@ func recordsWhere(run *rundir.Run, match func(*rundir.Record) bool) (records []*
 		return nil, err
 	}
 	defer rows.Close()
+
 	for {
 		r := &rundir.Record{}
 		switch err := rows.Next(r); {
@@ -163,6 +171,7 @@ func (u *Unreleased) WriteText(w io.Writer) error {
 	for _, reason := range u.Reasons {
 		reasons = append(reasons, fmt.Sprintf("%s (%s)", whyUnreleased[reason], reason))
 	}
+
 	text := fmt.Sprintf("%s (task %s, line %d) was never released: %s.\n", u.Request, u.Task, u.Line, strings.Join(reasons, ", or "))
 	if c := u.Lost; c != nil {
 		text += fmt.Sprintf("%s of the same task ended as %s at %.3f ms: %s.\n", c.Request, c.Status, c.EndMs, c.Reason)

@@ -2,21 +2,21 @@ package fleet
 
 import "math"
 
-// burstGuard keeps a pool from shrinking in the lulls of bursty traffic. A burst is over before a new instance can start,
-// so only the instances that are already there can serve it. Traffic counts as bursty after three recent jumps of the
-// arrivals in alternating directions (docs/design/scaling.md, section 4).
+// burstGuard keeps a pool from shrinking in the lulls of bursty traffic. A burst is over before a new instance can
+// start, so only the instances that are already there can serve it. Traffic counts as bursty after three recent jumps
+// of the arrivals in alternating directions (docs/design/scaling.md, section 4).
 type burstGuard struct {
-	prevArrivals  float64    // arrivals in the previous window
-	lastJumpWasUp bool       // the direction of the latest jump
+	prevArrivals  float64 // arrivals in the previous window
+	lastJumpWasUp bool
 	jumpsMs       [3]float64 // times of the latest jumps, oldest first, which alternate in direction; 0: none
 	recentPeak    float64    // the largest recent size, in instances, which fades while the traffic is bursty
 }
 
-// peakDecayMs is the time constant with which the kept size decays.
+// peakDecayMs is the time constant with which recentPeak decays.
 const peakDecayMs = 1_800_000
 
-// updateFloor returns the size below which the pool should not shrink, given the size that it needs now and the size that it
-// has. The floor never makes a pool grow.
+// updateFloor returns the size below which the pool should not shrink, given the size that it needs now and the size
+// that it has. The floor never makes a pool grow.
 func (b *burstGuard) updateFloor(s *Snapshot, neededSize, currentSize int) int {
 	now, before := float64(s.Traffic.Offered), b.prevArrivals
 	doubledOrHalved := max(now, before) > 2*min(now, before)
@@ -28,11 +28,13 @@ func (b *burstGuard) updateFloor(s *Snapshot, neededSize, currentSize int) int {
 		b.jumpsMs = [3]float64{b.jumpsMs[1], b.jumpsMs[2], s.AtMs}
 	}
 	b.prevArrivals = now
+
 	notBursty := b.jumpsMs[0] == 0 || s.AtMs-b.jumpsMs[0] > lookbackMs // fewer than three recent jumps
 	if notBursty {
 		b.recentPeak = float64(currentSize)
 		return 0
 	}
+
 	b.recentPeak = max(float64(b.recentPeak*max(0, 1-s.WindowMs/peakDecayMs)), float64(neededSize))
 	return min(ceilInstances(b.recentPeak), currentSize)
 }

@@ -40,6 +40,7 @@ func (s Sizes) fillSizeStats(u *metrics.FleetUse, endMs float64) {
 	for _, size := range s {
 		u.Min, u.Max = min(u.Min, size.Paid()), max(u.Max, size.Paid())
 	}
+
 	u.Mean = float64(u.Max)
 	if u.Min < u.Max {
 		u.Mean = s.InstanceMs(metrics.PoolSize.Paid, 0, endMs) / endMs
@@ -91,8 +92,10 @@ func (b *Bill) Order(o *Order) {
 	case Leave:
 		p.numStopped++
 	}
+
 	prev := p.sizes[len(p.sizes)-1]
 	next := metrics.PoolSize{TimeMs: o.AtMs, Ready: o.Sizes[Ready], Starting: o.Sizes[Starting], Draining: o.Sizes[Draining]}
+
 	// A pool without scaling goes on paying for an instance that a fault has removed, until a new one takes its place.
 	// Failed counts such instances, and cannot exceed what the pool lacks of its initial size.
 	missing := max(0, p.Initial-next.Paid())
@@ -101,6 +104,7 @@ func (b *Bill) Order(o *Order) {
 	if byFault && p.paysForLost && o.Kind == Leave {
 		next.Failed = min(prev.Failed+1, missing)
 	}
+
 	prev.TimeMs = o.AtMs // so that only the counts are compared
 	if next != prev {
 		p.sizes.set(next)
@@ -123,12 +127,15 @@ func (b *Bill) Close(run *metrics.Summary, tasks int64, busyMs []float64, endMs 
 		s.StartingGPUHours += u.StartingGPUHours
 		s.DrainingGPUHours += u.DrainingGPUHours
 		s.IdleGPUHours += u.IdleGPUHours
+
+		// The total has a price only if every pool has one.
 		if s.USD == nil || u.USD == nil {
 			s.USD = nil
 		} else {
 			*s.USD += *u.USD
 		}
 	}
+
 	s.PerMillionOutputTokens = costPer(s.Cost, float64(run.OutputTokens)/1e6)
 	s.PerMillionTokens = costPer(s.Cost, float64(run.InputTokens+run.OutputTokens)/1e6)
 	s.PerTask = costPer(s.Cost, float64(tasks))

@@ -18,10 +18,10 @@ type Gauge struct {
 	windows []arrivalWindow // newest last
 	mix     requestMix
 	// These are decaying sums over ticks, of the instances' KV usage and of the requests that held those blocks.
-	// holders ÷ kvUsageSum is thus the number of requests that fill one instance's KV cache.
+	// kvRequestSum ÷ kvUsageSum is thus the number of requests that fill one instance's KV cache.
 	kvUsageSum, kvRequestSum float64
 
-	// shortfall is the share by which the estimate has proved too low, see [Gauge.calibrate].
+	// shortfall is the fraction by which the estimate has proved too low, see [Gauge.calibrate].
 	shortfall float64
 	// overloadStart holds the time and the pool's counts from when every ready instance began to have a queue.
 	overloadStart struct {
@@ -37,11 +37,11 @@ const (
 	minOverloadMs   = 60_000 // how long a queue must grow to prove the estimate wrong
 )
 
-// arrivalWindow are the requests of one or more windows.
+// arrivalWindow holds the arrivals of one or more windows.
 type arrivalWindow struct{ ms, requests, tokens float64 }
 
 // requestMix describes the recent requests by decaying sums over those that completed. The ratio of two sums is a mean:
-// context ÷ passes, for example, is the mean context length of a decode.
+// contextSum ÷ decodePasses, for example, is the mean context length of a decode.
 type requestMix struct {
 	requests, inputTokens, inputSquares float64 // requests, their prompt lengths, and the squares of those
 	uncachedTokens, positionSum         float64 // uncached prompt tokens, and the sum of their positions in the prompt
@@ -53,6 +53,7 @@ func (m *requestMix) add(c *Completion) {
 	input := float64(c.InputTokens)
 	uncached := float64(max(c.InputTokens-c.CachedTokens, 1))
 	passes := float64(c.DecodePasses)
+
 	fold := func(sum *float64, v float64) { *sum = float64(*sum*(1-1.0/sampleSize)) + float64(v) }
 	fold(&m.requests, 1)
 	fold(&m.inputTokens, input)
@@ -72,11 +73,13 @@ func (g *Gauge) Demand(s *Snapshot, p *Pool, slowdown float64) float64 {
 	if math.IsNaN(demand) { // the latency model cannot time a full batch
 		demand = float64(ready * l.Busy)
 	}
+
 	// If nothing has completed, the outputs may be longer than any seen so far, and their cost is underestimated. The
 	// demand is then at least the instances that the running requests fill.
 	if len(s.Traffic.Completed) == 0 && p.Job != Prefill {
 		demand = max(demand, float64(l.Running)/g.maxConcurrency(p))
 	}
+
 	g.calibrate(s, p, demand)
 	return demand * (1 + g.shortfall)
 }
@@ -91,6 +94,7 @@ func (g *Gauge) observe(s *Snapshot, p *Pool) {
 	for i := range t.Completed {
 		g.mix.add(&t.Completed[i])
 	}
+
 	const decay = 0.8
 	g.kvUsageSum, g.kvRequestSum = float64(decay*g.kvUsageSum), float64(decay*g.kvRequestSum)
 	for _, in := range p.Instances {
@@ -113,8 +117,8 @@ func (g *Gauge) maxConcurrency(p *Pool) float64 {
 	return max(slots, 1)
 }
 
-// arrivalDemand returns the demand of the arrivals. The mean over the last sampleSize requests is precise, but follows a
-// change late. So that mean is clamped to within two standard errors of the means over the last 1, 2, 4, … windows: a
+// arrivalDemand returns the demand of the arrivals. The mean over the last sampleSize requests is precise, but follows
+// a change late. So that mean is clamped to within two standard errors of the means over the last 1, 2, 4, … windows: a
 // real change moves the result at once, while chance hardly does.
 func (g *Gauge) arrivalDemand(p *Pool) float64 {
 	var total arrivalWindow
@@ -131,11 +135,13 @@ func (g *Gauge) arrivalDemand(p *Pool) float64 {
 	if total.requests <= 0 || total.tokens <= 0 || total.ms == 0 {
 		return 0
 	}
+
 	tokenMs, requestMs := g.predictUnitMs(p, total.tokens/total.requests)
 	workMs := func(a arrivalWindow) float64 { return max(0, float64(a.tokens*tokenMs)+float64(a.requests*requestMs)) }
 	if workMs(total) == 0 {
 		return 0
 	}
+
 	// The standard errors assume a Poisson count of equal pieces of work. With unequal prompts, work varies as if it
 	// came in fewer and larger pieces, called lumps. One lump is the work of 1 + CV² mean requests, where CV is the
 	// coefficient of variation of a request's work: that of the prompt length, times the prompts' share of the work.
@@ -143,6 +149,8 @@ func (g *Gauge) arrivalDemand(p *Pool) float64 {
 	if m, promptFraction := &g.mix, total.tokens*tokenMs/workMs(total); m.inputTokens > 0 {
 		lump += float64(promptFraction * promptFraction * (m.inputSquares*m.requests/(m.inputTokens*m.inputTokens) - 1))
 	}
+
+	// The shortest span is applied last, so the latest arrivals have the final say.
 	demand, lumpMs := workMs(total)/total.ms, lump*workMs(total)/total.requests
 	for _, a := range slices.Backward(recent) {
 		n := workMs(a) / lumpMs // a Poisson count, whose square root has a standard error of ½, so ±1 is two errors
@@ -154,12 +162,13 @@ func (g *Gauge) arrivalDemand(p *Pool) float64 {
 	return demand
 }
 
-// predictUnitMs returns the two costs of the formula at [Gauge]: the time that an instance with full batches spends on one
-// offered prompt token, and on the whole output of one request. input is the mean length of the prompts.
+// predictUnitMs returns the two costs of the formula at [Gauge]: the time that an instance with full batches spends on
+// one offered prompt token, and on the whole output of one request. input is the mean length of the prompts.
 func (g *Gauge) predictUnitMs(p *Pool, input float64) (tokenMs, requestMs float64) {
 	profile, mix := g.Profile, &g.mix
 	lanes := float64(profile.Ranks * profile.Stages) // batches that an instance works on at once
-	maxPrompts := float64(p.MaxSeqs) / lanes         // most prompts in one pass
+	maxPrompts := float64(p.MaxSeqs) / lanes         // in one pass
+
 	if p.Job != Prefill && mix.decodePasses > 0 {
 		batch := max(g.maxConcurrency(p)/lanes, 1)
 		passMs := profile.passMs(profile.decodePass(int64(math.Round(batch)), int64(mix.contextSum/mix.decodePasses)), profile.Ranks)
@@ -169,11 +178,13 @@ func (g *Gauge) predictUnitMs(p *Pool, input float64) (tokenMs, requestMs float6
 	if p.Job == Decode {
 		return 0, requestMs
 	}
-	// uncached is the share of a prompt that is computed, and depth the mean position of a computed token.
+
+	// uncached is the fraction of a prompt that is computed, and depth the mean position of a computed token.
 	uncached, depth := 1.0, input/2
 	if mix.inputTokens > 0 {
 		uncached, depth = mix.uncachedTokens/mix.inputTokens, mix.positionSum/mix.uncachedTokens
 	}
+
 	// A full prefill batch has n chunks of this length.
 	chunk := min(max(int64(uncached*input), 1), profile.BatchTokens)
 	n := max(min(profile.BatchTokens/chunk, int64(maxPrompts)), 1)
@@ -182,21 +193,23 @@ func (g *Gauge) predictUnitMs(p *Pool, input float64) (tokenMs, requestMs float6
 }
 
 // calibrate raises the estimate if the pool proves it too low. If every ready instance is busy and has a queue for
-// minOverloadMs, and the queues grow, then the true demand is at least the number of ready instances. The correction is kept in
-// g.shortfall, is at most a factor of 4, and fades with the time constant lookbackMs.
+// minOverloadMs, and the queues grow, then the true demand is at least the number of ready instances. The correction is
+// kept in g.shortfall, is at most a factor of 4, and fades with the time constant lookbackMs.
 func (g *Gauge) calibrate(s *Snapshot, p *Pool, demand float64) {
 	g.shortfall = float64(g.shortfall * max(0, 1-s.WindowMs/lookbackMs))
 	ready, waiting := p.Count(Ready), p.backlog()
 	hasRoom := func(in Instance) bool {
 		noQueue := in.backlog()+p.Queued == 0
 		hasSpareTime := in.Busy < saturatedBusy
-		return in.State == Ready && (noQueue || p.blockedByOtherPool(&in) || hasSpareTime) // blocked: the other P/D pool causes the queue
+		return in.State == Ready && (noQueue || p.blockedByOtherPool(&in) || hasSpareTime)
 	}
 	jammed := len(s.Traffic.Completed) > 0 && !slices.ContainsFunc(p.Instances, hasRoom)
+
 	if jammed && ready == g.overloadStart.ready {
 		if s.AtMs-g.overloadStart.atMs < minOverloadMs {
 			return
 		}
+
 		// The growth must stand out from the few requests that always wait for the next pass.
 		// The threshold is 2 % of the arrivals in minOverloadMs, and two requests for each instance.
 		queueGrowth := float64(waiting - g.overloadStart.waiting)
@@ -205,6 +218,8 @@ func (g *Gauge) calibrate(s *Snapshot, p *Pool, demand float64) {
 			g.shortfall = max(g.shortfall, min(float64(ready)/demand, 4)-1)
 		}
 	}
+
+	// Start a new period of observation.
 	g.overloadStart.atMs = s.AtMs
 	g.overloadStart.ready = ready
 	g.overloadStart.waiting = waiting

@@ -49,6 +49,7 @@ func (f *Fault) Validate() error {
 	checkMs(&p, "for_ms", f.ForMs, 0)
 	checkMs(&p, "detect_ms", f.DetectMs, 0)
 	checkMs(&p, "every_ms", f.EveryMs, 0)
+
 	if slices.Contains([]OrderKind{Crash, Hang, Slow, Restart}, f.Kind) {
 		f.checkKeysOfKind(&p)
 	} else {
@@ -67,7 +68,7 @@ func (f *Fault) Locate(pools []PoolInfo) (int, error) {
 	return FindPool(pools, f.Bucket, f.Pool)
 }
 
-// checkKeysOfKind demands the keys that the kind of fault needs, and refuses the numbers that it would ignore.
+// checkKeysOfKind requires the keys that the kind of fault needs, and rejects the numbers that it would ignore.
 func (f *Fault) checkKeysOfKind(p *setting.Problems) {
 	rejectIfSet := func(key string, v *float64, appliesTo string) {
 		if v != nil {
@@ -90,6 +91,7 @@ func (f *Fault) checkKeysOfKind(p *setting.Problems) {
 	default:
 		invalid.CheckRange(p, "factor", *f.Factor, 1, 1e6)
 	}
+
 	if f.Kind == Slow || f.Kind == Restart {
 		rejectIfSet("detect_ms", f.DetectMs, "the kinds crash and hang, but the kind is "+string(f.Kind))
 	}

@@ -19,9 +19,9 @@ func init() {
 	})
 }
 
-// hpaPolicy follows the controller of Kubernetes 1.37 (pkg/controller/podautoscaler) on external metrics, which is how KEDA
-// feeds it. KEDA itself scales between 0 and 1. The two take turns at intervals of their own: sync is a turn of the
-// controller, and poll one of KEDA (docs/design/scaling.md, section 5).
+// hpaPolicy follows the controller of Kubernetes 1.37 (pkg/controller/podautoscaler) on external metrics, which is how
+// KEDA feeds it. KEDA itself scales between 0 and 1. The two take turns at intervals of their own: sync is a turn of
+// the controller, and poll one of KEDA (docs/design/scaling.md, section 5).
 type hpaPolicy struct {
 	HPA
 	minReplicas, maxReplicas int
@@ -45,7 +45,7 @@ type directionRules struct {
 	sign                int // 1 for scaling up, −1 for scaling down
 	windowMs, tolerance float64
 	limits              []RateLimit
-	selectPolicy        string // selectPolicy
+	selectPolicy        string
 }
 
 // newHPA builds the policy for one pool. KEDA polls only with min 0, since it then has an empty pool to wake.
@@ -55,6 +55,7 @@ func newHPA(s Setup) (Policy, error) {
 			Remedy("Raise it to 1, or add the metric waiting to %s.", usererr.Sibling("hpa.triggers"))
 		return nil, invalid.Setting("min", "0", neverWakes)
 	}
+
 	h := &hpaPolicy{
 		HPA: s.HPA, minReplicas: max(s.Min, 1), maxReplicas: s.MostUnder(hpaName, s.Pool.Initial),
 		nextSyncMs: float64(1000 * s.HPA.SyncPeriodSeconds), nextPollMs: math.Inf(1), recommendations: []sizeAt{{0, s.Pool.Initial}},
@@ -64,6 +65,7 @@ func newHPA(s Setup) (Policy, error) {
 	if s.Min == 0 {
 		h.nextPollMs = float64(1000 * h.PollingInterval)
 	}
+
 	withDefaults := func(sign int, r ScalingRules, windowSeconds float64, limits []RateLimit) directionRules {
 		return directionRules{
 			sign:         sign,
@@ -115,6 +117,7 @@ func (h *hpaPolicy) sync(nowMs float64, p *Pool, size int) int {
 	if size == 0 && !math.IsInf(h.nextPollMs, 1) { // with min 0 KEDA polls, and the controller leaves an empty pool to it
 		return 0
 	}
+
 	next := min(max(size, h.minReplicas), h.maxReplicas)
 	if next == size { // otherwise the size was out of bounds, and is corrected without a look at the metrics
 		desired := 0
@@ -123,6 +126,8 @@ func (h *hpaPolicy) sync(nowMs float64, p *Pool, size int) int {
 		}
 		next = min(max(h.normalize(nowMs, desired, size), h.minReplicas), h.maxReplicas)
 	}
+
+	// The rate limits need the changes of the longest possible period.
 	h.changes = entriesAfter(h.changes, nowMs-1000*maxPeriodSeconds)
 	if next != size {
 		h.changes = append(h.changes, sizeAt{nowMs, next - size})
@@ -143,6 +148,7 @@ func (h *hpaPolicy) metricValue(t *Trigger, p *Pool) float64 {
 	case "running":
 		sum = float64(l.Running)
 	}
+
 	if t.usesReadyMean() {
 		return sum / ready
 	}
@@ -156,6 +162,7 @@ func (h *hpaPolicy) saturation(p *Pool) float64 {
 	if ready == 0 {
 		return 1
 	}
+
 	sum := 0.0
 	for _, in := range p.Instances {
 		if in.State == Ready {
@@ -169,15 +176,16 @@ func (h *hpaPolicy) saturation(p *Pool) float64 {
 // divided among all instances, including those that are starting.
 func (t *Trigger) usesReadyMean() bool { return optional.Or(t.MetricType, "") == "Value" }
 
-// desiredReplicas returns the size that a trigger asks for. It follows Kubernetes' GetExternalPerPodMetricReplicas, or for the
-// type Value GetExternalMetricReplicas. Both count in whole thousandths, and keep the size while the ratio of the
-// metric to its threshold is within the tolerance of 1.
+// desiredReplicas returns the size that a trigger asks for. It follows Kubernetes' GetExternalPerPodMetricReplicas, or
+// for the type Value GetExternalMetricReplicas. Both count in whole thousandths, and keep the size while the ratio of
+// the metric to its threshold is within the tolerance of 1.
 func (h *hpaPolicy) desiredReplicas(t *Trigger, p *Pool, size int) int {
 	value, threshold := math.Floor(1000*h.metricValue(t, p)), math.Floor(1000*t.Threshold)
 	ratio, need := value/(threshold*float64(size)), value/threshold
 	if t.usesReadyMean() {
 		ratio, need = need, need*float64(p.Count(Ready))
 	}
+
 	if 1-h.down.tolerance <= ratio && ratio <= 1+h.up.tolerance {
 		return size
 	}
@@ -195,6 +203,7 @@ func (h *hpaPolicy) normalize(nowMs float64, desired, size int) int {
 		highest = max(highest, r.n)
 	}
 	h.recommendations = append(entriesAfter(h.recommendations, nowMs-max(h.up.windowMs, h.down.windowMs)), sizeAt{nowMs, desired})
+
 	switch {
 	case h.Behavior == nil: // normalizeDesiredReplicas: the highest recent recommendation, but at most a doubling, or 4
 		return min(highest, max(2*size, 4))
@@ -211,10 +220,12 @@ func (h *hpaPolicy) normalize(nowMs float64, desired, size int) int {
 func (h *hpaPolicy) maxStep(d *directionRules, nowMs float64, size int) int {
 	var steps []int
 	for _, limit := range d.limits {
+		// Undo the changes within the period to get the size at its start.
 		startSize := size
 		for _, c := range entriesAfter(h.changes, nowMs-float64(1000*limit.PeriodSeconds)) {
 			startSize -= c.n
 		}
+
 		bound := startSize + d.sign*limit.Value
 		if scaled := float64(startSize) * (1 + float64(d.sign*limit.Value)/100); limit.Type == "Percent" && d.sign > 0 {
 			bound = int(math.Ceil(scaled))
@@ -223,6 +234,7 @@ func (h *hpaPolicy) maxStep(d *directionRules, nowMs float64, size int) int {
 		}
 		steps = append(steps, max(d.sign*(bound-size), 0))
 	}
+
 	switch d.selectPolicy {
 	case "Disabled":
 		return 0

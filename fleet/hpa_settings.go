@@ -68,7 +68,7 @@ var (
 const (
 	hpaName            = "hpa"
 	defaultMaxReplicas = 100
-	// Kubernetes refuses longer periods and windows (apis/autoscaling/validation).
+	// Kubernetes rejects longer periods and windows (apis/autoscaling/validation).
 	maxPeriodSeconds = 1800
 	maxWindowSeconds = 3600
 	// From the utilization detector of llm-d-router 1.0.
@@ -84,6 +84,7 @@ func (h *HPA) validate() error {
 	for i, t := range h.triggers() {
 		p.Under("triggers."+strconv.Itoa(i), t.validate())
 	}
+
 	checkSeconds(&p, "sync_period_seconds", h.SyncPeriodSeconds, 0.001, maxMs/1000)
 	checkSeconds(&p, "downscale_stabilization_seconds", h.DownscaleStabilizationSeconds, 0, maxMs/1000)
 	checkSeconds(&p, "polling_interval", h.PollingInterval, 0.001, maxMs/1000)
@@ -107,6 +108,7 @@ func (t *Trigger) validate() error {
 	default:
 		p.Check(t.Threshold >= 0.001 && t.Threshold <= 1e12, "threshold", t.Threshold, "from 0.001 to 1e12 requests")
 	}
+
 	metricType := optional.Or(t.MetricType, "AverageValue")
 	p.Check(metricType == "AverageValue" || metricType == "Value", "metric_type", metricType, "AverageValue or Value")
 	p.Check(t.ActivationThreshold >= 0 && t.ActivationThreshold <= 1e12, "activation_threshold", t.ActivationThreshold, "from 0 to 1e12")
@@ -119,6 +121,7 @@ func (r *ScalingRules) validate() error {
 	checkTolerance(&p, optional.Or(r.Tolerance, 0))
 	selectPolicy := optional.Or(r.SelectPolicy, "Max")
 	p.Check(selectPolicy == "Max" || selectPolicy == "Min" || selectPolicy == "Disabled", "select_policy", selectPolicy, "Max, Min or Disabled")
+
 	p.Check(r.Policies == nil || len(*r.Policies) > 0, "policies", "[]", "a list of at least one rate limit")
 	for i, l := range optional.Or(r.Policies, nil) {
 		keyPrefix := fmt.Sprintf("policies.%d.", i)

@@ -38,18 +38,18 @@ func (c sloCounts) attainment() *float64 {
 	return new(float64(c.good) / float64(c.requests))
 }
 
-// countsByClass holds a tally for each class of requests. The key "" stands for the requests without a class.
+// countsByClass holds the counts of each class of requests. The key "" stands for the requests without a class.
 type countsByClass map[string]sloCounts
 
-// tasksKey is the key under which whole tasks are tallied, if the SLA has targets for them. No class has this name.
+// tasksKey is the key under which whole tasks are counted, if the SLA has targets for them. No class has this name.
 const tasksKey = "\x00tasks"
 
 func (c countsByClass) add(class string, t sloCounts) {
 	c[class] = sloCounts{c[class].requests + t.requests, c[class].good + t.good}
 }
 
-// worstAttainment returns the number of requests in all classes, and the lowest attainment of any class or of the tasks. The
-// share is nil without requests.
+// worstAttainment returns the number of requests in all classes, and the lowest attainment of any class or of the
+// tasks. The attainment is nil without requests.
 func (c countsByClass) worstAttainment() (requests int64, attainment *float64) {
 	for class, t := range c {
 		if class != tasksKey {
@@ -86,10 +86,12 @@ func (a *Attainment) addOutcome(class string, atMs float64, good bool) {
 	if a.Overflow {
 		return
 	}
+
 	i := int(atMs / a.WindowMs)
 	for len(a.windows) <= i {
 		a.windows = append(a.windows, countsByClass{})
 	}
+
 	outcome := sloCounts{requests: 1}
 	if good {
 		outcome.good = 1
@@ -97,8 +99,8 @@ func (a *Attainment) addOutcome(class string, atMs float64, good bool) {
 	a.windows[i].add(class, outcome)
 }
 
-// missesSLO reports whether a window of a run misses the SLO, because its worst class is below s.Attain or because it has
-// a standing queue. A queue does not count against a batch job, whose requests are meant to wait.
+// missesSLO reports whether a window of a run misses the SLO, because its worst class is below s.Attain or because it
+// has a standing queue. A queue does not count against a batch job, whose requests are meant to wait.
 func (s *Study) missesSLO(a *Attainment, window int) bool {
 	if window >= len(a.windows) {
 		return false
@@ -188,14 +190,17 @@ func (s *Study) Ideal() *Ideal {
 		Largest: s.Trials[len(s.Trials)-1].Instances, Windows: []Window{},
 		Note: `"needed" is the fewest instances that met the SLO in that window without autoscaling. It is an estimate, because a small fleet may still have a backlog from earlier windows.`,
 	}
+
 	totals := countsByClass{}
 	for i, windowCounts := range s.Actual.windows {
 		w := Window{StartMs: float64(float64(i) * ideal.WindowMs), Missed: s.missesSLO(&s.Actual, i)}
 		w.Requests, w.Within = windowCounts.worstAttainment()
+
 		// The last window ends with the run, but lasts at least 1 ms.
 		endMs := min(w.StartMs+ideal.WindowMs, max(s.EndMs, w.StartMs+1))
 		readyMs := s.Sizes.InstanceMs(func(p metrics.PoolSize) int { return p.Ready }, w.StartMs, endMs)
 		w.Had = math.Round(readyMs/(endMs-w.StartMs)*1e6) / 1e6
+
 		trial, met := s.smallestPassingTrial(i)
 		size := trial.Instances
 		if met {
@@ -207,16 +212,20 @@ func (s *Study) Ideal() *Ideal {
 		if w.TooFew {
 			ideal.Below++
 		}
+
 		// The needed fleet is paid only until its own trial ended. The configured run may have taken longer, to work
 		// off a backlog.
 		neededMs := min(ideal.WindowMs, max(cmp.Or(trial.EndMs, s.EndMs)-w.StartMs, 1))
 		ideal.NeededGPUHours += s.Pool.gpuHours(float64(size) * neededMs)
 		ideal.HadGPUHours += s.Pool.gpuHours(s.Sizes.InstanceMs(metrics.PoolSize.Paid, w.StartMs, endMs))
+
 		ideal.Windows = append(ideal.Windows, w)
 		for class, counts := range windowCounts {
 			totals.add(class, counts)
 		}
 	}
+
+	// The tasks count towards the overall attainment, but are not listed as a class.
 	_, ideal.Within = totals.worstAttainment()
 	delete(totals, tasksKey)
 	ideal.Classes = totals.classShares()
@@ -224,6 +233,7 @@ func (s *Study) Ideal() *Ideal {
 		ideal.Findings.Add("no_size", "No size met the SLO in %s, for which the total assumes %s: try larger sizes with --instances, or another layout.",
 			human.Plural(ideal.Unmet, "window"), human.Plural(ideal.Largest, "instance"))
 	}
+
 	if c := s.Configured; c != nil {
 		ideal.System = c.System
 		ideal.Load = c.Load

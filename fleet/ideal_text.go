@@ -49,6 +49,7 @@ func (d *Ideal) render(width int) string {
 			b.WriteString(strings.Join(lines, "\n") + "\n\n")
 		}
 	}
+
 	paragraph(d.Findings.Opening(width))
 	head := human.Wrap(d.headline(), width)
 	head = append(head, human.Hang("your fleet  ", d.System, width)...)
@@ -60,6 +61,7 @@ func (d *Ideal) render(width int) string {
 	}
 	head = append(head, human.Hang("not read    ", human.Names(d.NotRead), width)...)
 	paragraph(head)
+
 	paragraph(d.windowLines(width))
 	paragraph(d.classLines(width))
 	paragraph(human.Wrap(d.Note+legend, width))
@@ -79,7 +81,7 @@ func (d *Ideal) classLines(width int) []string {
 	return lines
 }
 
-// windowLines has a row for each stretch of equal windows, with the attainment of its worst one.
+// windowLines has a row for each series of equal windows, with the attainment of its worst one.
 func (d *Ideal) windowLines(width int) []string {
 	t := screen.NewTable("from", "to", "needed", "had", "SLO attainment", "<")
 	for rest := d.Windows; len(rest) > 0; {
@@ -94,6 +96,7 @@ func (d *Ideal) windowLines(width int) []string {
 		t.Add(d.formatClock(rest[0].StartMs), d.formatClock(rest[n-1].StartMs+d.WindowMs), cells.needed, cells.had, formatAttainment(worst), cells.remark)
 		rest = rest[n:]
 	}
+
 	overall := fmt.Sprintf("Over all windows, SLO attainment is %s; the target is %.6g %%.", formatAttainment(d.Within), 100*d.Attain)
 	return append(t.Lines(width), human.Wrap(overall, width)...)
 }
@@ -106,6 +109,7 @@ func (d *Ideal) cells(w *Window) windowCells {
 	if w.Needed != nil {
 		c.needed = fmt.Sprint(*w.Needed)
 	}
+
 	switch {
 	case w.TooFew && w.Missed:
 		c.remark = "← too few"
@@ -122,6 +126,7 @@ func (d *Ideal) headline() string {
 	if d.NeededGPUHours == 0 {
 		return ""
 	}
+
 	numMissed := len(lists.Filter(d.Windows, func(w Window) bool { return w.Missed }))
 	reason := ""
 	if d.Configured != nil {
@@ -130,6 +135,7 @@ func (d *Ideal) headline() string {
 	if reason != "" && numMissed == 0 {
 		return reason + " No single window shows that, so the sizes below may be too small."
 	}
+
 	usage := "It used " + human.Number(d.HadGPUHours) + " GPU-hours, "
 	needed := human.Number(d.NeededGPUHours)
 	switch excess := math.Round(100 * (d.HadGPUHours/d.NeededGPUHours - 1)); {
@@ -142,6 +148,7 @@ func (d *Ideal) headline() string {
 	default:
 		usage += "which is what the traffic needed."
 	}
+
 	verdict := "Your fleet met the SLO in every window."
 	if numMissed > 0 {
 		verdict = fmt.Sprintf("Your fleet missed the SLO in %s of %s.", human.Count(float64(numMissed)), human.Counted(len(d.Windows), "window"))

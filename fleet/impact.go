@@ -13,7 +13,7 @@ const impactWindowMs = 60_000
 // Impact summarizes the effect of faults from a run's orders and requests.
 type Impact struct {
 	faults                  metrics.Faults
-	faultTimesMs            []float64 // the times of the faults, ascending
+	faultTimesMs            []float64 // ascending
 	ttftsBefore, ttftsAfter []float64 // the TTFTs of the requests just before and just after a fault
 }
 
@@ -51,9 +51,10 @@ func (m *Impact) Row(r *metrics.Row) {
 	if r.Reason == metrics.InstanceLost {
 		m.faults.Failed++
 	}
-	// Find the first fault that is at most impactWindowMs before the request's arrival, or later. The request counts as after
-	// the fault if the fault came before its first token. Otherwise it counts as before the fault, if the fault came
-	// within impactWindowMs of its arrival.
+
+	// Find the first fault that is at most impactWindowMs before the request's arrival, or later. The request counts as
+	// after the fault if the fault came before its first token. Otherwise it counts as before the fault, if the fault
+	// came within impactWindowMs of its arrival.
 	next, _ := slices.BinarySearch(m.faultTimesMs, r.ArrivalMs-impactWindowMs)
 	switch {
 	case next == len(m.faultTimesMs) || math.IsNaN(r.FirstMs):
@@ -64,7 +65,7 @@ func (m *Impact) Row(r *metrics.Row) {
 	}
 }
 
-// Close returns the impact, or nil for a run without faults. late is the number of faults scheduled
+// Close returns the impact, or nil for a run without faults. numLate is the number of faults scheduled
 // after the run's end.
 func (m *Impact) Close(numLate int) *metrics.Faults {
 	f := m.faults
@@ -72,6 +73,7 @@ func (m *Impact) Close(numLate int) *metrics.Faults {
 	if f == (metrics.Faults{}) {
 		return nil
 	}
+
 	if f.Crashes+f.Hangs+f.Slowdowns+f.Restarts > 0 {
 		f.P99TTFTBeforeMs, f.P99TTFTAfterMs = p99(m.ttftsBefore), p99(m.ttftsAfter)
 	}

@@ -11,8 +11,8 @@ import "slices"
 type loadMargin struct {
 	// limit is the load that the pool is sized for. It falls at once after a missed target, and rises slowly.
 	limit float64
-	// safeLoad is the latest estimate of the load at which the target would just be met. The limit moves towards it, and
-	// the pool never shrinks so far that its load would exceed it.
+	// safeLoad is the latest estimate of the load at which the target would just be met. The limit moves towards it,
+	// and the pool never shrinks so far that its load would exceed it.
 	safeLoad float64
 	// ceiling is an upper bound on the limit that remembers missed targets. Without it, the limit would rise again and
 	// again to a load that has already failed.
@@ -20,7 +20,7 @@ type loadMargin struct {
 
 	backloggedIDs []int32 // ids of the instances that work off a backlog
 	backlogEndMs  float64 // when the last backlog ended; queues and latencies from before then are ignored
-	lastLearnMs   float64 // when learn was last called
+	lastLearnMs   float64 // when learnLimit was last called
 }
 
 const (
@@ -28,7 +28,7 @@ const (
 	maxSafeLoad = 0.85
 	minSafeLoad = 0.02
 	// catchUpLoad is the highest limit during a backlog, which leaves an instance 30 % of its time to catch up. The
-	// safe load is also at least this share of the observed load, so that one miss cannot lower the limit too far.
+	// safe load is also at least this fraction of the observed load, so that one miss cannot lower the limit too far.
 	catchUpLoad = 0.7
 	// riseMs is the time constant with which the limit rises while the target is met.
 	riseMs = 300_000
@@ -55,21 +55,24 @@ func loadForWaitFactor(load, factor float64) float64 {
 	return odds / (1 + odds)
 }
 
-// trackBacklog follows the pool's backlog, and reports whether the window counts as evidence: whether its queues and latencies
-// tell of the present load, and not of an earlier overload.
+// trackBacklog follows the pool's backlog, and reports whether the window counts as evidence: whether its queues and
+// latencies tell of the present load, and not of an earlier overload.
 func (m *loadMargin) trackBacklog(s *Snapshot) bool {
 	p := &s.Pools[0]
 	wasBehind := len(m.backloggedIDs) > 0
+
 	// Long queues are a backlog if the pool is overloaded, or if the other pool of a P/D pair causes them.
 	heldUpByOtherPool := func(in Instance) bool { return p.blockedByOtherPool(&in) && hasLongQueue(s, &in) }
 	if p.demandPerReady() > 1 || slices.ContainsFunc(p.Instances, heldUpByOtherPool) {
 		m.markBacklogged(s)
 	}
+
 	// Forget the instances that are gone or have caught up.
 	m.backloggedIDs = slices.DeleteFunc(m.backloggedIDs, func(id int32) bool {
 		i, found := slices.BinarySearchFunc(p.Instances, id, func(in Instance, id int32) int { return int(in.ID - id) })
 		return !found || !hasLongQueue(s, &p.Instances[i])
 	})
+
 	if len(m.backloggedIDs) > 0 {
 		m.limit = min(m.limit, catchUpLoad)
 	}
@@ -89,7 +92,8 @@ func (m *loadMargin) markBacklogged(s *Snapshot) {
 	}
 }
 
-// hasLongQueue reports whether a ready instance has a long queue: over two requests, and over one second of its arrivals.
+// hasLongQueue reports whether a ready instance has a long queue: over two requests, and over one second of its
+// arrivals.
 func hasLongQueue(s *Snapshot, in *Instance) bool {
 	p := &s.Pools[0]
 	n := float64(len(p.Instances))
@@ -98,8 +102,8 @@ func hasLongQueue(s *Snapshot, in *Instance) bool {
 	return in.State == Ready && waiting > max(2, arrivalsPerS)
 }
 
-// learnLimit updates the three loads from one observation: the pool ran at the given load and met or missed its target, and
-// the caller estimates that the target would just be met at the load safe. A miss lowers the limit at once. Otherwise
+// learnLimit updates the three loads from one observation: the pool ran at the given load and met or missed its target,
+// and the caller estimates that the target would just be met at safeLoad. A miss lowers the limit at once. Otherwise
 // the limit rises slowly towards the safe load, but not above the ceiling.
 func (m *loadMargin) learnLimit(s *Snapshot, load, safeLoad float64, missed bool) {
 	m.safeLoad = min(max(safeLoad, float64(catchUpLoad*min(load, 1)), minSafeLoad), maxSafeLoad)
@@ -114,8 +118,8 @@ func (m *loadMargin) learnLimit(s *Snapshot, load, safeLoad float64, missed bool
 	m.lastLearnMs = s.AtMs
 }
 
-// sizeForDemand returns the instances that the demand needs at the limit. The latest safe load may be below the limit, and then
-// the pool keeps as many of its present instances (have) as that lower load needs, but does not grow for it.
+// sizeForDemand returns the instances that the demand needs at the limit. The latest safe load may be below the limit,
+// and then the pool keeps as many of its present instances as that lower load needs, but does not grow for it.
 func (m *loadMargin) sizeForDemand(s *Setup, p *Pool, currentSize int) int {
 	return max(s.sizeWithHysteresis(p.Demand/m.limit, currentSize), min(ceilInstances(p.Demand/m.safeLoad), currentSize))
 }

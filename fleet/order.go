@@ -52,11 +52,14 @@ func (o *Order) AppendCSV(b []byte, pools []PoolInfo) []byte {
 	for _, cell := range []string{p.Bucket, string(p.Job), strconv.Itoa(int(o.Instance)), string(o.Kind), o.Cause} {
 		b = append(append(b, ','), cell...)
 	}
+
 	factor := math.NaN()
 	if o.Kind == Slow {
 		factor = o.Factor
 	}
 	b = appendCells(b, float64(o.Sizes[Ready]), float64(o.Sizes[Starting]), float64(o.Sizes[Draining]), factor)
+
+	// The remaining columns hold a policy's input and target, and stay empty for an order without them.
 	if o.Snapshot == nil {
 		return append(b, ",,,,,,,,,,\n"...)
 	}

@@ -37,10 +37,12 @@ func Plan(list []Fault, pools []PoolInfo) ([]Fault, error) {
 			report(err)
 		}
 	}
+
 	slices.SortStableFunc(p.faults, func(a, b plannedFault) int { return cmp.Compare(*a.AtMs, *b.AtMs) })
 	if p.err() == nil {
 		p.checkInstances()
 	}
+
 	var faults []Fault
 	for _, f := range p.faults {
 		faults = append(faults, f.Fault)
@@ -48,8 +50,8 @@ func Plan(list []Fault, pools []PoolInfo) ([]Fault, error) {
 	return faults, p.err()
 }
 
-// faultPlanner collects the faults of a [Plan] with all their problems. A problem with an item of the configuration goes to
-// the field problems, and a problem with a row of a file stays in that file's table.
+// faultPlanner collects the faults of a [Plan] with all their problems. A problem with an item of the configuration
+// goes to the field problems, and a problem with a row of a file stays in that file's table.
 type faultPlanner struct {
 	pools    []PoolInfo
 	faults   []plannedFault
@@ -92,15 +94,19 @@ func (p *faultPlanner) readFile(path string) error {
 	if err != nil {
 		return err
 	}
+
 	if t.Len() == 0 && !t.Has("kind") { // such as one fault without a header
 		return usererr.New("the file's only line is %q, which is not a header of faults", strings.Join(t.Header(), ",")).At(path).
 			Remedy("Begin the CSV file with a line that names the columns %s.", columns)
 	}
-	for _, name := range t.Header() { // a misspelt for_ms would make every fault permanent
+
+	// Reject a column whose name is close to a known one. A misspelt for_ms would make every fault permanent.
+	for _, name := range t.Header() {
 		if meant := setting.Meant(name, faultColumns); name != "" && meant != "" && !t.Has(meant) {
 			return usererr.Unknown("", "column", name, faultColumns).At(path)
 		}
 	}
+
 	p.tables = append(p.tables, t)
 	timeColumn, durationColumn := columnOf(t, "at_ms", "time_ms"), columnOf(t, "for_ms", "duration_ms")
 	for r := range t.Rows() {
@@ -110,6 +116,7 @@ func (p *faultPlanner) readFile(path string) error {
 			}
 			return new(r.Number(column))
 		}
+
 		f := Fault{
 			AtMs: new(r.Number(timeColumn)), Kind: OrderKind(strings.ToLower(r.Text("kind"))), Bucket: r.Word("bucket"), Pool: r.Word("pool"),
 			ForMs: optionalNumber(durationColumn), Factor: optionalNumber("factor"), OnCrash: strings.ToLower(r.Word("on_crash")),
@@ -118,17 +125,19 @@ func (p *faultPlanner) readFile(path string) error {
 		if r.Word("instance") != "" {
 			f.Instance = new(r.Int("instance"))
 		}
+
+		// Copy the row, because checkInstances may report a problem with it after the loop has moved on.
 		row := *r
 		p.add(plannedFault{Fault: f, source: fmt.Sprintf("%s:%d", path, r.Line()), reportError: func(err error) { failRow(&row, err) }})
 	}
 	return nil
 }
 
-// checkInstances refuses faults of instances that cannot exist at their time, and faults
+// checkInstances rejects faults of instances that cannot exist at their time, and faults
 // that overlap on one instance. Each restart may add an id to its pool.
 func (p *faultPlanner) checkInstances() {
 	restarts := make([]int, len(p.pools))
-	lastFault := map[[2]int]*plannedFault{} // the latest fault, by pool and instance
+	lastFault := map[[2]int]*plannedFault{} // by pool and instance
 	for i := range p.faults {
 		f := &p.faults[i]
 		pool := &p.pools[f.pool]
@@ -136,6 +145,7 @@ func (p *faultPlanner) checkInstances() {
 			restarts[f.pool] += pool.Initial
 			continue
 		}
+
 		var problems setting.Problems
 		numIDs, key := pool.Initial+restarts[f.pool], [2]int{f.pool, *f.Instance}
 		problems.Check(pool.Scaled || *f.Instance < numIDs, "instance", *f.Instance,
@@ -146,6 +156,7 @@ func (p *faultPlanner) checkInstances() {
 				Remedy("Choose another time or instance, or end the earlier fault sooner with for_ms.")
 			problems.Add(invalid.Setting("at_ms", *f.AtMs, overlap))
 		}
+
 		f.reportError(problems.Err())
 		if f.Kind == Restart {
 			restarts[f.pool]++

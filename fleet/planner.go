@@ -17,7 +17,7 @@ func init() {
 }
 
 // dynamoPlanner follows the Planner of NVIDIA Dynamo 1.6.1 (dynamo/planner/core) on Kubernetes. It sizes all pools of the
-// service. Each pool makes a wish, and the budget grants what it can.
+// service. Each pool proposes a size, and the budget grants what it can.
 type dynamoPlanner struct {
 	Planner
 	gpuBudget
@@ -28,7 +28,8 @@ type dynamoPlanner struct {
 	proposedCancel startCancellation // by the last decision
 }
 
-// poolCounts has a number for the only pool, or for the prefill and the decode pool. A wish of 0 is no wish.
+// poolCounts has a number for the only pool, or for the prefill and the decode pool. A proposed size of 0 means that
+// there is no proposal.
 type poolCounts [2]int
 
 // startCancellation is a decision to cancel the starts of some pools, with the fleet for which it was made.
@@ -38,10 +39,12 @@ func newPlanner(s Setup) (Policy, error) {
 	if s.All[0].Bucket != s.All[len(s.All)-1].Bucket {
 		return nil, policyConflictError(plannerName, "cluster.buckets", "the Planner knows no length buckets")
 	}
+
 	p := &dynamoPlanner{Planner: s.Planner, gpuBudget: gpuBudget{maxGPUs: s.Planner.MaxGPUBudget}, traffic: trafficMeans{acceptLength: 1}}
 	sla := optional.Or(s.SLA, metrics.SLA{})
 	p.TTFTMs = cmp.Or(p.TTFTMs, sla.TTFTMs, new(float64(plannerTTFTMs)))
 	p.ITLMs = cmp.Or(p.ITLMs, sla.ITLMs, new(float64(plannerITLMs)))
+
 	var problems setting.Problems
 	for i, info := range s.All {
 		minByJob := map[Job]*int{Prefill: p.PrefillMinEndpoint, Decode: p.DecodeMinEndpoint}
@@ -51,6 +54,7 @@ func newPlanner(s Setup) (Policy, error) {
 		problems.Under("planner", err)
 		p.pools = append(p.pools, &plannedPool{settings: &p.Planner, traffic: &p.traffic, minSize: p.minSizes[i], thresholds: thresholds})
 	}
+
 	problems.Check(p.canAfford(p.minSizes), "planner.max_gpu_budget", p.maxGPUs,
 		fmt.Sprintf("-1 (no limit) or at least %d, the GPUs of the smallest fleet", p.totalGPUs(p.minSizes)))
 	return p, problems.Err()
@@ -68,6 +72,7 @@ func (p *dynamoPlanner) Tick(s *Snapshot, targets []int) float64 {
 		starting[i] = pool.Count(Starting)
 		draining[i] = pool.Count(Draining)
 	}
+
 	p.numTicks++
 	forecastIsDue := p.forecasts() && p.numTicks*p.LoadAdjustmentIntervalSeconds%p.ThroughputAdjustmentIntervalSeconds == 0
 	p.traffic.add(&s.Traffic)
@@ -76,6 +81,8 @@ func (p *dynamoPlanner) Tick(s *Snapshot, targets []int) float64 {
 	} else if !p.forecasts() {
 		p.traffic.endInterval()
 	}
+
+	// Under load scaling, the forecast only sets a lower bound, and the present load gives the proposals.
 	if p.scalesByLoad() {
 		if forecastIsDue {
 			p.forecastFloor = p.fitToBudget(ready, proposals.or(ready))
@@ -84,6 +91,7 @@ func (p *dynamoPlanner) Tick(s *Snapshot, targets []int) float64 {
 			proposals[i] = pool.proposeForLoad()
 		}
 	}
+
 	// While an instance drains, Dynamo's Kubernetes connector reports no starts, and only a forecast can act.
 	drains, forecastDecides := draining != poolCounts{}, forecastIsDue && !p.scalesByLoad()
 	switch {
@@ -100,7 +108,7 @@ func (p *dynamoPlanner) Tick(s *Snapshot, targets []int) float64 {
 	return s.AtMs + p.FirstMs()
 }
 
-// resize returns the sizes that the wishes and the budget give a fleet without starts.
+// resize returns the sizes that the proposals and the budget give a fleet without starts.
 func (p *dynamoPlanner) resize(ready, desired poolCounts) poolCounts {
 	if lifted := desired.atLeast(p.forecastFloor); lifted != desired || !p.scalesByLoad() {
 		desired = p.fitToBudget(ready, lifted)
@@ -108,7 +116,7 @@ func (p *dynamoPlanner) resize(ready, desired poolCounts) poolCounts {
 	return p.enforceBudget(ready, desired)
 }
 
-// cancelStarts makes a cut once two decisions in a row have asked for it (_project_startup_scale_down). No pool
+// cancelStarts cancels starts once two decisions in a row have asked for it (_project_startup_scale_down). No pool
 // grows while an instance starts.
 func (p *dynamoPlanner) cancelStarts(ready, starting, proposals poolCounts, targets []int) {
 	c := startCancellation{ready: ready, starting: starting}
@@ -118,6 +126,7 @@ func (p *dynamoPlanner) cancelStarts(ready, starting, proposals poolCounts, targ
 			c.targets[i] = size
 		}
 	}
+
 	if c == p.proposedCancel && p.canAfford(c.targets) {
 		copy(targets, c.targets[:])
 	}

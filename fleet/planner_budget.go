@@ -9,10 +9,10 @@ import (
 
 // gpuBudget keeps the Planner's pools within its GPUs (dynamo/planner/core/budget.py).
 type gpuBudget struct {
-	maxGPUs                   int        // negative: none
-	gpusPerInstance, minSizes poolCounts // the GPUs of an instance, and the fewest instances
+	maxGPUs                   int // negative: none
+	gpusPerInstance, minSizes poolCounts
 
-	maxDeniedGPUs, oversizedFleetGPUs int // the GPUs of the largest wish and of a ready fleet beyond the limit, or 0
+	maxDeniedGPUs, oversizedFleetGPUs int // the GPUs of the largest proposal and of a ready fleet beyond the limit, or 0
 }
 
 func (b *gpuBudget) totalGPUs(n poolCounts) int {
@@ -21,7 +21,7 @@ func (b *gpuBudget) totalGPUs(n poolCounts) int {
 func (b *gpuBudget) canAfford(n poolCounts) bool { return b.maxGPUs < 0 || b.totalGPUs(n) <= b.maxGPUs }
 func (b *gpuBudget) isPair() bool                { return b.gpusPerInstance[1] > 0 }
 
-// checkProposal reports whether a wish is within the limit, and notes it otherwise.
+// checkProposal reports whether a proposal is within the limit, and notes it otherwise.
 func (b *gpuBudget) checkProposal(desired poolCounts) bool {
 	if !b.canAfford(desired) {
 		b.maxDeniedGPUs = max(b.maxDeniedGPUs, b.totalGPUs(desired))
@@ -35,19 +35,24 @@ func (b *gpuBudget) clamp(n poolCounts) poolCounts {
 	if !b.isPair() {
 		return poolCounts{first}
 	}
+
 	scale := float64(b.maxGPUs) / float64(b.totalGPUs(n))
 	first = max(b.minSizes[0], min(first, int(float64(n[0])*scale)))
 	return poolCounts{first, (b.maxGPUs - first*b.gpusPerInstance[0]) / b.gpusPerInstance[1]}
 }
 
-// fitToBudget returns the sizes within the limit that go furthest from the ready to the wanted ones, and most evenly. If the
-// pools move in opposite directions, both move or neither does (fit_directional_budget_pair).
+// fitToBudget returns the sizes within the limit that go furthest from the ready to the desired ones, and most evenly.
+// If the pools move in opposite directions, both move or neither does (fit_directional_budget_pair).
 func (b *gpuBudget) fitToBudget(ready, desired poolCounts) poolCounts {
 	if b.checkProposal(desired) {
 		return desired
 	}
+
 	opposed := (desired[0]-ready[0])*(desired[1]-ready[1]) < 0
 	fullMove := distance(ready, desired)
+
+	// Try all sizes on the way. The lowest score wins: first the most instances moved, then the move whose proportions
+	// are closest to those of the full move.
 	best := ready
 	var bestScore []int
 	for first := min(ready[0], desired[0]); first <= max(ready[0], desired[0]); first++ {
@@ -68,7 +73,8 @@ func distance(a, b poolCounts) poolCounts {
 	return poolCounts{max(a[0]-b[0], b[0]-a[0]), max(a[1]-b[1], b[1]-a[1])}
 }
 
-// enforceBudget has the last word on a wish (guard_disagg_scaling_budget). Only a fault takes a pool below its floor.
+// enforceBudget makes the final decision on a proposal (guard_disagg_scaling_budget). Only a fault takes a pool below
+// its minimum size.
 func (b *gpuBudget) enforceBudget(ready, desired poolCounts) poolCounts {
 	desired = desired.atLeast(b.minSizes)
 	if !b.canAfford(ready) {
@@ -78,6 +84,7 @@ func (b *gpuBudget) enforceBudget(ready, desired poolCounts) poolCounts {
 	if b.checkProposal(desired) {
 		return desired
 	}
+
 	clamped := b.clamp(desired)
 	isOnTheWay := func(i int) bool {
 		return min(ready[i], desired[i]) <= clamped[i] && clamped[i] <= max(ready[i], desired[i])

@@ -38,8 +38,8 @@ func (t *trafficMeans) uncachedTokens(tokens float64) int64 {
 	return int64(math.Ceil(tokens * (1 - t.hitRate)))
 }
 
-// sizesForForecast ends an interval, and returns the wishes for the next (dynamo/planner/core/throughput_scaling.py).
-// If one pool has no capacity, none has a wish.
+// sizesForForecast ends an interval, and returns the proposals for the next
+// (dynamo/planner/core/throughput_scaling.py). If one pool has no capacity, none has a proposal.
 func (p *dynamoPlanner) sizesForForecast() (proposals poolCounts) {
 	t, predictorName := &p.traffic, *p.LoadPredictor
 	rate := t.requestPredictor.updateForecast(predictorName, t.endInterval()) / float64(p.ThroughputAdjustmentIntervalSeconds)
@@ -47,6 +47,7 @@ func (p *dynamoPlanner) sizesForForecast() (proposals poolCounts) {
 	if input == 0 || output == 0 {
 		return poolCounts{}
 	}
+
 	for i, pool := range p.pools {
 		capacity, isWithinLimits := pool.capacity(input, output)
 		if capacity == 0 {
@@ -91,10 +92,13 @@ type predictor struct {
 func (k *predictor) updateForecast(name string, value float64) float64 {
 	const initialVar, levelNoise, trendNoise, measurementNoise, minSamples = 1000, 1, 0.1, 10, 5
 	if k.numSamples > 0 {
+		// Predict the state one interval ahead.
 		k.level += k.trend
 		k.levelVar += k.covariance + k.covariance + k.trendVar + levelNoise
 		k.covariance += k.trendVar
 		k.trendVar += trendNoise
+
+		// Correct the prediction with the observed value.
 		residual, residualVar := value-k.level, k.levelVar+measurementNoise
 		k.level += k.levelVar * residual / residualVar
 		k.trend += k.covariance * residual / residualVar
@@ -105,6 +109,7 @@ func (k *predictor) updateForecast(name string, value float64) float64 {
 	} else if value > 0 {
 		*k = predictor{numSamples: 1, level: value, levelVar: initialVar, trendVar: initialVar}
 	}
+
 	if name == "constant" || k.numSamples < minSamples {
 		return value
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/reprise-sim/reprise/setting"
 )
 
-// plannedPool makes the wishes of one of the Planner's pools.
+// plannedPool proposes the size of one of the Planner's pools.
 type plannedPool struct {
 	*Pool      // of the present tick
 	ready      []Instance
@@ -95,7 +95,7 @@ func (s *Planner) thresholds(pool *PoolInfo) (scalingThresholds, error) {
 	return scalingThresholds{up: 1, down: 0.1, unit: context, growsAtUp: true}, nil
 }
 
-// userThresholds returns those of the target load.
+// userThresholds validates and returns the thresholds that the user sets for the optimization target "load".
 func userThresholds[N int | float64](upKey, downKey string, up, down *N, divisor float64) (scalingThresholds, error) {
 	var p setting.Problems
 	const threshold = "a threshold, which the optimization target load needs"
@@ -122,6 +122,7 @@ func (p *plannedPool) proposeForThresholds() int {
 			peak = max(peak, p.totalLoad(in).tokens/float64(p.Profile.KVTokens))
 		}
 	}
+
 	n := len(p.ready)
 	smallerSize := max(n-1, p.minSize)
 	grows, shrinks := peak > t.up || t.growsAtUp && peak == t.up, peak < t.down || t.shrinksAtDown && peak == t.down
@@ -140,9 +141,11 @@ func (p *plannedPool) proposeForThresholds() int {
 // of another's load.
 func (p *plannedPool) proposeForLatency() int {
 	numReady := len(p.ready)
+	// With one instance less, the load of each remaining instance would grow by this factor.
 	crowding := float64(numReady) / float64(max(numReady-1, 1))
 	sensitivity := float64(p.settings.LoadScalingDownSensitivity) / 100
 	ttftMs, itlMs := *p.settings.TTFTMs, *p.settings.ITLMs
+
 	missesTTFT, missesITL := p.Job != Decode, p.Job != Prefill
 	hasRoom := true
 	for i := range p.ready {
@@ -155,12 +158,14 @@ func (p *plannedPool) proposeForLatency() int {
 			waitMs := p.nextTTFTMs(float64(queued*crowding), decodes.times(crowding)) - unqueuedMs
 			hasRoom = hasRoom && waitMs < (ttftMs-unqueuedMs)*sensitivity
 		}
+
 		if p.Job != Prefill {
 			missesITL = missesITL && p.nextITLMs(decodes) > itlMs
 			crowded := p.totalLoad(in).times(crowding)
 			hasRoom = hasRoom && crowded.tokens < float64(p.Profile.KVTokens) && p.nextITLMs(crowded) < itlMs*sensitivity
 		}
 	}
+
 	switch {
 	case missesTTFT || missesITL:
 		return numReady + 1

@@ -15,7 +15,7 @@ func (l decodeLoad) times(k float64) decodeLoad {
 	return decodeLoad{float64(l.requests * k), float64(l.tokens * k)}
 }
 
-// decodeLoads returns those of an instance's last pass, without and with the queued ones.
+// decodeLoads returns the decodes of an instance's last pass, without and with the queued ones.
 func (p *plannedPool) decodeLoads(in *Instance) (running, withQueued decodeLoad) {
 	if p.Job != Prefill {
 		running = decodeLoad{float64(in.Pass.DecodeSeqs), float64(in.Pass.DecodeContext)}
@@ -68,6 +68,7 @@ func (p *plannedPool) passMs(promptTokens int64, d decodeLoad) float64 {
 		pass = p.Profile.decodePass(n, max(tokens/n, 1))
 		pass.DecodeContext = tokens
 	}
+
 	if promptTokens > 0 {
 		length, uncached := promptTokens, promptTokens
 		if input := p.traffic.inputTokens; input > 0 {
@@ -92,20 +93,24 @@ func (p *plannedPool) capacity(input, output int64) (rate float64, isWithinLimit
 		maxBatch = min(maxBatch, p.Profile.BatchTokens-1)
 	}
 	maxBatch = min(maxBatch, int64(p.MaxSeqs))
+
+	// Try up to 128 batch sizes, evenly spread from 1 to maxBatch.
 	var bestRate, bestRateInLimits float64
 	numTries := min(maxBatch, 128)
 	for i := range numTries {
 		batch := 1 + i*(maxBatch-1)/max(numTries-1, 1)
 		ms, isWithin := p.batchMs(batch, uncached, context, float64(output))
-		if !(ms > 0) { // or NaN, if the model has no price
+		if !(ms > 0) { // or NaN, if the model cannot time the pass
 			continue
 		}
+
 		rate := 1000 * float64(batch) / ms
 		bestRate = max(bestRate, rate)
 		if isWithin {
 			bestRateInLimits = max(bestRateInLimits, rate)
 		}
 	}
+
 	if bestRateInLimits > 0 {
 		return bestRateInLimits, true
 	}
@@ -118,6 +123,7 @@ func (p *plannedPool) batchMs(batch, uncached, context int64, output float64) (m
 		ms = p.prefillMs(batch*uncached, decodeLoad{})
 		return ms, ms <= *p.settings.TTFTMs
 	}
+
 	d := decodeLoad{float64(batch), float64(batch * context)}
 	var promptTokens int64 // of the requests that replace those that end in a pass
 	var ttftMs float64
@@ -128,6 +134,7 @@ func (p *plannedPool) batchMs(batch, uncached, context int64, output float64) (m
 		}
 		ttftMs = p.prefillMs(promptTokens+uncached, d)
 	}
+
 	itlMs := p.passMs(promptTokens, d) / p.traffic.acceptLength
 	return output * itlMs, ttftMs <= *p.settings.TTFTMs && itlMs <= *p.settings.ITLMs
 }

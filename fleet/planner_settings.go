@@ -55,6 +55,7 @@ func (s *Planner) validate() error {
 	checkRange(&p, "prefill_min_endpoint", s.PrefillMinEndpoint, 1, MaxTarget)
 	checkRange(&p, "decode_min_endpoint", s.DecodeMinEndpoint, 1, MaxTarget)
 	checkRange(&p, "load_adjustment_interval_seconds", &loadSeconds, 1, 1e8)
+
 	checkRange(&p, "prefill_scale_down_queue_tokens", s.PrefillScaleDownQueueTokens, 0, 1e9)
 	checkRange(&p, "decode_scale_up_kv_rate", s.DecodeScaleUpKVRate, 0, 100)
 	checkRange(&p, "decode_scale_down_kv_rate", s.DecodeScaleDownKVRate, 0, 100)
@@ -62,6 +63,7 @@ func (s *Planner) validate() error {
 	checkMs(&p, "itl_ms", s.ITLMs, 0.001)
 	checkRange(&p, "max_throughput_scaling_replicas", &s.MaxThroughputScalingReplicas, 1, 1e9)
 	checkRange(&p, "load_scaling_down_sensitivity", &s.LoadScalingDownSensitivity, 0, 100)
+
 	if !s.forecasts() && !s.scalesByLoad() {
 		neverScales := usererr.New("%s and %s are both false, so the Planner would never scale",
 			usererr.This, usererr.Sibling("enable_throughput_scaling")).
@@ -73,6 +75,7 @@ func (s *Planner) validate() error {
 	if name := s.LoadPredictor; name != nil {
 		p.Check(*name == "constant" || *name == "kalman", "load_predictor", *name, predictors)
 	}
+
 	if seconds := s.ThroughputAdjustmentIntervalSeconds; s.forecasts() && loadSeconds > 0 {
 		const key = "throughput_adjustment_interval_seconds"
 		if s.LoadPredictor == nil {

@@ -48,7 +48,7 @@ const Never = -1
 // None is the name of the policy that keeps a pool at its initial size.
 const None = "none"
 
-// Program is the name of a policy that is a separate program. Settings never name a command, so [New] refuses this
+// Program is the name of a policy that is a separate program. Settings never name a command, so [New] rejects this
 // name. The caller that got the command from --policy builds that policy itself.
 const Program = "program"
 

@@ -54,6 +54,7 @@ func FindPool(pools []PoolInfo, bucket, pool string) (int, error) {
 		}
 		buckets = append(buckets, p.Bucket)
 	}
+
 	nameError := func(field, value string, choices []string) (int, error) {
 		slices.Sort(choices)
 		choices = slices.Compact(choices)
@@ -62,6 +63,7 @@ func FindPool(pools []PoolInfo, bucket, pool string) (int, error) {
 		}
 		return 0, invalid.Setting(field, value, usererr.Unknown(usererr.This, field, value, choices))
 	}
+
 	switch n := len(matches); {
 	case n == 1:
 		return matches[0], nil

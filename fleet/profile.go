@@ -7,9 +7,9 @@ import (
 	"github.com/reprise-sim/reprise/latency"
 )
 
-// Profile predicts the time (the price) of hypothetical forward passes on an instance of a pool, from the latency
-// model. It stands for the benchmarks that an operator runs on an instance before deployment. The price is NaN if the
-// latency model cannot time the pass.
+// Profile predicts the time of hypothetical forward passes on an instance of a pool, from the latency model. It stands
+// for the benchmarks that an operator runs on an instance before deployment. The time is NaN if the latency model
+// cannot predict it.
 type Profile struct {
 	Model  latency.Model
 	HostMs float64 // CPU time that is added to each pass
@@ -25,8 +25,8 @@ func (p *Profile) emptyPass() latency.Pass {
 	return latency.Pass{Window: latency.Window(p.Model), PoolTokens: p.KVTokens}
 }
 
-// passMs returns the time of a step in which some data-parallel ranks each run the pass, while the others idle. busy is
-// the number of ranks that run it.
+// passMs returns the time of a step in which some data-parallel ranks each run the pass, while the others idle.
+// busyRanks is the number of ranks that run it.
 func (p *Profile) passMs(pass latency.Pass, busyRanks int) float64 {
 	var cost latency.Duration
 	var err error
@@ -45,8 +45,8 @@ func (p *Profile) passMs(pass latency.Pass, busyRanks int) float64 {
 	return cost.Ms() + p.HostMs
 }
 
-// prefillPass returns a pass that prefills n equal chunks. tokens is the length of a chunk, and before is the context that
-// precedes it.
+// prefillPass returns a pass that prefills n equal chunks. tokens is the length of a chunk, and before is the context
+// that precedes it.
 func (p *Profile) prefillPass(n, tokens, before int64) latency.Pass {
 	return withPrompts(p.emptyPass(), n, tokens, before)
 }
@@ -80,12 +80,13 @@ func (p *Profile) PrefillMs(c *Completion) float64 {
 	tokens := int64(max(c.InputTokens-c.CachedTokens, 1))
 	fullChunks, restTokens := tokens/p.BatchTokens, tokens%p.BatchTokens
 	var chunkMs, restMs float64
-	if fullChunks > 0 { // the price is about linear in the position, so the middle chunk stands for all
+	if fullChunks > 0 { // the time is about linear in the position, so the middle chunk stands for all
 		chunkMs = p.passMs(p.prefillPass(1, p.BatchTokens, int64(c.CachedTokens)+(fullChunks-1)*p.BatchTokens/2), 1)
 	}
 	if restTokens > 0 {
 		restMs = p.passMs(p.prefillPass(1, restTokens, int64(c.CachedTokens)+tokens-restTokens), 1)
 	}
+
 	// The chunks of one prompt follow each other through the stages, at the pace of the longest chunk. A pass's time
 	// covers all pipeline stages, so one stage takes that time ÷ stages.
 	stages := float64(p.Stages)

@@ -23,9 +23,9 @@ type queuePolicy struct {
 // queueSamples is the number of ticks whose queue lengths are averaged for one update of the margin.
 const queueSamples = 6
 
-// desiredSize is the policy's rule. The pressure is the mean queue of a ready instance ÷ the target queue, so above 1 the
-// target is missed. The mean pressure moves the load limit of the [loadMargin], which turns the demand into a size. The
-// pool normally grows only while its present queue is above the target (docs/design/scaling.md, section 3).
+// desiredSize is the policy's rule. The pressure is the mean queue of a ready instance ÷ the target queue, so above 1
+// the target is missed. The mean pressure moves the load limit of the [loadMargin], which turns the demand into a size.
+// The pool normally grows only while its present queue is above the target (docs/design/scaling.md, section 3).
 func (q *queuePolicy) desiredSize(s *Snapshot, currentSize int) int {
 	p := &s.Pools[0]
 	pressure := float64(p.backlog()) / float64(max(p.Count(Ready), 1)) / q.WaitingPerInstance
@@ -36,12 +36,15 @@ func (q *queuePolicy) desiredSize(s *Snapshot, currentSize int) int {
 	} else {
 		q.dropEvidence()
 	}
+
 	if q.numTicks == queueSamples {
 		mean, load := q.pressureSum/q.numTicks, q.loadSum/q.numTicks
 		q.learnLimit(s, load, loadForWaitFactor(load, 1/mean), mean > 1+q.Hysteresis) // waits may grow by the factor 1 ÷ mean
 		q.dropEvidence()
 	}
+
 	size := q.sizeForDemand(&q.Setup, p, currentSize)
+
 	// An engine that reserves decode blocks before the prefill, as SGLang does, queues requests in the decode pool even
 	// if the prefill pool is the bottleneck. An overloaded prefill pool must therefore grow without a queue.
 	overloadedPrefill := p.Job == Prefill && p.demandPerReady() > 1 && p.Load().Busy >= saturatedBusy

@@ -62,6 +62,7 @@ func readSchedule(s Setup) (Policy, error) {
 	if s.Path == "" {
 		return nil, missingError("path", "the schedule, a CSV file with the columns "+columns)
 	}
+
 	t, err := readTable(s.Path, columns)
 	if err != nil {
 		return nil, err
@@ -70,6 +71,7 @@ func readSchedule(s Setup) (Policy, error) {
 		return nil, usererr.New("the schedule has no rows").At(s.Path).
 			Remedy("Write a header with the columns %s, and a row such as 60000,4 for each change.", columns)
 	}
+
 	maxSize := optional.Or(s.Max, MaxTarget)
 	timeColumn, targetColumn := columnOf(t, "time_ms", "at_ms"), columnOf(t, "target", "instances", "num_instances", "replicas")
 	var steps Schedule
@@ -78,6 +80,7 @@ func readSchedule(s Setup) (Policy, error) {
 		if !s.rowApplies(r) {
 			continue
 		}
+
 		step := Step{r.Number(timeColumn), r.Int(targetColumn)}
 		var p setting.Problems
 		checkMs(&p, timeColumn, &step.AtMs, 0)
@@ -85,6 +88,7 @@ func readSchedule(s Setup) (Policy, error) {
 		p.Check(step.Target >= s.Min && step.Target <= maxSize, targetColumn, step.Target,
 			fmt.Sprintf("from %d to %d instances (the pool's min and max)", s.Min, maxSize))
 		failRow(r, p.Err())
+
 		// A repeated target replaces lost instances; a repeated 0 does nothing.
 		if lastLine == 0 || step.Target > 0 || last.Target > 0 {
 			steps = append(steps, step)

@@ -74,16 +74,20 @@ func (s Settings) Validate(policy string) error {
 	if !known {
 		p.Add(invalid.Setting("policy", policy, usererr.Unknown(usererr.This, "scaling policy", policy, names)))
 	}
-	s.Parameters = nil // only the common keys are compared with the zero value
+
+	// Zero settings are valid for a pool without a policy. Only the common keys count for that.
+	s.Parameters = nil
 	if s == (Settings{}) && policy == None {
 		return nil
 	}
+
 	invalid.CheckRange(&p, "min", s.Min, 0, MaxTarget)
 	checkRange(&p, "max", s.Max, 1, MaxTarget)
 	if s.Max != nil && *s.Max >= 1 && s.Min > *s.Max {
 		valid := usererr.Words("at most %d, the value of %s", *s.Max, usererr.Sibling("max"))
 		p.Add(invalid.Setting("min", s.Min, usererr.Invalid(usererr.This, s.Min, valid)))
 	}
+
 	checkMs(&p, "interval_ms", &s.IntervalMs, 1)
 	checkMs(&p, "startup_ms", &s.StartupMs, 0)
 	checkMs(&p, "cooldown_ms", &s.CooldownMs, 0)
@@ -94,6 +98,7 @@ func (s Settings) Validate(policy string) error {
 	p.Check(s.WaitingPerInstance > 0 && s.WaitingPerInstance <= 1e12, "waiting_per_instance", s.WaitingPerInstance, "above 0 and at most 1e12")
 	p.Check(s.Percentile > 0 && s.Percentile <= 100, "percentile", s.Percentile, "above 0 and at most 100")
 	invalid.CheckFraction(&p, s.Headroom >= 0 && s.Headroom < 1, "headroom", s.Headroom, "from 0 to below 1")
+
 	if s.HPA != (HPA{}) || policy == hpaName {
 		p.Under("hpa", s.HPA.validate())
 	}
@@ -115,7 +120,7 @@ func missingError(field, description string) error {
 	return invalid.Setting(field, "missing", usererr.Missing(usererr.This).Remedy("Set it to %s.", description))
 }
 
-// policyConflictError refuses a policy that cannot work with another setting.
+// policyConflictError rejects a policy that cannot work with another setting.
 func policyConflictError(policy string, other usererr.Key, reason string) error {
 	conflict := usererr.Conflict(usererr.Words("%s %s", usererr.This, policy), other).Because("%s", reason).
 		Remedy("Choose another policy. To list them, run: reprise catalog scaling")

@@ -21,8 +21,8 @@ func init() {
 
 // sloPolicy sizes a pool for the highest load at which the delays that this pool causes keep requests within the SLO
 // (docs/design/scaling.md, section 4). More instances only remove the delays that requests cause each other, so each
-// latency is split into those delays and the time on idle instances. From the completed requests, the [loadMargin] learns
-// the highest load, and the [targetTracker] applies the size that follows from that load.
+// latency is split into those delays and the time on idle instances. From the completed requests, the [loadMargin]
+// learns the highest load, and the [targetTracker] applies the size that follows from that load.
 type sloPolicy struct {
 	targetTracker
 	loadMargin
@@ -30,7 +30,7 @@ type sloPolicy struct {
 	bursts burstGuard
 
 	loadHistory []loadIntegral
-	// evidence covers the requests that have completed since fromMs. loads is the sum of the loads that they saw.
+	// evidence covers the requests that have completed since fromMs. loadSum is the sum of the loads that they saw.
 	evidence struct {
 		fromMs, loadSum float64
 		safeLoads       []float64 // for each request, the load at which it would just meet its goals
@@ -51,7 +51,7 @@ type latencyGoal struct {
 	split func(*Completion) (ms, prefill, decode float64)
 
 	numRequests, numUnreachable int     // requests, and how many of them would miss the bound even on idle instances
-	unreachableSumMs            float64 // the sum of the idle latencies of the requests that beyond counts
+	unreachableSumMs            float64 // the sum of the idle latencies of the requests that numUnreachable counts
 }
 
 // splitTTFT and the next two functions are the values of latencyGoal.split.
@@ -71,13 +71,17 @@ func newSLO(s Setup) (Policy, error) {
 	if len(s.SLA.OwnTargets()) > 0 {
 		return nil, policyConflictError("slo", "sla.classes", "that policy sees the latencies of all classes together")
 	}
+
 	policy := &sloPolicy{targetTracker: targetTracker{Setup: s}, loadMargin: newLoadMargin(), loadHistory: []loadIntegral{{}}}
 	policy.sizeRule = policy.desiredSize
+
 	// A pool that has shrunk too early misses its targets for as long as an instance takes to start. So the cooldown is
 	// extended by the start-up time, but at most doubled. The run's first cooldown is extended by the whole start-up
-	// time, by starting it later (cooldownStartMs), because only short outputs have ended then and demand looks too low.
+	// time, by starting it later (cooldownStartMs), because only short outputs have ended then and demand looks too
+	// low.
 	capped := min(s.StartupMs, s.CooldownMs)
 	policy.CooldownMs, policy.cooldownStartMs = s.CooldownMs+capped, s.StartupMs-capped
+
 	addGoal := func(applies bool, g latencyGoal, bound *float64) {
 		if applies && bound != nil {
 			g.boundMs = *bound
@@ -89,6 +93,7 @@ func newSLO(s Setup) (Policy, error) {
 		addGoal(s.Pool.Job != Prefill, latencyGoal{name: "TPOT", split: splitTPOT}, s.SLA.ITLMs)
 		addGoal(true, latencyGoal{name: "E2E", split: splitE2E}, s.SLA.E2EMs)
 	}
+
 	if policy.goals == nil {
 		latencies := "TTFT, TPOT or end-to-end latency"
 		if s.Pool.Job == Prefill {
@@ -101,14 +106,15 @@ func newSLO(s Setup) (Policy, error) {
 	return policy, nil
 }
 
-// desiredSize is the policy's rule. It collects the window's requests as evidence, learns from that once there is enough,
-// and returns the size that the demand and the recent bursts need.
+// desiredSize is the policy's rule. It collects the window's requests as evidence, learns from that once there is
+// enough, and returns the size that the demand and the recent bursts need.
 func (o *sloPolicy) desiredSize(s *Snapshot, currentSize int) int {
 	p, evidence := &s.Pools[0], &o.evidence
 	o.recordLoad(s)
 	if !o.trackBacklog(s) { // the latencies still show an earlier backlog
 		o.dropEvidence(s.AtMs)
 	}
+
 	for i := range s.Traffic.Completed {
 		c := &s.Traffic.Completed[i]
 		if factor, spanMs := o.slack(c); c.ArrivalMs >= o.backlogEndMs { // skip requests that arrived during a backlog
@@ -120,6 +126,7 @@ func (o *sloPolicy) desiredSize(s *Snapshot, currentSize int) int {
 			}
 		}
 	}
+
 	// Learn once ten requests lie beyond the percentile (the tail), or else after two minutes with five requests. The
 	// target is missed if the misses exceed the tail by a standard error. The safe load is the one that the
 	// percentile's share of the requests tolerate, hence the low percentile of their safe loads.
@@ -131,6 +138,7 @@ func (o *sloPolicy) desiredSize(s *Snapshot, currentSize int) int {
 		o.learnLimit(s, evidence.loadSum/n, percentile(evidence.safeLoads, 100-o.Percentile), missed)
 		o.dropEvidence(s.AtMs)
 	}
+
 	neededSize := o.sizeForDemand(&o.Setup, p, currentSize)
 	return max(neededSize, o.bursts.updateFloor(s, neededSize, currentSize))
 }
@@ -156,21 +164,25 @@ func (o *sloPolicy) slack(c *Completion) (factor, spanMs float64) {
 		if math.IsNaN(idleMs) {
 			continue
 		}
+
 		goal.numRequests++
 		if idleMs > goal.boundMs {
 			goal.numUnreachable++
 			goal.unreachableSumMs += idleMs
 			continue
 		}
-		// split has put the prefill delay in own and the decode delay in other. Make own the delay of this pool.
+
+		// split returned the prefill delay first and the decode delay second. Make poolDelayMs the delay of this pool.
 		switch o.Pool.Job {
 		case Aggregated:
 			poolDelayMs, otherDelayMs = poolDelayMs+otherDelayMs, 0
 		case Decode:
 			poolDelayMs, otherDelayMs = otherDelayMs, poolDelayMs
 		}
-		// room is the request's budget for delays. Under P/D disaggregation each pool may use half of it, plus what the
-		// other pool leaves of its half. If the other pool alone exceeds the budget, this pool cannot save the request.
+
+		// budgetMs is the delay that the request can bear. Under P/D disaggregation each pool may use half of it, plus
+		// what the other pool leaves of its half. If the other pool alone exceeds the budget, this pool cannot save the
+		// request.
 		budgetMs := float64((goal.boundMs - idleMs) * (1 - o.Headroom))
 		if f := max(budgetMs-otherDelayMs, budgetMs/2) / poolDelayMs; poolDelayMs > 0 && otherDelayMs <= budgetMs && f < factor {
 			factor, spanMs = f, c.E2EMs

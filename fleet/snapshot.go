@@ -74,12 +74,12 @@ func (p *Pool) backlog() int {
 	return n
 }
 
-// saturatedBusy is the share of busy time from which an instance has no time to spare.
+// saturatedBusy is the fraction of busy time from which an instance has no time to spare.
 const saturatedBusy = 0.9
 
-// blockedByOtherPool reports whether the other pool of a P/D pair causes the queue at an instance. A prefill instance is blocked
-// if it idles although requests wait, because the decode pool does not take them over. A decode instance is blocked if
-// more of its requests wait for their prefill than are running.
+// blockedByOtherPool reports whether the other pool of a P/D pair causes the queue at an instance. A prefill instance
+// is blocked if it idles although requests wait, because the decode pool does not take them over. A decode instance is
+// blocked if more of its requests wait for their prefill than are running.
 func (p *Pool) blockedByOtherPool(in *Instance) bool {
 	prefillIdles := p.Job == Prefill && in.Busy < saturatedBusy
 	awaitsPrompts := in.Incoming > in.Running

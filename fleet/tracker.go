@@ -7,15 +7,16 @@ func trackerKeys(policyKeys ...string) []string {
 	return append(policyKeys, "min", "max", "interval_ms", "startup_ms", "cooldown_ms", "hysteresis")
 }
 
-// targetTracker is the part that the policies utilization, queue and slo share. Each has a rule that gives a size, and the
-// tracker decides when to apply that size. The tracker scales up at once, counting instances that are still starting.
-// It scales down after the pool has been too large for the whole cooldown, to the largest size wanted in that time.
+// targetTracker is the part that the policies utilization, queue and slo share. Each has a rule that gives a size, and
+// the tracker decides when to apply that size. The tracker scales up at once, counting instances that are still
+// starting. It scales down after the pool has been too large for the whole cooldown, to the largest size wanted in that
+// time.
 type targetTracker struct {
 	Setup
-	// sizeRule returns the size that the pool should have. have includes starting instances.
+	// sizeRule returns the size that the pool should have. currentSize includes starting instances.
 	sizeRule func(s *Snapshot, currentSize int) int
 
-	cooldownStartMs float64 // the start of the cooldown: when the pool last changed, or was last not too large
+	cooldownStartMs float64 // when the pool last changed, or was last not too large
 	peakSize        int     // largest size wanted since cooldownStartMs
 }
 
@@ -27,6 +28,7 @@ func (t *targetTracker) Tick(s *Snapshot, targets []int) float64 {
 	maxSize := t.Most(t.Pool.Initial)
 	currentSize := min(targets[0], maxSize)
 	t.peakSize = max(t.peakSize, t.Min, min(t.desiredSize(s, currentSize), maxSize))
+
 	targets[0] = currentSize
 	if t.peakSize >= currentSize || s.AtMs-t.cooldownStartMs >= t.CooldownMs { // the pool is not too large, or the cooldown is over
 		targets[0] = t.peakSize
@@ -36,14 +38,15 @@ func (t *targetTracker) Tick(s *Snapshot, targets []int) float64 {
 	return s.AtMs + t.IntervalMs
 }
 
-// desiredSize returns the desired size before the cooldown applies. Whatever the rule says, a pool does not shrink while no
-// instance is ready, and keeps one while it has work.
+// desiredSize returns the desired size before the cooldown applies. Whatever the rule says, a pool does not shrink
+// while no instance is ready, and keeps one while it has work.
 func (t *targetTracker) desiredSize(s *Snapshot, currentSize int) int {
 	p := &s.Pools[0]
 	size := t.sizeRule(s, currentSize)
 	if p.Count(Ready) == 0 {
 		size = max(size, currentSize)
 	}
+
 	if l := p.Load(); s.Traffic.Offered+l.Waiting+l.Running > 0 {
 		return max(size, 1)
 	}
@@ -53,7 +56,7 @@ func (t *targetTracker) desiredSize(s *Snapshot, currentSize int) int {
 	return size
 }
 
-// sizeWithHysteresis rounds a need up to whole instances. If the need exceeds the present size (have) by no more than the share
+// sizeWithHysteresis rounds a need up to whole instances. If the need exceeds currentSize by no more than the fraction
 // Hysteresis, the size stays.
 func (s *Setup) sizeWithHysteresis(need float64, currentSize int) int {
 	if n := ceilInstances(need); n <= currentSize || need > float64(currentSize)*(1+s.Hysteresis) {

@@ -9,8 +9,8 @@ func init() {
 	})
 }
 
-// sizeForUtilization asks for the capacity in use ÷ target_utilization. With the default metric, the capacity in use is the
-// demand. The metrics busy and occupancy read the ready instances, and follow the rule of Kubernetes' autoscaler:
+// sizeForUtilization asks for the capacity in use ÷ target_utilization. With the default metric, the capacity in use is
+// the demand. The metrics busy and occupancy read the ready instances, and follow the rule of Kubernetes' autoscaler:
 //
 //	occupancy = max(share of KV blocks in use, (running + waiting) ÷ batch slots)
 func (s *Setup) sizeForUtilization(snapshot *Snapshot, currentSize int) int {
@@ -18,11 +18,13 @@ func (s *Setup) sizeForUtilization(snapshot *Snapshot, currentSize int) int {
 	if s.Metric == "auto" {
 		return s.sizeWithHysteresis(p.Demand/s.TargetUtilization, currentSize)
 	}
+
 	l, ready := p.Load(), float64(p.Count(Ready))
 	used := l.Busy
 	if s.Metric == "occupancy" {
 		used = max(l.KVUsage, float64(l.Running+l.Waiting)/max(ready*float64(p.MaxSeqs), 1))
 	}
+
 	pressure := used / s.TargetUtilization
 	n := ceilInstances(float64(ready * pressure))
 	switch {

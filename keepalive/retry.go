@@ -16,6 +16,7 @@ func RetryAfter(h http.Header, now time.Time) time.Duration {
 	if seconds, err := strconv.ParseFloat(h.Get("Retry-After"), 64); err == nil && seconds >= 0 {
 		return time.Duration(min(seconds*1e9, maxDelayNs))
 	}
+
 	retryAt, err := http.ParseTime(h.Get("Retry-After"))
 	if err != nil {
 		return 0

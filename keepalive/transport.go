@@ -25,6 +25,7 @@ func (t Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 		if err == nil || r.Context().Err() != nil || !trip.hitStaleConn() || r.GetBody == nil {
 			return response, err
 		}
+
 		body, bodyErr := r.GetBody()
 		if bodyErr != nil {
 			return nil, err

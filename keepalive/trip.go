@@ -11,7 +11,7 @@ import (
 // Trip records the progress of a request; see [Follow]. Times are NaN until their event happens,
 // and may be read at any moment.
 type Trip struct {
-	nowMs                               func() float64 // ms
+	nowMs                               func() float64
 	connectedAt, writtenAt, firstByteAt atomicTime
 	connReused                          atomic.Bool
 }

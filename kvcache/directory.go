@@ -13,7 +13,7 @@ type Directory struct {
 	hosts           []hostCache // by instance
 	visibility      Visibility
 	scratch         []int32
-	nodesAfterSweep int // live nodes after the last sweep
+	nodesAfterSweep int
 	onChange        func(Change)
 	// tails is a shortcut to recently added nodes, by the hash of their last block. A request stores its output block
 	// by block, each with its own time and thus in its own node. Without tails, each store would walk all those nodes.
@@ -28,8 +28,8 @@ type Visibility struct {
 	WithdrawMs float64 // delay after its owner evicts it; +Inf: until it expires
 }
 
-// instanceState is one instance's state for a run of blocks. The fields device and host say what the instance really has. The
-// times published and withdrawn say what other instances see, so an entry can outlive its last copy.
+// instanceState is one instance's state for a run of blocks. onDevice and onHost say what the instance really has.
+// publishedMs and withdrawnMs say what other instances see, so an entry can outlive its last copy.
 type instanceState struct {
 	instance        int32
 	onDevice        bool    // a fully computed copy on the GPU (L0)
@@ -84,6 +84,7 @@ func (d *Directory) Apply(c Change) {
 			state.withdrawnMs = min(state.withdrawnMs, c.GoneMs)
 		}
 	}
+
 	d.sweep(c.AtMs)
 }
 
@@ -96,6 +97,7 @@ func (d *Directory) Store(instance int32, hashes []uint64, from, to int32, atMs 
 		state.publishedMs = atMs
 		state.withdrawnMs = math.Inf(1)
 	}
+
 	d.notify(Change{AtMs: atMs, Instance: instance, Words: hashes, Lo: from, Hi: to, Publish: true})
 	d.sweep(atMs)
 }
@@ -112,6 +114,7 @@ func (d *Directory) Use(instance int32, hashes []uint64, hits, found int32, atMs
 			d.notify(Change{AtMs: atMs, Instance: instance, Words: hashes, Lo: d.nodes[n].lo, Hi: d.nodes[n].hi, Publish: true})
 		}
 	}
+
 	d.touchPrefix(instance, hashes, found)
 }
 
@@ -123,6 +126,7 @@ func (d *Directory) Evict(instance int32, hashes []uint64, lo, hi int32, atMs fl
 		if e == noIndex {
 			continue
 		}
+
 		d.entries[e].data.onDevice = false
 		d.entries[e].data.deviceHasStates = false
 		if !d.entries[e].data.onHost {
@@ -137,6 +141,7 @@ func (d *Directory) withdrawEntry(n, e int32, atMs float64) {
 	state.withdrawnMs = min(state.withdrawnMs, atMs+d.visibility.WithdrawMs)
 	nd := &d.nodes[n]
 	d.notify(Change{AtMs: atMs, Instance: state.instance, Words: nd.hashes, Lo: nd.lo, Hi: nd.hi, GoneMs: state.withdrawnMs})
+
 	if !d.isVisible(state, atMs) {
 		d.dropEntry(n, e)
 	}
@@ -163,7 +168,7 @@ func (d *Directory) isVisible(state *instanceState, atMs float64) bool {
 	return atMs < state.publishedMs+d.visibility.TTLMs && atMs < state.withdrawnMs
 }
 
-// findEntry returns an instance's entry on a node, or none.
+// findEntry returns an instance's entry on a node, or noIndex.
 func (d *Directory) findEntry(n, instance int32) int32 {
 	for e := d.nodes[n].firstEntry; e != noIndex; e = d.entries[e].next {
 		if d.entries[e].data.instance == instance {
@@ -173,7 +178,7 @@ func (d *Directory) findEntry(n, instance int32) int32 {
 	return noIndex
 }
 
-// ensureEntry returns an instance's holding on a node, adding it if needed.
+// ensureEntry returns an instance's state on a node, adding it if needed.
 func (d *Directory) ensureEntry(n, instance int32) *instanceState {
 	e := d.findEntry(n, instance)
 	if e == noIndex {
@@ -188,16 +193,19 @@ func (d *Directory) ensureEntry(n, instance int32) *instanceState {
 func (d *Directory) coverRange(hashes []uint64, from, to int32, create bool) []int32 {
 	nodes := d.scratch[:0]
 	parent := d.walkStart(hashes, from)
-	for block := d.nodes[parent].hi; block < to; block = d.nodes[parent].hi { // each step goes on from node at, which ends before block block
+	for block := d.nodes[parent].hi; block < to; block = d.nodes[parent].hi {
 		end := to
-		if block < from { // stop at from first, so that a node begins there
+
+		// Stop at block from first, so that a node begins there.
+		if block < from {
 			end = from
 		}
-		child, matchEnd := d.matchChild(parent, hashes, end) // the child child, or 0, matches the hashes up to block same
+
+		child, matchEnd := d.matchChild(parent, hashes, end) // child is 0 if none matches
 		switch {
 		case child != 0:
 			mayMerge := block != from && parent != rootNode && d.nodes[parent].numChildren == 1 // the boundary at from must stay
-			if mayMerge && d.tryMerge(parent, child) && block > from {                          // node at has become part of node child
+			if mayMerge && d.tryMerge(parent, child) && block > from {                          // the parent has become part of the child
 				nodes = nodes[:len(nodes)-1]
 			}
 			if matchEnd < d.nodes[child].hi {
@@ -210,26 +218,29 @@ func (d *Directory) coverRange(hashes []uint64, from, to int32, create bool) []i
 			d.scratch = nodes
 			return nodes
 		}
+
 		if block >= from {
 			nodes = append(nodes, child)
 		}
 		parent = child
 	}
+
 	d.scratch = nodes
 	return nodes
 }
 
-// tailSlot returns the place in tails for a node that ends after so many blocks. Collisions overwrite it.
+// tailSlot returns the place in tails for a node that ends after the given number of blocks. Collisions overwrite it.
 func (d *Directory) tailSlot(hashes []uint64, blocks int32) *int32 {
 	return &d.tails[d.hashAt(hashes, blocks-1)%tailSlots]
 }
 
-// walkStart returns the node from which a walk to the given block can start. That is the node that ends there, if the same
-// request has just added it as a single block. Otherwise it is the root.
+// walkStart returns the node from which a walk to the given block can start. That is the node that ends there, if the
+// same request has just added it as a single block. Otherwise it is the root.
 func (d *Directory) walkStart(hashes []uint64, blocks int32) int32 {
 	if blocks == 0 || d.trimsHashes {
 		return rootNode
 	}
+
 	n := *d.tailSlot(hashes, blocks)
 	nd := &d.nodes[n]
 	isLastBlock := nd.hi == blocks && nd.len() == 1 && nd.numChildren == 0
@@ -240,8 +251,9 @@ func (d *Directory) walkStart(hashes []uint64, blocks int32) int32 {
 	return rootNode
 }
 
-// splitNode splits node n at block m, and returns the new node for the blocks before m. Windows and states stay with the
-// later part. The earlier part counts as more recently used, so that the end of a run is evicted before its beginning.
+// splitNode splits node n at block m, and returns the new node for the blocks before m. Windows and states stay with
+// the later part. The earlier part counts as more recently used, so that the end of a run is evicted before its
+// beginning.
 func (d *Directory) splitNode(n, m int32) int32 {
 	return d.split(n, m, func(high, low int32) {
 		d.entries[low].data.deviceHasStates = false
@@ -268,6 +280,7 @@ func (d *Directory) tryMerge(parent, child int32) bool {
 	if low != high { // one node has more entries
 		return false
 	}
+
 	for e := d.nodes[parent].firstEntry; e != noIndex; e = d.entries[e].next {
 		if state := &d.entries[e].data; state.onHost {
 			d.removeFromLRU(&d.hosts[state.instance].lru, e)
@@ -282,6 +295,7 @@ func (d *Directory) sweep(atMs float64) {
 	if live := len(d.nodes) - len(d.freeNodes); live < 2*d.nodesAfterSweep+1024 { // a small tree is not worth a sweep
 		return
 	}
+
 	for n := range d.nodes {
 		for e := d.nodes[n].firstEntry; e != noIndex; {
 			next := d.entries[e].next
@@ -291,5 +305,6 @@ func (d *Directory) sweep(atMs float64) {
 			e = next
 		}
 	}
+
 	d.nodesAfterSweep = len(d.nodes) - len(d.freeNodes)
 }

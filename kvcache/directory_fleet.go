@@ -24,6 +24,7 @@ func (d *Directory) Wipe(from, to int32) {
 		state.pins = 0
 		state.stateBlocks = 0
 	})
+
 	for i := from; i < to; i++ {
 		d.hosts[i].usedBlocks = 0
 		d.hosts[i].init()
@@ -38,7 +39,7 @@ func (d *Directory) Withdraw(from, to int32, atMs float64) {
 	})
 }
 
-// forEachEntry visits the entries of a range of instances; visit may forget its entry.
+// forEachEntry visits the entries of a range of instances; visit may drop its entry.
 func (d *Directory) forEachEntry(from, to int32, visit func(node, entry int32)) {
 	for n := range d.nodes {
 		for e := d.nodes[n].firstEntry; e != noIndex; {

@@ -6,7 +6,7 @@ package kvcache
 func (d *Directory) ExtendInHost(prefix, extended []int32, hashes []uint64) {
 	copy(extended, prefix)
 	var stack [16]nodeRange
-	for _, part := range d.matchRanges(stack[:0], hashes, 0, d.blocksIn(hashes)) { // a piece is the part [lo, hi) on one node
+	for _, part := range d.matchRanges(stack[:0], hashes, 0, d.blocksIn(hashes)) {
 		for e := d.nodes[part.node].firstEntry; e != noIndex; e = d.entries[e].next {
 			state := &d.entries[e].data
 			prefixEnd := extended[state.instance]
@@ -32,6 +32,7 @@ func (d *Directory) Arrived(instance int32, hashes []uint64, s Source, sinceMs f
 		if !state.onDevice || state.publishedMs < sinceMs {
 			break
 		}
+
 		next = part.hi
 		if !resumable || state.deviceHasStates && next == d.nodes[part.node].hi { // states lie only at the end of a node
 			blocks = next - s.From

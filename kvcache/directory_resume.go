@@ -12,7 +12,7 @@ func (d *Directory) Resume(instance int32, hashes []uint64, blocks, size int32, 
 
 // addResumePoint is [Directory.Resume]. It returns the blocks of room that it took in host memory.
 func (d *Directory) addResumePoint(instance int32, hashes []uint64, blocks, size int32, atMs float64) (added int32) {
-	// last returns the instance's holding on the last of the blocks, or a blank one if it has none.
+	// lastBlockState returns the instance's state for the last of the blocks, or a blank one if it has none.
 	lastBlockState := func() *instanceState {
 		if nodes := d.coverRange(hashes, blocks-1, blocks, false); len(nodes) > 0 {
 			if e := d.findEntry(nodes[0], instance); e != noIndex {
@@ -21,11 +21,15 @@ func (d *Directory) addResumePoint(instance int32, hashes []uint64, blocks, size
 		}
 		return new(instanceState)
 	}
+
+	// Make room if the block is in host memory, but its windows and states are not yet.
 	host := &d.hosts[instance]
-	if state := lastBlockState(); state.onHost && state.stateBlocks == 0 { // the block is in host memory, but its states are not yet
+	if state := lastBlockState(); state.onHost && state.stateBlocks == 0 {
 		d.evictFromHost(instance, int32(max(0, host.usedBlocks+int64(size)-host.maxBlocks)), atMs)
 	}
-	state := lastBlockState() // eviction may have moved or dropped it
+
+	// Look again, because the eviction may have moved or dropped the entry.
+	state := lastBlockState()
 	if state.onHost && state.stateBlocks == 0 && host.usedBlocks+int64(size) <= host.maxBlocks {
 		state.stateBlocks = size
 		host.usedBlocks += int64(size)

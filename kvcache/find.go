@@ -43,7 +43,8 @@ func (s Source) Holder(finder int32) int32 {
 // nodeRange is the part of a block sequence that lies on one node.
 type nodeRange struct{ node, lo, hi int32 }
 
-// matchRanges returns the existing nodes along blocks [from, limit) of hashes, without splitting any. It appends to buf.
+// matchRanges returns the existing nodes along blocks [from, limit) of hashes, without splitting any. It appends to
+// buf.
 func (d *Directory) matchRanges(buf []nodeRange, hashes []uint64, from, limit int32) []nodeRange {
 	parent := rootNode
 	for block := int32(0); block < limit; {
@@ -51,6 +52,7 @@ func (d *Directory) matchRanges(buf []nodeRange, hashes []uint64, from, limit in
 		if child == 0 {
 			break
 		}
+
 		nd := &d.nodes[child]
 		if end > from {
 			buf = append(buf, nodeRange{child, max(block, from), end})
@@ -58,6 +60,7 @@ func (d *Directory) matchRanges(buf []nodeRange, hashes []uint64, from, limit in
 		if end < nd.hi {
 			break
 		}
+
 		block = end
 		parent = child
 	}
@@ -69,11 +72,14 @@ func (d *Directory) matchRanges(buf []nodeRange, hashes []uint64, from, limit in
 func (d *Directory) Prefix(dst []int32, hashes []uint64, limit int32, atMs float64) (longest int32) {
 	clear(dst)
 	parent := rootNode
-	for block := int32(0); block < limit && longest == block; { // any falls behind block at a node without a visible owner
+
+	// The walk ends at a node without a visible owner, where longest falls behind block.
+	for block := int32(0); block < limit && longest == block; {
 		child, end := d.matchChild(parent, hashes, limit)
 		if child == 0 {
 			break
 		}
+
 		nd := &d.nodes[child]
 		for e := nd.firstEntry; e != noIndex; e = d.entries[e].next {
 			state := &d.entries[e].data
@@ -85,6 +91,7 @@ func (d *Directory) Prefix(dst []int32, hashes []uint64, limit int32, atMs float
 				dst[state.instance] = end
 			}
 		}
+
 		if end < nd.hi {
 			break
 		}
@@ -112,6 +119,7 @@ type Finder struct {
 func (d *Directory) Find(dst []Source, f *Finder, hashes []uint64, from, limit int32, atMs float64) []Source {
 	var stack [16]nodeRange
 	ranges := d.matchRanges(stack[:0], hashes, from, limit)
+
 	for i := 0; i < len(ranges); {
 		next := from
 		if len(dst) > 0 {
@@ -120,7 +128,8 @@ func (d *Directory) Find(dst []Source, f *Finder, hashes []uint64, from, limit i
 		if ranges[i].lo != next { // a gap after the last source
 			break
 		}
-		numRanges := 0 // pieces of this source
+
+		numRanges := 0
 		source := Source{From: ranges[i].lo}
 		if d.inHost(ranges[i].node, f) {
 			for source.Host = true; i+numRanges < len(ranges) && d.inHost(ranges[i+numRanges].node, f); numRanges++ {
@@ -135,6 +144,7 @@ func (d *Directory) Find(dst []Source, f *Finder, hashes []uint64, from, limit i
 		if numRanges == 0 {
 			break
 		}
+
 		dst = append(dst, source)
 		i += numRanges
 	}
@@ -153,7 +163,7 @@ func (d *Directory) inHost(n int32, f *Finder) bool {
 	return f.Host && e != noIndex && d.entries[e].data.onHost
 }
 
-// bestOwner returns the best instance to fetch from and how many leading pieces it holds, 0 if none.
+// bestOwner returns the best instance to fetch from and how many leading ranges it holds, 0 if none.
 func (d *Directory) bestOwner(ranges []nodeRange, f *Finder, atMs float64) (best int32, maxRanges int) {
 	var bestBacklog float64
 	for e := d.nodes[ranges[0].node].firstEntry; e != noIndex; e = d.entries[e].next {
@@ -161,6 +171,7 @@ func (d *Directory) bestOwner(ranges []nodeRange, f *Finder, atMs float64) (best
 		if owner == f.Instance || !f.Usable(owner) {
 			continue
 		}
+
 		n := d.rangesHeldBy(ranges, owner, f, atMs)
 		backlog := f.Backlog(owner)
 		winsTie := backlog < bestBacklog || backlog == bestBacklog && owner < best
@@ -174,7 +185,7 @@ func (d *Directory) bestOwner(ranges []nodeRange, f *Finder, atMs float64) (best
 	return best, maxRanges
 }
 
-// rangesHeldBy counts the leading pieces that the meta store lists for an owner, up to one in the finder's host memory.
+// rangesHeldBy counts the leading ranges that the meta store lists for an owner, up to one in the finder's host memory.
 func (d *Directory) rangesHeldBy(pieces []nodeRange, owner int32, f *Finder, atMs float64) int {
 	for i, part := range pieces {
 		e := d.findEntry(part.node, owner)

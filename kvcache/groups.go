@@ -55,11 +55,11 @@ type Groups struct {
 // always have the same shape, or for a single full group.
 type groupSpec struct {
 	blockSize       int // tokens per block
-	numGroups       int // how many it stands for
+	numGroups       int
 	isFullAttention bool
 	isState         bool
-	lookbackTokens  int    // tokens before a position that are needed to go on from it
-	hashesPerBlock  int    // hashes per block
+	lookbackTokens  int // tokens before a position that are needed to go on from it
+	hashesPerBlock  int
 	salt            uint64 // added to its hashes, to set them apart from those of other specs; even
 	// lineage links the states of a conversation, for each group: it maps the key of a state to that of the previous
 	// turn's state, or to rootState or extendedState. See [Groups.supersedeState].
@@ -76,6 +76,7 @@ func NewGroups(pool *Pool, rules GroupRules) *Groups {
 	if g.MaxLen == 0 {
 		g.MaxLen = unbounded
 	}
+
 	for i, group := range rules.Groups {
 		full := !group.State && group.Window == 0
 		spec := groupSpec{blockSize: group.BlockSize, numGroups: 1, isState: group.State, lookbackTokens: group.Window - 1, isFullAttention: full}
@@ -83,9 +84,12 @@ func NewGroups(pool *Pool, rules GroupRules) *Groups {
 			g.specs[len(g.specs)-1].numGroups++
 			continue
 		}
-		for step := g.unitTokens; g.unitTokens%spec.blockSize != 0; { // up to the least common multiple
+
+		// Raise the unit to the least common multiple of the block sizes so far.
+		for step := g.unitTokens; g.unitTokens%spec.blockSize != 0; {
 			g.unitTokens += step
 		}
+
 		if spec.isState {
 			spec.lookbackTokens = 1
 			g.cachesStates = pool.caching
@@ -93,14 +97,18 @@ func NewGroups(pool *Pool, rules GroupRules) *Groups {
 		if spec.isState && !pool.caching { // a request then has a single state, however long it gets
 			spec.blockSize = unbounded
 		}
+
 		spec.hashesPerBlock = spec.blockSize / g.WordSize
 		spec.salt = uint64(i) << 33
 		g.specs = append(g.specs, spec)
 	}
+
+	// The low bits of a copy's number must fit the groups of the largest spec.
 	for i := range g.specs {
-		g.resumeCache.groupBits = max(g.resumeCache.groupBits, bits.Len(uint(g.specs[i].numGroups-1))) // bits that number the groups of a spec
+		g.resumeCache.groupBits = max(g.resumeCache.groupBits, bits.Len(uint(g.specs[i].numGroups-1)))
 	}
 	g.resumeCache.grow()
+
 	g.firstFullSpec = slices.IndexFunc(g.specs, func(spec groupSpec) bool { return spec.isFullAttention })
 	g.firstNonFullSpec = slices.IndexFunc(g.specs, func(spec groupSpec) bool { return !spec.isFullAttention })
 	pool.evictResume = g.evictCopies
@@ -131,8 +139,9 @@ func (spec *groupSpec) neededBlocks(position int) (lo, hi int) {
 	return fastDiv(max(position-spec.lookbackTokens, 0), spec.blockSize), fastDiv(position, spec.blockSize)
 }
 
-// maxWindowBlocks returns how many blocks a window can hold for a request of the given length: the window and the tokens in
-// flight, plus a block because they may start in the middle of one (SlidingWindowSpec.max_memory_usage_bytes).
+// maxWindowBlocks returns how many blocks a window can hold for a request of the given length: the window and the
+// tokens in flight, plus a block because they may start in the middle of one
+// (SlidingWindowSpec.max_memory_usage_bytes).
 func (g *Groups) maxWindowBlocks(spec *groupSpec, tokens int) int {
 	return ceilDiv(min(spec.lookbackTokens+g.InFlight, tokens), spec.blockSize) + 1
 }
@@ -189,13 +198,14 @@ func (g *Groups) Steady() (tokens, groups int) {
 // Unchanged returns how many more tokens a decoding request can compute before it takes, releases or registers a block.
 // lag is how many of its computed tokens are in flight at any time; releasing and registering trail by that many.
 func (g *Groups) Unchanged(computed, lag int) int {
-	// until returns the distance from a position to the next multiple of size, 0 if it is one.
+	// toBoundary returns the distance from a position to the next multiple of size, 0 if it is one.
 	toBoundary := func(position, size int) int {
 		if position < 0 {
 			return -position % size
 		}
 		return ceilDiv(position, size)*size - position
 	}
+
 	n := toBoundary(computed+1-lag, g.unitTokens) // it registers blocks
 	for i := range g.specs {
 		spec := &g.specs[i]

@@ -12,9 +12,9 @@ type detachedCheckpoint struct {
 	set   int32 // its copies in [resumeBlocks]
 }
 
-// checkpointPosition returns the position of a chunk's checkpoint, or 0 if it has none. Only a chunk that starts at a block
-// boundary can have one. The position is the last boundary inside the chunk or, under vLLM 0.36 without a retention
-// interval, the last boundary inside the prompt (docs/design/hybrid.md 4).
+// checkpointPosition returns the position of a chunk's checkpoint, or 0 if it has none. Only a chunk that starts at a
+// block boundary can have one. The position is the last boundary inside the chunk or, under vLLM 0.36 without a
+// retention interval, the last boundary inside the prompt (docs/design/hybrid.md 4).
 func (g *Groups) checkpointPosition(spec *groupSpec, t *Table, c Chunk) int {
 	position := (c.End - 1) / spec.blockSize * spec.blockSize
 	wanted := c.End >= c.Last || g.Retention != 0 // 0.35: the last chunk of a prefill, or any under a retention interval
@@ -24,6 +24,7 @@ func (g *Groups) checkpointPosition(spec *groupSpec, t *Table, c Chunk) int {
 		}
 		wanted = position < c.End && c.Start+1 < c.Last // the chunk covers it, and more than one token is left to prefill
 	}
+
 	if wanted && position > c.Start && c.Start%spec.blockSize == 0 {
 		return position
 	}
@@ -36,6 +37,7 @@ func (g *Groups) cacheDetached(specIndex int, t *Table) {
 	row := &t.rows[specIndex]
 	i := row.checkpointPos/spec.blockSize - 1
 	row.checkpointPos = 0
+
 	set := g.addSet(specIndex, t, i)
 	spec.checkpoints = append(spec.checkpoints, detachedCheckpoint{t, set})
 	if g.hasWatcher() {
@@ -51,7 +53,8 @@ func (g *Groups) dropDetached(spec *groupSpec, t *Table) {
 	}
 	set := spec.checkpoints[i].set
 	spec.checkpoints = slices.Delete(spec.checkpoints, i, i+1)
-	firstCopy := set << g.resumeCache.groupBits // the number of the set's first copy
+
+	firstCopy := set << g.resumeCache.groupBits
 	clear(g.resumeCache.refs[firstCopy:][:spec.numGroups])
 	g.resumeCache.removeSet(set)
 	g.noteDropped(firstCopy)
@@ -65,6 +68,7 @@ func (g *Groups) End() {
 		if len(spec.checkpoints) == 0 {
 			continue
 		}
+
 		for group := range int32(spec.numGroups) {
 			for _, d := range spec.checkpoints {
 				g.releaseCopies([]int32{d.set<<g.resumeCache.groupBits + group}, 1)

@@ -7,8 +7,8 @@ import (
 
 // Window and state blocks share the pool's eviction order with the blocks of full attention, but are not in its tree.
 // Their evictable copies wait in two queues of their own. In the pool's order, one placeholder entry stands for each
-// run of consecutive places of a queue. A placeholder has the node resumeNode, and reuses the fields of [blockCopy]:
-// lease says which queue it stands for, and blocks for how many places.
+// run of consecutive items of a queue. A placeholder has the node resumeNode, and reuses the fields of [blockCopy]:
+// lease says which queue it stands for, and numBlocks for how many items.
 
 const resumeNode int32 = -2
 
@@ -17,12 +17,12 @@ const (
 	deprioritizedQueue        // before all else, oldest first
 )
 
-// evictableCopy is a place in a queue. A release writes a fresh negative mark both here and into resumeBlocks.refs of
-// the copy. A hit overwrites the mark in uses. The two then differ, which voids the place without a search of the
+// evictableCopy is an item of a queue. A release writes a fresh negative mark both here and into resumeBlocks.refs of
+// the copy. A hit overwrites the mark in refs. The two then differ, which makes the item stale without a search of the
 // queue.
 type evictableCopy struct{ copy, mark int32 }
 
-// evictableQueue is a first-in, first-out queue. The places before head have been passed.
+// evictableQueue is a first-in, first-out queue. The items before head have been consumed.
 type evictableQueue struct {
 	copies []evictableCopy
 	head   int
@@ -34,6 +34,7 @@ func (q *evictableQueue) release(copies []int32, groups int, refs []int32, mark 
 	if cap(q.copies)-len(q.copies) < len(copies) {
 		q.makeRoom(len(copies))
 	}
+
 	room := q.copies[len(q.copies):][:len(copies)]
 	for last := len(copies) - groups; last < len(copies); last++ {
 		for i := last; i >= 0; i -= groups {
@@ -46,11 +47,12 @@ func (q *evictableQueue) release(copies []int32, groups int, refs []int32, mark 
 			}
 		}
 	}
+
 	q.copies = q.copies[:len(q.copies)+n]
 	return n
 }
 
-// makeRoom drops the places before the head. It leaves room for n new places, plus half as many as remain.
+// makeRoom drops the items before the head. It leaves room for n new items, plus half as many as remain.
 func (q *evictableQueue) makeRoom(n int) {
 	remaining := q.copies[q.head:]
 	storage := q.copies[:0]
@@ -61,7 +63,7 @@ func (q *evictableQueue) makeRoom(n int) {
 	q.head = 0
 }
 
-// newMark returns a negative number that no place in a queue has.
+// newMark returns a negative number that no item in a queue has.
 func (g *Groups) newMark() int32 {
 	g.lastMark = g.lastMark%math.MaxInt32 + 1
 	return -g.lastMark
@@ -74,6 +76,7 @@ func (g *Groups) queueForEviction(queue uint32, n int) {
 	if queue == deprioritizedQueue {
 		e = p.evictionQueue.oldest
 	}
+
 	switch {
 	case n == 0:
 	case e != noIndex && p.entries[e].node == resumeNode && p.entries[e].data.lease == queue:
@@ -84,30 +87,36 @@ func (g *Groups) queueForEviction(queue uint32, n int) {
 	default:
 		p.pushNewest(&p.evictionQueue, p.newEntry(resumeNode, blockCopy{lease: queue, numBlocks: int32(n)}))
 	}
-	// A copy has at most one valid place. So once the queue is over twice as long as there are copies, most are void.
+
+	// A copy has at most one valid item. So once the queue is over twice as long as there are copies, most items are
+	// stale.
 	if q := &g.evictableQueues[queue]; len(q.copies)-q.head > 2*len(g.resumeCache.refs)+len(p.entries)/2 {
 		g.compactQueue(queue)
 	}
 }
 
-// evictCopies drops at most n of the copies for which e, a placeholder at the front of the pool's eviction order, stands.
+// evictCopies drops at most n of the copies for which e, a placeholder at the front of the pool's eviction order,
+// stands.
 func (g *Groups) evictCopies(e, n int32) {
 	pool := g.pool
 	placeholder := &g.pool.entries[e].data
 	queue := &g.evictableQueues[placeholder.lease]
 	items := queue.copies[queue.head:][:placeholder.numBlocks]
+
 	cache := &g.resumeCache
 	refs := cache.refs
 	sets := cache.sets
 	groupBits := cache.groupBits & 31 // the mask spares the loop a check for oversized shifts
 	watched := len(g.watcher.blocksBySet) > 0
+
 	consumed := 0
 	toEvict := n
 	for ; toEvict > 0 && consumed < len(items); consumed++ {
 		item := items[consumed]
-		if refs[item.copy] != item.mark { // a void place
+		if refs[item.copy] != item.mark { // a stale item
 			continue
 		}
+
 		refs[item.copy] = 0
 		toEvict--
 		set := &sets[item.copy>>groupBits]
@@ -119,6 +128,7 @@ func (g *Groups) evictCopies(e, n int32) {
 			g.noteDropped(item.copy)
 		}
 	}
+
 	pool.evictable = pool.evictable - (n - toEvict)
 	queue.head = queue.head + consumed
 	placeholder.numBlocks = placeholder.numBlocks - int32(consumed)
@@ -128,7 +138,7 @@ func (g *Groups) evictCopies(e, n int32) {
 	}
 }
 
-// compactQueue removes the void places of a queue, which pile up while nothing is evicted.
+// compactQueue removes the stale items of a queue, which pile up while nothing is evicted.
 func (g *Groups) compactQueue(queue uint32) {
 	pool := g.pool
 	q := &g.evictableQueues[queue]
@@ -140,11 +150,13 @@ func (g *Groups) compactQueue(queue uint32) {
 		if pool.entries[e].node != resumeNode || placeholder.lease != queue {
 			continue
 		}
+
 		for _, item := range q.copies[q.head:][:placeholder.numBlocks] {
 			if g.resumeCache.refs[item.copy] == item.mark {
 				valid = append(valid, item)
 			}
 		}
+
 		q.head = q.head + int(placeholder.numBlocks)
 		placeholder.numBlocks = int32(len(valid) - validBefore)
 		if placeholder.numBlocks == 0 {
@@ -152,6 +164,7 @@ func (g *Groups) compactQueue(queue uint32) {
 			pool.freeEntry(e)
 		}
 	}
+
 	q.copies = valid
 	q.head = 0
 }
@@ -163,14 +176,15 @@ const (
 	extendedState = 2 // a request has already gone on from the state
 )
 
-// supersedeState notes that a request went on from the state origin and left the state tip; all three arguments are keys.
-// The conversation is unlikely to return to the state before origin, so that state is evicted first. It is spared if it
-// is a junction or if requests have branched there (vLLM 0.35 _deprioritize_superseded_state).
+// supersedeState notes that a request went on from the state origin and left the state tip; all three arguments are
+// keys. The conversation is unlikely to return to the state before origin, so that state is evicted first. It is spared
+// if it is a junction or if requests have branched there (vLLM 0.35 _deprioritize_superseded_state).
 func (g *Groups) supersedeState(spec *groupSpec, origin, tip, junction uint64) {
 	g.pool.evictDeferred()
 	for len(spec.lineage) < spec.numGroups {
 		spec.lineage = append(spec.lineage, map[uint64]uint64{})
 	}
+
 	for group, lineage := range spec.lineage {
 		if junction != 0 {
 			delete(lineage, junction)
@@ -178,6 +192,7 @@ func (g *Groups) supersedeState(spec *groupSpec, origin, tip, junction uint64) {
 		if tip == 0 || tip == origin || tip == junction {
 			continue
 		}
+
 		if older, known := lineage[origin]; !known || older == extendedState { // a new conversation, or a branch
 			delete(lineage, origin)
 			lineage[tip] = rootState
@@ -189,7 +204,9 @@ func (g *Groups) supersedeState(spec *groupSpec, origin, tip, junction uint64) {
 			}
 			delete(lineage, older)
 		}
-		if len(lineage) > int(g.pool.size)+1 { // forget evicted states; the 1 is vLLM's null block
+
+		// Forget the evicted states once the map outgrows the pool. The 1 is vLLM's null block.
+		if len(lineage) > int(g.pool.size)+1 {
 			maps.DeleteFunc(lineage, func(key, _ uint64) bool { return g.resumeCache.oldestCopy(key, group) == noIndex })
 		}
 	}

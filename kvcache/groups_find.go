@@ -26,18 +26,23 @@ func (g *Groups) Find(t *Table, limit int) GroupHit {
 	if g.firstFullSpec < 0 { // no full attention: the first spec's hit takes its place
 		longest = g.lastResumePoint(t, longest, g.specs[:1])
 	}
+
 	hit := g.lastResumePoint(t, longest, g.specs)
 	t.junction = 0
 	if hit < longest {
 		t.junction = longest
 	}
+
 	result := g.resetToHit(t, hit)
 	result.Growing = growing || g.Retention != 0 && g.numGrowingTables > 0 // decodes also cache periodic resume points
+
+	// Add the blocks of the windows and states that a request needs at the end of the hit.
 	for i := range g.specs {
 		spec := &g.specs[i]
 		if spec.isFullAttention {
 			continue
 		}
+
 		lo, hi := spec.neededBlocks(hit)
 		for ; lo < hi; lo++ {
 			var stack [8]int32
@@ -80,6 +85,7 @@ func (g *Groups) longestFullHit(t *Table, limit int) (tokens int, growing bool) 
 	if !g.pool.caching {
 		return 0, false
 	}
+
 	g.pool.evictDeferred()
 	limit = min(limit, len(t.hashes)*g.WordSize)
 	for i := range g.specs {
@@ -99,6 +105,7 @@ func (g *Groups) lastResumePoint(t *Table, hit int, specs []groupSpec) int {
 		if spec.isFullAttention {
 			continue
 		}
+
 		lo, hi := spec.neededBlocks(hit)
 		for lo < hi && g.resumeCache.inAllGroups(spec.entryKey(t, lo), spec.numGroups) {
 			lo++
@@ -122,9 +129,11 @@ func (g *Groups) resetToHit(t *Table, hit int) GroupHit {
 		if !spec.isFullAttention {
 			continue
 		}
+
 		h := pool.Match(row.lease.Words, int32(row.numEntries))
 		result.Blocks = result.Blocks + h.Blocks
 		result.Idle = result.Idle + h.Idle
+
 		// Count the Loose blocks, which are evictable and have a second copy. If the first copy is evicted, the hit
 		// moves to the second. Another request may already hold that one, in which case the hit costs no available
 		// block.
@@ -146,6 +155,7 @@ func (g *Groups) Take(t *Table, hit int) {
 		if spec.isFullAttention {
 			continue
 		}
+
 		lo, hi := spec.neededBlocks(hit)
 		row.addRange(lo, hi)
 		row.hitPos = hit
@@ -153,6 +163,7 @@ func (g *Groups) Take(t *Table, hit int) {
 			row.cachedEntries = append(row.cachedEntries, lo)
 			row.copyNumbers = g.resumeCache.appendOldest(row.copyNumbers, spec.entryKey(t, lo), spec.numGroups)
 		}
+
 		for _, c := range row.copyNumbers {
 			g.acquireCopy(c)
 		}
@@ -165,6 +176,7 @@ func (g *Groups) takeFull(t *Table) {
 	if t.sharesOutput {
 		g.numGrowingTables++
 	}
+
 	for i := range g.specs {
 		if row := &t.rows[i]; g.specs[i].isFullAttention {
 			g.pool.Take(&row.lease, g.pool.Match(row.lease.Words, int32(row.numEntries)), 0)
@@ -201,6 +213,7 @@ func (g *Groups) Receive(t *Table, from, to int) {
 	if !t.holdsBlocks {
 		g.takeFull(t)
 	}
+
 	for i := range g.specs {
 		spec := &g.specs[i]
 		row := &t.rows[i]
@@ -209,7 +222,9 @@ func (g *Groups) Receive(t *Table, from, to int) {
 			row.numEntries = max(row.numEntries, ceilDiv(to, spec.blockSize))
 			continue
 		}
-		g.releaseBefore(spec, row, unbounded) // what a first call has taken
+
+		// Free what an earlier call has taken.
+		g.releaseBefore(spec, row, unbounded)
 		lo, hi := g.entriesToReceive(spec, from, to)
 		row.addRange(lo, hi)
 		row.numEntries = hi

@@ -11,17 +11,19 @@ type Chunk struct{ Start, End, Last int }
 
 // Cut returns where a chunk must end so that its Mamba states can be cached. A pass leaves only the state at the
 // chunk's end and at most one checkpoint inside. So a chunk ends at a block boundary, and does not run past a point
-// from which another request may resume. known is the request's length, and widest the largest chunk that the settings
-// allow (vLLM 0.35 Scheduler._mamba_block_aligned_split; docs/design/hybrid.md 5).
+// from which another request may resume. knownTokens is the request's length, and maxChunk the largest chunk that the
+// settings allow (vLLM 0.35 Scheduler._mamba_block_aligned_split; docs/design/hybrid.md 5).
 func (g *Groups) Cut(t *Table, c Chunk, knownTokens, maxChunk int) int {
 	if !g.cachesStates || c.Start >= c.Last { // no states are cached, or the request only decodes
 		return c.End
 	}
+
 	end := c.End
 	canAlign := g.floorToUnit(end) > c.Start || g.unitTokens <= maxChunk // false if chunks are too small ever to span a block
 	if end < c.Last && canAlign {
 		end = g.floorToUnit(end)
 	}
+
 	stopAt := func(position int) {
 		if position > c.Start {
 			end = min(end, position)
@@ -29,6 +31,7 @@ func (g *Groups) Cut(t *Table, c Chunk, knownTokens, maxChunk int) int {
 	}
 	stopAt(t.junction)                                    // where the request's hit in full attention ended
 	stopAt(ceilDiv(c.Start, g.unitTokens) * g.unitTokens) // the next boundary, if the chunk starts between two
+
 	longEnough := g.DetachedCheckpoints || c.Last-c.Start > g.unitTokens
 	checkpointSavesLast := c.End >= c.Last && c.Start%g.unitTokens == 0 && longEnough
 	if !checkpointSavesLast {
@@ -42,6 +45,7 @@ func (g *Groups) demandPerGroup(spec *groupSpec, t *Table, row *tableRow, c Chun
 	if !spec.isState {
 		return max(0, ceilDiv(min(c.End+g.Lookahead, g.MaxLen), spec.blockSize)-row.numEntries)
 	}
+
 	maxBlocks := 1 + min(1, g.checkpointPosition(spec, t, c)) // the running state, and a checkpoint if there is one
 	if !row.hasDraftBlocks {                                  // the blocks for drafts are taken once, and then move along
 		maxBlocks += g.Drafts
@@ -81,6 +85,7 @@ func (g *Groups) Grow(t *Table, c Chunk) {
 		row := &t.rows[i]
 		n := g.demandPerGroup(spec, t, row, c)
 		total += spec.numGroups * n
+
 		switch {
 		case spec.isFullAttention:
 			row.numEntries += n
@@ -91,6 +96,7 @@ func (g *Groups) Grow(t *Table, c Chunk) {
 			row.numEntries += n
 		}
 	}
+
 	g.pool.Grow(int32(total))
 }
 
@@ -102,10 +108,13 @@ func (g *Groups) growState(spec *groupSpec, t *Table, row *tableRow, c Chunk) {
 	if endEntry+g.Drafts <= row.numEntries {
 		return
 	}
-	if row.hasDraftBlocks && g.Drafts > 0 { // move the draft blocks from their old entries to the new end
+
+	// The draft blocks move from their old entries to the new end.
+	if row.hasDraftBlocks && g.Drafts > 0 {
 		row.numEntries -= g.Drafts
 		row.dropFrom(row.numEntries)
 	}
+
 	first := endEntry - 1
 	if row.checkpointPos > 0 && !g.DetachedCheckpoints {
 		first--
@@ -115,9 +124,9 @@ func (g *Groups) growState(spec *groupSpec, t *Table, row *tableRow, c Chunk) {
 	row.hasDraftBlocks = true
 }
 
-// decodeStateEntry returns the entry of the decode state, or -1 if there is none. That is the last state which decoding has
-// completed within the settled tokens (see [Groups.Trim]). A request keeps it, and caches it when it leaves, for the
-// conversation's next turn. With a negative Retention every state is cached anyway.
+// decodeStateEntry returns the entry of the decode state, or -1 if there is none. That is the last state which decoding
+// has completed within the settled tokens (see [Groups.Trim]). A request keeps it, and caches it when it leaves, for
+// the conversation's next turn. With a negative Retention every state is cached anyway.
 func (g *Groups) decodeStateEntry(spec *groupSpec, t *Table, settled int) int {
 	if !spec.isState || !g.cachesStates || g.Retention < 0 {
 		return -1
@@ -136,8 +145,9 @@ func (g *Groups) Trim(t *Table, settled int) {
 		if spec.isFullAttention {
 			continue
 		}
+
 		row := &t.rows[i]
-		keepFrom := g.decodeStateEntry(spec, t, settled) // entries before this one are released
+		keepFrom := g.decodeStateEntry(spec, t, settled)
 		switch {
 		case keepFrom < 0: // no decode state: keep only what the next token needs
 			keepFrom, _ = spec.neededBlocks(settled)
@@ -158,6 +168,7 @@ func (g *Groups) Register(t *Table, tokens, hashable int) {
 	if !g.pool.caching {
 		return
 	}
+
 	tokens = min(g.floorToUnit(tokens), hashable)
 	for i := range g.specs {
 		switch spec, row := &g.specs[i], &t.rows[i]; {
@@ -182,12 +193,14 @@ func (g *Groups) registerResumable(specIndex int, t *Table, upTo int) {
 	row := &t.rows[specIndex]
 	from := row.nextToRegister
 	row.nextToRegister = upTo
+
 	if row.checkpointPos > 0 && g.DetachedCheckpoints {
 		g.cacheDetached(specIndex, t)
 	}
 	if g.Retention == 0 && from*spec.blockSize >= max(t.promptTokens, t.junction) { // all points lie before the new entries
 		return
 	}
+
 	var points [3]entryRange // the entries that each of the first three points needs
 	for i, position := range [...]int{t.promptTokens - 1, t.junction, t.promptTokens} {
 		points[i].lo, points[i].hi = spec.neededBlocks(g.floorToUnit(position))
@@ -195,7 +208,9 @@ func (g *Groups) registerResumable(specIndex int, t *Table, upTo int) {
 	if spec.isState && row.checkpointPos == g.floorToUnit(t.promptTokens) { // the checkpoint of a preempted and resumed request does not count
 		points[2] = entryRange{}
 	}
-	if g.Retention == 0 { // skip the blocks of a long chunk that come before all points
+
+	// Skip the blocks of a long chunk that come before all points.
+	if g.Retention == 0 {
 		first := upTo
 		for _, p := range points {
 			if p.hi > from {
@@ -204,13 +219,16 @@ func (g *Groups) registerResumable(specIndex int, t *Table, upTo int) {
 		}
 		from = max(from, first)
 	}
+
 	for _, s := range row.heldRanges {
 		for i := max(s.lo, from); i < min(s.hi, upTo); i++ {
 			atPoint := slices.ContainsFunc(points[:], func(p entryRange) bool { return p.lo <= i && i < p.hi })
 			if !atPoint && !g.periodicPointNeeds(spec, i) {
 				continue
 			}
-			if set := g.cacheEntry(specIndex, t, i); g.hasWatcher() { // routers and tiers learn of a point with its last entry
+
+			// Routers and tiers learn of a resume point with its last entry.
+			if set := g.cacheEntry(specIndex, t, i); g.hasWatcher() {
 				periodic := g.Retention != 0 && (i+1)*spec.blockSize%max(g.Retention, g.unitTokens) == 0
 				endsPoint := periodic || slices.ContainsFunc(points[:], func(p entryRange) bool { return p.hi == i+1 })
 				g.noteResumable(specIndex, t, i, set, endsPoint)
@@ -231,7 +249,8 @@ func (g *Groups) periodicPointNeeds(spec *groupSpec, i int) bool {
 }
 
 // Release frees all blocks of a table, group by group and last block first. It first caches the decode state (see
-// decodeStateEntry). If the request has finished normally, an older state of its conversation is marked for early eviction.
+// decodeStateEntry). If the request has finished normally, an older state of its conversation is marked for early
+// eviction.
 func (g *Groups) Release(t *Table, settled, hashable int, finished bool) {
 	for i := range g.specs {
 		spec := &g.specs[i]
@@ -240,6 +259,7 @@ func (g *Groups) Release(t *Table, settled, hashable int, finished bool) {
 			g.pool.Release(&row.lease, int32(row.numEntries), 0)
 			continue
 		}
+
 		decodeEntry := g.decodeStateEntry(spec, t, settled)
 		if row.hasBlock(decodeEntry) && !slices.Contains(row.cachedEntries, decodeEntry) && (decodeEntry+1)*spec.blockSize <= hashable {
 			g.cacheEntry(i, t, decodeEntry)
@@ -247,9 +267,11 @@ func (g *Groups) Release(t *Table, settled, hashable int, finished bool) {
 		if finished && spec.isState && g.cachesStates {
 			g.supersedeState(spec, spec.keyAt(t, row.hitPos), spec.keyAt(t, row.lastCachedPos), spec.keyAt(t, t.junction))
 		}
+
 		g.dropDetached(spec, t)
 		g.releaseBefore(spec, row, unbounded)
 	}
+
 	t.holdsBlocks = false
 	if t.sharesOutput {
 		g.numGrowingTables--

@@ -8,7 +8,7 @@ import "slices"
 // twice has two sets, and a lookup takes each group's oldest copy.
 type resumeBlocks struct {
 	sets      []copySet
-	groupBits int     // copy i of set s has the number s<<shift + i
+	groupBits int     // copy i of set s has the number s<<groupBits + i
 	refs      []int32 // by copy: its references; 0: evicted; below 0: evictable, see [evictableCopy]
 	buckets   []int32 // hash chains of sets, newest first; the length is a power of two
 	freeSets  []int32 // free sets
@@ -33,6 +33,7 @@ func (r *resumeBlocks) add(key uint64, groups int) int32 {
 	r.freeSets = r.freeSets[:len(r.freeSets)-1]
 	r.sets[s] = copySet{key: key, numCopies: int32(groups)}
 	r.link(s)
+
 	refs := r.refs[s<<r.groupBits:][:groups]
 	for i := range refs {
 		refs[i] = 1
@@ -40,8 +41,8 @@ func (r *resumeBlocks) add(key uint64, groups int) int32 {
 	return s << r.groupBits
 }
 
-// link makes a set the first of its bucket. Set 0 is a dummy that ends all chains, so link and unlink need not test for
-// the end. Such a test would wait for the bucket, which is rarely in the processor's cache.
+// link makes a set the first of its bucket. Set 0 is a dummy that ends all chains, so link and removeSet need not test
+// for the end. Such a test would wait for the bucket, which is rarely in the processor's cache.
 func (r *resumeBlocks) link(s int32) {
 	set := &r.sets[s]
 	head := r.bucket(set.key)
@@ -70,12 +71,16 @@ func (r *resumeBlocks) grow() {
 	numNew := max(oldLen, 16)
 	r.sets = append(r.sets, make([]copySet, numNew)...)
 	r.refs = append(r.refs, make([]int32, numNew<<r.groupBits)...)
+
+	// Set 0 ends the chains, and so is never free.
 	r.freeSets = slices.Grow(r.freeSets, oldLen+numNew)
 	for s := oldLen + numNew - 1; s >= max(oldLen, 1); s-- {
 		r.freeSets = append(r.freeSets, int32(s))
 	}
+
+	// Rehash each chain from its end, which keeps sets of the same key in order.
 	r.buckets = make([]int32, 2*len(r.sets))
-	for _, s := range oldBuckets { // rehash each chain from its end, which keeps sets of the same key in order
+	for _, s := range oldBuckets {
 		for r.sets[s].next != 0 {
 			s = r.sets[s].next
 		}
@@ -98,7 +103,7 @@ func (r *resumeBlocks) setsWithKey(key uint64) func(func(int32) bool) {
 	}
 }
 
-// oldestCopy returns the oldest copy of a block in one group of its spec, or none.
+// oldestCopy returns the oldest copy of a block in one group of its spec, or noIndex.
 func (r *resumeBlocks) oldestCopy(key uint64, group int) int32 {
 	oldest := noIndex
 	for s := range r.setsWithKey(key) {
@@ -109,11 +114,12 @@ func (r *resumeBlocks) oldestCopy(key uint64, group int) int32 {
 	return oldest
 }
 
-// appendOldest appends the result of oldest for each group of a spec.
+// appendOldest appends the result of oldestCopy for each group of a spec.
 func (r *resumeBlocks) appendOldest(dst []int32, key uint64, groups int) []int32 {
 	for range groups {
 		dst = append(dst, noIndex)
 	}
+
 	oldest := dst[len(dst)-groups:]
 	for s := range r.setsWithKey(key) {
 		first := s << r.groupBits
@@ -135,7 +141,8 @@ func (r *resumeBlocks) inAllGroups(key uint64, groups int) bool {
 		}
 		numCopies += int(r.sets[s].numCopies)
 	}
-	// No set is whole, but several together may still have a copy for each group.
+
+	// No set is complete, but several together may still have a copy for each group.
 	var stack [8]int32
 	return numCopies >= groups && !slices.Contains(r.appendOldest(stack[:0], key, groups), noIndex)
 }
@@ -146,12 +153,14 @@ func (g *Groups) addSet(specIndex int, t *Table, i int) (set int32) {
 	row := &t.rows[specIndex]
 	key := spec.entryKey(t, i)
 	set = g.resumeCache.add(key, spec.numGroups) >> g.resumeCache.groupBits
+
 	g.resumeCache.sets[set].step = g.step
 	if spec.isState && !g.DetachedCheckpoints { // in vLLM 0.35, older copies cannot be hit in this step either
 		for s := range g.resumeCache.setsWithKey(key) {
 			g.resumeCache.sets[s].step = g.step
 		}
 	}
+
 	row.lastCachedPos = max(row.lastCachedPos, (i+1)*spec.blockSize)
 	return set
 }
@@ -161,12 +170,15 @@ func (g *Groups) cacheEntry(specIndex int, t *Table, i int) (set int32) {
 	spec := &g.specs[specIndex]
 	row := &t.rows[specIndex]
 	set = g.addSet(specIndex, t, i)
+
 	first := set << g.resumeCache.groupBits
 	row.cachedEntries = append(row.cachedEntries, i)
 	for group := range int32(spec.numGroups) {
 		row.copyNumbers = append(row.copyNumbers, first+group)
 	}
-	// Keep cached and copies in ascending order. A decode state is cached late, and can lie before a periodic one.
+
+	// Keep cachedEntries and copyNumbers in ascending order. A decode state is cached late, and can lie before a
+	// periodic one.
 	for pos := len(row.cachedEntries) - 1; pos > 0 && row.cachedEntries[pos-1] > i; pos-- {
 		row.cachedEntries[pos] = row.cachedEntries[pos-1]
 		row.cachedEntries[pos-1] = i
@@ -187,12 +199,13 @@ func (g *Groups) acquireCopy(c int32) {
 	*refs++
 }
 
-// releaseBefore frees the blocks of a row's entries before entry below. Cached ones become evictable, last block first.
+// releaseBefore frees the blocks of a row's entries before entry end. Cached ones become evictable, last block first.
 func (g *Groups) releaseBefore(spec *groupSpec, row *tableRow, end int) {
 	numDropped := row.dropBelow(end)
 	if numDropped == 0 {
 		return
 	}
+
 	numCached := 0
 	for numCached < len(row.cachedEntries) && row.cachedEntries[numCached] < end {
 		numCached++
@@ -201,6 +214,7 @@ func (g *Groups) releaseBefore(spec *groupSpec, row *tableRow, end int) {
 	if numCached == 0 {
 		return
 	}
+
 	row.keepStorage()
 	g.releaseCopies(row.copyNumbers[:numCached*spec.numGroups], spec.numGroups)
 	row.cachedEntries = row.cachedEntries[numCached:]

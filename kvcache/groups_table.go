@@ -5,31 +5,31 @@ import "slices"
 // Table holds the blocks of one request in all groups. Its storage can be reused through [Groups.Open].
 type Table struct {
 	hashes          []uint64
-	numPublicHashes int        // leading hashes that routers and cache tiers may learn of
-	prefixHashes    []uint64   // at i, the hash of hashes[:i+1]; filled on demand
-	promptTokens    int        // tokens
+	numPublicHashes int      // leading hashes that routers and cache tiers may learn of
+	prefixHashes    []uint64 // at i, the hash of hashes[:i+1]; filled on demand
+	promptTokens    int
 	junction        int        // where the hit in full attention ended, if windows or states cut it shorter; otherwise 0
 	sharesOutput    bool       // others may look up what it generates
 	holdsBlocks     bool       // it has taken its hit, and is not released yet
 	rows            []tableRow // by spec
 }
 
-// tableRow is a request's block table in the groups of one spec. Entry i stands for the tokens of block i. A full group has
-// a block for every entry, held through lease. A window or state has blocks only for the entries in held; the others
-// are gaps, which vLLM fills with its null block.
+// tableRow is a request's block table in the groups of one spec. Entry i stands for the tokens of block i. A full group
+// has a block for every entry, held through lease. A window or state has blocks only for the entries in heldRanges; the
+// others are gaps, which vLLM fills with its null block.
 type tableRow struct {
-	numEntries     int   // entries, including gaps
-	nextToRegister int   // entries that Register has already cached or skipped
+	numEntries     int   // including gaps
+	nextToRegister int   // Register has already cached or skipped the entries before this one
 	lease          Lease // the blocks held in a full-attention group
 
 	heldRanges    []entryRange // ascending
 	cachedEntries []int        // the held entries that are in the cache, ascending
-	copyNumbers   []int32      // for each cached entry, the number of its copy in each group of the spec
-	// cached and copies are cut at the front as a window slides. These two keep the whole arrays for reuse.
+	copyNumbers   []int32      // for each cached entry, its copy in each group of the spec
+	// cachedEntries and copyNumbers are cut at the front as a window slides. These two keep the whole arrays for reuse.
 	cachedStorage []int
 	copiesStorage []int32
 
-	hasDraftBlocks        bool // it has its draft blocks
+	hasDraftBlocks        bool
 	keepsDecodeState      bool // its first entry is a state saved in decode, which stays until a later one replaces it
 	checkpointPos         int  // position of the last chunk's checkpoint, or 0
 	hitPos, lastCachedPos int  // positions of the state that it hit and of the deepest that it registered
@@ -39,12 +39,14 @@ type tableRow struct {
 type entryRange struct{ lo, hi int }
 
 // Open prepares t, which holds nothing, for a request. With caching, hashes must cover all tokens that the request can
-// reach. public, prompt and grows are as in [Table].
+// reach. public counts the leading hashes that routers and cache tiers may learn of, and prompt the tokens of the
+// prompt. grows means that others may look up what the request generates.
 func (g *Groups) Open(t *Table, hashes []uint64, public, prompt int, grows bool) {
 	*t = Table{hashes: hashes, numPublicHashes: public, prefixHashes: t.prefixHashes[:0], promptTokens: prompt, sharesOutput: grows, rows: t.rows}
 	if t.rows == nil {
 		t.rows = make([]tableRow, len(g.specs))
 	}
+
 	for i := range t.rows {
 		t.rows[i].lease = Lease{Grows: grows}
 		if g.specs[i].isFullAttention && g.pool.caching {
@@ -72,6 +74,7 @@ func (g *Groups) groupHashes(t *Table, specIndex int) []uint64 {
 	case isFirst && blockSize == g.WordSize:
 		return t.hashes
 	}
+
 	n := len(t.hashes) * g.WordSize / blockSize
 	result := make([]uint64, n, n+len(public))
 	copy(result[n:cap(result)], public)
@@ -79,6 +82,8 @@ func (g *Groups) groupHashes(t *Table, specIndex int) []uint64 {
 		copy(result, t.hashes)
 		return result
 	}
+
+	// A block's hash is that of the prefix that ends with the block, plus the salt.
 	t.hashPrefixes(len(t.hashes))
 	spec := &g.specs[specIndex]
 	prefixHashes := t.prefixHashes
@@ -88,7 +93,8 @@ func (g *Groups) groupHashes(t *Table, specIndex int) []uint64 {
 	return result
 }
 
-// entryKey identifies entry i of a spec by the prefix that ends with it. A key is odd, so even values can serve as markers.
+// entryKey identifies entry i of a spec by the prefix that ends with it. A key is odd, so even values can serve as
+// markers.
 func (spec *groupSpec) entryKey(t *Table, i int) uint64 {
 	n := (i + 1) * spec.hashesPerBlock
 	if n > len(t.prefixHashes) {
@@ -112,6 +118,7 @@ func (t *Table) hashPrefixes(n int) {
 	if numFilled > 0 {
 		h = t.prefixHashes[numFilled-1]
 	}
+
 	t.prefixHashes = slices.Grow(t.prefixHashes, n-numFilled)[:n]
 	keys := t.prefixHashes[numFilled:]
 	for i, blockHash := range t.hashes[numFilled:n] {
@@ -173,7 +180,7 @@ func (r *tableRow) dropBelow(i int) (n int) {
 	return n
 }
 
-// dropFrom removes the entries from i on, all of which are in the last span.
+// dropFrom removes the entries from i on, all of which are in the last range.
 func (r *tableRow) dropFrom(i int) {
 	last := len(r.heldRanges) - 1
 	r.heldRanges[last].hi = i
@@ -195,7 +202,7 @@ func (g *Groups) Held(t *Table) (n int) {
 }
 
 // Spare returns the most blocks that a decoding request can give back, net, in later passes. It keeps at least one
-// state in each state group. A window keeps its reach, the lag tokens that are in flight, and the new token.
+// state in each state group. A window keeps its lookback, the lag tokens that are in flight, and the new token.
 func (g *Groups) Spare(t *Table, lag int) (n int) {
 	for i := range g.specs {
 		switch spec := &g.specs[i]; {

@@ -2,7 +2,7 @@ package kvcache
 
 // Routers and cache tiers know nothing of KV cache groups. So they are told of the blocks of one group only, the
 // watched one: the first of full attention, or else the first of all. A group's block may span several of the request's
-// hashes (its stride), so reports are converted to ranges of those hashes. They cover only the public hashes: those of
+// hashes, so reports are converted to ranges of those hashes. They cover only the public hashes: those of
 // the prompt, and of an output that others may look up.
 
 // groupWatcher is the state of a [Groups] that reports its blocks.
@@ -32,9 +32,10 @@ func (g *Groups) Watch(evicted func(hashes []uint64, lo, hi int32, step int)) {
 		g.pool.Watch(evicted) // the pool then evicts step by step
 		return
 	}
+
 	hashesPerBlock := int32(g.specs[g.firstFullSpec].hashesPerBlock)
 	g.pool.Watch(func(groupHashes []uint64, lo, hi int32, step int) {
-		hashes := groupHashes[len(groupHashes):cap(groupHashes)] // groupHashes has put the public hashes in the spare capacity
+		hashes := groupHashes[len(groupHashes):cap(groupHashes)] // Groups.groupHashes has put the public hashes in the spare capacity
 		lo = lo * hashesPerBlock
 		hi = min(hi*hashesPerBlock, int32(len(hashes)))
 		if lo < hi {
@@ -88,6 +89,7 @@ func (g *Groups) noteDropped(c int32) {
 	if int(set) >= len(w.blocksBySet) || c != set<<g.resumeCache.groupBits {
 		return
 	}
+
 	if b := w.blocksBySet[set]; b.hashes != nil && g.resumeCache.oldestCopy(g.resumeCache.sets[set].key, 0) == noIndex {
 		w.onEvict(b.hashes, b.lo, b.hi, g.pool.step)
 	}

@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// hostCache is one instance's host memory, an LRU cache of blocks. Its content is the directory's entries of that instance
-// that have instanceState.onHost set. Exactly those are in recent, and used counts their blocks and states.
+// hostCache is one instance's host memory, an LRU cache of blocks. Its content is the directory's entries of that
+// instance that have onHost set. Exactly those are in lru, and usedBlocks counts their blocks and states.
 type hostCache struct {
 	lru        lruList
 	usedBlocks int64 // a store can hold more blocks of one token than 32 bits count
@@ -26,6 +26,7 @@ func (d *Directory) Keep(instance int32, hashes []uint64, from, to int32, atMs f
 	if host.maxBlocks == 0 {
 		return
 	}
+
 	for to > from {
 		nodes := d.coverRange(hashes, from, to, false) // look again each time, since eviction may split nodes
 		n := nodes[len(nodes)-1]
@@ -41,6 +42,8 @@ func (d *Directory) Offer(instance int32, hashes []uint64, n int32, atMs float64
 	if host.maxBlocks == 0 {
 		return
 	}
+
+	// Touch the existing host copies first, so that the new copies evict other blocks before these.
 	var missing [][2]int32
 	for _, node := range slices.Backward(d.coverRange(hashes, 0, n, false)) {
 		switch e := d.findEntry(node, instance); {
@@ -51,17 +54,20 @@ func (d *Directory) Offer(instance int32, hashes []uint64, n int32, atMs float64
 			missing = append(missing, [2]int32{d.nodes[node].lo, d.nodes[node].hi})
 		}
 	}
+
 	for _, run := range missing {
 		d.Keep(instance, hashes, run[0], run[1], atMs)
 		copied(run[0], run[1])
 	}
-	if missing != nil { // restore the order, in which the end of a prefix is evicted first
+
+	// Restore the LRU order, in which the end of a prefix is evicted first.
+	if missing != nil {
 		d.touchPrefix(instance, hashes, n)
 	}
 }
 
-// copyToHost copies the blocks of node n, on which the instance has an entry, to its host memory. It returns the node that
-// has the copy, or none. If only the first blocks fit, they are split off as that node, and n keeps the rest.
+// copyToHost copies the blocks of node n, on which the instance has an entry, to its host memory. It returns the node
+// that has the copy, or noIndex. If only the first blocks fit, they are split off as that node, and n keeps the rest.
 func (d *Directory) copyToHost(instance, n int32, atMs float64) (copiedNode int32) {
 	host := &d.hosts[instance]
 	e := d.findEntry(n, instance)
@@ -69,6 +75,7 @@ func (d *Directory) copyToHost(instance, n int32, atMs float64) (copiedNode int3
 		d.touchEntry(host, e)
 		return n
 	}
+
 	blocks := int64(d.nodes[n].len())
 	if excess := host.usedBlocks + blocks - host.maxBlocks; excess > 0 {
 		d.evictFromHost(instance, int32(excess), atMs)
@@ -77,10 +84,13 @@ func (d *Directory) copyToHost(instance, n int32, atMs float64) (copiedNode int3
 	if room == 0 {
 		return noIndex
 	}
-	if room < blocks { // keep the first blocks, since LRU would evict the run's own end first
+
+	// Keep the first blocks, since LRU would evict the run's own end first.
+	if room < blocks {
 		n = d.splitNode(n, d.nodes[n].lo+int32(room))
 		e = d.findEntry(n, instance)
 	}
+
 	d.entries[e].data.onHost = true
 	host.usedBlocks += min(room, blocks)
 	d.pushNewest(&host.lru, e)
@@ -94,7 +104,8 @@ func (d *Directory) Put(instance int32, hashes []uint64, from, to int32, atMs fl
 		nodes := d.coverRange(hashes, from, to, true)
 		n := nodes[len(nodes)-1]
 		to = d.nodes[n].lo
-		before := *d.ensureEntry(n, instance) // the state before the copy
+
+		before := *d.ensureEntry(n, instance)
 		copiedNode := d.copyToHost(instance, n, atMs)
 		if copiedNode != noIndex && !before.onHost {
 			added += d.nodes[copiedNode].len()
@@ -102,13 +113,16 @@ func (d *Directory) Put(instance int32, hashes []uint64, from, to int32, atMs fl
 				again += d.nodes[copiedNode].len()
 			}
 		}
+
 		if copiedNode != noIndex && !before.onDevice {
 			state := d.ensureEntry(copiedNode, instance)
 			state.publishedMs = atMs
 			state.withdrawnMs = math.Inf(1)
 			d.notify(Change{AtMs: atMs, Instance: instance, Words: hashes, Lo: to, Hi: d.nodes[copiedNode].hi, Publish: true})
 		}
-		if copiedNode != n && !before.onDevice && !d.isVisible(&before, atMs) { // the part that did not fit needs no entry
+
+		// The part that did not fit needs no entry.
+		if copiedNode != n && !before.onDevice && !d.isVisible(&before, atMs) {
 			d.dropEntry(n, d.findEntry(n, instance))
 		}
 	}
@@ -121,6 +135,7 @@ func (d *Directory) touchPrefix(instance int32, hashes []uint64, n int32) {
 	if host.usedBlocks == 0 {
 		return
 	}
+
 	nodes := d.coverRange(hashes, 0, n, false)
 	for i := len(nodes) - 1; i >= 0; i-- {
 		if e := d.findEntry(nodes[i], instance); e != noIndex && d.entries[e].data.onHost {
@@ -147,6 +162,7 @@ func (d *Directory) evictFromHost(instance, n int32, atMs float64) {
 			if maxEvicted := max(1, n-stateBlocks); d.nodes[nd].len() > maxEvicted {
 				d.splitNode(nd, d.nodes[nd].hi-maxEvicted) // evict only the end of the run, which stays node nd with entry e
 			}
+
 			n -= d.nodes[nd].len() + stateBlocks
 			host.usedBlocks -= int64(d.nodes[nd].len() + stateBlocks)
 			d.removeFromLRU(&host.lru, e)

@@ -9,8 +9,8 @@ import (
 // Pool is a fixed number of KV blocks, like vLLM's BlockPool. Each is free, active (referenced) or
 // evictable (unreferenced but still cached). Exported names call an evictable block idle.
 //
-// Cached content lies in a prefix [prefixTree]. A node is a run of blocks, and each of its entries is one physical copy of
-// that run.
+// Cached content lies in a prefix [prefixTree]. A node is a run of blocks, and each of its entries is one physical copy
+// of that run.
 //
 // Eviction is lazy: allocation raises the active count at once, and the displaced runs are dropped at the next lookup.
 // Callers cannot observe the delay.
@@ -19,7 +19,7 @@ type Pool struct {
 	active      int32
 	evictable   int32
 	caching     bool
-	lastLeaseID uint32 // last lease id
+	lastLeaseID uint32
 
 	prefixTree[blockCopy]
 	evictionQueue lruList // unreferenced copies, in eviction order
@@ -43,7 +43,7 @@ type allocation struct {
 type blockCopy struct {
 	refs      int32
 	lease     uint32 // the lease that computed it
-	numBlocks int32  // block count, if the copy has no node
+	numBlocks int32  // set only if the copy has no node
 }
 
 // NewPool returns an empty pool of the given number of blocks. Without caching every lookup misses.
@@ -121,10 +121,12 @@ func (p *Pool) Match(hashes []uint64, limit int32) Hit {
 	if !p.caching {
 		return hit
 	}
+
 	p.evictDeferred()
 	if matched := int32(len(hashes)); limit > matched {
 		limit = matched
 	}
+
 	growing := false
 	for hit.Blocks < limit {
 		growing = growing || p.nodes[hit.node].numGrowingLeases > 0
@@ -132,6 +134,7 @@ func (p *Pool) Match(hashes []uint64, limit int32) Hit {
 		if child == 0 {
 			break
 		}
+
 		nd := &p.nodes[child]
 		matched := commonPrefixLen(nd.hashes[nd.lo:nd.hi], hashes[nd.lo:limit])
 		if p.entries[nd.firstEntry].data.refs == 0 { // the hit uses the oldest copy, which is evictable
@@ -143,6 +146,7 @@ func (p *Pool) Match(hashes []uint64, limit int32) Hit {
 			break
 		}
 	}
+
 	hit.Growing = growing && hit.Blocks < limit
 	return hit
 }
@@ -153,9 +157,12 @@ func (p *Pool) Take(l *Lease, h Hit, newBlocks int32) {
 	if h.Idle+newBlocks > p.Available() {
 		panic("kvcache: not enough available blocks")
 	}
-	if h.Blocks < p.nodes[h.node].hi { // the hit ends inside a node, and a lease can refer only to whole nodes
+
+	// A lease can refer only to whole nodes, so split the node inside which the hit ends.
+	if h.Blocks < p.nodes[h.node].hi {
 		h.node = p.splitNode(h.node, h.Blocks)
 	}
+
 	// Take a reference to the oldest copy of each node up to the root, and join the nodes that no longer differ.
 	for n, child := h.node, rootNode; n != rootNode; n = p.nodes[n].parent {
 		c := p.nodes[n].firstEntry
@@ -170,6 +177,7 @@ func (p *Pool) Take(l *Lease, h Hit, newBlocks int32) {
 		}
 		child = n
 	}
+
 	p.lastLeaseID++
 	l.id = p.lastLeaseID
 	l.tip = h.node
@@ -214,6 +222,7 @@ func (p *Pool) Register(l *Lease, upTo int32) {
 	if !p.caching || upTo <= l.registeredBlocks {
 		return
 	}
+
 	p.evictDeferred()
 	tip := l.tip
 	for b := l.registeredBlocks; b < upTo; b = p.nodes[tip].hi {
@@ -234,6 +243,7 @@ func (p *Pool) Register(l *Lease, upTo int32) {
 			p.addEntry(tip, blockCopy{refs: 1, lease: l.id})
 		}
 	}
+
 	if tip != l.tip {
 		p.unmarkGrowing(l, l.tip)
 		p.markGrowing(l, tip)
@@ -249,13 +259,18 @@ func (p *Pool) Release(l *Lease, held, full int32) {
 		p.active -= held
 		return
 	}
+
 	p.evictDeferred()
 	full = max(full, l.registeredBlocks)
 	p.active -= held - full // blocks that are not full are free at once
+
+	// Full blocks that are not registered wait for eviction as a copy without a node.
 	if n := full - l.registeredBlocks; n > 0 {
 		p.activate(-n)
 		p.pushNewest(&p.evictionQueue, p.newEntry(noIndex, blockCopy{numBlocks: n}))
 	}
+
+	// Walking from the tip to the root queues the last blocks for eviction first.
 	p.unmarkGrowing(l, l.tip)
 	for n := l.tip; n != rootNode; n = p.nodes[n].parent {
 		c := p.copyHeldBy(n, l.id)
@@ -265,6 +280,7 @@ func (p *Pool) Release(l *Lease, held, full int32) {
 			p.pushNewest(&p.evictionQueue, c)
 		}
 	}
+
 	l.tip = rootNode
 	l.registeredBlocks = 0
 }
@@ -294,6 +310,7 @@ func (p *Pool) evictDeferred() {
 		n++
 	}
 	p.step = step
+
 	p.allocations = slices.Delete(p.allocations, 0, n)
 	if len(p.allocations) == 0 {
 		p.shrinkTo(p.size - p.active)
@@ -315,6 +332,7 @@ func (p *Pool) evict(n int32) {
 		p.evictResume(oldest, n)
 		return
 	}
+
 	if nd == noIndex { // blocks of unknown content
 		data := &p.entries[oldest].data
 		n = min(n, data.numBlocks)
@@ -326,6 +344,7 @@ func (p *Pool) evict(n int32) {
 		}
 		return
 	}
+
 	node := &p.nodes[nd]
 	n = min(n, node.len())
 	p.evictable -= n
@@ -358,8 +377,8 @@ func (p *Pool) notifyEviction(n *node, lo, hi int32) {
 	}
 }
 
-// splitNode splits node n at block m, and returns the new node for the blocks before m. An evictable copy of those is queued
-// right after the rest, so that the end of a run is evicted before its beginning.
+// splitNode splits node n at block m, and returns the new node for the blocks before m. An evictable copy of those is
+// queued right after the rest, so that the end of a run is evicted before its beginning.
 func (p *Pool) splitNode(n, m int32) int32 {
 	return p.split(n, m, func(high, low int32) {
 		if p.entries[high].data.refs == 0 {

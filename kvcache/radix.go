@@ -7,9 +7,9 @@ import "github.com/reprise-sim/reprise/token"
 // sizes are in tokens. The cost of an operation depends on the number of nodes and content runs,
 // not on the page size.
 //
-// free, evictable, locked and the claims' private pages always add up to size. A node is locked while the path of some
-// claim includes it, and only unlocked leaves are evicted. Of the two parts of a split node, the upper one has the
-// earlier tokens and is nearer to the root.
+// The free, evictable and locked tokens and the claims' private pages always add up to size. A node is locked while the
+// path of some claim includes it, and only unlocked leaves are evicted. Of the two parts of a split node, the upper one
+// has the earlier tokens and is nearer to the root.
 type Radix struct {
 	RadixRules
 	pageSize, size                            int
@@ -24,7 +24,7 @@ type Radix struct {
 	onEvict    func(c *Content, from, to int)
 
 	sidePool   *Side // nil for a model with full attention only
-	hasWindows bool  // side holds sliding windows, not Mamba states
+	hasWindows bool  // sidePool holds sliding windows, not Mamba states
 }
 
 // RadixRules configures a tree. The zero value is SGLang's UnifiedRadixCache with LRU eviction;
@@ -139,6 +139,7 @@ func (t *Radix) descend(node *Prefix, c *Content, limit int) (*Prefix, int) {
 		if next == nil {
 			return node, end
 		}
+
 		entersLongChain := next.chain != node.chain && next.chain.tail != next
 		if end == next.to && entersLongChain {
 			next, end = t.followChain(next, c, limit)
@@ -164,8 +165,8 @@ func (t *Radix) Match(c *Content, limit int) *Prefix {
 	return t.touchMatch(n)
 }
 
-// touchMatch marks the path to n as used, and returns n. In a hybrid model it first backs up to the last node at which a
-// request can resume, and returns that node.
+// touchMatch marks the path to n as used, and returns n. In a hybrid model it first backs up to the last node at which
+// a request can resume, and returns that node.
 func (t *Radix) touchMatch(n *Prefix) *Prefix {
 	if t.sidePool != nil {
 		n, _ = t.resumePoint(n, n.to)
@@ -227,6 +228,7 @@ func (t *Radix) Grow(c *Claim, tokens int) {
 	if t.hasWindows {
 		t.sidePool.free -= t.missingWindows(c, tokens)
 	}
+
 	c.heldTokens += n
 	t.freeTokens -= n
 	if t.freeTokens < 0 || t.hasWindows && t.sidePool.free < 0 {
@@ -242,6 +244,7 @@ func (t *Radix) Allocate(c *Claim, tokens int) bool {
 	if missing > t.Available() || lacksWindows {
 		return false
 	}
+
 	t.makePageRoom(missing)
 	if t.hasWindows {
 		t.makeSideRoom(t.missingWindows(c, tokens))
@@ -257,6 +260,7 @@ func (t *Radix) Shrink(c *Claim) {
 		c.side.numStates = 0
 		c.side.retiredTokens = 0
 	}
+
 	t.freeTokens += c.heldTokens - c.Shared()
 	c.heldTokens = c.Shared()
 }
@@ -269,6 +273,7 @@ func (t *Radix) Release(c *Claim) {
 		t.lockSideData(c, &t.root)
 		c.side = sideClaim{}
 	}
+
 	c.tip = nil
 	c.heldTokens = 0
 	c.insertedTokens = 0
@@ -284,10 +289,12 @@ func (t *Radix) Insert(c *Claim, tokens int) (from int) {
 	if t.sidePool == nil {
 		return t.insertPages(c, tokens)
 	}
+
 	shared := c.Shared()
 	owned := t.sidePool.Owned(c)
 	from = t.insertPages(c, tokens)
 	t.insertSideData(c, shared, from)
+
 	// Free what c has ceased to own. The nodes that took a part of it over have already been charged for that part.
 	t.sidePool.free += owned - t.sidePool.Owned(c)
 	return from
@@ -302,8 +309,11 @@ func (t *Radix) insertPages(c *Claim, tokens int) (from int) {
 	if needsSplit {
 		matched = t.split(matched, from)
 	}
-	t.freeTokens += from - c.tip.to // the claim's own copies of what the tree has
+
+	// The claim's private copies of the pages that the tree already has become free.
+	t.freeTokens += from - c.tip.to
 	t.lockPath(c, matched)
+
 	switch {
 	case from >= end: // nothing is new
 	case t.Extends && c.Alone(): // lengthen the leaf in place, unlocked meanwhile to keep the counts right
@@ -315,6 +325,7 @@ func (t *Radix) insertPages(c *Claim, tokens int) (from int) {
 	default:
 		t.lockPath(c, t.addLeaf(matched, c, end))
 	}
+
 	if needsSplit && t.QuietSplit { // the upper part of the split node keeps its time
 		t.touchPath(matched.parent)
 		if c.tip != matched {
@@ -323,6 +334,7 @@ func (t *Radix) insertPages(c *Claim, tokens int) (from int) {
 	} else {
 		t.touchPath(c.tip)
 	}
+
 	c.countInsert()
 	return from
 }
@@ -348,18 +360,20 @@ func (t *Radix) Favor(c *Claim, tokens int) {
 	if end == 0 || end >= n.to {
 		return
 	}
+
 	for n.from >= end {
 		n = n.parent
 	}
 	if end < n.to {
 		n = t.split(n, end)
 	}
+
 	n.priority = max(n.priority, c.Priority+1)
 	t.touchPath(n)
 }
 
-// matchChild returns the child of at that continues c, and the page-aligned end of the match, at most
-// limit. If no child matches, it returns nil and the end of at.
+// matchChild returns the child of parent that continues c, and the page-aligned end of the match, at most limit. If no
+// child matches, it returns nil and the end of parent.
 func (t *Radix) matchChild(parent *Prefix, c *Content, limit int) (next *Prefix, end int) {
 	if parent.numChildren > 0 && parent.to+t.pageSize <= limit {
 		next = t.children[t.childKey(parent, c)]
@@ -395,10 +409,12 @@ func (t *Radix) split(n *Prefix, position int) *Prefix {
 	upper.numClaims = 0
 	upper.pathHits = 0
 	upper.heapPos = 0
+
 	n.parent = upper
 	n.from = position
 	n.key = t.childKey(upper, n.content)
 	t.children[n.key] = n
+
 	if !t.QuietSplit {
 		upper.lastUse = t.clock
 		n.lastUse = t.clock
@@ -418,6 +434,7 @@ func (t *Radix) addNode(node Prefix) *Prefix {
 	} else {
 		t.freeNodes = n.parent
 	}
+
 	t.clock++
 	*n = node
 	n.salt = uint64(t.clock)

@@ -2,9 +2,9 @@ package kvcache
 
 import "slices"
 
-// nodeChain is a downward path in a [Radix]: each of its nodes is a child of the one before. Every node lies on exactly one
-// chain. A long session adds a node with each turn, and all of them lengthen the same chain. So finding or locking its
-// prefix takes one step per chain instead of one per node.
+// nodeChain is a downward path in a [Radix]: each of its nodes is a child of the one before. Every node lies on exactly
+// one chain. A long session adds a node with each turn, and all of them lengthen the same chain. So finding or locking
+// its prefix takes one step per chain instead of one per node.
 type nodeChain struct {
 	parent *Prefix // parent of its first node
 	tail   *Prefix
@@ -30,6 +30,7 @@ func (c *nodeChain) addLock(position, delta int) {
 	for i > 0 && c.locks[i-1].position >= position {
 		i--
 	}
+
 	switch {
 	case i == len(c.locks) || c.locks[i].position != position:
 		c.locks = slices.Insert(c.locks, i, lockEnd{position, delta})
@@ -45,8 +46,10 @@ func (t *Radix) addLock(n *Prefix, delta int) {
 	if n == nil || n == &t.root {
 		return
 	}
+
 	n.numClaims += int32(delta)
 	t.leaves.update(n)
+
 	for {
 		chain := n.chain
 		oldEnd := chain.lockedTo()
@@ -55,6 +58,7 @@ func (t *Radix) addLock(n *Prefix, delta int) {
 		newEnd := chain.lockedTo()
 		t.lockedTokens += newEnd - oldEnd
 		t.evictableTokens -= newEnd - oldEnd
+
 		// A chain with any lock holds one lock on the path above it. A chain is unlocked if lockedTo is its start. So
 		// go up only if the chain has just got its first lock or lost its last.
 		if (oldEnd == start) == (newEnd == start) || chain.parent == &t.root {
@@ -84,7 +88,7 @@ const maxDisplaced = 4
 func (t *Radix) joinChain(leaf *Prefix) {
 	parent := leaf.parent
 	chain := leaf.parent.chain
-	canJoin := chain != nil && chain.lockedTo() <= parent.to // chain is nil if the parent is the root
+	canJoin := chain != nil && chain.lockedTo() <= parent.to // the root has no chain
 	if canJoin {
 		n := chain.tail
 		for i := 0; i < maxDisplaced && n != parent; i++ {
@@ -96,6 +100,7 @@ func (t *Radix) joinChain(leaf *Prefix) {
 		t.newChain(parent, leaf)
 		return
 	}
+
 	if chain.tail != parent {
 		t.newChain(parent, chain.tail)
 	}
@@ -103,7 +108,7 @@ func (t *Radix) joinChain(leaf *Prefix) {
 	chain.tail = leaf
 }
 
-// newChain makes a new chain of the nodes between above and tail, which are unlocked.
+// newChain makes a new chain of the nodes between parent and tail, which are unlocked.
 func (t *Radix) newChain(parent, tail *Prefix) {
 	var chain *nodeChain
 	if n := len(t.freeChains); n > 0 {
@@ -112,6 +117,7 @@ func (t *Radix) newChain(parent, tail *Prefix) {
 	} else {
 		chain = new(nodeChain)
 	}
+
 	chain.parent = parent
 	chain.tail = tail
 	for n := tail; n != parent; n = n.parent {
@@ -137,6 +143,7 @@ func (t *Radix) followChain(n *Prefix, c *Content, limit int) (last *Prefix, end
 	if end-n.to <= last.to-end {
 		return n, n.to
 	}
+
 	for last.from >= end {
 		last = last.parent
 	}

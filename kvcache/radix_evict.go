@@ -11,10 +11,10 @@ const (
 	ByPriority          // lowest priority; a node has the highest priority inserted through it
 )
 
-// accessStats decides a node's place in the eviction order, which matters only once the node is a leaf. So a use of a whole
-// path is noted only at the path's last node. When a leaf is evicted, its parent inherits those notes.
+// accessStats decides a node's place in the eviction order, which matters only once the node is a leaf. So a use of a
+// whole path is noted only at the path's last node. When a leaf is evicted, its parent inherits those notes.
 type accessStats struct {
-	lastUse, hits                   int // last use and hit count of this node; used is on the tree's clock
+	lastUse, hits                   int // of this node alone; lastUse is on the tree's clock
 	pathLastUse, pathHits, priority int // these cover this node and its ancestors
 }
 
@@ -70,6 +70,7 @@ func (t *Radix) evict(n *Prefix, from int) {
 	if t.sidePool != nil {
 		t.sidePool.freeData(n)
 	}
+
 	t.freeTokens += n.to - from
 	t.evictableTokens -= n.to - from
 	n.to = from
@@ -83,11 +84,13 @@ func (t *Radix) removeLeaf(n *Prefix) {
 	t.leaves.set(victim{heapPos: &n.heapPos}, false) // takes the leaf out of the heap
 	t.leaveChain(n)
 	n.parent.inherit(&n.accessStats)
+
 	delete(t.children, n.key)
 	n.parent.numChildren--
 	if n.parent != &t.root {
 		t.leaves.update(n.parent)
 	}
+
 	*n = Prefix{parent: t.freeNodes}
 	t.freeNodes = n
 }

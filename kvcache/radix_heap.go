@@ -25,6 +25,7 @@ func (h *victimHeap) set(v victim, belongs bool) {
 	case !belongs && i < 0:
 		return
 	case !belongs:
+		// The last item fills the gap that v leaves.
 		last := len(*h) - 1
 		*v.heapPos = 0
 		v = (*h)[last]
@@ -42,6 +43,8 @@ func (h victimHeap) sift(i int, v victim) {
 		h[i] = v
 		*v.heapPos = int32(i + 1)
 	}
+
+	// Sift down, then up. At most one of the two loops moves the gap.
 	for c := 2*i + 1; c < len(h); c = 2*i + 1 {
 		if c+1 < len(h) && h[c+1].before(&h[c]) {
 			c++
@@ -52,6 +55,7 @@ func (h victimHeap) sift(i int, v victim) {
 		put(i, h[c])
 		i = c
 	}
+
 	for ; i > 0 && v.before(&h[(i-1)/2]); i = (i - 1) / 2 {
 		put(i, h[(i-1)/2])
 	}

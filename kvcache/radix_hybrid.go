@@ -1,6 +1,6 @@
 package kvcache
 
-// In a hybrid model, a node has a share of the [Side] pool beside its pages: the sliding-window KV of its tokens, or
+// In a hybrid model, a node has side data in the [Side] pool beside its pages: the sliding-window KV of its tokens, or
 // the Mamba state at its end. A claim owns its windows and states privately until an insert hands them to the nodes. To
 // retire windows is to free those that have slid out of a request's reach.
 
@@ -43,9 +43,9 @@ func (t *Radix) HoldStates(c *Claim, n int) bool {
 	return true
 }
 
-// insertSideData gives the nodes of an insert their shares of the [Side] pool. The insert has extended the path of c
+// insertSideData gives the nodes of an insert their data in the [Side] pool. The insert has extended the path of c
 // beyond position shared, and its first new page is at firstNew. With windows, each node takes over the claim's window
-// tokens. With states, the last node takes one of the claim's states. A node that has its share (side.held) keeps it.
+// tokens. With states, the last node takes one of the claim's states. A node that already has its side data keeps it.
 func (t *Radix) insertSideData(c *Claim, shared, firstNew int) {
 	switch tip := c.tip; {
 	case t.hasWindows:
@@ -55,6 +55,7 @@ func (t *Radix) insertSideData(c *Claim, shared, firstNew int) {
 		t.sidePool.allocateData(tip, t.clock)
 		t.dropEarlierStates(tip)
 	}
+
 	t.touchSideData(c.tip)
 	t.lockSideData(c, c.tip)
 }
@@ -76,7 +77,8 @@ func (t *Radix) insertWindows(c *Claim, shared, firstNew int) {
 		}
 		t.sidePool.allocateData(n, now)
 	}
-	if lastWindowStart := c.tip.to - t.Up(t.sidePool.windowTokens); lastWindowStart > max(from, firstNew) { // where the last window begins
+
+	if lastWindowStart := c.tip.to - t.Up(t.sidePool.windowTokens); lastWindowStart > max(from, firstNew) {
 		t.split(c.tip, lastWindowStart).hits--
 	}
 }

@@ -1,8 +1,8 @@
 package kvcache
 
 // Side is the second pool of a hybrid model's [Radix]: it holds the tokens of the sliding-window layers, or recurrent
-// states (SGLang 1.0 SWAComponent and MambaComponent). A node's part of this pool is its share, which has its own locks
-// and LRU order. A node can lose its share and keep its pages, but a request can then not resume there.
+// states (SGLang 1.0 SWAComponent and MambaComponent). A node's part of this pool is its side data, which has its own
+// locks and LRU order. A node can lose its side data and keep its pages, but a request can then not resume there.
 type Side struct {
 	windowTokens          int // tokens that a resumed sequence needs before it; 0: the pool holds states
 	size, free, evictable int // window tokens, or states
@@ -18,7 +18,7 @@ type sideData struct {
 
 // sideClaim is what a [Claim] has in the [Side] pool.
 type sideClaim struct {
-	// The claim locks the shares of anchor and of those ancestors that end after position lockedFrom.
+	// The claim locks the side data of anchor and of those ancestors that end after position lockedFrom.
 	anchor        *Prefix
 	lockedFrom    int
 	retiredTokens int // leading tokens whose windows the claim has freed or never had
@@ -45,7 +45,7 @@ func (s *Side) Owned(c *Claim) int {
 	return max(0, c.heldTokens-max(c.Shared(), c.side.retiredTokens))
 }
 
-// dataSize returns the size of a node's share.
+// dataSize returns the size of a node's side data.
 func (s *Side) dataSize(n *Prefix) int {
 	if s.windowTokens == 0 {
 		return 1
@@ -80,7 +80,9 @@ func (t *Radix) resumePoint(n *Prefix, end int) (*Prefix, int) {
 		end = n.from
 		n = n.parent
 	}
-	// If a node within reach has lost its share, the point moves back to that node's start, and the search goes on.
+
+	// If a node within the lookback has lost its side data, the point moves back to that node's start, and the search
+	// goes on.
 	for node := n; node != &t.root && node.to > end-s.lookbackTokens(); node = node.parent {
 		if !node.side.isPresent {
 			n = node.parent
@@ -97,6 +99,7 @@ func (t *Radix) touchSideData(tip *Prefix) {
 	if s.windowTokens > 0 {
 		from = tip.to - s.windowTokens - t.pageSize
 	}
+
 	for n := tip; n != &t.root && n.to > from; n = n.parent {
 		n.side.lastUse = t.clock
 		s.unlockedNodes.update(n)
@@ -108,13 +111,16 @@ func (t *Radix) lockSideData(c *Claim, tip *Prefix) {
 	for n := c.side.anchor; n != nil && n.to > c.side.lockedFrom; n = n.parent {
 		t.sidePool.addLock(n, -1)
 	}
+
 	c.side.anchor = tip
 	c.side.lockedFrom = tip.to
 	for n := tip; n != &t.root && n.to > tip.to-t.sidePool.lookbackTokens(); n = n.parent {
 		t.sidePool.addLock(n, 1)
 		c.side.lockedFrom = n.from
 	}
-	if t.sidePool.windowTokens == 0 { // lock tip alone: if it is split later, the upper part has no state to unlock
+
+	// With states, lock tip alone: if tip is split later, the upper part has no state to unlock.
+	if t.sidePool.windowTokens == 0 {
 		c.side.lockedFrom = max(0, tip.to-1)
 	}
 }
@@ -123,14 +129,15 @@ func (s *Side) addLock(n *Prefix, delta int32) {
 	s.updateData(n, n.side.isPresent, n.side.locks+delta)
 }
 
-// allocateData hands a node its share. The room is taken from the free count, to which [Radix.Insert] returns the claim's own.
+// allocateData gives a node its side data. The room is taken from the free count, to which [Radix.Insert] returns what
+// the claim owned.
 func (s *Side) allocateData(n *Prefix, now int) {
 	n.side.lastUse = now
 	s.free -= s.dataSize(n)
 	s.updateData(n, true, n.side.locks)
 }
 
-// freeData frees the share of an unlocked node, if it has one.
+// freeData frees the side data of an unlocked node, if it has one.
 func (s *Side) freeData(n *Prefix) {
 	if n.side.isPresent {
 		s.free += s.dataSize(n)
@@ -138,7 +145,7 @@ func (s *Side) freeData(n *Prefix) {
 	}
 }
 
-// updateData sets the state of a node's share, and keeps the heap and the evictable count in step with it.
+// updateData sets the state of a node's side data, and keeps the heap and the evictable count in step with it.
 func (s *Side) updateData(n *Prefix, isPresent bool, locks int32) {
 	if n.side.heapPos > 0 {
 		s.evictable -= s.dataSize(n)
@@ -151,8 +158,8 @@ func (s *Side) updateData(n *Prefix, isPresent bool, locks int32) {
 	}
 }
 
-// splitData fixes the share of the new upper part of a split node, which begins as a copy of the lower part. Both parts
-// keep their windows, but a state lies at the node's end and so stays with the lower part.
+// splitData fixes the side data of the new upper part of a split node, which begins as a copy of the lower part. Both
+// parts keep their windows, but a state lies at the node's end and so stays with the lower part.
 func (s *Side) splitData(upper *Prefix) {
 	upper.side.heapPos = 0
 	if s.windowTokens == 0 {
@@ -161,7 +168,7 @@ func (s *Side) splitData(upper *Prefix) {
 	s.unlockedNodes.update(upper)
 }
 
-// makeSideRoom evicts the least recently used shares until n window tokens or states are free.
+// makeSideRoom evicts the least recently used side data until n window tokens or states are free.
 func (t *Radix) makeSideRoom(n int) bool {
 	s := t.sidePool
 	for s.free < n && s.evictable > 0 {
@@ -175,7 +182,7 @@ func (t *Radix) makeSideRoom(n int) bool {
 	return s.free >= n
 }
 
-// sideHeap is a heap of the nodes with an unlocked share. Nodes that were used together lie on one
+// sideHeap is a heap of the nodes with unlocked side data. Nodes that were used together lie on one
 // path, and the upper ones go first.
 type sideHeap struct{ victimHeap }
 

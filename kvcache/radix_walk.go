@@ -9,6 +9,8 @@ import (
 // (SGLang's dfs-weight policy). Subtrees with more tips come first, older ones on a tie, and a node's children come
 // before its own tips.
 func (t *Radix) HeaviestFirst(tips []*Prefix) []int {
+	// A node's weight is the number of tips in its subtree. Nodes have no list of their children, so collect the
+	// children that lead to a tip.
 	weight := map[*Prefix]int{}
 	children := map[*Prefix][]*Prefix{}
 	tipsByNode := map[*Prefix][]int{}
@@ -21,6 +23,7 @@ func (t *Radix) HeaviestFirst(tips []*Prefix) []int {
 			}
 		}
 	}
+
 	order := make([]int, 0, len(tips))
 	var walk func(n *Prefix)
 	walk = func(n *Prefix) {

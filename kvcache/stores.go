@@ -12,7 +12,7 @@ import (
 // An evicted block keeps its entry for a while, so that a store can count the blocks that are written to it again.
 type Stores struct {
 	dir          *Directory
-	listedBlocks int64 // blocks that have an entry, held or not
+	listedBlocks int64 // blocks that have an entry, stored or evicted
 	storedBlocks int64 // blocks in all stores
 }
 
@@ -29,7 +29,7 @@ func (s *Stores) Pack() {
 	s.dir.trimsHashes = false
 }
 
-// Enlarge makes a store hold at least so many blocks. It adds the stores up to that one.
+// Enlarge makes a store hold at least the given number of blocks. It adds the stores up to that one.
 func (s *Stores) Enlarge(store int32, blocks int64) {
 	s.dir.Grow(int(store)+1-len(s.dir.hosts), 0)
 	host := &s.dir.hosts[store]
@@ -49,6 +49,7 @@ func (s *Stores) Write(store int32, hashes []uint64, from, to int32) (added, aga
 	added, again = d.Put(store, hashes, from, to, 0)
 	s.storedBlocks += d.hosts[store].usedBlocks - before
 	s.listedBlocks += int64(added - again)
+
 	// Packed hashes cannot be trimmed. Point the path at these, so that the arrays of earlier turns can be collected.
 	if d.packed {
 		var stack [16]nodeRange
@@ -58,6 +59,7 @@ func (s *Stores) Write(store int32, hashes []uint64, from, to int32) (added, aga
 			}
 		}
 	}
+
 	s.forgetEvicted()
 	return added, again
 }
@@ -79,6 +81,7 @@ func (s *Stores) Fill(store int32, hashes []uint64, n int32) (added int32) {
 	if gapEnd > 0 {
 		gaps = append(gaps, [2]int32{0, gapEnd})
 	}
+
 	for _, gap := range gaps {
 		written, _ := s.Write(store, hashes, gap[0], gap[1])
 		added += written
@@ -86,7 +89,7 @@ func (s *Stores) Fill(store int32, hashes []uint64, n int32) (added int32) {
 	return added
 }
 
-// Evicted blocks are forgotten once they exceed evictedPerStored times the held blocks, plus minEvicted.
+// Evicted blocks are forgotten once they exceed evictedPerStored times the stored blocks, plus minEvicted.
 const (
 	evictedPerStored = 4
 	minEvicted       = 1 << 20
@@ -97,6 +100,7 @@ func (s *Stores) forgetEvicted() {
 	if s.listedBlocks-s.storedBlocks <= evictedPerStored*s.storedBlocks+minEvicted {
 		return
 	}
+
 	d := s.dir
 	d.forEachEntry(0, int32(len(d.hosts)), func(n, e int32) {
 		if !d.entries[e].data.onHost {

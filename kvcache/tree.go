@@ -6,8 +6,8 @@ import (
 	"github.com/reprise-sim/reprise/token"
 )
 
-// prefixTree is a prefix tree in which each node is a run of blocks that follows its parent's. A node has
-// entries, each covering all its blocks: physical copies in a [Pool], or holdings of instances in a
+// prefixTree is a tree in which each node is a run of blocks that follows its parent's. A node has
+// entries, each covering all its blocks: physical copies in a [Pool], or states of instances in a
 // [Directory]. An operation on part of a run splits the node and its entries.
 //
 // Nodes and entries are indexes into slices, so a pointer to one is valid only until the next is added. Of the
@@ -19,7 +19,7 @@ type prefixTree[E any] struct {
 	entries     []entry[E]
 	freeEntries []int32
 	packed      bool // hashes are a [token.Packed]
-	// trimsHashes: a node has a copy of only its own hashes, and so keeps no prompt in memory. Packed hashes
+	// With trimsHashes, a node has a copy of only its own hashes, and so keeps no prompt in memory. Packed hashes
 	// cannot be trimmed.
 	trimsHashes bool
 }
@@ -36,7 +36,7 @@ type node struct {
 	firstHash        uint64 // content hash of block lo
 	parent           int32
 	lo, hi           int32
-	firstEntry       int32 // first entry
+	firstEntry       int32
 	numChildren      int32
 	numGrowingLeases int32 // leases that end here and register lazily
 }
@@ -71,7 +71,7 @@ func (t *prefixTree[E]) hashAt(hashes []uint64, block int32) uint64 {
 	return hashes[block]
 }
 
-// matchChild returns the child of at with which hashes go on, or 0, and the end of their common blocks, at
+// matchChild returns the child of parent with which hashes go on, or 0, and the end of their common blocks, at
 // most limit.
 func (t *prefixTree[E]) matchChild(parent int32, hashes []uint64, limit int32) (child, end int32) {
 	start := t.nodes[parent].hi
@@ -79,6 +79,7 @@ func (t *prefixTree[E]) matchChild(parent int32, hashes []uint64, limit int32) (
 	if child == 0 {
 		return 0, start
 	}
+
 	nd := &t.nodes[child]
 	limit = min(limit, nd.hi)
 	switch {
@@ -124,13 +125,15 @@ func (t *prefixTree[E]) newNode(nd node) int32 {
 }
 
 // split splits node n at block m and returns a new node for the part before m. n keeps the rest, so the leases and
-// children at its end stay valid. Each entry is duplicated, and twin is called with the original and its duplicate.
+// children at its end stay valid. Each entry is duplicated, and onDuplicate is called with the original and its
+// duplicate.
 func (t *prefixTree[E]) split(n, m int32, onDuplicate func(high, low int32)) int32 {
 	low := t.newNode(node{})
 	high := &t.nodes[n]
 	t.nodes[low] = node{hashes: high.hashes, firstHash: high.firstHash, parent: high.parent, lo: high.lo, hi: m, firstEntry: noIndex, numChildren: 1}
 	t.replaceChild(n, low) // low takes n's place in the table of children
-	restOffset := m        // where the rest begins in high.hashes
+
+	restOffset := m // where the rest begins in high.hashes
 	if t.trimsHashes {
 		t.nodes[low].hashes = high.hashes[:m-high.lo]
 		high.hashes = high.hashes[m-high.lo:]
@@ -140,6 +143,7 @@ func (t *prefixTree[E]) split(n, m int32, onDuplicate func(high, low int32)) int
 	high.lo = m
 	high.firstHash = t.hashAt(high.hashes, restOffset)
 	t.insertChild(n)
+
 	last := noIndex
 	for original := high.firstEntry; original != noIndex; original = t.entries[original].next {
 		duplicate := t.newEntry(low, t.entries[original].data)
@@ -154,21 +158,23 @@ func (t *prefixTree[E]) split(n, m int32, onDuplicate func(high, low int32)) int
 	return low
 }
 
-// mergeWithParent undoes a split: node n takes over the blocks of its parent, whose only child it must be. The parent is deleted
-// with its entries, which must be in no list. Without joins, a long session would leave a node for each turn, and every
-// later turn would visit them all.
+// mergeWithParent undoes a split: node n takes over the blocks of its parent, whose only child it must be. The parent
+// is deleted with its entries, which must be in no list. Without merges, a long session would leave a node for each
+// turn, and every later turn would visit them all.
 func (t *prefixTree[E]) mergeWithParent(n int32) {
 	high := &t.nodes[n]
 	p := high.parent
 	low := t.nodes[p]
 	t.removeChild(n)
 	t.replaceChild(p, n)
+
 	high.parent = low.parent
 	high.lo = low.lo
 	high.firstHash = low.firstHash
 	if t.trimsHashes {
 		high.hashes = concatHashes(low.hashes, high.hashes)
 	}
+
 	for e := low.firstEntry; e != noIndex; e = t.entries[e].next {
 		t.freeEntry(e)
 	}
@@ -230,7 +236,7 @@ func (t *prefixTree[E]) freeEntry(e int32) { t.freeEntries = append(t.freeEntrie
 
 // lruList is an intrusive LRU list of entries.
 type lruList struct {
-	oldest, newest int32 // none if empty
+	oldest, newest int32 // noIndex if empty
 }
 
 func (l *lruList) init() {
@@ -262,7 +268,7 @@ func (t *prefixTree[E]) pushOldest(l *lruList, e int32) {
 	l.oldest = e
 }
 
-// pushAfter inserts e directly after at.
+// pushAfter inserts entry e directly after prev.
 func (t *prefixTree[E]) pushAfter(l *lruList, prev, e int32) {
 	next := t.entries[prev].newer
 	t.entries[e].older = prev

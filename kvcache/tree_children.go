@@ -48,6 +48,7 @@ func (t *prefixTree[E]) insertChild(n int32) {
 	if 4*(table.usedSlots+1) > 3*len(table.slots) {
 		table.grow()
 	}
+
 	table.usedSlots++
 	nd := &t.nodes[n]
 	table.put(childSlot{slotHash(nd.parent, nd.firstHash), n})
@@ -68,6 +69,7 @@ func (t *prefixTree[E]) removeChild(n int32) {
 			i = j
 		}
 	}
+
 	slots[i] = childSlot{}
 	t.childIndex.usedSlots--
 }

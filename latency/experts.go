@@ -53,6 +53,7 @@ func (e *Experts) Validate() error {
 	if e == nil {
 		return nil
 	}
+
 	var problems setting.Problems
 	problems.Check(e.Listed() || slices.Contains([]string{"", "linear", "round_robin", "hot", "balanced"}, e.Placement),
 		"placement", e.Placement, "linear, round_robin, hot, balanced or a .json file")

@@ -25,6 +25,7 @@ func (f *Front) For(ids bool) *Front {
 func (f *Front) At(n, promptTokens int32) float64 {
 	ms := f.Ms + float64(f.TokenMs*float64(promptTokens))
 	if len(f.Spread) > 0 {
+		// The constant is 2^32 over the golden ratio. The shift maps the 32-bit product to an index of Spread.
 		ms += f.Spread[uint64(uint32(n+1)*0x9e3779b9)*uint64(len(f.Spread))>>32]
 	}
 	return max(ms, 0)
@@ -39,6 +40,8 @@ func (s *Settings) VaryingFront(m Model) *Front {
 	if s.PromptTokenUs == nil {
 		return front
 	}
+
+	// prompt_token_us replaces the time per token, in a copy of the model's front end.
 	overridden := *cmp.Or(front, &Front{Ms: s.Front(m)})
 	overridden.TokenMs = *s.PromptTokenUs / 1000
 	overridden.IDMs = min(overridden.IDMs, overridden.TokenMs)

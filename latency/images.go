@@ -11,7 +11,7 @@ type Images struct {
 	// The encoder's time on one GPU for a token, and for each token of that token's image.
 	TokenMs, PairMs float64
 	SendMs          float64 // of a token, between the GPUs of a sharded encoder
-	LaunchMs        float64 // the least time of a run of the encoder
+	LaunchMs        float64 // the minimum time of a run of the encoder
 	GPUs            int
 	WholeImages     bool // each GPU has the whole encoder, and they divide the images
 
@@ -19,8 +19,8 @@ type Images struct {
 	Size, Largest int32
 }
 
-// Complete derives the one of a prompt's images and their tokens that is 0 from the other. Without a size, tokens
-// stay unknown, and images are as few as possible.
+// Complete returns a prompt's number of images and their tokens. If one of the two is 0, it is derived from the other.
+// Without a Size, tokens stay unknown, and images are as few as possible.
 func (m *Images) Complete(images, tokens, promptTokens int32) (int32, int32) {
 	switch {
 	case tokens == 0:
@@ -39,12 +39,16 @@ func (m *Images) PassMs(p *Pass) float64 {
 	if p.ImageNew == 0 {
 		return unpackMs
 	}
+
+	// pairs / tokens is the size of an image. A chunk may hold a fraction of an image.
 	tokens, pairs := float64(p.ImageNew), float64(p.ImagePairs)
-	images := tokens * tokens / pairs // a fraction, for a chunk
+	images := tokens * tokens / pairs
 	computeMs := float64(m.TokenMs*tokens) + float64(m.PairMs*pairs)
+
 	gpus := float64(m.GPUs)
 	busyMs := computeMs/gpus + float64(m.SendMs*tokens)
 	if m.WholeImages {
+		// The GPU with the most images sets the time.
 		wholeImages := max(1, math.Round(images))
 		busyMs = computeMs * math.Ceil(wholeImages/gpus) / wholeImages
 	}

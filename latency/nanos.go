@@ -14,7 +14,7 @@ import (
 // Adding and then subtracting roundingOffset rounds a number in [0, 2^51] to an integer, ties to even.
 const roundingOffset = 1.5 * (1 << 52)
 
-// Every float64 from fractional upwards is an integer.
+// Every float64 from fractionalLimit upwards is an integer.
 const fractionalLimit = 1 << 52
 
 // maxSeconds is the exclusive upper bound of a duration.
@@ -24,12 +24,13 @@ const maxSeconds = 1 << 64
 // a relative error below 2^-50, which is less than half a nanosecond.
 const roundTripLimit = 1 << 19
 
-// roundToNanos rounds x in [0, fractional) seconds and returns whole seconds + nanoseconds/1e9.
+// roundToNanos rounds x in [0, fractionalLimit) seconds and returns whole seconds + nanoseconds/1e9.
 func roundToNanos(x float64) float64 {
 	whole := float64(int64(x))
 	fraction := x - whole // exact
 	y := float64(fraction * 1e9)
 	nanos := y + roundingOffset - roundingOffset
+
 	// Rounding the product is monotonic, so it changes the result only if it lands on a half.
 	if math.Abs(y-nanos) == 0.5 {
 		nanos = breakTie(fraction, y, nanos)
@@ -49,7 +50,7 @@ func breakTie(fraction, y, even float64) float64 {
 	return even
 }
 
-// roundChecked is round for any x ≥ 0.
+// roundChecked is roundToNanos for any x ≥ 0.
 func roundChecked(x float64) (float64, error) {
 	switch {
 	case x < fractionalLimit:
@@ -66,6 +67,8 @@ func divideAndRound(ms, ratio float64) (float64, error) {
 	if ms == 0 { // most passes have no prefill time, or no decode time
 		return 0, nil
 	}
+
+	// Times below a second have a fast path.
 	if rounded, ok := roundSubsecond(ms / 1000); ok {
 		if ratio == 1 {
 			return float64(rounded * 1000), nil
@@ -74,6 +77,7 @@ func divideAndRound(ms, ratio float64) (float64, error) {
 			return float64(divided * 1000), nil
 		}
 	}
+
 	if !isFiniteNonNegative(ms) {
 		return 0, usererr.Invalid("a time in ms", ms, wantFiniteNonNegative)
 	}
@@ -81,6 +85,7 @@ func divideAndRound(ms, ratio float64) (float64, error) {
 	if err != nil {
 		return 0, err
 	}
+
 	if ratio > 0 && ratio != 1 || seconds >= roundTripLimit {
 		seconds, err = rescale(seconds, ratio)
 		if err != nil {
@@ -125,6 +130,7 @@ func divideAndRoundAll(dst []float64, ratio float64) (int, error) {
 			dst[i] = float64(seconds * 1000)
 			continue
 		}
+
 		var err error
 		dst[i], err = divideAndRound(ms, ratio)
 		if err != nil {

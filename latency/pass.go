@@ -55,6 +55,7 @@ func (p *Pass) AddPrefill(n, before int64) {
 	p.PrefillBefore += before
 	p.PrefillPairs += causalPairs(n, before)
 	p.PrefillDeepest = max(p.PrefillDeepest, before+n)
+
 	if w := p.Window; w > 0 {
 		inside := max(0, min(n, w-before)) // new tokens whose whole context fits the window
 		p.WindowPairs += causalPairs(inside, before) + (n-inside)*w

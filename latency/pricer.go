@@ -58,6 +58,7 @@ func (p *plainPricer) Step(ranks []Pass, alone []Duration) (longest Duration, er
 			longest = alone[i]
 		}
 	}
+
 	if g, ok := p.model.(Grouped); ok {
 		return g.Step(ranks)
 	}
@@ -84,6 +85,7 @@ func (p *scaledPricer) Step(ranks []Pass, alone []Duration) (Duration, error) {
 	if err != nil {
 		return d, err
 	}
+
 	for i, rankCost := range alone {
 		if rankCost == (Duration{}) {
 			continue
@@ -96,7 +98,7 @@ func (p *scaledPricer) Step(ranks []Pass, alone []Duration) (Duration, error) {
 	return p.model.scaleAndRound(d, &ranks[0])
 }
 
-// Least holds after scaling, because dividing and rounding never turn the order of two prices around.
+// Least stays a lower bound after scaling, because dividing and rounding never reverse the order of two prices.
 func (p *scaledPricer) Least(ranks []Pass) Duration {
 	d, err := p.model.scaleAndRound(p.raw.Least(ranks), &ranks[0])
 	if err != nil { // the step itself will fail

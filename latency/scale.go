@@ -17,6 +17,7 @@ func Scale(m Model, speedup, decodeSpeedup float64) (Model, error) {
 	if !isFiniteNonNegative(s.prefillSpeedup) || !isFiniteNonNegative(s.decodeSpeedup) || !isFiniteNonNegative(decodeSpeedup) {
 		return nil, usererr.New("the speed-up %v, the decode speed-up %v and their product must be %s", speedup, decodeSpeedup, wantFiniteNonNegative)
 	}
+
 	s.name = fmt.Sprintf("%s (speedup %v)", m.Name(), speedup)
 	if decodeSpeedup != 1 {
 		s.name = fmt.Sprintf("%s (speedup %v, decode speedup %v)", m.Name(), speedup, decodeSpeedup)
@@ -52,6 +53,7 @@ func (s *scaledModel) Step(ranks []Pass) (Duration, error) {
 	if !ok || len(ranks) == 0 {
 		return slowestRankCost(s, ranks)
 	}
+
 	d, err := g.Step(ranks)
 	if err != nil {
 		return d, err
@@ -68,11 +70,13 @@ func (s *scaledModel) StepDecodes(first []Pass, dst []float64) error {
 
 // scaleAndRound applies the speed-ups to the raw price of p and rounds it.
 func (s *scaledModel) scaleAndRound(d Duration, p *Pass) (_ Duration, err error) {
+	// A decode-only pass without a speed-up has a fast path.
 	if d.PrefillMs == 0 && s.decodeSpeedup == 1 {
 		if seconds, ok := roundSubsecond(d.DecodeMs / 1000); ok {
 			return Duration{DecodeMs: float64(seconds * 1000)}, nil
 		}
 	}
+
 	if d.PrefillMs < 0 && !math.IsInf(d.PrefillMs, -1) {
 		d.PrefillMs = 0
 	}
@@ -80,6 +84,7 @@ func (s *scaledModel) scaleAndRound(d Duration, p *Pass) (_ Duration, err error)
 	if err != nil {
 		return d, s.wrapError("prefill", p, err)
 	}
+
 	d.DecodeMs, err = divideAndRound(d.DecodeMs, s.decodeSpeedup)
 	if err != nil {
 		return d, s.wrapError("decode", p, err)
@@ -96,6 +101,7 @@ func (s *scaledModel) Decodes(first *Pass, dst []float64) error {
 
 func (s *scaledModel) scaleDecodes(first *Pass, dst []float64) error {
 	if i, err := divideAndRoundAll(dst, s.decodeSpeedup); err != nil {
+		// Give the error message the context of the step that failed.
 		p := *first
 		p.DecodeContext += int64(i) * p.DecodeNew
 		return s.wrapError("decode", &p, err)

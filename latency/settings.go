@@ -84,13 +84,17 @@ func (s Settings) Validate() error {
 	if ms := s.ImageMs; ms != nil {
 		problems.Check(*ms >= 0 && *ms <= 1e6, "image_ms", *ms, "from 0 to 1,000,000 ms")
 	}
+
 	problems.Check(slices.Contains([]string{"", "float32", "float16", "bfloat16"}, s.StateCache), "mamba_ssm_cache_dtype", s.StateCache, "float32, float16 or bfloat16")
 	problems.Check(slices.Contains([]string{"", "weights", "data"}, s.EncoderMode), "mm_encoder_tp_mode", s.EncoderMode, "weights or data")
 	problems.Check(slices.Contains([]string{"", "cpu", "cuda_ipc", "cuda_vmm"}, s.FeatureTransport), "mm_feature_transport", s.FeatureTransport, "cpu, cuda_ipc or cuda_vmm")
+
+	// Two valid speed-ups can still have a product that is out of range.
 	if product := s.Speedup * s.DecodeSpeedup; !isSpeedup(product) && problems.Err() == nil {
 		subject := usererr.Words("the product of %s and %s", usererr.This, usererr.Sibling("speedup"))
 		problems.Add(invalid.Setting("decode_speedup", s.DecodeSpeedup, usererr.Invalid(subject, usererr.Words("%.6g", product), wantSpeedup)))
 	}
+
 	problems.Check(s.Positions >= 0 && s.Positions <= math.MaxInt32, "max_position_embeddings", s.Positions, "from 0 to 2,147,483,647 tokens")
 	problems.Check(s.CheckpointBytes >= 0, "checkpoint_bytes", s.CheckpointBytes, "at least 0")
 
@@ -205,7 +209,7 @@ type Kind struct {
 	New func(Settings, Deployment) (Model, error)
 }
 
-// kindsByName are the registered models by name. Only init functions write it.
+// kindsByName holds the registered models. Only init functions write it.
 var kindsByName = map[string]Kind{}
 
 // Register adds a model. It is called from init functions.

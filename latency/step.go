@@ -63,6 +63,7 @@ var stepBufferPool = sync.Pool{New: func() any { return new(stepBuffers) }}
 func stepByStep(g Grouped, first []Pass, dst []float64) error {
 	s := stepBufferPool.Get().(*stepBuffers)
 	defer stepBufferPool.Put(s)
+
 	s.ranks = append(s.ranks[:0], first...)
 	for i := range dst {
 		d, err := g.Step(s.ranks)
@@ -80,6 +81,7 @@ func stepByStep(g Grouped, first []Pass, dst []float64) error {
 func slowestDecodes(m Model, first []Pass, dst []float64) error {
 	s := stepBufferPool.Get().(*stepBuffers)
 	defer stepBufferPool.Put(s)
+
 	clear(dst)
 	s.decodeMs = append(s.decodeMs[:0], dst...)
 	for r := range first {

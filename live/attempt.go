@@ -19,7 +19,7 @@ import (
 )
 
 // activeCall is a call between its release and its end. The loop's goroutine owns it. The goroutine of an attempt only
-// reads the request from it, and writes no field but wants.
+// reads the request from it, and writes no field but reportAtTokens.
 type activeCall struct {
 	workload.Call
 	node        *trace.Node
@@ -39,7 +39,7 @@ type activeCall struct {
 	reportAtTokens atomic.Int32    // the token count at which the loop wants its next report, see [eventLoop.nextReportTokens]
 }
 
-// failedAttempt describes a failed attempt.
+// failedAttempt is an attempt that was retried, as calls.jsonl lists it.
 type failedAttempt struct {
 	SendMs number         `json:"send_ms"`
 	EndMs  number         `json:"end_ms"`
@@ -48,8 +48,9 @@ type failedAttempt struct {
 	Detail string         `json:"detail"`
 }
 
-// startAttempt starts an attempt in its own goroutine, which waits for the encoded body and posts the outcome to the loop.
-// The goroutine posts a token count only when the count reaches call.reportAtTokens, so most tokens cost the loop nothing.
+// startAttempt starts an attempt in its own goroutine, which waits for the encoded body and posts the outcome to the
+// loop. The goroutine posts a token count only when the count reaches call.reportAtTokens, so most tokens cost the loop
+// nothing.
 func (l *eventLoop) startAttempt(call *activeCall) {
 	call.attempts++
 	mode := call.payload.modes[call.targetIndex]
@@ -63,18 +64,22 @@ func (l *eventLoop) startAttempt(call *activeCall) {
 			l.events <- func() { l.handleProgress(call, n, atMs) }
 		},
 	}
+
 	go func() {
 		<-call.payload.ready
 		if call.payload.err != nil {
 			l.events <- func() { l.failRun(fmt.Errorf("call %s: %w", call.node.ID, call.payload.err), call) }
 			return
 		}
+
 		request.Body, request.Most = call.payload.bodies[call.targetIndex], force.Most(mode, call.payload.call)
 		for _, member := range call.extraFields {
 			request.Body = member.AddTo(request.Body)
 		}
 		request.PromptTokens = len(call.payload.call.Prompt)
-		l.sentPrefixes.add(call.payload.prefixes) // to tell later whether this run explains a cache hit (warm.go)
+
+		// Remember the prefixes, to tell later whether this run explains a cache hit (warm.go).
+		l.sentPrefixes.add(call.payload.prefixes)
 		answer := l.client.Do(l.sendCtx, request)
 		l.events <- func() { l.attemptEnded(call, answer) }
 	}()
@@ -89,9 +94,9 @@ func (l *eventLoop) handleProgress(call *activeCall, tokens int32, atMs float64)
 	call.reportAtTokens.Store(l.nextReportTokens(call))
 }
 
-// nextReportTokens returns the output token count at which the loop next needs a report, or MaxInt32 for none. A router needs the
-// first token, if there are several targets or a policy program. The driver needs the counts at which other nodes of
-// the task start.
+// nextReportTokens returns the output token count at which the loop next needs a report, or MaxInt32 for none. A router
+// needs the first token, if there are several targets or a policy program. The driver needs the counts at which other
+// nodes of the task start.
 func (l *eventLoop) nextReportTokens(call *activeCall) int32 {
 	if !call.sawFirstToken && (len(l.targets.list) > 1 || l.program != nil) {
 		return 1
@@ -125,8 +130,11 @@ func (l *eventLoop) scheduleRetry(call *activeCall, answer *wire.Answer) bool {
 		failure.Detail += fmt.Sprintf(" (the server asks to retry after %.0f s; --max-retry-wait is %v)", failure.RetryAfter.Seconds(), maxWait)
 		return false
 	}
+
 	call.failures = append(call.failures, failedAttempt{number(answer.SendMs), number(answer.LastByteMs), failure.Kind, failure.Status, failure.Detail})
-	waitMs := math.Ldexp(l.RetryDelayMs, int(min(call.attempts-1, 20))) // exponential backoff
+
+	// Back off exponentially, but wait at least as long as the server asks.
+	waitMs := math.Ldexp(l.RetryDelayMs, int(min(call.attempts-1, 20)))
 	waitMs = max(waitMs, float64(failure.RetryAfter.Microseconds())/1000)
 	l.timers.add(answer.LastByteMs+waitMs, func() { l.startAttempt(call) })
 	return true
@@ -137,6 +145,7 @@ func (l *eventLoop) headerOf(call *activeCall) http.Header {
 	h := l.header.Clone()
 	id := fmt.Sprintf("%s-%d-%s-%d", l.Run, l.repetition, headerSafeID(call.node.ID), call.attempts)
 	h.Set("X-Request-Id", id)
+
 	session := sessionOf(call.Task, call.node)
 	if l.SessionHeader != "" {
 		h.Set(l.SessionHeader, headerSafeID(session))
@@ -147,8 +156,8 @@ func (l *eventLoop) headerOf(call *activeCall) http.Header {
 	return h
 }
 
-// headerSafeID maps a trace id to a name that is safe in a header. Servers refuse duplicate request ids, so a hash of the id
-// is appended if shortening or replacing characters could give two ids the same name.
+// headerSafeID maps a trace id to a name that is safe in a header. Servers refuse duplicate request ids, so a hash of
+// the id is appended if shortening or replacing characters could give two ids the same name.
 func headerSafeID(id string) string {
 	const maxLen = 100
 	name := safeName(id)

@@ -37,6 +37,7 @@ func (s *Settings) chooseModes(servers []*probe.Capabilities, h trace.Header) (m
 		if err := s.checkMode(m); err != nil {
 			return modeChoice{}, err
 		}
+
 		var choice modeChoice
 		for _, server := range servers {
 			w := server.Way(m)
@@ -50,6 +51,8 @@ func (s *Settings) chooseModes(servers []*probe.Capabilities, h trace.Header) (m
 		}
 		return choice, nil
 	}
+
+	// The settings and the content of the trace limit the level that is worth trying.
 	maxLevel := force.Tokens
 	switch {
 	case s.Tokens == TokensLength:
@@ -101,7 +104,7 @@ func (s *Settings) addFallbacks(modes []force.Mix, servers []*probe.Capabilities
 	}
 }
 
-// strongestModes returns the modes of the strongest level, up to most, that works on every server.
+// strongestModes returns the modes of the strongest level, up to maxLevel, that works on every server.
 func (s *Settings) strongestModes(servers []*probe.Capabilities, maxLevel force.Level) (modeChoice, error) {
 	var failures []failedMode // why the stronger levels do not work
 	for level := maxLevel; level >= force.Floating && s.acceptsLevel(level); level-- {
@@ -110,6 +113,7 @@ func (s *Settings) strongestModes(servers []*probe.Capabilities, maxLevel force.
 		if modes == nil {
 			continue
 		}
+
 		var choice modeChoice
 		for _, m := range modes {
 			choice.modes = append(choice.modes, force.Mix{Mode: m})
@@ -135,6 +139,7 @@ func modesAt(servers []*probe.Capabilities, level force.Level) (modes []force.Mo
 		if m.Level() != level {
 			continue
 		}
+
 		var working []force.Mode
 		for i, c := range servers {
 			switch w := c.Way(m); {
@@ -150,6 +155,8 @@ func modesAt(servers []*probe.Capabilities, level force.Level) (modes []force.Mo
 			return working, nil
 		}
 	}
+
+	// No single mode works on all servers, so each gets the first mode that works on it.
 	if i := slices.Index(modes, nil); i >= 0 {
 		return nil, failuresByServer[i]
 	}

@@ -17,12 +17,12 @@ import (
 // Client holds the resources and usage of the replaying process. Zero means unknown.
 type Client struct {
 	Cores     int     `json:"cores,omitempty"`
-	CPUShare  float64 `json:"cpu_share,omitempty"` // share of all cores during the repetition
+	CPUShare  float64 `json:"cpu_share,omitempty"` // fraction of all cores during the repetition
 	OpenFiles int     `json:"open_files_limit,omitempty"`
 }
 
 const (
-	// busyCPUFraction is the CPU share above which the client itself may delay tokens.
+	// busyCPUFraction is the CPU utilization above which the client itself may delay tokens.
 	busyCPUFraction = 0.8
 	// reservedFiles is how many files a replay opens in addition to its calls' connections.
 	reservedFiles = 24
@@ -53,10 +53,14 @@ func (r *Replay) checkOpenFiles() error {
 	if s.Limits.Requests != nil {
 		maxCalls = min(maxCalls, *s.Limits.Requests)
 	}
+
 	maxConnections := max(1, limit-reservedFiles)
-	if limit == 0 || s.HTTP2 || maxCalls <= maxConnections { // HTTP/2 calls share a connection
+
+	// The limit does not matter if it is unknown, if calls share HTTP/2 connections, or if all calls fit at once.
+	if limit == 0 || s.HTTP2 || maxCalls <= maxConnections {
 		return nil
 	}
+
 	numConcurrent, err := r.overlappingTasks(maxCalls)
 	if numConcurrent > maxConnections {
 		return usererr.New("%d calls run at once, but this process may have only %d open files", numConcurrent, limit).
@@ -78,6 +82,7 @@ func (r *Replay) overlappingTasks(n int) (peak int, err error) {
 		slots := math.Ceil(float64(*a.Concurrency) * *cmp.Or(a.Scale, new(1.0)))
 		return int(min(slots, float64(min(r.trace.Report().Tasks, n)))), nil
 	}
+
 	var window []float64 // the releases within burstMs of the latest
 	err = trace.Each(&traceHead{r.trace, n, *r.trace.Report()}, func(t *trace.Task) error {
 		window = append(window, t.ReleaseMs)

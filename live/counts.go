@@ -14,12 +14,12 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// Some figures, such as preemptions, exist only in a server's own counters. This file reads those counters before and
+// Some metrics, such as preemptions, exist only in a server's own counters. This file reads those counters before and
 // after a repetition, and reports the difference. Behind a gateway, /metrics may describe only one of several workers,
 // so counters that do not cover the whole run are marked as partial and left out.
 
-// watchedServers returns the servers whose metrics and plug-ins describe the run: the workers that the user has named with
-// --worker, or else the targets.
+// watchedServers returns the servers whose metrics and plug-ins describe the run: the workers that the user has named
+// with --worker, or else the targets.
 func (r *Replay) watchedServers() []*probe.Capabilities {
 	if r.workers != nil {
 		return r.workers
@@ -57,6 +57,7 @@ const countTimeout = 5 * time.Second
 func (r *Replay) readCounters(ctx context.Context) serverCounters {
 	ctx, stop := context.WithTimeout(ctx, countTimeout)
 	defer stop()
+
 	n := len(r.watchedServers())
 	counters := serverCounters{make([]*probe.Counters, n), slices.Repeat([]int64{-1}, n), slices.Repeat([]int64{-1}, n), make([]bool, n), make([]*draftreuse.Count, n)}
 	for i, server := range r.watchedServers() {
@@ -88,11 +89,15 @@ func (r *Replay) countersSince(ctx context.Context, before serverCounters, colle
 			fellWithoutRestart := counted == counterDecreased && collector.failures.Calls == 0 // a restart would have failed calls
 			counters.isPartial[i] = missesTokens || fellWithoutRestart
 		}
+
 		if try == tries || !slices.Contains(counters.isPartial, true) {
 			break
 		}
 		time.Sleep(pause)
 	}
+
+	// Metrics are also partial if unwatched workers may have served calls. Partial or decreased counts of preemptions
+	// become unknown.
 	for i := range counters.isPartial {
 		hasMetrics := max(counters.outputTokens[i], counters.preemptions[i]) >= 0
 		if hasMetrics && r.hasUnwatchedPeers(i) {
@@ -125,6 +130,7 @@ func (r *Replay) addCounts(s *metrics.Summary, counters serverCounters) {
 			s.PerInstance[0].Preemptions = s.Preemptions
 		}
 	}
+
 	var urls []string
 	for i, server := range r.watchedServers() {
 		if counters.isPartial[i] {
@@ -175,7 +181,9 @@ func (c serverCounters) since(before serverCounters) serverCounters {
 		}
 		return now - then
 	}
+
 	for i := range c.plugin {
+		// A lower count of forced calls means that the plug-in's counters have started again.
 		if now, then := c.plugin[i], before.plugin[i]; now == nil || then == nil || now.CallsForced < then.CallsForced {
 			c.plugin[i] = nil
 		} else {

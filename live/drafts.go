@@ -11,12 +11,13 @@ import (
 	"github.com/reprise-sim/reprise/internal/servers/serverinfo"
 )
 
-// addRecordedDrafts takes the recording for the first pass over the work, if one of the servers made it.
+// addRecordedDrafts counts the recording as the first pass over the work, if one of the servers made it.
 func (r *Replay) addRecordedDrafts(ctx context.Context) {
 	recorded := r.source.Header().Drafts
 	if recorded == nil {
 		return
 	}
+
 	ctx, stop := context.WithTimeout(ctx, countTimeout)
 	defer stop()
 	madeRecording := func(server string) bool {
@@ -28,6 +29,7 @@ func (r *Replay) addRecordedDrafts(ctx context.Context) {
 			return nil
 		})
 	}
+
 	if slices.ContainsFunc(slices.Concat(r.settings.Targets, r.settings.Workers), madeRecording) {
 		r.earlierDrafts = append(r.earlierDrafts, draftreuse.Earlier{In: "the recording", Count: draftreuse.Count{Accepted: recorded.Accepted, Outputs: recorded.Outputs}})
 	}
@@ -40,6 +42,7 @@ func (r *Replay) runUnmeasured(ctx context.Context, l *eventLoop, name string) e
 	before := r.readCounters(ctx)
 	r.clock.restart()
 	err := errors.Join(l.run(ctx), l.close())
+
 	if c := r.readCounters(ctx).since(before).draftsOr(l.collector.drafts); c != nil {
 		rest := max(0, r.trace.Report().OutputTokens-c.Outputs)
 		c.Add(draftreuse.Count{Accepted: rest, Outputs: rest})
@@ -57,6 +60,7 @@ func (c serverCounters) draftsOr(fromResponses draftreuse.Count) *draftreuse.Cou
 			sum.Add(*drafts)
 		}
 	}
+
 	if sum.Outputs == 0 {
 		sum = fromResponses
 	}

@@ -59,11 +59,13 @@ func (e *bodyEncoder) begin(ref nodeRef) *payload {
 	if p != nil {
 		return p
 	}
+
 	p = &payload{ready: make(chan struct{})}
 	for _, m := range e.modes {
 		p.modes = append(p.modes, m.Of(&ref.task.Nodes[ref.node]))
 	}
 	e.payloads[ref] = p
+
 	e.pending.Go(func() {
 		e.cpuSlots <- struct{}{}
 		defer func() { <-e.cpuSlots; close(p.ready) }()
@@ -77,7 +79,7 @@ func (e *bodyEncoder) begin(ref nodeRef) *payload {
 
 // encode writes a body for each target, since the router chooses one only when the call is due.
 func (s *payload) encode() {
-	const bytesPerID = 7 // bytes per id, including the comma
+	const bytesPerID = 7 // including the comma
 	for i, m := range s.modes {
 		if first := slices.Index(s.modes, m); first < i {
 			s.bodies = append(s.bodies, s.bodies[first])

@@ -89,8 +89,11 @@ func (l *eventLoop) outcomeOf(call *activeCall, answer *wire.Answer) *callOutcom
 	outcome := &callOutcome{Release: call.release, Line: callLineOf(call, answer, status, reason, l.targets.list[call.targetIndex].url), Target: call.targetIndex, SentMs: number(call.sentMs)}
 	outcome.HeldMs = call.heldMs
 	outcome.StallMs = l.stalls.longestStallMs(answer.SendMs, answer.LastByteMs)
+
 	payload, mode := call.payload, call.payload.modes[call.targetIndex]
 	outcome.AsText = force.StyleOf(mode).Text != nil
+
+	// SendMs is NaN if the call was never sent, and then nothing was forced.
 	if !math.IsNaN(answer.SendMs) && mode.Level() >= force.Tokens {
 		outcome.Forced, outcome.VerifiedTokens = payload.call.Output, int64(force.Verified(payload.call, answer))
 	}
@@ -98,10 +101,12 @@ func (l *eventLoop) outcomeOf(call *activeCall, answer *wire.Answer) *callOutcom
 		outcome.HTTP = answer.Failure.Status
 		return outcome
 	}
+
 	if cached, known := answer.Usage.Cached(); known {
 		outcome.WarmTokens = int64(l.sentPrefixes.unexplainedTokens(payload.prefixes, len(payload.call.Prompt), cached))
 		outcome.CachedPositions = min(int(cached), len(payload.call.Prompt), experts.Positions(call.node))
 	}
+
 	outcome.Line.Differences = mode.Differences(payload.call, answer)
 	if payload.expertTable != nil { // the call's experts were forced
 		verified, differences := compareExperts(payload.expertTable, outcome.CachedPositions, answer)
@@ -112,6 +117,7 @@ func (l *eventLoop) outcomeOf(call *activeCall, answer *wire.Answer) *callOutcom
 	if call.node.HasImages() {
 		outcome.Line.Differences = append(outcome.Line.Differences, force.Difference{What: imagesDiffer, Position: -1, Want: "their pixels", Got: "their tokens as text"})
 	}
+
 	switch {
 	case len(outcome.Line.Differences) > 0 || l.foreignIDs: // ids of another tokenizer are never faithful
 		outcome.Verdict = rundir.Unfaithful

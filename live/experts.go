@@ -43,6 +43,7 @@ func newRouteTables(paths []string, files []trace.File, s *Settings, m force.Mod
 		return nil, usererr.New("--routes-dir %s cannot be written to: %w", s.RoutesDir, err).
 			Remedy("Name an existing folder that you may write to, and that the server reads as REPRISE_ROUTES_DIR.")
 	}
+
 	marks := make([]string, len(files))
 	for i, f := range files {
 		marks[i] = f.Mark
@@ -55,6 +56,7 @@ func newRouteTables(paths []string, files []trace.File, s *Settings, m force.Mod
 	if err != nil {
 		return nil, err
 	}
+
 	tables := &routeTables{file, s.RoutesDir, s.Run}
 	return tables, tables.checkShape(servers)
 }
@@ -94,6 +96,7 @@ func (g *routeTables) checkShape(servers []*probe.Capabilities) error {
 	if err != nil {
 		return err
 	}
+
 	for _, c := range servers {
 		if m := c.Package.MoE; t.Layers != m.HiddenLayers || t.TopK != m.TopK {
 			return usererr.New("the recording has %d experts per token in each of %d layers, but the model at %s has %d in %d",
@@ -172,10 +175,12 @@ func compareExperts(want *experts.Table, cached int, answer *wire.Answer) (verif
 	if err != nil {
 		return 0, []force.Difference{{What: "experts", Position: -1, Want: "a table", Got: usererr.Of(err).Statement()}}
 	}
+
 	if got.Rows != want.Rows || got.Layers != want.Layers || got.TopK != want.TopK {
 		shape := func(t *experts.Table) string { return fmt.Sprint([]int{t.Rows, t.Layers, t.TopK}) }
 		return 0, []force.Difference{{What: "shape of experts", Position: -1, Want: shape(want), Got: shape(got)}}
 	}
+
 	// The ids are ordered by position and then by layer, with TopK ids for each choice.
 	for i := cached * want.Layers * want.TopK; i < len(want.IDs); i += want.TopK {
 		w, g := want.IDs[i:i+want.TopK], got.IDs[i:i+want.TopK]

@@ -23,6 +23,7 @@ func newFiles(d *rundir.Draft, router string, logsRouting, hasClasses bool) (*ou
 	if d == nil {
 		return nil, nil
 	}
+
 	var f outputFiles
 	var errs [6]error
 	f.requests, errs[0] = d.LiveRequests(rundir.Routing{

@@ -16,7 +16,7 @@ const (
 	olderNote          = "note" // the code for notes from a version without findings
 )
 
-// fromJournalNote is the note of a recovered run. It is not a warning, since recovery does not change the figures.
+// fromJournalNote is the note of a recovered run. It is not a warning, since recovery does not change the metrics.
 const fromJournalNote = "made from the journal: server metrics and routing decisions are missing"
 
 // addFinding records a finding of the preparation. Every repetition gets it, and [Replay.Notes] announces it.
@@ -28,8 +28,8 @@ func (r *Replay) addFinding(code, format string, args ...any) {
 	}
 }
 
-// addFindings adds the findings about the servers and the client to the summary. A finding is a warning with a stable code
-// and a remedy (docs/findings.md). Those that have no field in live.json are also copied to the notes.
+// addFindings adds the findings about the servers and the client to the summary. A finding is a warning with a stable
+// code and a remedy (docs/findings.md). Those that have no field in live.json are also copied to the notes.
 func (r *Repetition) addFindings() {
 	findings := &r.Summary.Findings
 	if err := r.Outage(); err != nil {
@@ -38,6 +38,7 @@ func (r *Repetition) addFindings() {
 	if why := r.invalidReason(); why != "" {
 		findings.Add("invalid_run", "The run is invalid: %s; lower the load or give the client more resources.", why)
 	}
+
 	if lag := &r.Lag; lag.stalledOften() {
 		findings.Add("client_lag", "The client stalled for up to %s while it read %s, and their latencies include that; replay from a less busy machine.",
 			human.Duration(lag.StallMs), formatCalls(lag.Stalled))
@@ -52,6 +53,7 @@ func (r *Repetition) addFindings() {
 		findings.Add("client_busy", "The client used %.0f %% of its %s, so the latencies may include its own delays; give it more cores.",
 			100*c.CPUShare, human.Plural(c.Cores, "CPU core"))
 	}
+
 	if r.Warm.Calls > 0 {
 		advice := "use a cache salt and a new --run-id, or restart the server"
 		if findings.Has(saltUnsupported) {
@@ -64,6 +66,7 @@ func (r *Repetition) addFindings() {
 	if r.drafts != nil {
 		r.drafts.Examine(findings, "The server")
 	}
+
 	if t := r.Fidelity.Text; t != nil {
 		findings.Add("text_prompts", "The prompts of %s were sent as text, and %s; only a server that takes token ids gets exact prompts.", formatCalls(t.Calls), t)
 	}
@@ -75,9 +78,11 @@ func (r *Repetition) addFindings() {
 	} else if n := r.Fidelity.WithImages; n > 0 {
 		findings.Add("unfaithful", "The images of %s were sent as text, so the server did less work; measure images with your own client.", formatCalls(n))
 	}
+
 	if r.Info != nil && r.Info.Interrupted {
 		findings.Join(metrics.InterruptedRun)
 	}
+
 	for _, finding := range *findings {
 		if slices.Contains([]string{tokenizerUnchecked, journalDamaged, olderNote}, finding.Code) && !slices.Contains(r.Notes, finding.Text) {
 			r.Notes = append(r.Notes, finding.Text)

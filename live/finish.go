@@ -30,11 +30,14 @@ func Finish(dir string) (*Result, error) {
 	if err := moveStrayJournal(dir); err != nil {
 		return result, err
 	}
+
 	if later := rundir.Later(dir); later != "" && rundir.HasJournal(later) && !rundir.HasJournal(dir) {
 		result.Unchanged = dir
 		result.Beside = later
 		dir = later
 	}
+
+	// A single repetition lies in dir itself, and several lie in its numbered subfolders.
 	dirs := []string{dir}
 	for i := 1; input.Exists(rundir.RepetitionDir(dir, i)); i++ {
 		dirs = append(dirs, rundir.RepetitionDir(dir, i))
@@ -49,6 +52,7 @@ func Finish(dir string) (*Result, error) {
 			return result, err
 		}
 	}
+
 	if len(result.Repetitions) == 0 {
 		noJournal := usererr.New("%s holds no %s with measurements", dir, rundir.JournalFile)
 		if !input.Exists(dir) {
@@ -59,8 +63,8 @@ func Finish(dir string) (*Result, error) {
 	return result, nil
 }
 
-// moveStrayJournal handles a folder in which an earlier version has left the journal of a killed run among the files of the run
-// that it was overwriting ([hasStrayJournal]). It moves that journal to a folder beside dir.
+// moveStrayJournal handles a folder in which an earlier version has left the journal of a killed run among the files of
+// the run that it was overwriting ([hasStrayJournal]). It moves that journal to a folder beside dir.
 func moveStrayJournal(dir string) error {
 	for _, inner := range []string{".", rundir.RepetitionDir("", 1)} {
 		if from := filepath.Join(dir, inner); hasStrayJournal(from) && checkNotRunning(from) == nil {
@@ -75,11 +79,13 @@ func moveStrayJournal(dir string) error {
 	return nil
 }
 
-// recoverRepetition returns the repetition in dir, which it rebuilds if a journal is left. It returns nil if dir holds none.
+// recoverRepetition returns the repetition in dir, which it rebuilds if a journal is left. It returns nil if dir holds
+// none.
 func recoverRepetition(dir string) (*Repetition, error) {
 	if err := checkNotRunning(dir); err != nil {
 		return nil, err
 	}
+
 	f, err := os.Open(journalPath(dir))
 	if errors.Is(err, os.ErrNotExist) {
 		return loadRepetition(dir)
@@ -87,6 +93,7 @@ func recoverRepetition(dir string) (*Repetition, error) {
 		return nil, err
 	}
 	defer f.Close()
+
 	h, err := readHistory(f)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", f.Name(), err)
@@ -94,8 +101,10 @@ func recoverRepetition(dir string) (*Repetition, error) {
 	if h.plan == nil { // killed before its first call
 		return nil, nil
 	}
+
+	// The replay may have been killed after its files were complete. Then only the journal is left to remove.
 	if done, _ := loadRepetition(dir); done != nil && done.Info.Wall.Started.Equal(h.plan.Info.Wall.Started) {
-		return done, os.Remove(f.Name()) // killed after its files were complete
+		return done, os.Remove(f.Name())
 	}
 	return h.write(dir)
 }
@@ -107,10 +116,12 @@ func (h *journalHistory) write(dir string) (*Repetition, error) {
 		return nil, err
 	}
 	defer draft.Abort()
+
 	files, err := newFiles(draft, h.settings.Router.Mode, false, h.plan.Classes != nil) // routing decisions are not in the journal
 	if err != nil {
 		return nil, err
 	}
+
 	rep, err := h.rebuild(files)
 	if err == nil {
 		err = rep.writeFiles(draft, dir, *h.plan, make([]*probe.Counters, len(h.plan.Servers)))
@@ -150,7 +161,9 @@ func (h *journalHistory) addLine(line []byte, verified bool) bool {
 	if e.End != nil && e.End.Release == nil {
 		return false
 	}
-	if e.End != nil { // an end event repeats its release, in case the release's own line is damaged
+
+	// An end event repeats its release, in case the release's own line is damaged.
+	if e.End != nil {
 		e.Release = e.End.Release
 		if ms := float64(e.End.Line.LastByteMs); ms > h.lastMs {
 			h.lastMs = ms
@@ -160,6 +173,7 @@ func (h *journalHistory) addLine(line []byte, verified bool) bool {
 		h.releaseByRow[release.Row] = release
 		h.lastMs = max(h.lastMs, release.DueMs)
 	}
+
 	h.plan = cmp.Or(h.plan, e.Plan)
 	h.lastMs = max(h.lastMs, e.AliveMs)
 	h.events = append(h.events, e)
@@ -172,8 +186,10 @@ func (h *journalHistory) rebuild(f *outputFiles) (*Repetition, error) {
 	defer collector.close()
 	collector.fidelity = plan.Planned
 	collector.tasks.Judge(h.settings.SLA, plan.Alone.Of)
+
+	// Release all calls first, and then apply the logged ends of calls and tools.
 	openCalls := h.registerCalls(collector)
-	goneByURL := map[string]bool{} // by URL: the server's last call found it unreachable
+	goneByURL := map[string]bool{} // the server's last call found it unreachable
 	for _, e := range h.events {
 		if e.Tool != nil {
 			collector.addTool(nil, *e.Tool, e.Stopped)
@@ -183,21 +199,26 @@ func (h *journalHistory) rebuild(f *outputFiles) (*Repetition, error) {
 			goneByURL[e.End.Line.Target] = e.End.Line.Reason == metrics.Unreachable
 		}
 	}
+
 	for _, release := range slices.SortedFunc(maps.Keys(openCalls), byRow) {
 		collector.endCall(nil, unansweredOutcome(release, metrics.Unfinished, metrics.Interrupted, "the journal does not have its end", h.lastMs))
 	}
 	collector.flush()
 	collector.failures.Gone = slices.DeleteFunc(slices.Clone(h.settings.Targets), func(url string) bool { return !goneByURL[url] })
+
+	// The planned calls that the journal does not have count as not released.
 	notReleased := map[metrics.Reason]int64{}
 	plan.InTrace = max(plan.InTrace, int64(collector.numEndedCalls))
 	if plan.InTrace > int64(collector.numEndedCalls) {
 		notReleased[metrics.Interrupted] = plan.InTrace - int64(collector.numEndedCalls)
 	}
+
 	plan.Info.Wall.LoopMs, plan.Info.Wall.TotalMs = h.lastMs, h.lastMs
 	rep, err := plan.summarize(collector, &h.settings, notReleased, slices.Repeat([]int64{-1}, len(h.settings.Targets)))
 	if err != nil {
 		return nil, err
 	}
+
 	rep.Info.Interrupted = rep.Summary.Accounting.Unfinished+rep.Summary.Accounting.NotReleased > 0
 	rep.Notes = append(rep.Notes, fromJournalNote)
 	rep.drafts = plan.draftsOf(collector, serverCounters{})
@@ -205,6 +226,8 @@ func (h *journalHistory) rebuild(f *outputFiles) (*Repetition, error) {
 		rep.Summary.Findings.Add(journalDamaged, "Results are missing: %s; replay again.", h.damage.String())
 	}
 	rep.addFindings()
+
+	// The journal has the driver's report on the load only if the run got past its last call.
 	if i := slices.IndexFunc(h.events, func(e journalEntry) bool { return e.Load != nil }); i >= 0 {
 		rep.Summary.Findings.Join(h.events[i].Load.Findings...)
 		rep.Summary.SetLoad(h.events[i].Load.Load)
@@ -222,13 +245,14 @@ func recordSLOResult(s *metrics.Summary) {
 	}
 }
 
-// describeKilledLoad describes the load of a run that was killed before its driver could judge that load. Such a load does
-// not count as reached.
+// describeKilledLoad describes the load of a run that was killed before its driver could check that load. Such a load
+// does not count as reached.
 func (h *journalHistory) describeKilledLoad(s *metrics.Summary) {
 	l := h.plan.Load
 	if l == nil || l.String() == "" { // the journal of an older version, or a trace as recorded
 		return
 	}
+
 	startsMs := map[string]float64{}
 	for _, release := range h.releaseByRow {
 		if release.Of != nil {
@@ -239,6 +263,7 @@ func (h *journalHistory) describeKilledLoad(s *metrics.Summary) {
 		l.Tasks = len(sortedMs)
 		l.SpanS = (sortedMs[len(sortedMs)-1] - sortedMs[0]) / 1000
 	}
+
 	s.SetLoad(l)
 	s.Findings.Add("load_not_reached", "The replay was killed before it could show that its load was reached and steady: run it again with --resume.")
 }
@@ -251,12 +276,13 @@ func (o *callOutcome) isValid(servers int) bool {
 
 func byRow(a, b *callRelease) int { return cmp.Compare(a.Row, b.Row) }
 
-// registerCalls registers all tasks and calls with collector, as the driver did, and returns the calls.
+// registerCalls registers all tasks and calls with the collector, as the driver did, and returns the calls.
 func (h *journalHistory) registerCalls(collector *collector) map[*callRelease]bool {
 	type key struct {
 		id      string
 		startMs float64
 	}
+
 	calls, tasks := map[*callRelease]bool{}, map[key]*metrics.OpenTask{}
 	taskOf := func(s *taskState) *metrics.OpenTask {
 		if s == nil {
@@ -269,6 +295,7 @@ func (h *journalHistory) registerCalls(collector *collector) map[*callRelease]bo
 		}
 		return tasks[k]
 	}
+
 	if i := slices.IndexFunc(h.events, func(e journalEntry) bool { return e.PrimedMs != nil }); i >= 0 {
 		collector.tasks.Begin(*h.events[i].PrimedMs)
 	}
@@ -277,6 +304,7 @@ func (h *journalHistory) registerCalls(collector *collector) map[*callRelease]bo
 		collector.openCall(release)
 		calls[release] = true
 	}
+
 	for _, e := range h.events {
 		if task := taskOf(e.Task); task != nil {
 			task.Tools = e.Task.Tools

@@ -13,14 +13,14 @@ import (
 	"github.com/reprise-sim/reprise/rundir"
 )
 
-// outputFolders manages the output folder, which has a subfolder per repetition if there are several. It never mixes the
-// repetitions of two runs. A run that is to overwrite another is written to a folder beside the old one, and replaces
-// the old one only once it is finished.
+// outputFolders manages the output folder, which has a subfolder per repetition if there are several. It never mixes
+// the repetitions of two runs. A run that is to overwrite another is written to a folder beside the old one, and
+// replaces the old one only once it is finished.
 type outputFolders struct {
 	dir              string              // "": nothing is written
 	hasSubfolders    bool                // one subfolder per repetition
 	oldDir           string              // the folder to replace once the run is finished; "" if there is none
-	oldWrittenAt     time.Time           // when the run in old was written, to notice if another process replaces it
+	oldWrittenAt     time.Time           // when the run in oldDir was written, to notice if another process replaces it
 	savedRepetitions map[int]*Repetition // complete repetitions of a resumed run
 	saltSuffix       string              // makes a resumed run's cache salts unique
 
@@ -35,6 +35,7 @@ func newFolders(o *Options, repetitions int) (*outputFolders, error) {
 	if f.dir == "" {
 		return f, nil
 	}
+
 	if err := f.check(repetitions, o.Overwrite || o.Resume); err != nil {
 		return nil, err
 	}
@@ -42,6 +43,7 @@ func newFolders(o *Options, repetitions int) (*outputFolders, error) {
 		return nil, usererr.New("--resume cannot continue %s, because %s holds a later run", f.dir, later).
 			Remedy("Continue that run with --out %s, or remove its folder.", later)
 	}
+
 	// An earlier run that is not resumed stays as it is until this one is finished; see [outputFolders.replaceOldRun].
 	if writtenAt := rundir.Written(f.dir); !writtenAt.IsZero() && (!o.Resume || hasStrayJournal(f.repetitionDir(1))) {
 		beside, err := rundir.Beside(f.dir)
@@ -52,6 +54,7 @@ func newFolders(o *Options, repetitions int) (*outputFolders, error) {
 		f.oldWrittenAt = writtenAt
 		f.dir = beside
 	}
+
 	_, err := f.beginRepetition(1)
 	return f, err
 }
@@ -68,14 +71,18 @@ func (f *outputFolders) check(repetitions int, overwrite bool) error {
 				Remedy("To recover what it has measured, run: reprise replay finish %s", f.dir)
 		}
 	}
+
 	entries, err := rundir.Entries(f.dir)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
 	}
+
+	// rundir.Create serves only to check each folder here, so its draft is dropped.
 	if !f.hasSubfolders {
 		_, err := rundir.Create(f.dir, overwrite)
 		return err
 	}
+
 	for _, e := range entries {
 		if !rundir.IsRepetition(e) && e.Name() != rundir.PredictionFolder {
 			return usererr.New("the folder %s holds %s, which is no part of a run of several repetitions", f.dir, e.Name()).
@@ -151,6 +158,7 @@ func (f *outputFolders) replaceOldRun(r *Result, finished bool) error {
 		return usererr.New("another run has written to %s meanwhile, so the results of this one are in %s", f.oldDir, f.dir).
 			Remedy("Give each run its own --out.")
 	}
+
 	if err := rundir.Replace(f.oldDir, f.dir); err != nil {
 		return err
 	}

@@ -9,7 +9,8 @@ type traceHead struct {
 	report   trace.Report
 }
 
-// newTraceHead returns the first tasks of t. It reads them to count their calls; the rest of the report stays that of t.
+// newTraceHead returns the first tasks of t. It reads them to count their calls; the rest of the report stays that of
+// t.
 func newTraceHead(t trace.Trace, tasks int) (*traceHead, error) {
 	f := &traceHead{t, tasks, *t.Report()}
 	f.report.Calls = 0

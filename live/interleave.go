@@ -17,6 +17,7 @@ func Interleave(ctx context.Context, a, b *Replay) (results [2]*Result, err erro
 			err = r.runUnmeasuredPasses(ctx)
 		}
 	}
+
 	for turn := 0; err == nil && turn < 2*a.settings.Repetitions && ctx.Err() == nil; turn++ {
 		side := (turn + 1) / 2 % 2 // 0, 1, 1, 0, 0, 1, …
 		var rep *Repetition
@@ -25,10 +26,12 @@ func Interleave(ctx context.Context, a, b *Replay) (results [2]*Result, err erro
 			results[side].Repetitions = append(results[side].Repetitions, rep)
 		}
 	}
+
 	for _, r := range results {
 		r.Interrupted = ctx.Err() != nil
 	}
 	err = errors.Join(err, a.Abort(), b.Abort())
+
 	// Both sides replace their earlier runs or neither does, so that the folders stay comparable.
 	finished := err == nil && results[0].isFinished(a.settings.Repetitions) && results[1].isFinished(a.settings.Repetitions)
 	return results, errors.Join(err, a.folders.replaceOldRun(results[0], finished), b.folders.replaceOldRun(results[1], finished))

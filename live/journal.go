@@ -53,12 +53,14 @@ func newJournal(dir string) (*journal, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	j := &journal{entries: make(chan journalEntry, 1<<14), done: make(chan struct{})}
 	go func() {
 		defer close(j.done)
 		defer file.Close()
 		for e := range j.entries {
-			if j.failure() != nil { // keep emptying the channel, or add would block
+			// After a write error, keep emptying the channel, or add would block.
+			if j.failure() != nil {
 				continue
 			}
 			if err := file.Append(linelog.Seal(appendLine(nil, &e))); err != nil {

@@ -83,6 +83,7 @@ func callLineOf(call *activeCall, answer *wire.Answer, status metrics.Status, re
 		Reused: answer.Reused, Chunks: answer.Chunks, IDs: answer.IDs, Finish: answer.Finish, Usage: answer.Usage, Server: answer.Times,
 		Accepted: answer.AcceptedDrafts,
 	}
+
 	if line.IDs == nil {
 		line.IDs = []int32{}
 	}

@@ -21,15 +21,15 @@ import (
 // eventLoop is the event loop of one repetition. The goroutine that calls run owns its state, including
 // the driver. Goroutines that send calls or run tools post closures to events.
 //
-// Every call or tool that the driver releases counts in open until it is reported with [workload.Driver.Done], exactly
-// once. Stopping the run cancels the open calls and tools but still waits for them, so each gets its result.
+// Every call or tool that the driver releases counts in numOpen until it is reported with [workload.Driver.Done],
+// exactly once. Stopping the run cancels the open calls and tools but still waits for them, so each gets its result.
 type eventLoop struct {
 	*Settings
 	header       http.Header
 	client       *wire.Client
 	clock        *runClock
 	repetition   int                       // from 1; 0 is the warm-up
-	refusalByID  map[string]*force.Refusal // by id: calls that cannot be sent as recorded (check.go)
+	refusalByID  map[string]*force.Refusal // calls that cannot be sent as recorded (check.go)
 	routeTables  *routeTables              // nil: experts are not forced
 	saltPrefix   string                    // prefix of every cache salt
 	foreignIDs   bool                      // the trace's ids come from another tokenizer
@@ -45,9 +45,9 @@ type eventLoop struct {
 	stalls         *stallWatch
 	reportProgress func(Progress)
 
-	program             *policy.Process       // nil unless a policy program routes
-	programErr          error                 // the program's failure, which has stopped the run
-	programSetsPriority bool                  // the program sets the calls' priorities
+	program             *policy.Process // nil unless a policy program routes
+	programErr          error           // the program's failure, which has stopped the run
+	programSetsPriority bool
 	heldCalls           map[int32]*activeCall // calls that the router holds back in the client, by row
 	watchdog            policy.Watchdog       // ends a run that only the router's timer keeps alive
 	routingMs           float64               // time spent in the router
@@ -74,9 +74,11 @@ const progressInterval = 200 * time.Millisecond
 func (l *eventLoop) run(ctx context.Context) error {
 	l.sendCtx, l.cancelSends = context.WithCancel(context.Background())
 	defer l.cancelSends()
+
 	watching, stopWatching := context.WithCancel(context.Background())
 	defer stopWatching()
 	l.stalls = watchStalls(watching, l.clock)
+
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	ticker := time.NewTicker(progressInterval)
@@ -88,6 +90,7 @@ func (l *eventLoop) run(ctx context.Context) error {
 			l.reportProgress(l.snapshot())
 			return errors.Join(l.err, l.driver.Err())
 		}
+
 		timer.Reset(msToDuration(l.waitMs()))
 		select {
 		case event := <-l.events:
@@ -113,6 +116,7 @@ func (l *eventLoop) step() {
 	if now >= l.timeLimitMs() && l.stopReason == "" {
 		l.interrupt(workload.TimeCap)
 	}
+
 	l.releaseBuffer = l.driver.Release(now, l.releaseBuffer[:0])
 	for _, c := range l.releaseBuffer {
 		l.startCall(c)
@@ -122,10 +126,13 @@ func (l *eventLoop) step() {
 	if l.driver.Err() != nil && l.stopReason == "" {
 		l.interrupt(workload.Interrupted)
 	}
+
 	l.lookAhead(now)
 	l.collector.flush()
 	l.collector.setErr(l.collector.journal.failure())
-	if l.collector.err != nil && l.stopReason == "" { // further results could not be saved
+
+	// A write error stops the run, because further results could not be saved.
+	if l.collector.err != nil && l.stopReason == "" {
 		l.interrupt(workload.Interrupted)
 	}
 }
@@ -143,6 +150,7 @@ func (l *eventLoop) waitMs() float64 {
 	if l.stopReason == "" {
 		next = min(next, l.timeLimitMs())
 	}
+
 	const tickMs = 1.5e-6 // a shorter wait rounds to 0 ns, and a test's fake clock would never reach the deadline
 	if ms := next - l.clock.nowMs(); ms > 0 {
 		return max(ms, tickMs)
@@ -179,7 +187,7 @@ func (l *eventLoop) interrupt(reason workload.Reason) {
 	l.timers.fireDue(math.Inf(1)) // pending retries end immediately
 }
 
-// failRun aborts the run on a client-side error. call is the call that could not be sent.
+// failRun aborts the run on a client-side error, and ends the call that could not be sent.
 func (l *eventLoop) failRun(err error, call *activeCall) {
 	l.err = errors.Join(l.err, err)
 	if l.stopReason == "" {
@@ -198,6 +206,7 @@ func (l *eventLoop) startCall(released workload.Call) {
 		l.runTool(released, n)
 		return
 	}
+
 	call := &activeCall{Call: released, node: n, sentMs: math.NaN()}
 	call.release = &callRelease{
 		Label: metrics.Label{Request: n.ID, Task: released.Task.ID, Session: n.Session, Turn: n.Turn, Line: n.Line, Class: n.Class()},
@@ -205,6 +214,7 @@ func (l *eventLoop) startCall(released workload.Call) {
 	}
 	l.collector.openCall(call.release)
 	call.row = call.release.Row
+
 	if refusal := l.refusalOf(n); refusal != nil {
 		l.numOpen--
 		now := max(released.ReadyMs, 0)
@@ -217,6 +227,7 @@ func (l *eventLoop) startCall(released workload.Call) {
 		l.encoder.take(nodeRef{released.Task, released.Node})
 		return
 	}
+
 	call.payload = l.encoder.take(nodeRef{released.Task, released.Node})
 	l.route(call)
 }
@@ -252,6 +263,7 @@ func (l *eventLoop) scheduleEncoding(t *trace.Task, node int32, dueMs float64) {
 	if n.Kind != trace.LLM || l.refusalOf(n) != nil {
 		return
 	}
+
 	ref := nodeRef{t, node}
 	// Round down to a multiple of encodeBatchMs, so that one wake-up serves many calls.
 	beginMs := math.Floor((dueMs-encodeLeadMs)/encodeBatchMs) * encodeBatchMs

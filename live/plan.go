@@ -45,6 +45,7 @@ func (r *Replay) newPlan(l *eventLoop) (repetitionPlan, error) {
 	if err != nil {
 		return repetitionPlan{}, err
 	}
+
 	report := r.trace.Report()
 	numPrimingCalls := int64(max(0, l.driver.Counts().InTrace-report.Calls)) // calls that fill the cache, with one output token each
 	plan := repetitionPlan{
@@ -54,11 +55,13 @@ func (r *Replay) newPlan(l *eventLoop) (repetitionPlan, error) {
 	}
 	plan.Trace = report.Summary
 	plan.Load = l.driver.Asked()
+
 	if r.routeTables != nil {
 		positions := report.InputTokens + report.OutputTokens - int64(report.Calls) // no pass computes a call's last token
 		plan.Layers = int64(r.servers[0].Package.MoE.HiddenLayers)
 		plan.Planned.PlannedExperts = positions * plan.Layers
 	}
+
 	for _, c := range r.servers {
 		plan.Servers = append(plan.Servers, serverEntry{URL: c.URL, About: c.Lines()})
 		plan.ColdFlag = cmp.Or(plan.ColdFlag, c.Dialect.Advice.Cold)
@@ -66,6 +69,7 @@ func (r *Replay) newPlan(l *eventLoop) (repetitionPlan, error) {
 	for _, c := range r.workers {
 		plan.Servers = append(plan.Servers, serverEntry{URL: c.URL, About: []string{"worker " + c.Title()}})
 	}
+
 	if err := r.TokenizerMismatch(); err != nil {
 		plan.Astray = []string{strings.TrimSuffix(usererr.Of(err).OneLine(), ".")} // a finding ends the sentence
 	}
@@ -85,6 +89,7 @@ func (p repetitionPlan) summarize(collector *collector, s *Settings, notReleased
 	if err := errors.Join(collector.summarizeTasks(summary, s.GPUs), summary.SetUserRates(collector.userRates(&summary.Measured))); err != nil {
 		return nil, err
 	}
+
 	// The calls beyond the request limit are not planned work. Which those are is known only after the run.
 	if numBeyondLimit := notReleased[metrics.Limit]; numBeyondLimit > 0 && s.Arrival.Users == nil {
 		fidelity := &collector.fidelity
@@ -96,13 +101,15 @@ func (p repetitionPlan) summarize(collector *collector, s *Settings, notReleased
 	if p.Layers > 0 && summary.Accounting.Completed > 0 && collector.fidelity.ForcedExperts == 0 {
 		p.Astray = append(p.Astray, "no expert was forced, because the recording has none for the tokens that the server computed; record it again")
 	}
-	summary.Outside(preemptions) // marks the figures that a client cannot observe as undefined
+
+	summary.Outside(preemptions) // marks the metrics that a client cannot observe as undefined
 	summary.Trace = p.Trace
 	summary.Findings.Join(append(olderNotes(p.Notes), p.Findings...)...)
 	collector.compareReuse(summary)
 	if !collector.cacheHitsReported { // no server reported its cache hits
 		summary.ReuseRatio, summary.FirstReuse = math.NaN(), math.NaN()
 	}
+
 	return &Repetition{Summary: summary, Info: &p.Info, Fidelity: collector.fidelity, Failures: collector.failures, Tools: collector.tools,
 		Lag: lagOf(collector.lagsMs, collector.stallsMs, s.MaxLagMs), Tasks: collector.taskResults, Astray: p.Astray, Warm: collector.warm, coldFlag: p.ColdFlag}, nil
 }

@@ -32,6 +32,7 @@ func (r *Replay) checkRouter() error {
 		}
 		return p.Err()
 	}
+
 	switch unmetNeeds := program.Lacks(unobservableInputs); {
 	case !program.Plays(policy.Router):
 		return usererr.New("the program of --policy is no router, and a replay has no buckets and does not scale").
@@ -49,10 +50,12 @@ func (r *Replay) checkRouter() error {
 	if len(program.Roles) > 1 {
 		r.addNotes("the policy program only routes: a replay has no buckets and does not scale")
 	}
+
 	s.Router.Mode = routing.Program
 	if s.Policy == nil {
 		s.Policy = program.DefaultKeys()
 	}
+
 	digest, err := program.Digest()
 	if err != nil {
 		return fmt.Errorf("--policy: %w", err)
@@ -72,6 +75,7 @@ func (r *Replay) learnPriorityOrder(ctx context.Context) error {
 	if !r.prioritizes() {
 		return nil
 	}
+
 	engines := r.servers
 	if r.workers != nil {
 		engines = r.workers
@@ -86,6 +90,8 @@ func (r *Replay) learnPriorityOrder(ctx context.Context) error {
 	if r.workers == nil {
 		return nil
 	}
+
+	// Any worker may serve a call, so all must have the same order, which then holds for every target.
 	if slices.Contains(r.largestFirst, !r.largestFirst[0]) {
 		return usererr.New("the program of --policy gives priorities, but the workers count them in different directions").
 			Remedy("Start all workers with the same order. With --schedule-low-priority-values-first, SGLang counts as vLLM does.")
@@ -100,6 +106,7 @@ func (r *Replay) priorityOrderOf(ctx context.Context, c *probe.Capabilities) (la
 		return false, usererr.New("is not known to schedule by them").
 			Remedy("Use vLLM or SGLang. If they are behind a gateway, name each with --worker URL.")
 	}
+
 	var page gjson.Result
 	for _, path := range c.Dialect.Pages {
 		if text, status, err := r.client.Get(ctx, c.URL+path, r.header); err == nil && status == http.StatusOK {
@@ -117,6 +124,7 @@ func (r *Replay) startRouter(l *eventLoop) error {
 		l.targets = newTargets(r.servers, l.Router, routing.New(l.Router, uint64(l.Seed)))
 		return nil
 	}
+
 	l.program = r.options.Program.NewProcess(l.Policy, l.Seed, r.options.ProgramLog)
 	pool := policy.Pool{Outside: true, LargestFirst: func(target int) bool { return r.largestFirst[target] }}
 	l.targets = newTargets(r.servers, l.Router, l.program.Placement(pool))

@@ -42,8 +42,8 @@ type serverEntry struct {
 	Counters *probe.Counters `json:"counters"` // plug-in counts during the run; null without the plug-in
 }
 
-// writeFiles adds live.json to the draft and completes the repetition's files. Only then does it remove the journal, so a
-// kill at any moment leaves either the journal or the complete files.
+// writeFiles adds live.json to the draft and completes the repetition's files. Only then does it remove the journal, so
+// a kill at any moment leaves either the journal or the complete files.
 func (r *Repetition) writeFiles(d *rundir.Draft, dir string, plan repetitionPlan, counters []*probe.Counters) error {
 	out := liveFile{Schema: LiveSchema, Version: LiveVersion, Faithful: r.Faithful(), Force: plan.Info.Live.Force, Exact: plan.Exact,
 		Fidelity: r.Fidelity, Failures: r.Failures, Tools: r.Tools, Lag: r.Lag,
@@ -51,6 +51,7 @@ func (r *Repetition) writeFiles(d *rundir.Draft, dir string, plan repetitionPlan
 	for i, c := range plan.Servers {
 		out.Servers = append(out.Servers, serverEntry{c.URL, c.About, counters[i]})
 	}
+
 	text, err := json.MarshalIndent(out, "", "  ")
 	if err != nil {
 		return err
@@ -62,6 +63,7 @@ func (r *Repetition) writeFiles(d *rundir.Draft, dir string, plan repetitionPlan
 	if _, err := f.Write(append(text, '\n')); err != nil {
 		return err
 	}
+
 	if err := d.Close(r.Info, r.Summary); err != nil {
 		return err
 	}

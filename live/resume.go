@@ -29,17 +29,20 @@ import (
 func (r *Replay) resume() error {
 	folders := r.folders
 	folders.savedRepetitions = map[int]*Repetition{}
+
 	// New salts, since the server may still cache what an interrupted repetition sent under the same --run-id.
 	folders.saltSuffix = "+" + strconv.FormatInt(time.Now().UnixMilli(), 36)
 	if folders.oldDir != "" {
 		r.addNotes("resuming: no repetition is complete; those of the overwritten run are replaced")
 		return nil
 	}
+
 	if nextDir := rundir.RepetitionDir(folders.dir, r.settings.Repetitions+1); input.Exists(nextDir) {
 		return usererr.New("--resume cannot continue with -n %d, because the earlier run has more repetitions, such as %s",
 			r.settings.Repetitions, nextDir).
 			Remedy("Set -n as in the earlier run, or higher.")
 	}
+
 	for i := 1; i <= r.settings.Repetitions; i++ {
 		rep, err := loadRepetition(folders.repetitionDir(i))
 		if err == nil && rep != nil {
@@ -52,6 +55,7 @@ func (r *Replay) resume() error {
 			folders.savedRepetitions[i] = rep
 		}
 	}
+
 	r.addNotes(fmt.Sprintf("resuming: %d of %s complete", len(folders.savedRepetitions), human.Plural(r.settings.Repetitions, "repetition")))
 	return nil
 }
@@ -75,6 +79,7 @@ func (r *Replay) checkSameWork(earlier *Repetition) error {
 	if err != nil {
 		return err
 	}
+
 	readingKnown := earlier.Info.Live.Reading != nil && current.Live.Reading != nil
 	// facts returns what must be equal in both runs, by the name that an error gives it.
 	facts := func(info *rundir.Info) map[string]string {
@@ -85,10 +90,13 @@ func (r *Replay) checkSameWork(earlier *Repetition) error {
 		if p := info.Policy; p != nil {
 			byName["--policy"] = fmt.Sprintf("%s (%.15s)", p.Name, p.Digest)
 		}
+
+		// Blank the settings that may differ. The targets are compared by model and version instead of by address.
 		byName["run"] = ""
 		byName["repetitions"] = ""
 		byName["targets"] = ""
 		byName["workers"] = ""
+
 		for _, t := range info.Traces {
 			byName["trace"] += t.Digest
 			byName["used rows of the trace"] += strconv.FormatInt(t.Used, 10)
@@ -104,6 +112,7 @@ func (r *Replay) checkSameWork(earlier *Repetition) error {
 		}
 		return byName
 	}
+
 	oldFacts, newFacts := facts(earlier.Info), facts(current)
 	names := slices.AppendSeq(slices.Collect(maps.Keys(oldFacts)), maps.Keys(newFacts))
 	slices.Sort(names)
@@ -129,16 +138,19 @@ func loadRepetition(dir string) (*Repetition, error) {
 	if run.Info.Live == nil {
 		return nil, usererr.New("the folder %s holds a simulation, not a replay", dir).Remedy("Name the --out folder of a replay.")
 	}
+
 	var saved liveFile
 	text, err := textfile.ReadFile(filepath.Join(dir, rundir.LiveFile))
 	err = cmp.Or(err, json.Unmarshal(text, &saved))
 	if err != nil {
 		return nil, usererr.New("the %s of the replay in %s cannot be read: %w", rundir.LiveFile, dir, err)
 	}
+
 	tasks, err := loadTasks(dir)
 	if err != nil {
 		return nil, err
 	}
+
 	rep := &Repetition{Summary: &run.Summary, Info: &run.Info, Fidelity: saved.Fidelity, Failures: saved.Failures, Tools: saved.Tools, Lag: saved.Lag,
 		Tasks: tasks, Astray: saved.Astray, Dir: dir, Warm: saved.Warm, drafts: saved.Drafts, Client: saved.Client, Notes: saved.Notes}
 	if run.Summary.Findings == nil { // older versions stored none
@@ -155,6 +167,7 @@ func loadTasks(dir string) ([]*Task, error) {
 	if _, err := os.Stat(path); err != nil {
 		return nil, err
 	}
+
 	want := runs.Columns{Texts: []string{"task_id", "complete"},
 		Numbers: []string{"calls", "start_ms", "end_ms", "model_ms", "tool_ms", "input_tokens", "output_tokens", "cached_tokens"}}
 	file, err := run.Table(rundir.TasksFile, want)
@@ -166,6 +179,7 @@ func loadTasks(dir string) ([]*Task, error) {
 			return nil, usererr.New("the column %s is missing", name).At(path + ":1")
 		}
 	}
+
 	tasks := make([]*Task, file.Len)
 	for i := range tasks {
 		value := func(name string) float64 { return file.Numbers(name)[i] }
@@ -175,6 +189,7 @@ func loadTasks(dir string) ([]*Task, error) {
 			}
 			return int64(value(name))
 		}
+
 		tasks[i] = &Task{ID: file.Texts("task_id").At(i), Calls: int(count("calls", 0)), Complete: table.Truth(file.Texts("complete").At(i)) == "true",
 			StartMs: value("start_ms"), EndMs: value("end_ms"), ModelMs: value("model_ms"), ToolMs: value("tool_ms"),
 			InputTokens: count("input_tokens", 0), OutputTokens: count("output_tokens", 0), CachedTokens: count("cached_tokens", -1)}

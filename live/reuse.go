@@ -25,9 +25,9 @@ func recordedCached(n *trace.Node) *int32 {
 	return nil
 }
 
-// compareReuse adds the share of the measured calls' prompts that was cached in the recording. If the recording has
-// cached counts for only some calls, compareReuse also adds the replay's share for just those calls, so that the two
-// figures are comparable.
+// compareReuse adds the fraction of the measured calls' prompts that was cached in the recording. If the recording has
+// cached counts for only some calls, compareReuse also adds the replay's fraction for just those calls, so that the two
+// hit rates are comparable.
 func (b *collector) compareReuse(s *metrics.Summary) {
 	var recorded, replayed []cacheHit
 	for _, call := range b.recordedHits {
@@ -36,13 +36,14 @@ func (b *collector) compareReuse(s *metrics.Summary) {
 			replayed = append(replayed, call.replayed)
 		}
 	}
+
 	s.RecordedReuse = hitRateOf(recorded)
 	if b.cacheHitsReported && int64(len(b.recordedHits)) < s.Accounting.Completed {
 		s.ReplayedReuse = hitRateOf(replayed)
 	}
 }
 
-// hitRateOf returns the cached share of the prompts, or nil.
+// hitRateOf returns the cached fraction of the prompts, or nil.
 func hitRateOf(hits []cacheHit) *float64 {
 	var cached, input float64
 	for _, h := range hits {

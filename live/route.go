@@ -21,9 +21,11 @@ func (l *eventLoop) route(call *activeCall) {
 		l.abandon(call)
 		return
 	}
+
 	askedMs := l.clock.nowMs()
 	c, held, err := l.targets.place(call, askedMs)
 	l.routingMs += l.clock.nowMs() - askedMs
+
 	switch {
 	case err != nil:
 		l.routerFailed(err)
@@ -51,6 +53,7 @@ func (l *eventLoop) releaseHeld() {
 	if dueMs > askedMs {
 		return
 	}
+
 	choices, err := l.targets.scheduler.Release(l.targets, askedMs)
 	l.routingMs += l.clock.nowMs() - askedMs
 	for _, c := range choices {
@@ -62,6 +65,7 @@ func (l *eventLoop) releaseHeld() {
 		}
 		l.dispatch(call, c)
 	}
+
 	if err := cmp.Or(err, l.watchdog.Check(l.numStuckCalls(), askedMs)); err != nil {
 		l.routerFailed(err)
 	}
@@ -86,6 +90,7 @@ func (l *eventLoop) checkDeadEnd() {
 func (l *eventLoop) dispatch(call *activeCall, c routing.Choice) {
 	l.collector.setErr(l.targets.assign(call, c))
 	call.reportAtTokens.Store(l.nextReportTokens(call))
+
 	// The encoded body has a priority only if it is the trace's and is not 0. The others are added here: the one that a
 	// policy program has chosen, and an explicit 0, because SGLang serves a request without a priority last
 	// (Scheduler._set_or_validate_priority).
@@ -95,6 +100,7 @@ func (l *eventLoop) dispatch(call *activeCall, c routing.Choice) {
 		priority := *cmp.Or(c.Priority, &call.node.Priority)
 		call.extraFields = append(call.extraFields, dialect.Member{Name: "priority", Value: strconv.Itoa(int(priority))})
 	}
+
 	l.imitateSalt(call)
 	if c.DelayMs == 0 || l.program == nil { // a built-in router's delay models its own work, which is real here
 		l.startAttempt(call)

@@ -50,8 +50,8 @@ func (p metricsPage) counters() (preemptions, outputs int64) {
 	return preemptions, outputs
 }
 
-// valuesByEngine returns a metric's value for each engine of a server. Some servers write several lines for one engine, which
-// differ only in the labels named by copies. The largest of those lines counts.
+// valuesByEngine returns a metric's value for each engine of a server. Some servers write several lines for one engine,
+// which differ only in the labels named by copies. The largest of those lines counts.
 func (p metricsPage) valuesByEngine(name string, copies []string) map[string]float64 {
 	values := map[string]float64{}
 	for _, m := range p[name].GetMetric() {

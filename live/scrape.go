@@ -33,11 +33,10 @@ type scraper struct {
 	stop    context.CancelFunc
 	running sync.WaitGroup
 
-	mu             sync.Mutex
-	file           *csv.Writer
-	samplesFile    *rundir.Samples
-	pendingSamples []metrics.Sample
-	// numSucceeded and missed count the scrapes that succeeded and failed.
+	mu                      sync.Mutex
+	file                    *csv.Writer
+	samplesFile             *rundir.Samples
+	pendingSamples          []metrics.Sample
 	numSucceeded, numFailed atomic.Int64
 }
 
@@ -47,6 +46,7 @@ func (r *Replay) startScraper(ctx context.Context, d *rundir.Draft) (*scraper, e
 	if d == nil || r.settings.ScrapeMs == 0 {
 		return s, nil
 	}
+
 	f, err := d.File(rundir.ScrapesFile)
 	if err != nil {
 		return nil, err
@@ -57,6 +57,7 @@ func (r *Replay) startScraper(ctx context.Context, d *rundir.Draft) (*scraper, e
 	}
 	s.file = csv.NewWriter(f)
 	s.file.Write([]string{"time_ms", "target", "name", "labels", "value"}) // the writer keeps its first error
+
 	ctx, s.stop = context.WithCancel(ctx)
 	for i, c := range r.watchedServers() {
 		s.running.Go(func() {
@@ -107,7 +108,7 @@ func (r *Replay) scrapeSettings(ctx context.Context, s *scraper, url string, d *
 	}
 }
 
-// scrapeOnce samples the server at index at.
+// scrapeOnce samples one of the watched servers.
 func (r *Replay) scrapeOnce(ctx context.Context, s *scraper, serverIndex int32, url string) {
 	atMs := r.clock.nowMs()
 	families, ok := r.fetchMetrics(ctx, url)
@@ -117,6 +118,7 @@ func (r *Replay) scrapeOnce(ctx context.Context, s *scraper, serverIndex int32, 
 		}
 		return
 	}
+
 	s.numSucceeded.Add(1)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -124,6 +126,7 @@ func (r *Replay) scrapeOnce(ctx context.Context, s *scraper, serverIndex int32, 
 		sample.TimeMs, sample.Instance = atMs, serverIndex
 		s.pendingSamples = append(s.pendingSamples, sample)
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(families)) {
 		if isProcessMetric(name) {
 			continue

@@ -18,7 +18,7 @@ const (
 // no responses, so their latencies look longer than they were.
 type stallWatch struct {
 	mu         sync.Mutex
-	nextBeatMs float64 // time of the next beat
+	nextBeatMs float64
 	stalls     []stall // by time
 }
 
@@ -51,12 +51,13 @@ func (w *stallWatch) beat(nowMs float64) {
 	w.nextBeatMs = nowMs + heartbeatMs
 }
 
-// longestStallMs returns the longest part of a stall within the time of a call that has just ended. The heartbeat may not have
-// noticed the latest stall yet, so the time since an overdue beat counts too.
+// longestStallMs returns the longest part of a stall within the time of a call that has just ended. The heartbeat may
+// not have noticed the latest stall yet, so the time since an overdue beat counts too.
 func (w *stallWatch) longestStallMs(fromMs, toMs float64) (ms float64) {
-	if !(fromMs <= toMs) { // it was never sent
+	if !(fromMs <= toMs) { // a call that was never sent has a NaN time
 		return 0
 	}
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	ms = max(0, toMs-max(fromMs, w.nextBeatMs))
@@ -66,6 +67,7 @@ func (w *stallWatch) longestStallMs(fromMs, toMs float64) (ms float64) {
 		}
 		ms = max(ms, min(toMs, s.toMs)-max(fromMs, s.fromMs))
 	}
+
 	if ms <= DegradedMs {
 		return 0
 	}

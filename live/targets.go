@@ -20,7 +20,7 @@ import (
 // targetState is a server, as its client sees it.
 type targetState struct {
 	url           string
-	numOpen       int // open calls
+	numOpen       int // calls
 	numInPrefill  int // open calls that have no first token yet
 	prefillTokens int // prompt tokens of calls without a first token
 }
@@ -58,9 +58,12 @@ func newTargets(servers []*probe.Capabilities, s routing.Settings, p routing.Pla
 func (t *targetPool) place(call *activeCall, nowMs float64) (c routing.Choice, held bool, err error) {
 	n := call.node
 	t.prompt, t.keys = tasks.SaltedPrompt(n), nil
-	if t.prompt == nil { // the server gets made-up tokens, which no other prompt has
+
+	// Without a recorded prompt, the server gets made-up tokens that no other prompt has.
+	if t.prompt == nil {
 		t.prompt = trace.PrivatePrompt(n.ID, int(n.InputTokens))
 	}
+
 	r := &routing.Request{Row: call.row, ID: n.ID, InputTokens: n.InputTokens, Session: sessionOf(call.Task, n), Prompt: t.prompt, Rank: -1,
 		Priority: n.Priority, Class: n.Class(), Task: call.Task.ID, LastOfTask: call.Last}
 	if n.Details != nil {
@@ -68,6 +71,7 @@ func (t *targetPool) place(call *activeCall, nowMs float64) (c routing.Choice, h
 	}
 	r.Decision = t.newDecision(r, n.ID, nowMs)
 	call.decision = r.Decision
+
 	c, held, err = t.placement.Place(r, t, nowMs)
 	err = cmp.Or(t.undeclaredReadErr, err)
 	if err == nil && held && t.scheduler == nil {
@@ -84,6 +88,7 @@ func (t *targetPool) assign(call *activeCall, c routing.Choice) error {
 	target.numOpen++
 	target.numInPrefill++
 	target.prefillTokens += int(call.node.InputTokens)
+
 	d := call.decision
 	if d == nil {
 		return nil
@@ -100,6 +105,7 @@ func (t *targetPool) newDecision(r *routing.Request, id string, nowMs float64) *
 	if t.logDecision == nil {
 		return nil
 	}
+
 	d := new(routing.Decision)
 	d.Outside = true
 	d.TimeMs = nowMs
@@ -107,14 +113,18 @@ func (t *targetPool) newDecision(r *routing.Request, id string, nowMs float64) *
 	d.SessionID = r.Session
 	d.InputLength = r.InputTokens
 	d.LocalMode = t.mode
+
 	bucket := routing.BucketCandidate{Name: defaultBucket, Instances: int32(len(t.list)), Load: math.NaN(), Miss: math.NaN()}
 	for _, target := range t.list {
 		bucket.Active += int32(target.numOpen)
 	}
 	d.Buckets = append(d.Buckets, bucket)
 	d.ChooseBucket(routing.BucketChoice{}, -1)
+
 	d.SeeInstances(t, t.loadAlpha)
-	for i := range d.Instances { // a client cannot see queues, so the log shows all open calls as running
+
+	// A client cannot see queues, so the log shows all open calls as running.
+	for i := range d.Instances {
 		d.Instances[i].Running = int32(t.list[i].numOpen)
 	}
 	return d
@@ -144,6 +154,7 @@ func (t *targetPool) endCall(call *activeCall, answer *wire.Answer) {
 	default:
 		t.firstToken(call, answer.LastByteMs)
 	}
+
 	t.list[call.targetIndex].numOpen--
 	n := routing.Notice{Kind: engine.Finished, Row: call.row, Target: call.targetIndex, CachedTokens: -1, OutputTokens: answer.Tokens()}
 	if cached, known := answer.Usage.Cached(); known {

@@ -71,6 +71,8 @@ func (g repetitionGroup) describeCalls() string {
 		failed += counts.Failed
 		rejected += counts.Rejected
 		cutOff += counts.Cancelled + counts.Unfinished
+
+		// Calls beyond the request limit do not count as unsent.
 		notSent += counts.NotReleased - counts.Reasons["not_released"][metrics.Limit]
 	}
 

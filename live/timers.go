@@ -12,7 +12,7 @@ type timerQueue struct {
 	numAdded int64
 }
 
-// queuedTimer is a timer: a function that the loop calls once atMs has come.
+// queuedTimer is a function that the loop calls once atMs has come.
 type queuedTimer struct {
 	atMs  float64
 	order int64 // breaks ties in insertion order

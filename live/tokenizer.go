@@ -49,12 +49,14 @@ func promptSampleOf(n *trace.Node) *promptSample {
 func textsOf(recorded gjson.Result) (texts []string) {
 	add := func(text string) {
 		line, _, _ := strings.Cut(strings.TrimSpace(text), "\n")
-		const minLineBytes = 8 // bytes; shorter lines match by chance
+		const minLineBytes = 8 // shorter lines match by chance
 		line = strings.TrimSpace(line)
 		if len(line) >= minLineBytes {
 			texts = append(texts, line)
 		}
 	}
+
+	// A recording holds a list of messages, or an object with a prompt or with messages.
 	add(recorded.Get("prompt").Str)
 	if !recorded.IsArray() {
 		recorded = recorded.Get("messages")
@@ -75,10 +77,13 @@ func (r *Replay) checkTokenizer(ctx context.Context) error {
 	if r.sendsText() {
 		return nil
 	}
+
 	for i, c := range r.servers {
 		for _, sample := range r.scan.samples {
 			recordedModel := cmp.Or(sample.node.Details.Model, r.source.Header().Model)
 			matches, checked := sample.matchesTokenizer(ctx, r.newProber(r.settings.Targets[i]), c, recordedModel != c.Model)
+
+			// A skipped check matters only if the models differ and the exact tokens are wanted.
 			if !checked && recordedModel != "" && recordedModel != c.Model && !r.settings.lengthsOnly() {
 				r.addFinding(tokenizerUnchecked, "The tokenizer was not checked: the trace is from %s, and %s does not show how %s reads its ids; --tokens length works on any model.", recordedModel, c.URL, c.Model)
 			}
@@ -100,14 +105,15 @@ func (r *Replay) checkTokenizer(ctx context.Context) error {
 	return nil
 }
 
-// matchesTokenizer reports whether the server's tokenizer could have produced the prompt's ids. The ids, as the server decodes
-// them, must contain one of the recorded lines. If the server's model has another name than the recorded one (renamed),
-// encoding the decoded text again must also give nearly the same ids. That second test needs no recorded text, so it
-// works for redacted recordings. checked is false if no test was possible.
+// matchesTokenizer reports whether the server's tokenizer could have produced the prompt's ids. The ids, as the server
+// decodes them, must contain one of the recorded lines. If the server's model has another name than the recorded one
+// (renamed), encoding the decoded text again must also give nearly the same ids. That second test needs no recorded
+// text, so it works for redacted recordings. checked is false if no test was possible.
 func (w *promptSample) matchesTokenizer(ctx context.Context, p *probe.Prober, c *probe.Capabilities, renamed bool) (matches, checked bool) {
 	if len(w.texts) == 0 && !renamed {
 		return true, false
 	}
+
 	ids := force.IDs(w.node.Input)
 	switch text, decoded := p.Text(ctx, c, ids); {
 	case !decoded && len(w.texts) == 0:
@@ -126,7 +132,7 @@ func (w *promptSample) matchesTokenizer(ctx context.Context, p *probe.Prober, c 
 	return true, len(w.texts) > 0
 }
 
-// mostlyIn reports whether at least the given share of ids occur in others. Tokens next to special
+// mostlyIn reports whether at least the given fraction of ids occur in others. Tokens next to special
 // tokens can differ even with the same tokenizer.
 func mostlyIn(ids, others []uint32, fraction float64) bool {
 	others = slices.Sorted(slices.Values(others))

@@ -55,11 +55,12 @@ func (s *Settings) toolCommand(n *trace.Node) string {
 func (s *Settings) executesTool(n *trace.Node) bool { return s.toolCommand(n) != "" }
 
 // checkTools rejects commands for tools that are not in the trace, and lists the tools without a
-// command. has holds the trace's tool names.
+// command. inTrace holds the trace's tool names.
 func (s *Settings) checkTools(inTrace map[string]bool) (withoutCommand []string, err error) {
 	if s.Tools.Kind != PaceExecute {
 		return nil, nil
 	}
+
 	names := slices.Sorted(maps.Keys(inTrace))
 	for _, name := range slices.Sorted(maps.Keys(s.ToolCommands)) {
 		if name != anyTool && !inTrace[name] {
@@ -71,6 +72,7 @@ func (s *Settings) checkTools(inTrace map[string]bool) (withoutCommand []string,
 			return nil, invalid.Setting("tool-command", name, unknown)
 		}
 	}
+
 	return slices.DeleteFunc(names, func(name string) bool { return s.executesTool(&trace.Node{Kind: trace.Tool, Name: name}) }), nil
 }
 
@@ -93,6 +95,7 @@ func (r *ToolRuns) add(line *toolLine, stopped bool) {
 	case line.Exit == 0:
 		return
 	}
+
 	r.Failed++
 	example := fmt.Sprintf("%s: %s", line.Node, cmp.Or(line.Error, fmt.Sprint("exit ", line.Exit)))
 	if r.Such == "" || example < r.Such { // keep the smallest, so that the example does not depend on timing
@@ -128,10 +131,12 @@ func (l *eventLoop) runTool(c workload.Call, n *trace.Node) {
 		cmd.Stdin = bytes.NewReader(n.Details.Args)
 	}
 	cmd.Env = append(os.Environ(), "REPRISE_TOOL="+n.Name, "REPRISE_NODE="+n.ID, "REPRISE_TASK="+c.Task.ID)
+
 	go func() {
 		line.StartMs = number(l.clock.nowMs())
 		err := shell.Run(cmd)
 		line.EndMs = number(l.clock.nowMs())
+
 		var exit *exec.ExitError
 		switch {
 		case err == nil:
@@ -155,6 +160,7 @@ func (l *eventLoop) toolEnded(c workload.Call, line toolLine) {
 	if stopped {
 		line.Error = string(l.stopReason)
 	}
+
 	l.collector.addTool(c.Task, line, stopped)
 	l.driver.Done(c.Row, workload.Outcome{Status: status}, float64(line.EndMs))
 }

@@ -86,13 +86,16 @@ func (v *Fidelity) addCall(outcome *callOutcome) {
 		v.Text = cmp.Or(v.Text, &TextPrompts{})
 		v.Text.add(outcome.Release.Input, outcome.Line.Usage)
 	}
+
 	switch outcome.Verdict {
 	case rundir.Faithful:
 		v.Faithful++
 	case rundir.Unfaithful:
 		v.Unfaithful++
 	}
-	if d := outcome.Line.Differences; len(d) == 1 && d[0].What == imagesDiffer { // one finding covers them all
+
+	// Calls that differ only in their images are not listed, because one finding covers them all.
+	if d := outcome.Line.Differences; len(d) == 1 && d[0].What == imagesDiffer {
 		v.WithImages++
 	} else if len(d) > 0 && len(v.First) < maxListed {
 		v.First = append(v.First, Unfaithful{outcome.Release.Request, outcome.Release.Line, d})
@@ -161,12 +164,14 @@ func lagOf(lags, stalls []float64, limitMs float64) Lag {
 	if n == 0 {
 		return Lag{}
 	}
+
 	percentile := func(percent float64) number { return number(lags[column.Rank(n, percent)]) }
 	l := Lag{N: n, P50: percentile(50), P90: percentile(90), P99: percentile(99), Max: number(lags[n-1])}
 	l.LimitMs = limitMs
 	if limitMs > 0 {
 		l.Late = len(lags) - sort.Search(len(lags), func(i int) bool { return lags[i] > limitMs })
 	}
+
 	for _, ms := range stalls {
 		l.StallMs = max(l.StallMs, ms)
 		if ms > cmp.Or(limitMs, minHarmfulStallMs) {

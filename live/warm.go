@@ -91,8 +91,8 @@ func hashesOf(prefixes []prefixHash) []uint64 {
 	return hashes
 }
 
-// unexplainedTokens returns a lower bound on a call's cached tokens that no other call has sent. Unrelated prompts may begin
-// alike, so a prefix shorter than prefixStep counts only if it is over half of the prompt.
+// unexplainedTokens returns a lower bound on a call's cached tokens that no other call has sent. Unrelated prompts may
+// begin alike, so a prefix shorter than prefixStep counts only if it is over half of the prompt.
 func (s *sentPrefixes) unexplainedTokens(prefixes []prefixHash, promptTokens int, cached int32) int32 {
 	minTokens := int32(min(prefixStep, promptTokens/2+1))
 	s.mu.Lock()

@@ -11,7 +11,7 @@ type Bursts struct {
 	Sizes []int32
 
 	extraTokens        int32 // tokens after the first of each burst
-	secondTokenIsExtra bool  // the request's second token is an extra one
+	secondTokenIsExtra bool
 	extraPasses        []int // the pass of each extra token, if the ledger keeps tokens
 }
 
@@ -21,12 +21,14 @@ func (r *Row) Burst(pass int, n, drafted, accepted int32, log *PassLog, keepToke
 	if r.Bursts == nil {
 		r.Bursts = &Bursts{secondTokenIsExtra: n > 1 && r.lastRun.numTokens == 0 && r.OutputTokens == 0}
 	}
+
 	b := r.Bursts
 	if drafted > 0 {
 		b.Verifications++
 		b.Drafted += drafted
 		b.Accepted += accepted
 	}
+
 	r.beginBurst(pass, log)
 	b.extraTokens += n - 1
 	for ; keepTokens && n > 1; n-- {
@@ -34,8 +36,8 @@ func (r *Row) Burst(pass int, n, drafted, accepted int32, log *PassLog, keepToke
 	}
 }
 
-// BurstsEvery is [Row.Burst] for so many passes, stride apart, that have yielded tokens in all. Each has
-// verified drafts and kept what it accepted. The row must have had a token, and must not keep their times.
+// BurstsEvery is [Row.Burst] for several passes, stride apart, whose total output is tokens. Each pass has verified
+// drafts draft tokens and output those that it accepted. The row must have had a token, and must not keep token times.
 func (r *Row) BurstsEvery(first int, stride, passes, tokens, drafts int32, log *PassLog) {
 	if b := r.Bursts; drafts > 0 {
 		b.Verifications += passes
@@ -43,6 +45,7 @@ func (r *Row) BurstsEvery(first int, stride, passes, tokens, drafts int32, log *
 		b.Accepted += tokens - passes
 		b.extraTokens += tokens - passes
 	}
+
 	r.beginBurst(first, log)
 	switch {
 	case stride == 1:
@@ -51,6 +54,8 @@ func (r *Row) BurstsEvery(first int, stride, passes, tokens, drafts int32, log *
 			log.addContinued(pass)
 		}
 	case passes > 1:
+		// A row's last run cannot have a stride, so the last pass becomes a run of its own. The passes between the
+		// first and the last form one strided run.
 		r.Tokens(first+int(passes-1)*int(stride), 1)
 		if passes > 2 {
 			r.addRun(tokenRun{firstPass: first + int(stride), numTokens: passes - 2, stride: stride})
@@ -81,6 +86,7 @@ func (b *Bursts) interleave(visit func(from int, n int32)) func(int, int32) {
 			}
 			visit(passes[0], 1)
 		}
+
 		if from < end {
 			visit(from, int32(end-from))
 		}
@@ -97,6 +103,7 @@ func (r *Row) resolveBursts(status Status, log *PassLog, gaps *Gaps, keepTokens 
 	if status == Completed && b.extraTokens > 0 && gaps != nil {
 		gaps.addZeros(b.extraTokens, r.LastMs)
 	}
+
 	if keepTokens {
 		r.fillBurstSizes()
 		for _, pass := range b.extraPasses {
@@ -104,10 +111,11 @@ func (r *Row) resolveBursts(status Status, log *PassLog, gaps *Gaps, keepTokens 
 		}
 		slices.Sort(r.TokenMs)
 	}
+
 	b.extraTokens, b.extraPasses = 0, nil
 }
 
-// fillBurstSizes fills in the sizes.
+// fillBurstSizes sets Bursts.Sizes.
 func (r *Row) fillBurstSizes() {
 	b, lastPass := r.Bursts, -1
 	r.Runs(func(from int, n int32) {

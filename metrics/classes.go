@@ -69,7 +69,7 @@ func (c *classTally) countRow(r *Row) {
 	}
 }
 
-// fillClasses describes the classes of a summary that has its measurement.
+// fillClasses sets s.PerClass. The summary must have its measurement.
 //
 // A call that was never released has no row, so a class is charged with as many of them as it can
 // have had. That is exact unless the run also leaves calls out on purpose or repeats the trace.
@@ -78,15 +78,18 @@ func (t *Tally) fillClasses(s *Summary) error {
 	for _, calls := range t.setup.Classes {
 		inTrace += int64(calls)
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(t.classes)) {
 		class, calls := t.classes[name], int64(t.setup.Classes[name])
 		if name == "" && calls+class.numOffered == 0 {
 			continue
 		}
+
 		class.unsentCalls = t.inWindow.unsentCalls
 		if inTrace == s.Accounting.InTrace {
 			class.unsentCalls = min(class.unsentCalls, max(0, calls-class.numOffered))
 		}
+
 		latencies, err := t.latenciesOf([]*groupTally{class.samples}, class.samples.sums, gapMoments{})
 		if err != nil {
 			return err
@@ -98,6 +101,7 @@ func (t *Tally) fillClasses(s *Summary) error {
 		}
 		s.PerClass = append(s.PerClass, classSummary)
 	}
+
 	for _, classSLO := range t.setup.SLA.OwnTargets() {
 		if c := t.classes[classSLO.Name]; c != nil && c.Calls == 0 {
 			s.Findings.Join(NoEffect(fmt.Sprintf("The SLO of the class %q", classSLO.Name), "no measured request has that class"))
@@ -116,7 +120,7 @@ func (s *Summary) lowestClass() *ClassSummary {
 	return new(slices.MinFunc(classes, byAttainment))
 }
 
-// hasClassSLOs reports whether each class must reach the target by itself.
+// hasClassSLOs reports whether each class must meet the SLO by itself.
 func (s *Summary) hasClassSLOs() bool { return s.Goodput != nil && s.Goodput.SLA.OwnTargets() != nil }
 
 // classTable renders a row for each class.
@@ -124,11 +128,13 @@ func classTable(s *Summary, width int) []string {
 	if len(s.PerClass) == 0 {
 		return nil
 	}
+
 	header := []string{"class (ms)", "requests", "lost", "TTFT p50", "p99", "TPOT p99", "E2E p99"}
 	if s.Goodput != nil {
 		header = append(header, "met %")
 	}
 	t := screen.NewTable(header...)
+
 	for i := range s.PerClass {
 		c, met := &s.PerClass[i], "–"
 		if c.Measured.Calls > 0 {

@@ -23,7 +23,7 @@ type Deployment struct {
 	BlockSize int    `json:"block_size"`
 	Router    string `json:"router"`
 
-	// These limits were stated, or are the defaults of the rules.
+	// These limits are configured, or are the defaults of the rule set.
 	MaxModelLen  int     `json:"max_model_len,omitempty"` // 0 if the context is unknown
 	MaxNumSeqs   int     `json:"max_num_seqs,omitempty"`
 	TokenBudget  int     `json:"token_budget,omitempty"`           // of a forward pass; SGLang's chunked_prefill_size

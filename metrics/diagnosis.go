@@ -70,8 +70,8 @@ func longerContextAdvice(isMeasured bool) advice.Advice {
 	return advice.On(key, "raise %s", key)
 }
 
-// addFindings adds the requests that the latencies leave out or that were cut short. A timed run has
-// a [Profile], which ends it on purpose. A run with a target counts lost requests as misses.
+// addFindings reports the requests that the latencies leave out or that were cut short. A timed run has a [Profile],
+// which ends it on purpose. A run with an SLO counts lost requests as misses.
 func (a *Accounting) addFindings(timed, hasSLO, isMeasured bool, findings *Findings) {
 	weightOfLost := func(lost int64) Weight {
 		if !hasSLO {
@@ -79,6 +79,7 @@ func (a *Accounting) addFindings(timed, hasSLO, isMeasured bool, findings *Findi
 		}
 		return WeightOfShare(lost, a.Offered)
 	}
+
 	remedy := func(reasons map[Reason]int64) any {
 		commonestReason := reasonsByFrequency(reasons)[0]
 		if commonestReason == MaxModelLen {
@@ -86,10 +87,13 @@ func (a *Accounting) addFindings(timed, hasSLO, isMeasured bool, findings *Findi
 		}
 		return cmp.Or[any](remedies[commonestReason], seeReasons)
 	}
+
 	if reasons := a.Reasons[Rejected.String()]; a.Rejected > 0 && len(reasons) > 0 {
 		findings.AddAtMost(weightOfLost(a.Rejected), "rejected", "%d of %s were rejected%s, and the latencies cover only the others: %s.",
 			a.Rejected, human.Plural(a.Offered, "request"), formatReasonsWith(reasontext.Of, reasons, a.Rejected), remedy(reasons))
 	}
+
+	// Requests that the user left out on purpose are not lost, and an interruption has its own finding.
 	lost, reasons := int64(0), map[Reason]int64{}
 	for _, outcome := range []string{Failed.String(), Unfinished.String(), notReleased} {
 		for why, n := range a.Reasons[outcome] {
@@ -104,6 +108,7 @@ func (a *Accounting) addFindings(timed, hasSLO, isMeasured bool, findings *Findi
 		findings.AddAtMost(weightOfLost(lost), "not_completed", "%d of %s failed or did not finish%s, and the latencies cover only the others: %s.",
 			lost, human.Plural(a.InTrace, "request"), formatReasonsWith(reasontext.Of, reasons, lost), remedy(reasons))
 	}
+
 	if n := a.Reasons[Completed.String()][ContextClipped]; n > 0 {
 		findings.AddAtMost(WeightOfShare(n, a.Completed), "clipped", "%d of %s were cut short at the context length, which makes them faster: %s.", n, human.Plural(a.Completed, "output"),
 			longerContextAdvice(isMeasured))
@@ -112,7 +117,7 @@ func (a *Accounting) addFindings(timed, hasSLO, isMeasured bool, findings *Findi
 
 // An instance or bucket is idle beside a busy one if it has less than idleFraction of that one's work.
 const (
-	busyUtilization = 0.5 // as a share of a bucket's time
+	busyUtilization = 0.5 // fraction of a bucket's time
 	// busyRequests is the mean number of requests in a busy instance. Below it, routers that follow the
 	// load rightly leave instances unused.
 	busyRequests = 2
@@ -121,7 +126,8 @@ const (
 	minRequestsPerInstance = 5
 )
 
-// longLivedInstances returns the instances of a pool that lived for over half the run, and their requests per ms of life.
+// longLivedInstances returns the instances of a pool that lived for over half the run, and their requests per ms of
+// life.
 func (s *Summary) longLivedInstances(pool []InstanceSummary, uses []Use) (instances []*InstanceSummary, rates []float64) {
 	for i := range pool {
 		if lifeMs := s.DurationMs - uses[i].AbsentMs(s.DurationMs); lifeMs > s.DurationMs/2 {
@@ -139,6 +145,7 @@ func (s *Summary) isImbalanced(pool []InstanceSummary, uses []Use) bool {
 	if len(rates) < 2 {
 		return false
 	}
+
 	maxRate := slices.Max(rates)
 	busiest := instances[slices.Index(rates, maxRate)]
 	for i, rate := range rates {
@@ -150,7 +157,7 @@ func (s *Summary) isImbalanced(pool []InstanceSummary, uses []Use) bool {
 	return false
 }
 
-// warnOfIdleInstances finds the idle ones among the long-lived instances of one pool.
+// warnOfIdleInstances adds a finding if some of the long-lived instances of one pool are idle.
 func (s *Summary) warnOfIdleInstances(pool []InstanceSummary, uses []Use) {
 	instances, rates := s.longLivedInstances(pool, uses)
 	var requests int64
@@ -160,24 +167,29 @@ func (s *Summary) warnOfIdleInstances(pool []InstanceSummary, uses []Use) {
 	if len(rates) < 2 || requests < minRequestsPerInstance*int64(len(rates)) {
 		return
 	}
+
+	// A request stays in a prefill instance until about its first token, and in any other until its end.
 	latencies := &s.PerBucket[uses[0].Bucket].Latencies
 	stayMs := latencies.E2E.Mean
 	if uses[0].Pool == PrefillPool {
 		stayMs = latencies.TTFT.Mean
 	}
+
 	numIdle, maxRate := 0, slices.Max(rates)
 	for _, rate := range rates {
 		if rate < idleFraction*maxRate {
 			numIdle++
 		}
 	}
-	if numIdle > 0 && maxRate*stayMs >= busyRequests { // Little's law
+
+	// By Little's law, the product is the mean number of requests in the busiest instance.
+	if numIdle > 0 && maxRate*stayMs >= busyRequests {
 		s.Findings.Add("idle_instances", "%d of %d instances%s were idle, each with less than a tenth of the busiest one's requests: check the router, or use fewer instances.",
 			numIdle, len(rates), s.locationPhrase(pool[0].Bucket, pool[0].Pool))
 	}
 }
 
-// warnOfIdleBuckets finds buckets whose instances are idle while those of another are busy.
+// warnOfIdleBuckets reports buckets whose instances are idle while those of another are busy.
 func (s *Summary) warnOfIdleBuckets() {
 	maxUtilization := 0.0
 	for i := range s.PerBucket {
@@ -185,6 +197,7 @@ func (s *Summary) warnOfIdleBuckets() {
 			maxUtilization = u
 		}
 	}
+
 	for i := range s.PerBucket {
 		b := &s.PerBucket[i]
 		if maxUtilization >= busyUtilization && b.Utilisation < idleFraction*maxUtilization && s.Accounting.Offered >= minRequestsPerInstance*int64(len(s.PerInstance)) {

@@ -41,6 +41,7 @@ func distributionOf(sum float64, columns []*column.Column) (Distribution, error)
 	if n == 0 {
 		return emptyDistribution(), nil
 	}
+
 	d := Distribution{N: n, Mean: sum / float64(n), Min: math.Inf(1), Max: math.Inf(-1)}
 	sumSquares := 0.0
 	for _, c := range columns {
@@ -57,6 +58,7 @@ func distributionOf(sum float64, columns []*column.Column) (Distribution, error)
 		}
 	}
 	d.Std = math.Sqrt(sumSquares / float64(n))
+
 	var ranks []int64
 	for _, p := range percentileLevels {
 		ranks = append(ranks, column.Rank(n, p))
@@ -74,6 +76,9 @@ func gapDistributions(moments gapMoments, columns []*column.Column) (itl, rate D
 	if n == 0 {
 		return itl, rate, nil
 	}
+
+	// One query fetches, in this order: the smallest gap, the largest gap, the gap percentiles, the smallest positive
+	// gap, and the gaps behind the rate percentiles.
 	ranks := []int64{0, n - 1}
 	for _, p := range percentileLevels {
 		ranks = append(ranks, column.Rank(n, p))
@@ -88,6 +93,7 @@ func gapDistributions(moments gapMoments, columns []*column.Column) (itl, rate D
 	if err != nil {
 		return itl, rate, err
 	}
+
 	itl = Distribution{N: n, Mean: moments.gap.Mean, Min: values[0], Max: values[1], Std: moments.gap.Std()}
 	itl.setPercentiles(values[2:])
 	if numPositive > 0 {
@@ -101,7 +107,7 @@ func gapDistributions(moments gapMoments, columns []*column.Column) (itl, rate D
 	return itl, rate, nil
 }
 
-// setPercentiles assigns the percentiles in the order of percents.
+// setPercentiles assigns the percentiles in the order of percentileLevels.
 func (d *Distribution) setPercentiles(values []float64) {
 	d.Median = values[0]
 	d.P75 = values[1]

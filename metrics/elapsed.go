@@ -25,7 +25,7 @@ type Elapsed struct {
 // [Measurement]) counts as infinitely slow. A percentile that falls among those requests is +Inf.
 type Percentiles [len(percentileLevels)]float64
 
-// elapsedMetrics computes the figures from a summary that has its totals.
+// elapsedMetrics computes the metrics from a summary that has its totals.
 func (t *Tally) elapsedMetrics(s *Summary) (e *Elapsed, err error) {
 	m := &t.inWindow
 	perSecond := func(n int64) float64 { return ratio(float64(n), (m.windowEndMs(t.elapsedMs)-m.StartMs)/1000) }
@@ -37,6 +37,7 @@ func (t *Tally) elapsedMetrics(s *Summary) (e *Elapsed, err error) {
 	if s.Goodput != nil {
 		e.GoodRate = perSecond(m.goodputCalls)
 	}
+
 	var errs [3]error
 	e.TTFT, errs[0] = t.percentilesWithLost(ttftMetric, &s.Latencies.TTFT)
 	e.TPOT, errs[1] = t.percentilesWithLost(tpotMetric, &s.Latencies.TPOT)
@@ -51,6 +52,9 @@ func (t *Tally) percentilesWithLost(metric int, d *Distribution) (Percentiles, e
 	if unmeasured := d.N == 0 && t.inWindow.Calls > numLost; numLost == 0 || unmeasured {
 		return percentiles, nil
 	}
+
+	// A percentile whose rank falls among the lost requests stays +Inf. Ranks ascend, so the finite percentiles come
+	// first.
 	var ranks []int64
 	for i, percent := range percentileLevels {
 		percentiles[i] = math.Inf(1)
@@ -61,6 +65,7 @@ func (t *Tally) percentilesWithLost(metric int, d *Distribution) (Percentiles, e
 	if len(ranks) == 0 {
 		return percentiles, nil
 	}
+
 	var columns []*column.Column
 	for _, g := range t.buckets {
 		columns = append(columns, g.columns[metric])
@@ -103,15 +108,18 @@ func (v summaryView) rateRows() [][2]string {
 	if s.Elapsed != nil && s.Accounting.Failed+s.Accounting.Unfinished > 0 {
 		rates = s.Elapsed
 	}
+
 	line := fmt.Sprintf("%s requests/s, %s input and %s output tok/s", formatNumber(rates.RequestRate), formatNumber(rates.InputRate), formatNumber(rates.OutputRate))
 	if !s.Measured.Windowed && !v.brief {
 		line += ", over " + formatNumber(rates.Ms/1000) + " s"
 	}
 	rows := [][2]string{{"throughput", line}}
+
 	if v.brief && s.Load.IsJob() && rates.Ms > 0 && !s.answersWithJob() {
 		rows = append(rows, [2]string{"job", "ends after " + human.Duration(rates.Ms)})
 	}
 	if g := s.Goodput; g != nil && !v.brief {
+		// Rescale the goodput to the same duration as the throughput above.
 		scale := ratio(rates.RequestRate, s.RequestRate)
 		rows = append(rows, [2]string{"goodput", fmt.Sprintf("%s requests/s, %s output tok/s", formatNumber(g.RequestRate*scale), formatNumber(g.OutputRate*scale))})
 	}

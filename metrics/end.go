@@ -37,6 +37,7 @@ func (r *Row) resolveAllRuns(status Status, atMs float64, log *PassLog, gaps *Ga
 	if r.Bursts != nil {
 		r.resolveBursts(status, log, gaps, keepTokens)
 	}
+
 	if r.pinsLog {
 		log.Unpin(r.firstPass)
 		r.pinsLog = false
@@ -50,6 +51,8 @@ func (r *Row) EndAt(status Status, reason string, atMs float64, tokenMs []float6
 	r.Status = status
 	r.Reason = reason
 	r.EndMs = atMs
+
+	// The comparison never returns 0, so the search finds the first token after atMs.
 	numDelivered, _ := slices.BinarySearchFunc(tokenMs, atMs, func(t, at float64) int {
 		if t <= at {
 			return -1
@@ -57,6 +60,7 @@ func (r *Row) EndAt(status Status, reason string, atMs float64, tokenMs []float6
 		return 1
 	})
 	tokenMs = tokenMs[:numDelivered]
+
 	if numDelivered > 0 {
 		r.FirstMs, r.LastMs = tokenMs[0], tokenMs[numDelivered-1]
 	}
@@ -64,6 +68,7 @@ func (r *Row) EndAt(status Status, reason string, atMs float64, tokenMs []float6
 		r.SecondMs = tokenMs[1]
 	}
 	r.OutputTokens = int32(numDelivered)
+
 	if status == Completed {
 		for i := 1; i < numDelivered; i++ {
 			gaps.AddAt(tokenMs[i]-tokenMs[i-1], tokenMs[i])
@@ -100,9 +105,12 @@ func (r *Row) resolveRun(run tokenRun, status Status, log *PassLog, gaps *Gaps, 
 	case r.OutputTokens == 1:
 		r.SecondMs = firstMs
 	}
+
+	// The log has the gaps inside a run, but not the gap between two runs.
 	if r.OutputTokens > 0 && status == Completed && gaps != nil {
 		gaps.AddAt(firstMs-r.LastMs, firstMs)
 	}
+
 	r.LastMs = log.End(run.firstPass + int(run.numTokens) - 1)
 	r.OutputTokens += run.numTokens
 	if keepTokens {
@@ -112,7 +120,7 @@ func (r *Row) resolveRun(run tokenRun, status Status, log *PassLog, gaps *Gaps, 
 	}
 }
 
-// resolveStrided is [Row.resolveRun] for the tokens of a strided run, of a completed row that has had two.
+// resolveStrided is [Row.resolveRun] for a strided run. The row must be completed and have two resolved tokens already.
 func (r *Row) resolveStrided(run tokenRun, log *PassLog, gaps *Gaps) {
 	r.Loss.endInterval(log.End(run.firstPass))
 	if gaps != nil {

@@ -31,6 +31,7 @@ func (t *Tally) fillEngineMetrics(s *Summary, uses []Use) {
 		s.Speculation = new(t.speculation)
 		s.AcceptanceLength = 1 + float64(t.speculation.Accepted)/float64(n)
 	}
+
 	var waitMs, rankMs float64
 	for _, u := range uses {
 		if u.Ranks > 1 {
@@ -49,6 +50,7 @@ func engineRows(s *Summary) (rows [][2]string) {
 		rows = append(rows, [2]string{"TTFT mean", fmt.Sprintf("routing and tokenization %.1f, queue %.1f, prefill %.1f, KV reserve %.1f, transfer %.1f, decode queue %.1f, first step %.1f ms",
 			p.Routing, p.Queue, p.Prefill, p.Reserve, p.Transfer, p.DecodeQueue, p.FirstStep)})
 	}
+
 	if p := s.Speculation; p != nil {
 		origin := fmt.Sprintf("%d of %d draft tokens accepted", p.Accepted, p.Drafted)
 		if s.Findings.Has("assumed_acceptance") {
@@ -58,6 +60,7 @@ func engineRows(s *Summary) (rows [][2]string) {
 		}
 		rows = append(rows, [2]string{"speculation", fmt.Sprintf("mean acceptance length %s; %s", formatNumber(s.AcceptanceLength), origin)})
 	}
+
 	if w := s.RankWait; w != nil {
 		line := fmt.Sprintf("waited %s s for the slowest one, %s %% of their time in steps", formatNumber(w.Ms/1000), formatPercent(w.Share))
 		if w.InStepRate > 0 {

@@ -1,6 +1,6 @@
 package metrics
 
-// Expected holds what real servers show in 8 of 10 cases, in place of the means of a simulation. A figure
+// Expected holds what real servers show in 8 of 10 cases, in place of the means of a simulation. A metric
 // without a known range is nil.
 type Expected struct {
 	TTFT   *Interval `json:"mean_ttft_ms,omitempty"`
@@ -13,7 +13,7 @@ type Expected struct {
 	Unchecked bool `json:"unchecked,omitempty"`
 }
 
-// Interval is a predicted figure and its range.
+// Interval is a predicted metric and its range.
 type Interval struct {
 	Predicted float64 `json:"predicted"`
 	Low       float64 `json:"low"`

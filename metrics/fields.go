@@ -73,6 +73,7 @@ func marshalFields(fields []jsonField) ([]byte, error) {
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", f.key, err)
 		}
+
 		if b.Len() > 0 {
 			b.WriteByte(',')
 		}
@@ -81,13 +82,14 @@ func marshalFields(fields []jsonField) ([]byte, error) {
 	return append(append([]byte{'{'}, b.Bytes()...), '}'), nil
 }
 
-// unmarshalFields decodes a JSON object into fields. All but omitIfZero and added fields are required, and
+// unmarshalFields decodes a JSON object into fields. All but omitIfZero and optionalOnRead fields are required, and
 // unknown keys are ignored.
 func unmarshalFields(object []byte, fields []jsonField) error {
 	var texts map[string]json.RawMessage
 	if err := json.Unmarshal(object, &texts); err != nil {
 		return err
 	}
+
 	for _, f := range fields {
 		text, ok := texts[f.key]
 		if !ok {
@@ -97,6 +99,7 @@ func unmarshalFields(object []byte, fields []jsonField) error {
 			}
 			return usererr.New("the field %s is missing", f.key)
 		}
+
 		if err := json.Unmarshal(text, f.pointer()); err != nil {
 			return fmt.Errorf("%s: %w", f.key, err)
 		}

@@ -94,6 +94,7 @@ func (s *Scaling) formatCost() string {
 	if s.USD != nil {
 		line += ", $" + formatNumber(*s.USD)
 	}
+
 	switch c := s.PerMillionOutputTokens; {
 	case c == nil:
 		return line
@@ -114,6 +115,7 @@ func (f *Faults) format() string {
 			kinds = append(kinds, fmt.Sprintf("%d %s", n, noun))
 		}
 	}
+
 	addKind(f.Crashes, "crash", "crashes")
 	addKind(f.Hangs, "hang", "hangs")
 	addKind(f.Slowdowns, "slowdown", "slowdowns")
@@ -122,6 +124,7 @@ func (f *Faults) format() string {
 	if f.Missed > 0 && len(kinds) == 1 {
 		return kinds[0] + ": the run had ended, or the instance did not exist"
 	}
+
 	if f.Resumed > 0 {
 		effects = append(effects, fmt.Sprintf("%s computed again (%d tokens)", human.Plural(f.Resumed, "request"), f.RecomputedTokens))
 	}
@@ -134,6 +137,7 @@ func (f *Faults) format() string {
 			effects = append(effects, formatNumber(*f.P99TTFTBeforeMs)+" ms before")
 		}
 	}
+
 	return human.Join(": ", strings.Join(kinds, ", "), strings.Join(effects, ", "))
 }
 

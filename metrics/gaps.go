@@ -49,6 +49,7 @@ func (g *Gaps) addStrided(lastMs float64, tokens tokenRun, log *PassLog) {
 	offset, n := len(g.gapsMs), int(tokens.numTokens)
 	g.gapsMs = slices.Grow(g.gapsMs, n)[:offset+n]
 	g.endsMs = slices.Grow(g.endsMs, n)[:offset+n]
+
 	gap, rate := g.nonAdjacent.gap, g.nonAdjacent.rate
 	for i := range n {
 		atMs := log.End(tokens.firstPass + i*int(tokens.stride))
@@ -60,6 +61,7 @@ func (g *Gaps) addStrided(lastMs float64, tokens tokenRun, log *PassLog) {
 		g.gapsMs[offset+i], g.endsMs[offset+i] = gapMs, atMs
 		lastMs = atMs
 	}
+
 	g.nonAdjacent = gapMoments{gap, rate}
 	g.recordWeight(tokens.numTokens, 1)
 }
@@ -81,12 +83,12 @@ func (g *Gaps) Rates() Moments {
 	return m
 }
 
-// addPasses adds the gaps of consecutive passes; before is the end of the pass
-// before them.
+// addPasses adds the gaps of consecutive passes. prevEndMs is the end of the pass before them.
 func (g *Gaps) addPasses(prevEndMs float64, endsMs []float64, continued []int32) {
 	firstGap, firstRun := len(g.gapsMs), len(g.weightRuns)
 	var sums gapSums
 	for len(endsMs) > 0 {
+		// Take the next n passes that continue the same number of requests, whose gaps therefore have equal weight.
 		weight, n := continued[0], 1
 		for n < len(continued) && continued[n] == weight {
 			n++
@@ -97,10 +99,12 @@ func (g *Gaps) addPasses(prevEndMs float64, endsMs []float64, continued []int32)
 			g.endsMs = append(g.endsMs, endsMs[:n]...)
 			g.weightRuns = append(g.weightRuns, gapRun{int32(n), weight})
 		}
+
 		prevEndMs = endsMs[n-1]
 		endsMs = endsMs[n:]
 		continued = continued[n:]
 	}
+
 	g.adjacent.addAll(sums, g.gapsMs[firstGap:], g.weightRuns[firstRun:])
 }
 
@@ -125,6 +129,7 @@ func (s *gapSums) add(dst []float64, prevEndMs float64, endsMs []float64, weight
 			numPositive--
 		}
 	}
+
 	s.numGaps += weight * int64(len(endsMs))
 	s.numRates += weight * int64(numPositive)
 	s.gapSum += float64(gapSum * float64(weight))
@@ -145,6 +150,7 @@ func (m *gapMoments) addAll(s gapSums, values []float64, runs []gapRun) {
 	if s.numGaps == 0 {
 		return
 	}
+
 	gap := Moments{N: s.numGaps, Mean: s.gapSum / float64(s.numGaps)}
 	rate := Moments{N: s.numRates, Mean: s.rateSum / float64(max(1, s.numRates))}
 	eachGapRun(values, runs, func(values []float64, weight int64) {
@@ -160,6 +166,7 @@ func (m *gapMoments) addAll(s gapSums, values []float64, runs []gapRun) {
 		gap.M2 += float64(gapSquares * float64(weight))
 		rate.M2 += float64(rateSquares * float64(weight))
 	})
+
 	m.gap.Merge(gap)
 	m.rate.Merge(rate)
 }
@@ -184,6 +191,7 @@ func (g *Gaps) moveTo(c *column.Column, window *measureWindow) (err error) {
 			}
 			endsMs = endsMs[len(values):]
 		}
+
 		if err == nil && len(inside) > 0 {
 			err = c.AddEqual(inside, weight)
 		}
@@ -222,6 +230,7 @@ func columnGapMoments(columns []*column.Column) (m gapMoments, err error) {
 			}
 		}
 	}
+
 	sumSquares := func(values []float64, weight int64) {
 		for _, gapMs := range values {
 			d := gapMs - m.gap.Mean
@@ -231,11 +240,14 @@ func columnGapMoments(columns []*column.Column) (m gapMoments, err error) {
 			}
 		}
 	}
+
+	// The first scan gives the means, and the second the squared deviations from them.
 	for _, c := range columns {
 		err = cmp.Or(err, c.Values(sum))
 	}
 	m.gap.Mean = gaps.value() / float64(max(1, m.gap.N))
 	m.rate.Mean = rates.value() / float64(max(1, m.rate.N))
+
 	for _, c := range columns {
 		err = cmp.Or(err, c.Values(sumSquares))
 	}

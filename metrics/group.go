@@ -13,10 +13,10 @@ const (
 	ttstMetric
 	tpotMetric
 	e2eMetric
-	numRequestMetrics // number of metrics
+	numRequestMetrics
 )
 
-// samplesOf returns a completed row's sample of each figure, NaN if it has none. Negative values,
+// samplesOf returns a completed row's sample of each metric, NaN if it has none. Negative values,
 // caused by a clock step, count as 0.
 func samplesOf(r *Row) [numRequestMetrics]float64 {
 	return [...]float64{
@@ -27,7 +27,7 @@ func samplesOf(r *Row) [numRequestMetrics]float64 {
 	}
 }
 
-// groupTally accumulates the requests of one bucket.
+// groupTally accumulates the requests of one bucket, or the samples of one class.
 type groupTally struct {
 	columns        [numRequestMetrics]*column.Column
 	sums           [numRequestMetrics]float64 // column sums, accumulated in row order
@@ -39,10 +39,10 @@ type groupTally struct {
 
 	handoffs               handoffTally
 	tiers                  tierSums
-	numWithHome, numAtHome int64
+	numWithHome, numAtHome int64 // requests whose length has a home bucket, and those whose home is this one
 }
 
-// instanceCounts are the figures of one instance.
+// instanceCounts holds the counters of one instance.
 type instanceCounts struct {
 	requests, completed, rejected int64
 	inputTokens, outputTokens     int64 // tokens of completed requests
@@ -95,12 +95,14 @@ func (g *groupTally) countRow(r *Row) {
 		c.inputTokens += int64(r.InputTokens)
 		c.outputTokens += int64(r.OutputTokens)
 	}
+
 	if r.Status == Rejected {
 		c.rejected++
 	} else {
 		g.backlog.add(r)
 		g.overload.add(r)
 	}
+
 	g.tiers.add(&r.Tiers)
 	if r.Tiers.LengthMatch != NoHome {
 		g.numWithHome++
@@ -117,6 +119,7 @@ func (g *groupTally) addSamples(instance int32, samples [numRequestMetrics]float
 		c.numTTFTs++
 		c.ttftSumMs += samples[ttftMetric]
 	}
+
 	for metric, v := range samples {
 		if math.IsNaN(v) {
 			continue

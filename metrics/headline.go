@@ -8,12 +8,12 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
-// attainmentClaim is an attainment, and what it is a share of.
+// attainmentClaim is an SLO attainment with the words that describe it.
 type attainmentClaim struct {
 	attainment float64
 	subject    string // such as "824 requests"
 	condition  string // such as "within TTFT ≤ 3 s"
-	decidesSLO bool   // the target is held against it
+	decidesSLO bool   // the attainment must reach the SLO's required fraction
 }
 
 // attainmentClaims lists the attainments of a run: of all requests, of the lowest class and of the tasks.
@@ -21,6 +21,7 @@ func (s *Summary) attainmentClaims() (claims []attainmentClaim) {
 	if s.Goodput == nil {
 		return nil
 	}
+
 	requestClaim := func(m *Measurement, sla *SLA) attainmentClaim {
 		c := attainmentClaim{attainment: m.Attainment(), subject: human.Counted(m.Calls, "request"), condition: "served in full", decidesSLO: true}
 		if bounds := sla.formatCallBounds(); bounds != "" {
@@ -28,6 +29,8 @@ func (s *Summary) attainmentClaims() (claims []attainmentClaim) {
 		}
 		return c
 	}
+
+	// An SLO without bounds for requests gets a claim on requests only if some were not served in full.
 	sla := &s.Goodput.SLA
 	if m := &s.Measured; m.Calls > 0 && (sla.formatCallBounds() != "" || m.Good < m.Calls) {
 		claims = append(claims, requestClaim(m, sla))
@@ -38,6 +41,7 @@ func (s *Summary) attainmentClaims() (claims []attainmentClaim) {
 			claims = append(claims, lowest)
 		}
 	}
+
 	if t := s.taskTargets(); t != nil && t.Tasks > 0 {
 		c := attainmentClaim{attainment: t.Attainment(), subject: human.Counted(t.Tasks, "task"), condition: "within " + sla.formatTaskBounds(), decidesSLO: true}
 		if d := &t.Slowdown; d.N > 0 {
@@ -48,7 +52,7 @@ func (s *Summary) attainmentClaims() (claims []attainmentClaim) {
 	return claims
 }
 
-// attainmentTolerance is the rounding error by which an attainment may fall short of the share that an SLO requires.
+// attainmentTolerance is the rounding error by which an attainment may fall short of the fraction that an SLO requires.
 const attainmentTolerance = 1e-12
 
 // Headline returns the first line of a run, on a screen and in a report. It is "" if the run shows nothing, or if it has
@@ -65,8 +69,10 @@ func headline(s *Summary) (sentence string, rows [][2]string) {
 	if claims == nil {
 		return s.answerWithoutSLO(), nil
 	}
+
 	deciding := slices.DeleteFunc(slices.Clone(claims), func(c attainmentClaim) bool { return !c.decidesSLO })
 	lowest := slices.MinFunc(deciding, func(a, b attainmentClaim) int { return cmp.Compare(a.attainment, b.attainment) })
+
 	for _, c := range claims {
 		if c != lowest {
 			rows = append(rows, [2]string{"attainment", fmt.Sprintf("%s of %s %s", human.Attainment(c.attainment), c.subject, c.condition)})
@@ -75,11 +81,12 @@ func headline(s *Summary) (sentence string, rows [][2]string) {
 	if q := s.WorstQuarter; q != nil && s.Findings.Has("peak_missed") {
 		rows = append(rows, [2]string{"attainment", human.Attainment(q.Attainment) + " in the worst quarter of an hour, from " + human.Clock(q.StartMs)})
 	}
+
 	attained := fmt.Sprintf("%s of %s are %s", human.Attainment(lowest.attainment), lowest.subject, lowest.condition)
 	minAttainment := s.Goodput.SLA.Share()
 	required := fmt.Sprintf(" It requires %.6g %%.", 100*minAttainment)
 	switch {
-	case s.Meets == nil, s.Findings.Has("would_not_start"), *s.Meets && s.Findings.Of(Void) != nil: // a void has opened the screen already
+	case s.Meets == nil, s.Findings.Has("would_not_start"), *s.Meets && s.Findings.Of(Void) != nil: // a void finding has opened the screen already
 		sentence = attained + "."
 	case *s.Meets && s.Logged.fallsShortOf(minAttainment):
 		logged := s.Logged.Attainment

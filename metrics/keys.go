@@ -14,6 +14,7 @@ func (s *Summary) MarshalJSON() ([]byte, error) { return marshalFields(s.fields(
 
 // UnmarshalJSON is the inverse of MarshalJSON.
 func (s *Summary) UnmarshalJSON(b []byte) error {
+	// The first decoding finds the version and the optional sections, on which the list of fields depends.
 	head := struct {
 		Schema   string
 		Version  int
@@ -32,6 +33,7 @@ func (s *Summary) UnmarshalJSON(b []byte) error {
 			SummarySchema, SummaryVersion, head.Schema, head.Version).
 			Remedy("Name the summary.json of a run, and use the release of Reprise that wrote it, or a later one.")
 	}
+
 	*s = (Summary{})
 	if head.SLA != nil {
 		s.Goodput = new(Goodput)
@@ -40,6 +42,7 @@ func (s *Summary) UnmarshalJSON(b []byte) error {
 		nan := math.NaN()
 		s.Elapsed = &Elapsed{TPOT: Percentiles{nan, nan, nan, nan, nan}} // older versions lack it
 	}
+
 	err := unmarshalFields(b, s.fields())
 	if head.Measured == nil { // older versions measured the whole run
 		good := int64(-1)
@@ -48,6 +51,8 @@ func (s *Summary) UnmarshalJSON(b []byte) error {
 		}
 		s.Measured = s.Accounting.WholeRun(good, s.DurationMs, s.Tasks != nil && s.Tasks.Profile != nil)
 	}
+
+	// Older versions did not store worst_period.
 	if err == nil && len(head.Buckets) > 0 && head.Buckets[0].WorstPeriod == nil {
 		s.upgradeLegacyStrain()
 	}
@@ -219,7 +224,9 @@ func (s *BucketSummary) MarshalJSON() ([]byte, error) { return marshalFields(s.f
 // UnmarshalJSON implements [json.Unmarshaler].
 func (s *BucketSummary) UnmarshalJSON(b []byte) error {
 	err := unmarshalFields(b, s.fields())
-	if err == nil && s.Storage != nil { // only then are its blocks among the keys
+
+	// The store's block count is among the fields only once Storage is set, so decode again.
+	if err == nil && s.Storage != nil {
 		err = unmarshalFields(b, s.fields())
 	}
 	return err
@@ -236,10 +243,12 @@ func (s *BucketSummary) fields() []jsonField {
 		{"input_tokens", &s.InputTokens},
 		{"output_tokens", &s.OutputTokens},
 	}
+
 	fields = append(fields, s.Latencies.fields()...)
 	for _, source := range tier.Shown(s.Storage != nil) {
 		fields = append(fields, jsonField{source.Key(), s.blocksFrom(source)})
 	}
+
 	return append(fields,
 		jsonField{"miss_blocks", &s.MissBlocks},
 		jsonField{"remote_stale_blocks", &s.RemoteStaleBlocks},

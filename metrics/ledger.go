@@ -11,10 +11,10 @@ type Ledger struct {
 	// NoGaps leaves the inter-token latencies uncollected. In a pipeline they cost time for every token.
 	NoGaps bool
 
-	chunks        []*[ledgerChunkLen]Row // chunks[0] starts at row first
-	baseRow       int32                  // number of the first row of chunks[0]
-	nextToOpen    int32                  // number of the next row to be opened
-	nextToHandOut int32                  // number of the next row to be handed out
+	chunks        []*[ledgerChunkLen]Row
+	baseRow       int32 // number of the first row of chunks[0]
+	nextToOpen    int32
+	nextToHandOut int32
 	freeChunks    []*[ledgerChunkLen]Row
 }
 
@@ -51,9 +51,12 @@ func (l *Ledger) HandOut(visit func(row int32, r *Row)) {
 		if r.Status == Open || r.Handoff != nil && r.Handoff.Pending {
 			return
 		}
+
 		r.restoreHandoff()
 		visit(l.nextToHandOut, r)
 		l.nextToHandOut++
+
+		// Recycle a chunk once all its rows have been handed out.
 		if l.nextToHandOut-l.baseRow == ledgerChunkLen {
 			l.freeChunks = append(l.freeChunks, l.chunks[0])
 			l.chunks = append(l.chunks[:0], l.chunks[1:]...)

@@ -10,12 +10,13 @@ import (
 // Measured is the LatencyModel of a run on real servers, whose times are not predicted.
 const Measured = "live"
 
-// Outside turns s into the summary of a live run with one bucket, in which figures that a client
+// Outside turns s into the summary of a live run with one bucket, in which metrics that a client
 // cannot observe are undefined. preemptions has each instance's count, or −1 if unknown.
 func (s *Summary) Outside(preemptions []int64) {
 	nan := math.NaN()
 	s.PrefillFleet = Fleet{WorkerSeconds: nan, GPUs: -1}
 	s.DecodeFleet = s.PrefillFleet
+
 	s.Preemptions = 0
 	for i, n := range preemptions {
 		instance := &s.PerInstance[i]
@@ -28,6 +29,7 @@ func (s *Summary) Outside(preemptions []int64) {
 	if slices.Contains(preemptions, -1) {
 		s.Preemptions = -1
 	}
+
 	b := &s.PerBucket[0]
 	b.Preemptions = s.Preemptions
 	b.Passes = -1
@@ -41,6 +43,7 @@ func (s *Summary) Outside(preemptions []int64) {
 func (s *Summary) SetUserRates(tokensPerS []float64) error {
 	spill := column.NewSpill("")
 	defer spill.Close()
+
 	c, sum := column.New(spill), 0.0
 	for _, rate := range tokensPerS {
 		sum += rate
@@ -48,6 +51,7 @@ func (s *Summary) SetUserRates(tokensPerS []float64) error {
 			return err
 		}
 	}
+
 	d, err := distributionOf(sum, []*column.Column{c})
 	s.Latencies.Rate, s.PerBucket[0].Latencies.Rate = d, d
 	return err

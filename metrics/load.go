@@ -14,7 +14,7 @@ type Load struct {
 	// These include the scale.
 	Users       *int     `json:"users"`             // size of a steady population
 	Concurrency *int     `json:"concurrency"`       // slots; with a rate, the most tasks at once
-	Rate        *float64 `json:"rate"`              // drawn arrivals per second
+	Rate        *float64 `json:"rate"`              // random arrivals per second
 	Assumed     *Assumed `json:"assumed,omitempty"` // with it, Rate counts calls
 
 	SingleCalls bool `json:"single_calls,omitempty"` // each task is one call
@@ -22,10 +22,10 @@ type Load struct {
 	Tasks     int     `json:"tasks"`                // tasks that started
 	SpanS     float64 `json:"span_s"`               // from the first of these starts to the last
 	PeakTasks *int    `json:"peak_tasks,omitempty"` // the most slots of a closed loop that had a task
-	HeldTasks *int    `json:"held_tasks,omitempty"` // drawn arrivals that waited for a slot
+	HeldTasks *int    `json:"held_tasks,omitempty"` // random arrivals that waited for a slot
 	// SlotWaitMs is the mean wait for a slot, over all arrivals at a rate. No latency includes it.
 	SlotWaitMs float64 `json:"mean_slot_wait_ms,omitempty"`
-	// Level is the share of the load that was present while the measured calls ran.
+	// Level is the fraction of the load that was present while the measured calls ran.
 	Level float64 `json:"level"`
 	// Reached says that the load was present, and steady, for long enough to judge a fleet by it.
 	Reached bool   `json:"reached"`
@@ -35,7 +35,7 @@ type Load struct {
 	// pause that they keep.
 	Repeats  *int     `json:"repeats,omitempty"`
 	IdleCapS *float64 `json:"idle_cap_s,omitempty"`
-	// ThinkSpread is the share by which the think times of users vary around those of the trace.
+	// ThinkSpread is the fraction by which the think times of users vary around those of the trace.
 	ThinkSpread float64 `json:"think_spread,omitempty"`
 
 	WarmUpS *float64 `json:"warm_up_s"` // from the end of any priming calls to the window
@@ -60,7 +60,7 @@ type Assumed struct {
 	EqualLengths bool `json:"equal_lengths,omitempty"` // the lengths do not vary around their means
 	FromTurns    bool `json:"from_turns,omitempty"`    // the cached tokens are those of earlier turns, and no shared prefix
 
-	// The least and the most tokens that were drawn, unless the lengths are equal.
+	// The minimum and maximum of the sampled lengths in tokens, unless the lengths are equal.
 	InputRange  [2]int `json:"input_range,omitzero"`
 	OutputRange [2]int `json:"output_range,omitzero"`
 }
@@ -81,6 +81,7 @@ func (a *Assumed) formatMeans() string {
 	if a.EqualLengths {
 		text = "exactly " + text
 	}
+
 	if a.Images > 0 {
 		text += fmt.Sprintf(", plus %s of %s tokens", human.Plural(a.Images, "image"), human.Count(float64(a.ImageTokens/a.Images)))
 	}
@@ -93,6 +94,7 @@ func (a *Assumed) formatMeans() string {
 	if a.PauseS > 0 {
 		text += ", think times of " + human.Bound(1000*a.PauseS)
 	}
+
 	if a.InputRange[1] > 0 {
 		span := func(ends [2]int) string {
 			return human.Count(float64(ends[0])) + " to " + human.Count(float64(ends[1]))
@@ -144,6 +146,7 @@ func (l *Load) descriptionParts() (parts []string) {
 	if l.Users == nil && l.Concurrency == nil && l.Rate == nil && l.Scale == 1 && l.Speedup == 1 {
 		return nil
 	}
+
 	text := l.formatRequested()
 	task := human.Task(l.countsInRequests())
 	switch a := l.Assumed; {
@@ -158,6 +161,7 @@ func (l *Load) descriptionParts() (parts []string) {
 	default:
 		text += ": " + human.Counted(l.Tasks, task) + " started " + l.formatSpan()
 	}
+
 	switch {
 	case l.Reached:
 		return []string{text}
@@ -192,6 +196,7 @@ func (l *Load) formatRequested() string {
 	case l.Concurrency != nil:
 		parts = append(parts, human.Plural(*l.Concurrency, human.Task(l.countsInRequests()))+" at a time")
 	}
+
 	if l.Scale != 1 && parts != nil {
 		parts[0] += fmt.Sprintf(" (scaled by %.6g)", l.Scale)
 	} else if l.Scale != 1 {
@@ -203,7 +208,7 @@ func (l *Load) formatRequested() string {
 	return strings.Join(parts, " at ")
 }
 
-// formatSeconds formats seconds, as minutes from two of them on.
+// formatSeconds formats a time in seconds, or in minutes if it is two minutes or more.
 func formatSeconds(seconds float64) string {
 	if seconds < 120 {
 		return human.Short(seconds) + " s"

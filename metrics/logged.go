@@ -9,13 +9,13 @@ import (
 )
 
 // Logged sets the medians that a log measured beside those that a simulation gives for the same
-// requests. A figure that the log lacks is nil.
+// requests. A metric that the log lacks is nil.
 type Logged struct {
 	Requests int         `json:"requests"`
 	TTFT     *MedianPair `json:"median_ttft,omitempty"`
 	TPOT     *MedianPair `json:"median_tpot,omitempty"`
 	E2E      *MedianPair `json:"median_e2e_latency,omitempty"`
-	// Attainment is nil without a target, or if the log can judge none of its bounds.
+	// Attainment is nil without an SLO, or if the log can check none of its bounds.
 	Attainment *AttainmentPair `json:"attainment,omitempty"`
 	// Advice says how to correct the prediction. It is "" if the medians agree.
 	Advice string `json:"advice,omitempty"`
@@ -28,12 +28,12 @@ type MedianPair struct {
 }
 
 // AttainmentPair is an attainment as it was measured and simulated, over the same requests and the bounds
-// that the log can judge.
+// that the log can check.
 type AttainmentPair struct {
 	Measured  float64 `json:"measured"`
 	Simulated float64 `json:"simulated"`
 	Requests  int     `json:"requests"`
-	// Class names the class of these requests, if classes have their own targets.
+	// Class names the class of these requests, if classes have their own SLOs.
 	Class string `json:"class,omitempty"`
 	// Partial reports that the log lacks the times for a bound in most of these requests.
 	Partial bool `json:"partial,omitempty"`
@@ -48,7 +48,7 @@ func (l *Logged) Differs() bool {
 	})
 }
 
-// fallsShortOf reports whether the log's own times attain less than a share. l may be nil.
+// fallsShortOf reports whether the attainment that the log measured is below minAttainment. l may be nil.
 func (l *Logged) fallsShortOf(minAttainment float64) bool {
 	return l != nil && l.Attainment != nil && l.Attainment.Measured < minAttainment-attainmentTolerance
 }
@@ -58,6 +58,7 @@ func (l *Logged) tableRows(s *Summary, verbose bool) [][2]string {
 	if l == nil {
 		return nil
 	}
+
 	var measured, simulated []string
 	add := func(name string, p *MedianPair) {
 		if p != nil {
@@ -70,12 +71,14 @@ func (l *Logged) tableRows(s *Summary, verbose bool) [][2]string {
 	if l.TPOT == nil {
 		add("E2E", l.E2E)
 	}
+
 	opening := "measured:"
 	if p := l.Attainment; p != nil && p.Class != "" {
 		opening = p.format(s.LowestAttainment()) + "; in all classes,"
 	} else if p != nil {
 		opening = p.format(s.Measured.Attainment()) + ","
 	}
+
 	rows := [][2]string{{"your log", opening + " median " + strings.Join(measured, " and ")}}
 	if verbose {
 		rows = append(rows, [2]string{"", "Simulated, they have a median " + strings.Join(simulated, " and ") + "."}, [2]string{"", l.Advice})

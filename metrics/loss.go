@@ -11,8 +11,8 @@ type Loss struct {
 	AtMs     float64 // time of the first loss
 	Instance int32   // instance of the first loss
 
-	awaitsToken       bool  // no token has come since the last loss
-	admissionsAtRetry int32 // at the last retry
+	awaitsToken       bool // no token has come since the last loss
+	admissionsAtRetry int32
 	sinceMs           float64
 	handoff           *Handoff // the hand-off that led to the first token
 }
@@ -24,6 +24,8 @@ func (r *Row) Lose(instance int32, atMs float64, resumes bool, log *PassLog, gap
 	if resumes {
 		status = Completed
 	}
+
+	// Rebuild the runs without the tokens of passes that end after the crash.
 	var buf [2]tokenRun
 	runs := buf[:0]
 	for _, run := range r.earlierRuns {
@@ -38,6 +40,7 @@ func (r *Row) Lose(instance int32, atMs float64, resumes bool, log *PassLog, gap
 		}
 	}
 	r.resolveAllRuns(status, atMs, log, gaps, keepTokens)
+
 	if r.Loss == nil {
 		r.Loss = &Loss{AtMs: atMs, Instance: instance}
 	}
@@ -58,6 +61,7 @@ func (r *Row) LoseParts(at Mark) {
 	if r.Parts.phase == phaseUnmeasured {
 		return
 	}
+
 	if r.OutputTokens == 0 {
 		r.Parts, at = Parts{}, Mark{AtNs: Nanoseconds(r.AdmitMs)}
 	}
@@ -74,6 +78,7 @@ func (r *Row) Retry() {
 		r.Loss.admissionsAtRetry = r.Admissions
 		r.Loss.Tokens += int64(r.InputTokens + r.OutputTokens)
 	}
+
 	r.Instance, r.Rank = -1, 0
 	if r.Admissions == 0 {
 		r.SubmitMs = math.NaN()

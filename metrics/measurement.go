@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// Measurement says which calls the latencies, rates and shares of a [Summary] cover: `measured` in
+// Measurement says which calls the latencies, rates and ratios of a [Summary] cover: `measured` in
 // summary.json. Without a [Window] it is the whole run. Counts and cost always cover the whole run.
 type Measurement struct {
 	Windowed       bool    // a warm-up or the end of a window leaves calls out
@@ -37,7 +37,7 @@ func (m *Measurement) Contains(atMs float64) bool {
 	return !m.Windowed || atMs > m.StartMs && atMs <= m.EndMs
 }
 
-// Attainment returns the share of the measured calls that met every bound of the SLA. Lost and
+// Attainment returns the fraction of the measured calls that met every bound of the SLA. Lost and
 // clipped calls miss it. It is NaN without an SLA or without calls.
 func (m *Measurement) Attainment() float64 {
 	if m.Good < 0 {
@@ -62,7 +62,7 @@ func (a *Accounting) WholeRun(good int64, durationMs float64, timed bool) Measur
 		Clipped: a.Reasons[Completed.String()][ContextClipped]}
 }
 
-// neverSent counts the unreleased calls that the user did not leave out on purpose. over is set if
+// neverSent counts the unreleased calls that the user did not leave out on purpose. endedAsPlanned is set if
 // the measurement ended as planned, so that later calls were not due.
 func (a *Accounting) neverSent(endedAsPlanned bool) int64 {
 	reasons := a.Reasons[notReleased]
@@ -94,7 +94,7 @@ type windowTally struct {
 
 	inputTokens, outputTokens   int64 // tokens of completed calls
 	cachedFirst, cachedMax      int64
-	goodputCalls, goodputTokens int64 // with clipped calls
+	goodputCalls, goodputTokens int64 // these include clipped calls, unlike Good
 
 	producedTokens windowTokens // only with a window
 }
@@ -111,12 +111,13 @@ func (t *windowTally) contains(atMs float64) bool { return t.window == nil || t.
 // inWarmUp reports whether an event precedes the window.
 func (t *windowTally) inWarmUp(atMs float64) bool { return t.window != nil && t.window.inWarmUp(atMs) }
 
-// measureRow adds a row to the figures of the window, or keeps it until that is possible.
+// measureRow adds a row to the metrics of the window, or keeps it until that is possible.
 func (t *Tally) measureRow(r *Row) error {
 	m := &t.inWindow
 	if tasks := t.setup.Tasks; tasks != nil {
 		m.profile = tasks.summary.Profile
 	}
+
 	if m.awaitsWindowStart() {
 		rowCopy := *r
 		if r.Handoff != nil {
@@ -134,6 +135,7 @@ func (t *Tally) measureGaps(bucket int32, g *Gaps) error {
 	if !m.awaitsWindowStart() {
 		return g.moveTo(t.buckets[bucket].gaps, m.window)
 	}
+
 	copied := Gaps{gapsMs: slices.Clone(g.gapsMs), endsMs: slices.Clone(g.endsMs), weightRuns: slices.Clone(g.weightRuns)}
 	m.pendingGaps = append(m.pendingGaps, bucketGaps{bucket, copied})
 	g.Discard()
@@ -162,6 +164,7 @@ func (t *Tally) sampleRow(r *Row) error {
 	if inWindow.window != nil && (r.Status == Completed || inWindow.isCutOff(r)) {
 		inWindow.producedTokens.add(r, inWindow.window)
 	}
+
 	if r.Status != Completed {
 		lostBefore := inWindow.Lost
 		inWindow.countIncomplete(r)
@@ -174,19 +177,24 @@ func (t *Tally) sampleRow(r *Row) error {
 		}
 		return nil
 	}
+
+	// At the end of the run, these two values decide which cut-off and warm-up calls count as lost.
 	inWindow.maxE2EMs = max(inWindow.maxE2EMs, r.EndMs-r.ArrivalMs)
 	if !inWindow.inWarmUp(r.EndMs) {
 		inWindow.oldestArrivalMs = min(inWindow.oldestArrivalMs, r.ArrivalMs)
 	}
+
 	if t.setup.SLA.allowsAnyWait(r.Class) {
 		t.waits.add(r, inWindow.contains(r.EndMs))
 	}
+
 	samples, bucket := samplesOf(r), t.buckets[r.Bucket]
 	if !inWindow.contains(r.FirstMs) {
 		samples[ttftMetric], samples[ttstMetric] = math.NaN(), math.NaN()
 	} else if err := t.sampleHandoff(bucket, r); err != nil {
 		return err
 	}
+
 	if inWindow.contains(r.EndMs) {
 		goodBefore := inWindow.Good
 		inWindow.countCompleted(r, t.setup.SLA)
@@ -198,6 +206,7 @@ func (t *Tally) sampleRow(r *Row) error {
 	} else {
 		samples[tpotMetric], samples[e2eMetric] = math.NaN(), math.NaN()
 	}
+
 	for metric, v := range samples {
 		if !math.IsNaN(v) {
 			t.latencySums[metric] += v
@@ -212,7 +221,7 @@ func (t *Tally) sampleRow(r *Row) error {
 // countIncomplete counts a call that did not complete.
 func (t *windowTally) countIncomplete(r *Row) {
 	switch {
-	case t.window != nil && r.ArrivalMs > t.window.endMs():
+	case t.window != nil && r.ArrivalMs > t.window.endMs(): // it arrived after the window, and is not measured
 	case t.inWarmUp(r.EndMs):
 		t.lostWarmUpArrivalsMs = append(t.lostWarmUpArrivalsMs, r.ArrivalMs)
 	case t.isCutOff(r):
@@ -239,6 +248,7 @@ func (t *windowTally) countCompleted(r *Row, sla *SLA) {
 	t.outputTokens += int64(r.OutputTokens)
 	t.cachedFirst += int64(r.CachedTokens)
 	t.cachedMax += int64(r.CachedMax)
+
 	clipped := r.Reason == ContextClipped
 	if clipped {
 		t.Clipped++
@@ -246,6 +256,8 @@ func (t *windowTally) countCompleted(r *Row, sla *SLA) {
 	if sla == nil {
 		return
 	}
+
+	// A first token that came during the warm-up is not measured, so the TTFT bound does not apply.
 	bounds := sla.For(r.Class)
 	if t.inWarmUp(r.FirstMs) {
 		bounds.TTFTMs = nil
@@ -275,6 +287,7 @@ func (t *Tally) finishMeasurement(s *Summary) Measurement {
 		m.Windowed, m.StartMs = true, min(m.window.startMs, t.elapsedMs)
 		endedAsPlanned = endedAsPlanned || m.window.endMs() <= t.elapsedMs
 	}
+
 	m.EndMs = m.windowEndMs(s.DurationMs)
 	m.unsentCalls = s.Accounting.neverSent(endedAsPlanned)
 	return m.finish(m, t.setup.SLA)
@@ -286,16 +299,21 @@ func (t *windowTally) finish(overall *windowTally, sla *SLA) Measurement {
 	t.StartMs = overall.StartMs
 	t.EndMs = overall.EndMs
 	t.Lost += t.unsentCalls
+
+	// A call that was cut off is lost only if it had already taken longer than every completed call.
 	for _, ms := range t.cutOffAgesMs {
 		if ms > overall.maxE2EMs {
 			t.Lost++
 		}
 	}
+
+	// A call that was lost in the warm-up counts unless it is older than every call that completed after the warm-up.
 	for _, ms := range t.lostWarmUpArrivalsMs {
 		if ms >= overall.oldestArrivalMs {
 			t.Lost++
 		}
 	}
+
 	t.Calls += t.Lost
 	if sla == nil {
 		t.Good = -1

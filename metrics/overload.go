@@ -9,7 +9,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
-// A stretch of arrivals is overloaded if most of its requests or prompt tokens wait long for a scheduler:
+// A segment of arrivals is overloaded if most of its requests or prompt tokens wait long for a scheduler:
 // the queue stands, where that of a burst drains.
 const (
 	segmentMs = 10_000
@@ -24,12 +24,12 @@ const (
 	LeastDelayed = 20
 )
 
-// arrivalPeriod is a time of arrivals.
+// arrivalPeriod counts the requests that arrived in a span of time.
 type arrivalPeriod struct {
 	fromMs, toMs              float64
 	requests, delayedRequests int64
-	tokens, delayedTokens     int64   // uncached prompt tokens
-	maxWaitMs                 float64 // wait
+	tokens, delayedTokens     int64 // uncached prompt tokens
+	maxWaitMs                 float64
 }
 
 func (p *arrivalPeriod) extend(next arrivalPeriod) {
@@ -53,7 +53,7 @@ type Period struct {
 	Periods       int     `json:"periods"` // of overload in the bucket, with this one
 }
 
-// isBatchOf reports whether nearly all of so many requests arrived in the period, and at once.
+// isBatchOf reports whether nearly all requests arrived in the period, and at once.
 func (p *Period) isBatchOf(requests int64) bool {
 	return p.FromMs == p.ToMs && 10*p.Requests >= 9*requests
 }
@@ -66,6 +66,7 @@ func (p *Period) format() string {
 		from = human.Clock(p.FromMs)
 		to = human.Clock(p.ToMs)
 	}
+
 	text := "at " + to
 	if from != to {
 		text = "from " + strings.Fields(from)[0] + " to " + to
@@ -78,17 +79,18 @@ func (p *Period) format() string {
 
 // overloadDetector finds the periods of overload among requests that come in order of arrival.
 type overloadDetector struct {
-	segment, current arrivalPeriod // the latest arrivals, and the overloaded stretches just before them
+	segment, current arrivalPeriod // the latest arrivals, and the overloaded segments just before them
 	worst            arrivalPeriod // with the most delayed requests
 	numPeriods       int
 	delayedRequests  int64 // in all periods
 }
 
-// add records a request that was not refused.
+// add records a request that was not rejected.
 func (o *overloadDetector) add(r *Row) {
 	if o.segment.requests > 0 && r.ArrivalMs >= o.segment.fromMs+segmentMs {
 		o.endSegment()
 	}
+
 	waitMs, isLong := r.waitMs()
 	arrival := arrivalPeriod{fromMs: r.ArrivalMs, toMs: r.ArrivalMs, requests: 1, maxWaitMs: waitMs}
 	if !math.IsNaN(r.AdmitMs) { // to a client, a long prefill looks like a wait
@@ -106,6 +108,7 @@ func (r *Row) waitMs() (ms float64, isLong bool) {
 	orEnd := func(atMs float64) float64 {
 		return optional.IfNaN(atMs, r.EndMs)
 	}
+
 	switch h := r.Handoff; {
 	case math.IsNaN(r.AdmitMs) && r.Status == Completed && math.IsNaN(r.FirstMs): // not streamed
 		return 0, false
@@ -138,7 +141,7 @@ func (o *overloadDetector) endPeriod() {
 	o.current = arrivalPeriod{}
 }
 
-// isSignificant reports whether the periods delay enough of so many requests.
+// isSignificant reports whether the periods of overload delay at least 1 % of the requests.
 func (o *overloadDetector) isSignificant(requests int64) bool {
 	delayed := o.delayedRequests
 	if o.current.delayedRequests >= LeastDelayed {
@@ -158,10 +161,12 @@ func (t *Tally) Overloads(longer *Summary) bool {
 	return false
 }
 
-// worstPeriod returns the worst period of a bucket with so many requests, or nil if its periods do not count.
+// worstPeriod ends the current period and returns the worst one, or nil if the overload is insignificant for a bucket
+// with this number of requests.
 func (o *overloadDetector) worstPeriod(requests int64) *Period {
 	o.endSegment()
 	o.endPeriod()
+
 	w := &o.worst
 	p := &Period{FromMs: w.fromMs, ToMs: w.toMs, Requests: w.requests, LongestWaitMs: w.maxWaitMs, Periods: o.numPeriods}
 	if o.numPeriods > 0 && (p.isBatchOf(requests) || o.isSignificant(requests)) {

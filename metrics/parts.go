@@ -55,12 +55,14 @@ func (p *Parts) Prefill(ownNs, othersNs int64) {
 // Computed records that the KV cache holds n tokens of the request at the end of a pass, and
 // whether the pass yields an output token.
 func (p *Parts) Computed(end Mark, n int32, yields bool) {
+	// A recomputation ends when the request has regained the tokens that it lost, or yields a token.
 	if p.phase == phaseRecompute && (yields || n >= p.computedTokens) {
 		p.enterPhase(phasePrefill, end)
 	}
 	if p.phase != phasePrefill {
 		return
 	}
+
 	p.computedTokens = n
 	if yields {
 		p.computedTokens = math.MaxInt32

@@ -5,16 +5,16 @@ package metrics
 // adjacent end times, weighted by these counts. Passes are folded into a distribution once no open
 // request refers to them.
 type PassLog struct {
-	chunks       []*logChunk // chunks[0] starts at pass base
+	chunks       []*logChunk
 	basePass     int
-	numPasses    int     // passes logged
-	lastFoldedMs float64 // end of pass base-1
+	numPasses    int     // including folded ones
+	lastFoldedMs float64 // end of pass basePass-1
 	freeChunks   []*logChunk
 }
 
 const (
 	logChunkLen   = 1024
-	maxFreeChunks = 16 // maximum chunks kept for reuse
+	maxFreeChunks = 16
 )
 
 type logChunk struct {
@@ -45,12 +45,14 @@ func (l *PassLog) Extend(ends []float64, continued int32) {
 		if i == len(l.chunks)*logChunkLen {
 			l.grow()
 		}
+
 		c, offset := l.chunks[i/logChunkLen], i%logChunkLen
 		numCopied := copy(c.endsMs[offset:], ends)
 		counts := c.numContinued[offset : offset+numCopied]
 		for j := range counts {
 			counts[j] = continued
 		}
+
 		l.numPasses += numCopied
 		ends = ends[numCopied:]
 	}
@@ -94,11 +96,13 @@ func (l *PassLog) Fold(g *Gaps, all bool) {
 		if !all && (c.pins > 0 || len(l.chunks) <= 2) {
 			return
 		}
+
 		if g != nil {
 			g.addPasses(l.lastFoldedMs, c.endsMs[:n], c.numContinued[:n])
 		}
 		l.lastFoldedMs = c.endsMs[n-1]
 		l.basePass += n
+
 		l.chunks = append(l.chunks[:0], l.chunks[1:]...)
 		if len(l.freeChunks) < maxFreeChunks {
 			l.freeChunks = append(l.freeChunks, c)

@@ -7,7 +7,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
-// The judged requests are counted in quarters of an hour from the first arrival. Shorter windows would
+// The measured requests are counted in quarters of an hour from the first arrival. Shorter windows would
 // warn of sound fleets on the public traces.
 const (
 	quarterMs          = 15 * 60_000
@@ -26,12 +26,12 @@ type Quarter struct {
 type quarterTracker struct {
 	firstArrivalMs float64
 	numWindows     int     // windows with a request
-	windowIndex    float64 // index of the open window
+	windowIndex    float64 // of the open window
 	requests, good int64   // in the open window
 	worst          *Quarter
 }
 
-// add counts a request that was judged.
+// add counts a measured request.
 func (q *quarterTracker) add(arrivalMs float64, good bool) {
 	if q.numWindows == 0 {
 		q.firstArrivalMs = arrivalMs
@@ -42,6 +42,7 @@ func (q *quarterTracker) add(arrivalMs float64, good bool) {
 		q.windowIndex = index
 		q.numWindows++
 	}
+
 	q.requests++
 	if good {
 		q.good++
@@ -57,17 +58,20 @@ func (q *quarterTracker) endWindow() {
 	q.good = 0
 }
 
-// addToSummary gives a summary with a target its worst quarter of an hour, if it has several, and a finding if the
-// mean hides it. Nobody takes a run below minMean for a sound one. A closed loop has no peaks, so if its last
-// requests fare worst, the fleet may be falling behind for good.
+// addToSummary sets the worst quarter of an hour in a run that has an SLO and several quarters, and adds a finding if
+// the mean hides that quarter. Nobody takes a run below minMean for a sound one. A closed loop has no peaks, so if its
+// last requests fare worst, the fleet may be falling behind for good.
 func (q *quarterTracker) addToSummary(s *Summary, closedLoop bool) {
 	const minMean, minDip, rounding = 0.8, 0.1, 1e-12
 	q.endWindow()
 	if s.Goodput == nil || q.numWindows < 2 || q.worst == nil {
 		return
 	}
+
 	s.WorstQuarter = q.worst
 	mean := s.Measured.Attainment()
+
+	// The margin of half a quarter keeps rounding errors out of the comparison.
 	isLast := q.worst.StartMs > q.firstArrivalMs+float64((q.windowIndex-0.5)*quarterMs)
 	switch hidden := mean >= minMean && mean-q.worst.Attainment >= minDip-rounding; {
 	case hidden && closedLoop && isLast:
@@ -82,8 +86,8 @@ func (q *quarterTracker) addToSummary(s *Summary, closedLoop bool) {
 	}
 }
 
-// LowestAttainment returns the attainment that the target is held against: that of the run, or of its
-// lowest class if classes have their own bounds. It is NaN without a target.
+// LowestAttainment returns the attainment that decides whether the SLO is met: that of the run, or of its lowest class
+// if classes have their own bounds. It is NaN without an SLO.
 func (s *Summary) LowestAttainment() float64 {
 	if c := s.lowestClass(); c != nil && s.hasClassSLOs() {
 		return min(s.Attainment(), c.Measured.Attainment())

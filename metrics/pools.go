@@ -38,7 +38,7 @@ func (s *PoolSummary) fields() []jsonField {
 	return append(append(fields, s.Queue.fields("queue", "_ms")...), s.Service.fields("service", "_ms")...)
 }
 
-// sampleSet are the values of one metric.
+// sampleSet holds the values of one metric.
 type sampleSet struct {
 	column *column.Column
 	sum    float64
@@ -65,29 +65,34 @@ type handoffTally struct {
 	queue, service [DecodePool + 1]sampleSet // by pool
 }
 
-// countHandoff counts a row that went through a pair.
+// countHandoff counts a row that went through a prefill and a decode pool.
 func (g *groupTally) countHandoff(r *Row) {
 	h := r.Handoff
 	if h.PrefillInstance < 0 {
 		return
 	}
+
 	c := countsAt(&g.handoffs.prefillCounts, h.PrefillInstance)
 	c.requests++
 	c.preemptions += int64(h.PrefillPreemptions)
+
+	// countRow has charged all preemptions to the decode instance, so take back those of the prefill.
 	g.countsFor(r.Instance).preemptions -= int64(h.PrefillPreemptions)
 	g.unplacedCounts.preemptions += int64(h.PrefillPreemptions) // they stay in the bucket's total
+
 	if r.Status == Completed {
 		c.completed++
 		c.inputTokens += int64(r.InputTokens)
 	}
 }
 
-// sampleHandoff keeps the times of a completed row, if it went through a pair.
+// sampleHandoff keeps the times of a completed row, if it went through a prefill and a decode pool.
 func (t *Tally) sampleHandoff(g *groupTally, r *Row) error {
 	h, handoffs := r.Handoff, &g.handoffs
 	if h == nil || h.PrefillInstance < 0 {
 		return nil
 	}
+
 	c, parts := countsAt(&handoffs.prefillCounts, h.PrefillInstance), r.TTFTParts()
 	if ttft := r.TTFTMs(); !math.IsNaN(ttft) {
 		c.numTTFTs++
@@ -97,6 +102,7 @@ func (t *Tally) sampleHandoff(g *groupTally, r *Row) error {
 			*sum += *parts.pointers()[i]
 		}
 	}
+
 	return cmp.Or(
 		handoffs.queue[PrefillPool].add(parts.Queue, t.spill), handoffs.service[PrefillPool].add(parts.Prefill, t.spill),
 		handoffs.queue[DecodePool].add(parts.DecodeQueue, t.spill), handoffs.service[DecodePool].add(r.EndMs-h.DecodeAdmitMs, t.spill))
@@ -109,6 +115,8 @@ func (t *Tally) fillPools(s *Summary, uses []Use) (err error) {
 		if use.Pool == Aggregated {
 			continue
 		}
+
+		// Instances are ordered by bucket and pool, so a change of either starts a new pool.
 		instance := &s.PerInstance[i]
 		if i == 0 || uses[i-1].Bucket != use.Bucket || uses[i-1].Pool != use.Pool {
 			pool, handoffs := PoolSummary{Bucket: instance.Bucket, Pool: instance.Pool}, &t.buckets[use.Bucket].handoffs
@@ -122,6 +130,7 @@ func (t *Tally) fillPools(s *Summary, uses []Use) (err error) {
 			}
 			s.PerPool, absentMs = append(s.PerPool, pool), 0
 		}
+
 		pool := &s.PerPool[len(s.PerPool)-1]
 		pool.Instances++
 		absentMs += use.AbsentMs(s.DurationMs)
@@ -132,6 +141,7 @@ func (t *Tally) fillPools(s *Summary, uses []Use) (err error) {
 		pool.GPUHours += use.GPUSeconds / 3600
 		pool.BusyShare = ratio(pool.BusyMs, float64(float64(pool.Instances)*s.DurationMs)-absentMs)
 	}
+
 	if t.numHandoffs > 0 {
 		s.MeanTTFTParts = new(t.ttftParts)
 		for _, part := range s.MeanTTFTParts.pointers() {

@@ -8,9 +8,9 @@ type windowTokens struct {
 	inputTokens       float64 // of the prompts whose first token falls inside
 	timedOutputTokens float64 // output tokens with a known time: first ones, and responses that came in one piece
 
-	endingInside decodeTime // of the calls that end inside
-	endingAfter  decodeTime // of those that go on after it
-	lastTokenMs  float64    // the latest token of any call
+	endingInside decodeTime
+	endingAfter  decodeTime
+	lastTokenMs  float64 // the latest token of any call
 }
 
 // decodeTime sums the time that calls decode inside a window, and their tokens if each call had an even pace.
@@ -21,12 +21,14 @@ func (t *windowTokens) add(r *Row, window *measureWindow) {
 	if r.LastMs > t.lastTokenMs {
 		t.lastTokenMs = r.LastMs
 	}
+
+	// A response that was not streamed counts in full at one instant. Of a streamed one, only the first token does.
 	isStreamed := r.LastMs > r.FirstMs
 	firstMs := r.FirstMs
 	if math.IsNaN(firstMs) && r.Status == Completed {
 		firstMs = r.EndMs
 	}
-	laterTokens := 0.0 // tokens
+	laterTokens := 0.0
 	if isStreamed {
 		laterTokens = float64(r.OutputTokens - 1)
 	}
@@ -34,10 +36,13 @@ func (t *windowTokens) add(r *Row, window *measureWindow) {
 		t.inputTokens += float64(r.InputTokens)
 		t.timedOutputTokens += float64(r.OutputTokens) - laterTokens
 	}
+
+	// Prorate the later tokens by the decode time inside the window. The condition below also catches NaN.
 	insideMs := min(r.LastMs, window.endMs()) - max(r.FirstMs, window.startMs)
 	if !(insideMs > 0) {
 		return
 	}
+
 	d := &t.endingInside
 	if r.LastMs > window.endMs() {
 		d = &t.endingAfter
@@ -46,8 +51,8 @@ func (t *windowTokens) add(r *Row, window *measureWindow) {
 	d.tokens += float64(laterTokens * (insideMs / (r.LastMs - r.FirstMs)))
 }
 
-// outputTokens returns the output tokens. If the load stops with the window, the calls that outlast it speed up. Inside it
-// they therefore count as no faster than the others.
+// outputTokens returns the output tokens. If the load stops with the window, the calls that outlast it speed up. Inside
+// it they therefore count as no faster than the others.
 func (t *windowTokens) outputTokens() float64 {
 	outlasting := t.endingAfter.tokens
 	if t.endingInside.ms > 0 {

@@ -14,7 +14,7 @@ type Profile struct {
 	GraceEndMs float64 `json:"grace_end_ms"` // calls still in flight are cancelled
 	DrainEndMs float64 `json:"drain_end_ms"` // the service must have dropped them
 
-	// OvertimeMs is how far the cut-off moved, so that the tasks with a target could end.
+	// OvertimeMs is how far the cut-off moved, so that the tasks with an SLO could end.
 	OvertimeMs float64 `json:"overtime_ms,omitempty"`
 
 	Users   int  `json:"users,omitempty"` // size of a steady population; their first tasks precede the rounds
@@ -63,6 +63,7 @@ func (p *Profile) End(status Status, atMs float64) {
 	if status != Completed {
 		return
 	}
+
 	p.Completed++
 	p.LastResponseMs = max(p.LastResponseMs, atMs)
 	if ms := p.LastResponseMs - p.FirstCallMs; ms > 0 {

@@ -28,6 +28,7 @@ func (s *Summary) SetLoad(l *Load) {
 	if s.Queue == nil && l != nil && l.SlotWaitMs > 0 {
 		s.countSlotWait()
 	}
+
 	s.unboundedWaitMs = 0
 	s.updateOverloadFindings()
 }
@@ -52,7 +53,7 @@ func (s *SLA) allowsAnyWait(class string) bool {
 	return b.ITLMs != nil && b.TTFTMs == nil && b.E2EMs == nil && !s.BoundsTasks()
 }
 
-// waitSums sums the times of the completed requests whose SLO leaves their wait open.
+// waitSums sums the times of the completed requests whose SLO does not limit their wait.
 type waitSums struct {
 	calls, waitMs, e2eMs float64
 
@@ -62,7 +63,7 @@ type waitSums struct {
 
 func newWaitSums() waitSums { return waitSums{minTTFTMs: math.Inf(1), minMsPerToken: math.Inf(1)} }
 
-// add sees a completed request, and counts it if it is measured.
+// add updates the best prefill speed from a completed request, and counts the request if it is measured.
 func (w *waitSums) add(r *Row, measured bool) {
 	ms, _ := r.waitMs()
 	if math.IsNaN(r.AdmitMs) && ms > 0 {
@@ -71,6 +72,7 @@ func (w *waitSums) add(r *Row, measured bool) {
 		w.minMsPerToken = min(w.minMsPerToken, ms/tokens)
 		ms -= max(w.minTTFTMs, float64(w.minMsPerToken*tokens))
 	}
+
 	if measured {
 		w.calls++
 		w.waitMs += ms - r.frontendMs()
@@ -84,6 +86,7 @@ func (r *Row) frontendMs() float64 {
 	if math.IsNaN(r.QueueMs()) || r.Loss != nil {
 		return 0
 	}
+
 	ms := r.SubmitMs - r.ArrivalMs - r.RouterQueueMs - r.Tiers.PrefetchMs
 	if r.Images != nil {
 		ms -= r.Images.QueueMs - r.Images.HostMs

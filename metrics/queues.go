@@ -6,7 +6,7 @@ import (
 
 // Queues finds the standing queues in the windows of a run, from its rows alone. The zero value is ready to use.
 type Queues struct {
-	unboundedWaits, allWaits []waitSums       // by window: the requests whose SLO leaves their wait open, and all requests
+	unboundedWaits, allWaits []waitSums       // by window: the requests whose SLO does not limit their wait, and all requests
 	backlogs                 []backlogTracker // by bucket
 	isSaturated              *bool            // nil until it is needed
 }
@@ -16,11 +16,13 @@ func (q *Queues) Add(window int, r *Row, sla *SLA) {
 	if r.Status == Rejected || r.Bucket < 0 {
 		return
 	}
+
 	for len(q.backlogs) <= int(r.Bucket) {
 		q.backlogs = append(q.backlogs, backlogTracker{})
 	}
 	q.backlogs[r.Bucket].add(r)
 	q.isSaturated = nil
+
 	for len(q.allWaits) <= window {
 		q.allWaits = append(q.allWaits, newWaitSums())
 		q.unboundedWaits = append(q.unboundedWaits, newWaitSums())
@@ -42,7 +44,7 @@ func (q *Queues) Stands(window int) bool {
 	return q.unboundedWaits[window].standingQueue() != nil || *q.isSaturated && q.allWaits[window].standingQueue() != nil
 }
 
-// Restate gives a stored summary the [Queue] of window 0, whose requests were held against another SLO than its own.
+// Restate gives a stored summary the [Queue] of window 0, whose requests were checked against another SLO than its own.
 func (q *Queues) Restate(s *Summary) {
 	if q.unboundedWaits == nil {
 		return

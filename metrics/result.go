@@ -37,6 +37,7 @@ type Use struct {
 
 // Summary finishes the tally and collects any remaining gaps. All rows must have been added.
 func (t *Tally) Summary(run Run) (*Summary, error) {
+	// The run is over, so fix the start of the window and measure the rows that waited for it.
 	if w := t.inWindow.window; w != nil && t.err == nil {
 		w.resolveStart(math.Inf(1))
 		t.err = t.measurePending()
@@ -49,6 +50,7 @@ func (t *Tally) Summary(run Run) (*Summary, error) {
 	if t.err != nil {
 		return nil, t.err
 	}
+
 	s := &Summary{
 		LatencyModel:    run.LatencyModel,
 		Engine:          run.Engine,
@@ -63,11 +65,13 @@ func (t *Tally) Summary(run Run) (*Summary, error) {
 	if err := t.finishAccounting(&s.Accounting, run); err != nil {
 		return nil, err
 	}
+
 	t.fillThroughput(s)
 	t.fillEngineMetrics(s, run.Uses)
 	if err := t.fillBreakdowns(s, run.Uses); err != nil {
 		return nil, err
 	}
+
 	t.addFindings(s, run.Uses)
 	err := cmp.Or(t.fillClasses(s), t.fillLatencies(s, run.Uses))
 	s.updateOverloadFindings()
@@ -88,6 +92,7 @@ func (t *Tally) finishAccounting(a *Accounting, run Run) error {
 		a.NotReleased += n
 		a.countReason(notReleased, why, n)
 	}
+
 	if a.InTrace != a.Offered+a.NotReleased {
 		return fmt.Errorf("accounting: %d requests in the trace, but %d offered and %d not released", a.InTrace, a.Offered, a.NotReleased)
 	}
@@ -101,20 +106,26 @@ func (t *Tally) fillThroughput(s *Summary) {
 		s.InputTokens += c.inputTokens
 		s.OutputTokens += c.outputTokens
 	}
+
 	s.DurationMs = t.lastEndMs
 	if s.Accounting.Completed == 0 {
 		s.DurationMs = math.NaN()
 	}
 	s.Measured = t.finishMeasurement(s)
+
 	m := &t.inWindow
 	perSecond := func(n int64) float64 { return ratio(float64(n), (m.EndMs-m.StartMs)/1000) }
 	s.RequestRate = perSecond(m.Calls - m.Lost)
 	s.InputRate, s.OutputRate, s.TotalRate = m.tokenRates(s.DurationMs)
 	s.ReuseRatio = ratio(float64(m.cachedMax), float64(m.inputTokens))
 	s.FirstReuse = ratio(float64(m.cachedFirst), float64(m.inputTokens))
+
 	if t.setup.SLA != nil {
 		s.Goodput = &Goodput{*t.setup.SLA, t.numGood, perSecond(m.goodputCalls), perSecond(m.goodputTokens)}
-		if m.Windowed && m.outputTokens > 0 { // only the calls that have ended can be judged, and stand for all
+
+		// Only calls that have ended can be checked against the SLO, so their fraction of good tokens stands for all
+		// calls.
+		if m.Windowed && m.outputTokens > 0 {
 			s.Goodput.OutputRate = s.OutputRate * (float64(m.goodputTokens) / float64(m.outputTokens))
 		}
 	}
@@ -138,7 +149,7 @@ func (t *Tally) fillLatencies(s *Summary, uses []Use) (err error) {
 	return err
 }
 
-// latenciesOf describes the samples of some groups. gaps are the moments of the whole run.
+// latenciesOf computes the distributions of some groups. gaps are the moments of the whole run.
 func (t *Tally) latenciesOf(groups []*groupTally, sums [numRequestMetrics]float64, gaps gapMoments) (latencies Latencies, err error) {
 	distributions := [numRequestMetrics]*Distribution{ttftMetric: &latencies.TTFT, ttstMetric: &latencies.TTST, tpotMetric: &latencies.TPOT, e2eMetric: &latencies.E2E}
 	columns := make([]*column.Column, len(groups))
@@ -151,9 +162,12 @@ func (t *Tally) latenciesOf(groups []*groupTally, sums [numRequestMetrics]float6
 			return latencies, err
 		}
 	}
+
 	for i, g := range groups {
 		columns[i] = g.gaps
 	}
+
+	// The moments of the whole run do not apply to a window, so recompute them from the gaps inside it.
 	if t.inWindow.window != nil {
 		gaps, err = columnGapMoments(columns)
 		if err != nil {
@@ -174,7 +188,7 @@ func instanceGapMoments(uses []Use, include func(Use) bool) (m gapMoments) {
 	return m
 }
 
-// fillBreakdowns fills in the per-bucket and per-instance figures, and the totals derived from them.
+// fillBreakdowns fills in the per-bucket and per-instance metrics, and the totals derived from them.
 func (t *Tally) fillBreakdowns(s *Summary, uses []Use) error {
 	var saturations []Saturation
 	for i, g := range t.buckets {
@@ -186,17 +200,21 @@ func (t *Tally) fillBreakdowns(s *Summary, uses []Use) error {
 		saturations = append(saturations, b.Saturation)
 	}
 	s.Saturation = worstSaturation(t.setup.Buckets, saturations)
+
 	numPlaced := int64(0)
 	for _, use := range uses {
 		counts, pool := t.buckets[use.Bucket].countsFor(use.Instance), ""
 		if use.Pool != Aggregated {
 			pool = use.Pool.String()
 		}
+
+		// A request with a hand-off counts as placed only at its decode instance.
 		if use.Pool == PrefillPool {
 			counts = countsAt(&t.buckets[use.Bucket].handoffs.prefillCounts, use.Instance)
 		} else {
 			numPlaced += counts.requests
 		}
+
 		s.PerInstance = append(s.PerInstance, InstanceSummary{
 			Bucket: t.setup.Buckets[use.Bucket], Instance: int(use.Instance), Pool: pool,
 			Requests: counts.requests, Completed: counts.completed,
@@ -205,6 +223,7 @@ func (t *Tally) fillBreakdowns(s *Summary, uses []Use) error {
 			Passes: use.Passes, BusyMs: use.BusyMs, BusyShare: ratio(use.BusyMs, s.DurationMs-use.AbsentMs(s.DurationMs)),
 		})
 	}
+
 	if numPlaced != t.numPlaced {
 		return fmt.Errorf("%d requests were sent to instances, %d of them to those that the run lists", t.numPlaced, numPlaced)
 	}
@@ -229,6 +248,8 @@ func (t *Tally) summarizeBucket(i int, g *groupTally, uses []Use, durationMs flo
 		summary.Saturation = g.backlog.saturation()
 		summary.WorstPeriod = g.overload.worstPeriod(summary.Requests)
 	}
+
+	// Utilisation is measured against the time in which the instances existed.
 	absentMs := 0.0
 	inBucket := func(u Use) bool { return int(u.Bucket) == i }
 	for _, u := range uses {
@@ -239,6 +260,7 @@ func (t *Tally) summarizeBucket(i int, g *groupTally, uses []Use, durationMs flo
 			summary.BusyMs += u.BusyMs
 		}
 	}
+
 	summary.Utilisation = ratio(summary.BusyMs, float64(float64(summary.Instances)*durationMs)-absentMs)
 	summary.Latencies, err = t.latenciesOf([]*groupTally{g}, g.sums, instanceGapMoments(uses, inBucket))
 	return summary, err

@@ -49,7 +49,7 @@ type Row struct {
 	LastMs    float64 // last output token
 	EndMs     float64
 
-	lastRun   tokenRun // the last run of tokens; n is 0 if there is none
+	lastRun   tokenRun // numTokens is 0 if there is none
 	firstPass int      // pass of the first token
 
 	InputTokens     int32
@@ -64,10 +64,10 @@ type Row struct {
 	Bucket, Instance, Rank int32
 
 	Status  Status
-	pinsLog bool // first is pinned in the log
+	pinsLog bool // firstPass is pinned in the log
 
-	Reason      string     // why it failed or was truncated: a [Reason], with an optional detail
-	earlierRuns []tokenRun // runs of tokens before the last one
+	Reason      string // why it failed or was truncated: a [Reason], with an optional detail
+	earlierRuns []tokenRun
 	// TokenMs are the times of all output tokens if the ledger keeps them.
 	TokenMs []float64
 	// Tiers counts the prompt's blocks by source.
@@ -118,12 +118,12 @@ const (
 	Strayed              // it is in another one
 )
 
-// tokenRun is n tokens from consecutive passes of the request's instance, one per pass.
+// tokenRun is a series of tokens from consecutive passes of the request's instance, one per pass.
 type tokenRun struct {
 	firstPass int
 	numTokens int32
-	// stride, if above 1, makes it stand for n runs of one token, so many passes apart. A row's last
-	// run has none.
+	// A stride above 1 makes the run stand for numTokens runs of one token, stride passes apart. A row's last run has
+	// no stride.
 	stride int32
 }
 
@@ -188,8 +188,7 @@ func (r *Row) addRun(next tokenRun) {
 	r.earlierRuns = append(r.earlierRuns, next)
 }
 
-// Runs visits the unresolved runs of output tokens in order. A run is run tokens, one per pass,
-// starting at pass from.
+// Runs visits the unresolved runs of output tokens in order. A run is n tokens, one per pass, starting at pass from.
 func (r *Row) Runs(visit func(from int, n int32)) {
 	if r.Bursts != nil {
 		visit = r.Bursts.interleave(visit)

@@ -9,7 +9,7 @@ type Sample struct {
 	Running          int32   // requests in the engine's running list
 	KVUsed, KVTotal  int32   // referenced and allocatable blocks
 	L1Used           int32   // blocks in host memory
-	BusyFraction     float64 // share of the time since the last sample spent in passes
+	BusyFraction     float64 // fraction of the time since the last sample spent in passes
 	Pool             Pool
 	State            string // starting, ready or draining; "" for a real server
 }

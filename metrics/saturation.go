@@ -18,14 +18,14 @@ const SaturationRule = "the queue (requests that have arrived and have neither a
 type Saturation struct {
 	State  *bool   // nil if undetermined
 	Reason string  // the evidence, or why the state is undetermined
-	Growth float64 // share of the later arrivals, or of their tokens, by which the queue grew; NaN if State is nil
+	Growth float64 // fraction of the later arrivals, or of their tokens, by which the queue grew; NaN if State is nil
 }
 
 // backlogTracker tracks the queue length of a group of requests over time. A request leaves the queue with
 // its first token or its end. Arrivals and departures go into two histograms over the time since
 // the first arrival, whose bins start at 1/128 ms and grow to 1/128 of that time.
 type backlogTracker struct {
-	firstArrivalMs, lastArrivalMs float64 // arrival times
+	firstArrivalMs, lastArrivalMs float64
 	requests, prompts, outputs    queueFlow
 }
 
@@ -46,16 +46,18 @@ const (
 	saturationMinRequests = 100 // minimum requests for a verdict
 )
 
-// add records a request that was not refused.
+// add records a request that was not rejected.
 func (b *backlogTracker) add(r *Row) {
 	if b.requests.arrivals == nil {
 		b.firstArrivalMs = r.ArrivalMs
 	}
 	b.lastArrivalMs = r.ArrivalMs
+
 	departureMs := r.FirstMs
 	if r.OutputTokens == 0 || math.IsNaN(departureMs) { // a non-streamed response has no token times
 		departureMs = r.EndMs
 	}
+
 	arrivalBin := b.binIndex(r.ArrivalMs)
 	departureBin := b.binIndex(departureMs)
 	b.requests.add(arrivalBin, departureBin, 1)
@@ -67,7 +69,7 @@ func (r *Row) uncachedTokens() int32 { return r.InputTokens - max(0, r.CachedTok
 
 // binIndex returns the bin of a time: the leading bits of 1 + the ms since the first arrival.
 func (b *backlogTracker) binIndex(atMs float64) int {
-	const droppedBits = 52 - 7
+	const droppedBits = 52 - 7 // keep 7 of the 52 mantissa bits
 	return int(math.Float64bits(1+max(0, atMs-b.firstArrivalMs))>>droppedBits - math.Float64bits(1)>>droppedBits)
 }
 
@@ -80,7 +82,7 @@ func addToBin(bins *[]int64, i int, n int32) {
 }
 
 // saturation applies the SaturationRule. At equilibrium the quarters differ only by chance, and a
-// draining burst makes them shrink. Steady overload grows the queue by a constant share of the
+// draining burst makes them shrink. Steady overload grows the queue by a constant fraction of the
 // arrivals. A random walk of n arrivals and n departures ends about √(2n) from its start, so small
 // growth proves nothing. Tokens count too, because a scheduler that serves short or cached requests
 // first leaves all the excess work in a few large ones.
@@ -93,6 +95,7 @@ func (b *backlogTracker) saturation() Saturation {
 	case b.binIndex(b.lastArrivalMs) < saturationSamples:
 		return unknownSaturation("all requests arrive at once")
 	}
+
 	s := Saturation{
 		State:  new(requests.growsBeyondChance(requests.laterArrivals)),
 		Reason: fmt.Sprintf("the queue was %.1f, %.1f and %.1f requests long in the last three quarters", requests.second, requests.third, requests.fourth),
@@ -101,6 +104,9 @@ func (b *backlogTracker) saturation() Saturation {
 	if *s.State || !requests.rises() || requests.laterArrivals == 0 {
 		return s
 	}
+
+	// The queue grows, but by too few requests, so try tokens. Their variance is the number of later arrivals times the
+	// mean squared size.
 	for _, f := range []*queueFlow{&b.prompts, &b.outputs} {
 		if tokens := b.trend(f); tokens.growsBeyondChance(requests.laterArrivals * f.sumSquares / float64(total)) {
 			return Saturation{State: new(true), Reason: s.Reason, Growth: tokens.growth()}

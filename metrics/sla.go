@@ -21,7 +21,7 @@ type SLA struct {
 	// are good.
 	MakespanMs *float64 `yaml:"makespan_ms,omitempty" json:"makespan_ms,omitempty" doc:"maximum time of a task, from its start to its end"`
 	Slowdown   *float64 `yaml:"slowdown,omitempty" json:"slowdown,omitempty" doc:"maximum time of a task, as a multiple of its time alone on the fleet"`
-	// Attain is read by what judges a whole run. It does not change which requests are good.
+	// Attain is read by the verdict on a whole run. It does not change which requests are good.
 	Attain *float64 `yaml:"attain,omitempty" json:"attain,omitempty" doc:"share of the requests, and of the tasks, that must meet the SLO; unset: 0.99"`
 	// Classes is a pointer so that an SLA is comparable.
 	Classes *[]ClassSLA `yaml:"classes,omitempty" json:"classes,omitempty" doc:"a list of classes with their own SLO, in place of that for requests above"`
@@ -45,7 +45,7 @@ func (s *SLA) OwnTargets() []ClassSLA {
 	return *s.Classes
 }
 
-// Share returns the share of the requests that must meet the bounds. s may be nil.
+// Share returns the fraction of the requests that must meet the bounds. s may be nil.
 func (s *SLA) Share() float64 {
 	if s == nil || s.Attain == nil {
 		return 0.99
@@ -69,6 +69,7 @@ func (s *SLA) Validate() error {
 	var problems setting.Problems
 	s.checkBounds(&problems, "", "itl_ms")
 	invalid.CheckFraction(&problems, s.Share() > 0 && s.Share() <= 1, "attain", s.Share(), "above 0 and at most 1")
+
 	classes := s.OwnTargets()
 	for i, c := range classes {
 		key, bounds := fmt.Sprintf("classes.%d", i), c.bounds()
@@ -85,12 +86,14 @@ func (s *SLA) Validate() error {
 			problems.Add(invalid.Setting(key+".name", c.Name, repeated))
 		}
 	}
+
 	if ms := s.MakespanMs; ms != nil {
 		problems.Check(*ms > 0 && *ms <= math.MaxFloat64, "makespan_ms", *ms, "a finite time above 0 ms")
 	}
 	if x := s.Slowdown; x != nil {
 		problems.Check(*x >= 1 && *x <= math.MaxFloat64, "slowdown", *x, "a finite slowdown of at least 1 (1.5 is half as long again)")
 	}
+
 	if len(classes) == 0 && s.For("") == (SLA{}) && !s.BoundsTasks() {
 		problems.Add(invalid.Setting("sla", "no SLO", s.missingLimitError()))
 	}
@@ -127,6 +130,7 @@ func (s *SLA) Good(r *Row) bool {
 	if r.OutputTokens == 0 {
 		return s.E2EMs != nil && s.TTFTMs == nil && s.ITLMs == nil && r.EndMs-r.ArrivalMs <= *s.E2EMs
 	}
+
 	ttft, e2e := r.TTFTMs(), r.E2EMs()
 	switch {
 	case s.TTFTMs != nil && !(ttft <= *s.TTFTMs): // an unknown TTFT misses the bound

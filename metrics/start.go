@@ -26,7 +26,7 @@ type startTracker struct {
 	endMs                   float64 // the latest end of these calls
 }
 
-// observe lets a row extend the start.
+// observe extends the common start to the first token of a row that arrived with the first call.
 func (t *startTracker) observe(r *Row) {
 	const togetherMs = 5 // a live client needs a moment for its first calls
 	if t.simultaneousCalls == 0 {
@@ -59,12 +59,15 @@ func (t *Tally) DescribeStart(s *Summary) {
 	if s.Load == nil || s.Load.PeakTasks == nil || t.setup.SLA == nil || tracker.simultaneousCalls < 2 || tracker.calls == 0 {
 		return
 	}
+
 	start := &Start{UntilS: tracker.endMs / 1000, Calls: tracker.calls, Missed: tracker.missedCalls}
 	missed := m.Calls - m.Good
 	if laterCalls := m.Calls - tracker.calls; laterCalls > 0 {
 		start.Attainment = new(float64(laterCalls-(missed-tracker.missedCalls)) / float64(laterCalls))
 	}
 	s.Load.Start = start
+
+	// Blame the start if the SLO would be met without it, or if it accounts for at least half of the misses.
 	minAttainment := t.setup.SLA.Share()
 	passesWithout := start.Attainment != nil && *start.Attainment >= minAttainment
 	if m.Attainment() < minAttainment && (passesWithout || 2*tracker.missedCalls >= missed) {

@@ -25,6 +25,8 @@ func (s *Summary) Strain() Strain {
 	if s.Saturation.isSaturated() || s.failsByQueue() {
 		return FellBehind
 	}
+
+	// A standing queue that has not failed the run belongs to a batch job without an SLO.
 	strain := KeptUp
 	switch {
 	case s.Queue != nil, len(s.legacyPeriods) > 0 && s.Load.IsJob():
@@ -32,6 +34,7 @@ func (s *Summary) Strain() Strain {
 	case len(s.legacyPeriods) > 0:
 		strain = Peaked
 	}
+
 	for i := range s.PerBucket {
 		switch b := &s.PerBucket[i]; {
 		case b.WorstPeriod == nil:
@@ -65,8 +68,8 @@ func (s *Summary) SetSaturated(reason string, growth float64) {
 
 func isOverload(f Finding) bool { return f.Code == "overload" }
 
-// updateOverloadFindings is the only writer of the finding overload. Whatever changes a fact of [Summary.Strain] calls it
-// last. The finding keeps its place among the others.
+// updateOverloadFindings is the only writer of the finding overload. Whatever changes a fact of [Summary.Strain] calls
+// it last. The finding keeps its place among the others.
 func (s *Summary) updateOverloadFindings() {
 	findings := s.bucketOverloadFindings()
 	if s.failsByQueue() {
@@ -77,6 +80,8 @@ func (s *Summary) updateOverloadFindings() {
 			findings[i] = f.AtMost(Note)
 		}
 	}
+
+	// Replace the previous overload findings, at the position of the first one.
 	index := slices.IndexFunc(s.Findings, isOverload)
 	if index < 0 {
 		index = len(s.Findings)
@@ -84,7 +89,7 @@ func (s *Summary) updateOverloadFindings() {
 	s.Findings = slices.Concat(s.Findings[:index], findings, slices.DeleteFunc(slices.Clone(s.Findings[index:]), isOverload))
 }
 
-// toleratesPeaks reports whether the run keeps up and reaches its target, and no quarter of an hour is far worse.
+// toleratesPeaks reports whether the run keeps up and meets its SLO, and no quarter of an hour is far worse.
 func (s *Summary) toleratesPeaks() bool {
 	reached := s.Goodput != nil && s.LowestAttainment() >= s.Goodput.SLA.Share()-attainmentTolerance
 	return reached && !s.Overloaded() && !s.Findings.Has("peak_missed")
@@ -96,10 +101,13 @@ func (s *Summary) bucketOverloadFindings() (findings Findings) {
 		return slices.Clone(s.legacyPeriods)
 	}
 	showsGrowth := slices.ContainsFunc(s.PerBucket, func(b BucketSummary) bool { return b.Saturation.isSaturated() })
-	if s.Saturation.isSaturated() && !showsGrowth { // by SetSaturated, which says more than any period
+
+	// Saturation that no bucket shows comes from SetSaturated, whose reason says more than any period.
+	if s.Saturation.isSaturated() && !showsGrowth {
 		findings.Add("overload", "A longer run would be slower, because %s: add instances or lower the load.", s.Saturation.Reason)
 		return findings
 	}
+
 	for i := range s.PerBucket {
 		b := &s.PerBucket[i]
 		where := s.locationPhrase(b.Name, "")
@@ -107,6 +115,7 @@ func (s *Summary) bucketOverloadFindings() (findings Findings) {
 		if b.isImbalanced {
 			remedy = "try another router before you add instances, because this one left some underused"
 		}
+
 		switch p := b.WorstPeriod; {
 		case p != nil && p.isBatchOf(b.Requests):
 			findings.Add("overload", "%d requests%s arrived at once and waited up to %s for their turn: judge a batch job by the time at which it ends.",

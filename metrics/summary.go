@@ -12,14 +12,14 @@ const (
 type Summary struct {
 	System       string       // what was simulated: instances, model, GPUs, engine and routers; "" if unknown
 	Deployments  []Deployment // the same as fields, for each pool; nil for a replay and in summaries of older versions
-	LatencyModel string       // which model priced the passes
+	LatencyModel string       // which model timed the passes
 	NotRead      []string     // the columns of a request log that were not read
 	Trace        string       // how a request log was read; "" for other traces
 	TraceFilled  bool         // the reader filled gaps in it, so a brief table shows Trace too; not stored
 	Findings     Findings
 
 	Accounting   Accounting
-	Measured     Measurement // what latencies, rates and shares cover
+	Measured     Measurement // what latencies, rates and ratios cover
 	InputTokens  int64       // prompt tokens of completed requests
 	OutputTokens int64
 	DurationMs   float64 // from 0 to the last end of a completed request
@@ -32,9 +32,9 @@ type Summary struct {
 	Goodput      *Goodput // nil without an SLA
 	ReuseRatio   float64  // cached / input tokens, taking each request's best admission
 	FirstReuse   float64  // the same, taking its first admission
-	// RecordedReuse is that share in the recording of a replay's calls; nil if it has no cached tokens.
+	// RecordedReuse is that ratio in the recording of a replay's calls; nil if it has no cached tokens.
 	RecordedReuse *float64
-	// ReplayedReuse is the replay's share in the calls that RecordedReuse covers; nil if it covers all.
+	// ReplayedReuse is the replay's ratio in the calls that RecordedReuse covers; nil if it covers all.
 	ReplayedReuse *float64
 	Latencies     Latencies
 	Preemptions   int64 // summed over all requests
@@ -56,9 +56,9 @@ type Summary struct {
 	Scaling          *Scaling // set in a simulation
 	Faults           *Faults
 	PerClass         []ClassSummary // by name
-	WorstQuarter     *Quarter       // set if the run has a target and its arrivals span more than a quarter of an hour
+	WorstQuarter     *Quarter       // set if the run has an SLO and its arrivals span more than a quarter of an hour
 	Expected         *Expected      // set in a simulation whose latency model has known errors
-	Meets            *bool          // set in a whole run with an SLA: it reaches its share, and no queue grows or stands
+	Meets            *bool          // set in a whole run with an SLA: it reaches the required attainment, and no queue grows or stands
 	Logged           *Logged        // set if a log with measured times is simulated at its own load
 
 	// KnowsPrefixes reports that the trace says which prompts share a prefix. It is false in a summary that was read.
@@ -124,7 +124,7 @@ type BucketSummary struct {
 	RemoteStaleBlocks                            float64
 	LoadWaitMs                                   float64
 
-	LengthMatchRate float64 // share of requests in their home bucket, among requests that have one
+	LengthMatchRate float64 // fraction of requests in their home bucket, among requests that have one
 	Preemptions     int64
 	Passes          int64
 	BusyMs          float64 // passes of all its instances
@@ -151,7 +151,7 @@ type InstanceSummary struct {
 	Pool         string  // prefill or decode; "" if it does both
 }
 
-// SetTasks adds the task figures and their findings.
+// SetTasks adds the task metrics and their findings.
 func (s *Summary) SetTasks(tasks *TaskSummary) {
 	s.Tasks = tasks
 	s.Findings.Join(tasks.findings...)

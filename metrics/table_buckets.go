@@ -35,11 +35,13 @@ func (v summaryView) bucketPercentTable(width int) []string {
 	if len(buckets) < 2 || v.brief {
 		return nil
 	}
+
 	header := []string{"bucket (%)"}
 	for _, source := range shownTiers(buckets) {
 		header = append(header, source.String())
 	}
 	t := screen.NewTable(append(header, "miss", "length match", "utilisation")...)
+
 	for i := range buckets {
 		b := &buckets[i]
 		totalBlocks, row := b.totalBlocks(), []any{b.Name}
@@ -82,11 +84,14 @@ func tierLine(buckets []BucketSummary, tiered, brief bool) string {
 		sum.RemoteStaleBlocks += b.RemoteStaleBlocks
 		sum.LoadWaitMs += b.LoadWaitMs
 	}
+
+	// A lower tier was used if some blocks were neither GPU hits nor misses, or if a load found its blocks evicted.
 	totalBlocks := sum.totalBlocks()
 	fetched := totalBlocks-sum.L0Blocks-sum.MissBlocks+sum.RemoteStaleBlocks > 0
 	if totalBlocks == 0 || !fetched && !tiered {
 		return ""
 	}
+
 	var hitRates []string
 	for _, source := range shownTiers(buckets) {
 		hitRates = append(hitRates, source.String()+" "+human.Percent(*sum.blocksFrom(source)/totalBlocks))
@@ -95,6 +100,7 @@ func tierLine(buckets []BucketSummary, tiered, brief bool) string {
 	if brief {
 		return line
 	}
+
 	line += fmt.Sprintf("; %s of the prompt blocks were computed; %.0f were evicted before they could be fetched", human.Percent(sum.MissBlocks/totalBlocks), sum.RemoteStaleBlocks)
 	if sum.LoadWaitMs == 0 { // the loads were part of the passes
 		return line
@@ -117,6 +123,7 @@ func storeLine(buckets []BucketSummary, durationMs float64, brief bool) string {
 	if sum.Stores == 0 {
 		return ""
 	}
+
 	line := fmt.Sprintf("%s of %s GiB used", formatNumber(sum.UsedGiB), formatNumber(sum.GiB))
 	if sum.Stores > 1 {
 		line += fmt.Sprintf(" in %d stores", sum.Stores)
@@ -124,6 +131,7 @@ func storeLine(buckets []BucketSummary, durationMs float64, brief bool) string {
 	if brief {
 		return line
 	}
+
 	if len(buckets) > 1 {
 		line += " (each bucket has its own store, and no fetch crosses a border)"
 	}

@@ -13,9 +13,9 @@ type Setup struct {
 	SLA        *SLA
 	ClosedLoop bool   // arrivals wait for completions, so saturation is undefined
 	TempDir    string // for samples that do not fit in memory; "": the default temporary folder
-	// Tasks, if set, follows the same run. Its [Window] then limits latencies, rates and shares.
+	// Tasks, if set, follows the same run. Its [Window] then limits latencies, rates and ratios.
 	Tasks *Tasks
-	// Classes has the calls in the trace of each class that gets figures of its own, and under "" those
+	// Classes has the calls in the trace of each class that gets metrics of its own, and under "" those
 	// of all others. It is nil for a run without classes.
 	Classes map[string]int
 }
@@ -25,7 +25,7 @@ type Setup struct {
 type Tally struct {
 	setup       Setup
 	spill       *column.Spill
-	buckets     []*groupTally // by bucket
+	buckets     []*groupTally
 	latencySums [numRequestMetrics]float64
 	accounting  Accounting
 
@@ -54,6 +54,7 @@ func NewTally(s Setup) *Tally {
 	if s.Tasks != nil && s.Tasks.window.isLimited {
 		t.inWindow.window = &s.Tasks.window
 	}
+
 	for range s.Buckets {
 		t.buckets = append(t.buckets, newGroupTally(t.spill))
 	}
@@ -78,6 +79,7 @@ func (t *Tally) add(r *Row) error {
 	if err := t.validateRow(r); err != nil {
 		return err
 	}
+
 	t.countOutcome(r)
 	if c := t.classOf(r); c != nil {
 		c.countRow(r)
@@ -93,6 +95,7 @@ func (t *Tally) countInBucket(r *Row) {
 	if r.Instance >= 0 {
 		t.numPlaced++
 	}
+
 	g := t.buckets[r.Bucket]
 	g.countRow(r)
 	if r.Bursts != nil {
@@ -101,6 +104,7 @@ func (t *Tally) countInBucket(r *Row) {
 	if r.Handoff != nil {
 		g.countHandoff(r)
 	}
+
 	if r.Status == Completed {
 		t.lastEndMs = max(t.lastEndMs, r.EndMs)
 		if t.setup.SLA != nil && t.setup.SLA.Good(r) {
@@ -118,7 +122,6 @@ func (t *Tally) Take(bucket int32, g *Gaps) error {
 	return t.err
 }
 
-// validateRow validates a row.
 func (t *Tally) validateRow(r *Row) error {
 	switch code, known := Code(r.Reason); {
 	case r.Status == Open:
@@ -142,6 +145,7 @@ func (t *Tally) countOutcome(r *Row) {
 	if r.Status != Rejected && r.EndMs > t.elapsedMs {
 		t.elapsedMs = r.EndMs
 	}
+
 	*t.accounting.counterFor(r.Status)++
 	if r.Reason != "" {
 		code, _ := Code(r.Reason)

@@ -55,11 +55,14 @@ func (t *OpenTask) addCall(r *Row, modelMs float64) {
 	t.ModelMs += modelMs
 	t.InputTokens += int64(r.InputTokens)
 	t.OutputTokens += int64(r.OutputTokens)
+
 	if r.Status == Completed {
 		t.completedCalls++
 	}
 	t.hasLostCall = t.hasLostCall || r.Status != Completed && r.Status != Unfinished
 	t.hasClippedCall = t.hasClippedCall || r.Reason == ContextClipped
+
+	// A call that was served without a recorded admission has no count of cached tokens, so the task's is unknown.
 	if r.Status != Rejected && r.Admissions == 0 {
 		t.CachedTokens = -1
 	} else if t.CachedTokens >= 0 {
@@ -77,6 +80,7 @@ func (t *OpenTask) finish() {
 	default:
 		t.Status = Unfinished
 	}
+
 	for _, tool := range t.Tools {
 		t.ToolMs += tool.Ms
 	}

@@ -73,6 +73,7 @@ func (s *TaskSummary) countCall(c *callResult) {
 	if c.cachedTokens < 0 {
 		return
 	}
+
 	next, _ := slices.BinarySearch(firstTurns, c.turn+1)
 	g := &s.Reuse[max(0, next-1)]
 	g.Calls++
@@ -85,6 +86,7 @@ func (s *TaskSummary) countTask(t *Task) {
 	if t.Measured && s.users() > 0 {
 		s.endedTasks++
 	}
+
 	switch t.Status {
 	case Completed:
 		s.Completed++
@@ -112,7 +114,7 @@ func (s *TaskSummary) TaskTimeMs() float64 {
 	return ratio(float64(s.users())*(s.EndMs-s.StartMs), float64(s.endedTasks))
 }
 
-// adjustForPopulation corrects the figures that count only the tasks which began and ended in the run. If those
+// adjustForPopulation corrects the metrics that count only the tasks which began and ended in the run. If those
 // are clearly shorter than the task time, their distributions would mislead, and are left out.
 func (s *TaskSummary) adjustForPopulation() {
 	const tolerance = 1.25
@@ -138,12 +140,14 @@ func (s *TaskSummary) finish(gpus, wantedMs float64, derived bool) {
 	if s.users() > 0 {
 		s.adjustForPopulation()
 	}
+
 	s.OutputRate = ratio(float64(s.OutputTokens)*1000, windowMs)
 	s.Interactivity = ratio(1000, s.PerToken.P90)
 	s.Reuse = slices.DeleteFunc(slices.Clone(s.Reuse), func(g TurnReuse) bool { return g.InputTokens == 0 })
 	for i, g := range s.Reuse {
 		s.Reuse[i].Ratio = float64(g.CachedTokens) / float64(g.InputTokens)
 	}
+
 	s.findings, s.Warnings = s.windowFindings(wantedMs, derived), []string{}
 	for _, f := range s.findings {
 		s.Warnings = append(s.Warnings, f.Text)
@@ -152,9 +156,10 @@ func (s *TaskSummary) finish(gpus, wantedMs float64, derived bool) {
 
 // windowFindings returns the findings about the window.
 func (s *TaskSummary) windowFindings(wantedMs float64, derived bool) (findings Findings) {
-	const nearlyAll = 0.99 // share of the window, since the last arrival comes a little before its end
+	const nearlyAll = 0.99 // fraction of the window, since the last arrival comes a little before its end
 	s.Targets.addFindings(&findings)
 	findings.Join(s.longTaskFindings()...)
+
 	windowMs := s.EndMs - s.StartMs
 	isShort := !math.IsInf(wantedMs, 1) && windowMs < nearlyAll*wantedMs
 	switch {
@@ -167,6 +172,7 @@ func (s *TaskSummary) windowFindings(wantedMs float64, derived bool) (findings F
 		findings.Add("short_window", "The run ended %s into a window of %s, so the figures include the falling load at its end; %s.",
 			human.Duration(windowMs), human.Duration(wantedMs), advice.On("metrics.window_s", "shorten the window, raise a --limit or use a longer trace"))
 	}
+
 	if p := s.Profile; p != nil && p.Unsettled != nil && *p.Unsettled > 0 {
 		findings.Add("drain_timeout", "The drain timed out with %s still in the service, which can slow a later run; allow a longer drain.", human.Plural(*p.Unsettled, "request"))
 	}
@@ -231,11 +237,14 @@ func (s *TaskSummary) tableRows(load *Load, brief bool) (rows [][2]string) {
 			rows = append(rows, [2]string{name, fmt.Sprintf(format, texts...)})
 		}
 	}
+
 	allEnded := s.Failed == 0 && (s.Unfinished == 0 || s.users() > 0) // the end of a run finds every user in a task
 	addIf(!brief || !allEnded, "tasks", fmt.Sprintf("%d started: %d completed, %d failed, %d unfinished", s.Released, s.Completed, s.Failed, s.Unfinished))
+
+	// The load's task time also covers the tasks that the run's start and end cut, unlike the makespans.
 	label := "task time"
 	meanS := s.Makespan.Mean / 1000
-	if load != nil && load.TaskS != nil { // it also counts the tasks that the run's start and end cut
+	if load != nil && load.TaskS != nil {
 		label = "whole tasks"
 		meanS = *load.TaskS
 		addIf(!brief, "task time", "mean %s s", meanS)
@@ -244,6 +253,7 @@ func (s *TaskSummary) tableRows(load *Load, brief bool) (rows [][2]string) {
 		addIf(meanS > 0, "task time", "mean %s s, including tools and think times; %s tasks/hour", meanS, s.PerHour)
 		return rows
 	}
+
 	if s.Profile != nil {
 		rows = append(rows, [2]string{"profile", s.Profile.format()})
 	}
@@ -255,6 +265,7 @@ func (s *TaskSummary) tableRows(load *Load, brief bool) (rows [][2]string) {
 	// A profile cuts long pauses, which would count as moves.
 	addIf(s.Moved.N > 0 && s.Profile == nil, "calls moved", "against the recording: min %s, p50 %s, p95 %s, p99 %s, max %s ms",
 		s.Moved.Min, s.Moved.Median, s.Moved.P95, s.Moved.P99, s.Moved.Max)
+
 	if len(s.Reuse) > 1 {
 		turns := make([]string, len(s.Reuse))
 		for i, g := range s.Reuse {

@@ -18,7 +18,7 @@ type TaskTargets struct {
 	Slowdown Distribution // makespan ÷ makespan alone, for completed tasks; empty without a bound on it
 }
 
-// Attainment returns the share of the tasks that met every bound, or NaN without tasks.
+// Attainment returns the fraction of the tasks that met every bound, or NaN without tasks.
 func (t *TaskTargets) Attainment() float64 { return ratio(float64(t.Good), float64(t.Tasks)) }
 
 // MarshalJSON implements [json.Marshaler].
@@ -47,7 +47,7 @@ func (s *SLA) formatTaskBounds() string {
 	return strings.Join(bounds, " and ")
 }
 
-// Judge holds the tasks against the bounds for tasks that sla has, if any. It is called before the
+// Judge checks the tasks against the bounds for tasks that sla has, if any. It is called before the
 // first Add. For a bound on the slowdown, aloneMs returns the makespan of a task alone, or NaN.
 func (t *Tasks) Judge(sla *SLA, aloneMs func(task string) float64) {
 	if sla.BoundsTasks() {
@@ -77,6 +77,7 @@ func (t *Tasks) countAgainstSLO(task *OpenTask) {
 	default:
 		good = t.withinBounds(&task.Task)
 	}
+
 	targets.Tasks++
 	t.summary.sloTaskCalls += task.Calls
 	if good {
@@ -84,6 +85,7 @@ func (t *Tasks) countAgainstSLO(task *OpenTask) {
 	} else {
 		t.summary.missedTaskCalls += task.Calls
 	}
+
 	if t.OnJudged != nil {
 		t.OnJudged(task.StartMs, good)
 	}
@@ -97,6 +99,7 @@ func (t *Tasks) withinBounds(task *Task) bool {
 	if t.sla.Slowdown == nil {
 		return good
 	}
+
 	slowdown := 1.0
 	if aloneMs := t.aloneMs(task.ID); aloneMs != 0 { // a task without calls may take no time
 		slowdown = ms / aloneMs

@@ -9,8 +9,8 @@ import (
 	"github.com/reprise-sim/reprise/setting"
 )
 
-// Window holds the keys of `metrics:`: the part of a run that latencies, rates, shares and task
-// figures cover. The zero value is the whole run.
+// Window holds the keys of `metrics:`: the part of a run that latencies, rates, ratios and task
+// metrics cover. The zero value is the whole run.
 type Window struct {
 	WarmUp  *WarmUp  `yaml:"warm_up" json:"warm_up" doc:"unmeasured start; caches and running tasks carry over" null:"none"`
 	Seconds *float64 `yaml:"window_s" json:"window_s" doc:"measured time after the warm-up" null:"until the run ends"`
@@ -32,12 +32,14 @@ func (w Window) Validate() error {
 	if w.WarmUp == nil {
 		return problems.Err()
 	}
+
 	tasks, seconds := w.WarmUp.Tasks, w.WarmUp.Seconds
 	if tasks == nil && seconds == nil {
 		needs := usererr.Needs(usererr.This, "a number of tasks or of seconds").
 			Remedy("Add one, such as %s, or remove the section.", usererr.Sibling("warm_up.tasks").To(100))
 		problems.Add(invalid.Setting("warm_up", "empty", needs))
 	}
+
 	if tasks != nil {
 		problems.Check(*tasks >= 0, "warm_up.tasks", *tasks, "at least 0 tasks")
 	}
@@ -59,7 +61,7 @@ type measureWindow struct {
 	isLimited                bool // it is not the whole run
 	hasPriming, primingEnded bool // a snapshot has sent priming calls; they have ended
 
-	// While awaited > 0, the start is unknown: it is the end of the awaited-th task. Ends arrive out
+	// While awaitedTasks > 0, the start is unknown: it is the time at which that many tasks have ended. Ends arrive out
 	// of order, but once that many are known, their maximum is an upper bound.
 	awaitedTasks int
 	taskEndsMs   []float64
@@ -91,8 +93,8 @@ func (w *measureWindow) addTaskEnd(atMs float64) {
 	}
 }
 
-// resolveStart reports whether the start is known, given all ends before nowMs. With too few tasks at the
-// end of the run (+Inf), the window never starts.
+// resolveStart fixes the start if the task ends before nowMs determine it, and reports whether the start is known. With
+// too few tasks at the end of the run (+Inf), the window never starts.
 func (w *measureWindow) resolveStart(nowMs float64) bool {
 	w.primingEnded = w.primingEnded || math.IsInf(nowMs, 1)
 	switch {

@@ -48,7 +48,7 @@ type sentCall struct {
 type callResult struct {
 	firstMs, endMs                                float64
 	metrics                                       [numCallMetrics]float64
-	turn, inputTokens, outputTokens, cachedTokens int32 // cached is -1 if unknown
+	turn, inputTokens, outputTokens, cachedTokens int32 // cachedTokens is -1 if unknown
 }
 
 // Metrics with a distribution: per call, then per task.
@@ -142,11 +142,13 @@ func (t *Tasks) Add(r *Row, modelMs float64) error {
 	if len(t.sentCalls) == 0 {
 		return errors.New("request " + r.Request + " belongs to no released task")
 	}
+
 	c := t.sentCalls[0]
 	t.sentCalls = t.sentCalls[1:]
 	if c.task == nil {
 		return t.err
 	}
+
 	c.task.addCall(r, modelMs)
 	t.finishIfOver(c.task)
 	if r.Status == Completed {
@@ -173,6 +175,8 @@ func (t *Tasks) countEnded(nowMs float64) {
 	if !t.window.resolveStart(nowMs) {
 		return
 	}
+
+	// A call's TTFT counts if its first token falls inside the window, and its other metrics if its end does.
 	for i := range t.pendingResults {
 		c := &t.pendingResults[i]
 		if t.window.contains(c.firstMs) {
@@ -184,13 +188,18 @@ func (t *Tasks) countEnded(nowMs float64) {
 		}
 	}
 	t.pendingResults = t.pendingResults[:0]
+
+	// Tasks are counted in order of release, up to the first one that is still open.
 	for ; len(t.openTasks) > 0 && t.openTasks[0].Status != Open; t.openTasks = t.openTasks[1:] {
 		task := &t.openTasks[0].Task
 		task.Measured = task.Status != Unfinished && t.window.contains(task.EndMs)
 		t.lastEndMs = max(t.lastEndMs, task.EndMs)
 		t.summary.countTask(task)
 		sampled := task.Measured && !task.Resumed
-		if t.sla != nil { // all that start inside run to their end, so the long ones have their share
+
+		// Under an SLO for tasks, sample by start time. All tasks that start inside the window run to their end, so
+		// long tasks are fairly represented.
+		if t.sla != nil {
 			sampled = t.startsInside(task)
 			task.Measured = sampled
 		}
@@ -200,6 +209,7 @@ func (t *Tasks) countEnded(nowMs float64) {
 		if sampled && task.Status == Completed {
 			t.addSamples(taskMakespan, task.MakespanMs(), task.InModelMs, task.InToolsMs, task.WaitingMs)
 		}
+
 		if t.writeTask != nil {
 			t.err = cmp.Or(t.err, t.writeTask(task))
 		}
@@ -225,6 +235,7 @@ func (t *Tasks) Summary(gpus float64) (*TaskSummary, error) {
 		}
 	}
 	t.countEnded(math.Inf(1))
+
 	s := t.summary
 	for i, d := range s.distributions() {
 		if t.err == nil {
@@ -234,6 +245,7 @@ func (t *Tasks) Summary(gpus float64) (*TaskSummary, error) {
 	if s.Targets != nil && t.err == nil {
 		s.Targets.Slowdown, t.err = distributionOf(t.sums[taskSlowdown], t.samples[taskSlowdown:])
 	}
+
 	lastMs := s.Profile.loadEndMs(t.lastEndMs)
 	s.StartMs = min(t.window.startMs, lastMs)
 	s.EndMs = min(s.StartMs+t.window.lengthMs, lastMs)

@@ -12,8 +12,8 @@ import (
 	"github.com/reprise-sim/reprise/record/internal/journal"
 )
 
-// lookupBacklog keeps pending lookups of token ids in the journal's blob file until their turn comes. A lookup contains the
-// text of its call, so it is encrypted if it holds a secret or the recording is redacted. Only this process has the
+// lookupBacklog keeps pending lookups of token ids in the journal's blob file until their turn comes. A lookup contains
+// the text of its call, so it is encrypted if it holds a secret or the recording is redacted. Only this process has the
 // key.
 type lookupBacklog struct {
 	recorder *Recorder
@@ -34,10 +34,12 @@ func (b lookupBacklog) put(lookup *idLookup) *journal.Waiting {
 	if err != nil { // the request is not JSON, so it has no ids
 		return nil
 	}
+
 	waiting := &journal.Waiting{Seq: lookup.Seq, Encrypted: b.recorder.opts.Redact || b.recorder.journal.Reveals(lookup.Body) || b.recorder.journal.Reveals(text)}
 	if waiting.Encrypted {
 		text = b.cipher.Seal(nil, nil, text, nil)
 	}
+
 	var ok bool
 	waiting.Offset, ok = b.recorder.journal.Blob(text)
 	waiting.Size, waiting.Checksum = int32(len(text)), linelog.Checksum(text)
@@ -54,16 +56,19 @@ func (b lookupBacklog) get(w *journal.Waiting) (*idLookup, error) {
 		return nil, err
 	}
 	defer f.Close()
+
 	text := make([]byte, max(0, w.Size))
 	if _, err := f.ReadAt(text, w.Offset); err != nil || linelog.Checksum(text) != w.Checksum {
 		return nil, errors.New(f.Name() + " is damaged")
 	}
+
 	if w.Encrypted {
 		text, err = b.cipher.Open(nil, nil, text, nil)
 		if err != nil {
 			return nil, err
 		}
 	}
+
 	lookup := new(idLookup)
 	return lookup, json.Unmarshal(text, lookup)
 }

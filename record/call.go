@@ -15,8 +15,8 @@ import (
 // call is a request and response being recorded. It owns their buffers, which count against the recorder's memory
 // budget until the call finishes.
 //
-// [Recorder.beginCall] starts a goroutine that parses the request, so the fields body and request may be read only after
-// the channel parsed is closed. However the exchange ends, [call.finish] writes the call to the journal exactly once.
+// [Recorder.beginCall] starts a goroutine that parses the request, so the fields body and request may be read only
+// after requestParsed is closed. However the exchange ends, [call.finish] writes the call to the journal exactly once.
 type call struct {
 	recorder          *Recorder
 	api               wire.API
@@ -28,13 +28,14 @@ type call struct {
 	body              []byte       // decoded, once the request is parsed
 	header            http.Header  // request headers, for /tokenize; never written to disk
 	addedFields       *addedFields // the fields added to ask for token ids; nil if the request is forwarded unchanged
-	rejectedFieldSets []idFieldSet // the sets of such fields that the server has refused for this call
-	inflatedBytes     int          // bytes reserved for a decoded request; -1: it was too large
+	rejectedFieldSets []idFieldSet // the sets of such fields that the server has rejected for this call
+	inflatedBytes     int          // reserved for a decoded request; -1: it was too large
 	secrets           []string
 	request           *wire.Request
 	requestParsed     chan struct{} // closed once request is set
-	finishOnce        sync.Once     // guards finish
-	panicked          atomic.Bool   // the recorder panicked, so the call's data may be wrong
+	finishOnce        sync.Once
+	panicked          atomic.Bool // the call's data may be wrong
+
 	// Response state, owned by the goroutine that reads the response.
 	reply              *wire.Reply
 	status             int
@@ -44,15 +45,15 @@ type call struct {
 	encoding           string // Content-Encoding
 	eventParser        *sse.Parser
 	bufferedBody       [][]byte     // a buffered non-streaming or compressed response
-	tapeDropped        bool         // the tape was dropped, because it or one chunk was too large
+	tapeDropped        bool         // because the tape or one chunk was too large
 	tape               journal.Tape // the response as it was sent, for a Player
-	reservedBytes      int          // bytes reserved for the response
+	reservedBytes      int          // for the response
 	tooLarge           bool         // the call exceeded the memory limit, and passes unrecorded
 	pendingChunk       []byte       // forwarded but not yet parsed
-	pendingChunkMs     float64      // when pending arrived
-	lastByteMs         float64      // time of the last byte
-	abortReason        string       // reason code if the response ended early
-	reachedEOF         bool         // the body reached EOF
+	pendingChunkMs     float64      // when pendingChunk arrived
+	lastByteMs         float64
+	abortReason        string // reason code if the response ended early
+	reachedEOF         bool
 }
 
 // beginCall registers a call before it is forwarded. The request is parsed while the server works.
@@ -62,9 +63,11 @@ func (r *Recorder) beginCall(api wire.API, req *http.Request, body []byte, pathS
 		startMs: r.nowMs(), reply: wire.NewReply(api), requestParsed: make(chan struct{}), tooLarge: body == nil,
 	}
 	c.identity, c.attempt = parseIdentity(req.Header, pathSession)
+
 	r.journal.Hide(c.secrets...)
 	r.callsInFlight.Add(1)
 	r.updateCounts(func(counts *Counts) { counts.InFlight++ })
+
 	begin, encoding := &journal.Begin{Seq: c.seq, Ms: c.startMs}, contentEncoding(req.Header)
 	go func() {
 		defer close(c.requestParsed)

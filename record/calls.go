@@ -16,7 +16,8 @@ import (
 // CallsSuffix is appended to a trace's file name to name its call log.
 const CallsSuffix = ".calls.jsonl"
 
-// callLogHeader is the first line of the call log. That file accompanies a trace, and has a line for every recorded call.
+// callLogHeader is the first line of the call log. That file accompanies a trace, and has a line for every recorded
+// call.
 type callLogHeader struct {
 	Schema     string         `json:"schema"`
 	Version    int            `json:"version"`
@@ -64,18 +65,20 @@ type CallRow struct {
 	Exchange json.RawMessage `json:"exchange,omitempty"`
 }
 
-// writeCallLog writes the call log. It calls written after each row.
+// writeCallLog writes the call log. It calls onRow after each row.
 func writeCallLog(path string, j *journal.Journal, recording *graph.Recording, result *Result, onRow func()) error {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return err
 	}
+
 	var text bytes.Buffer
 	out, encoder := bufio.NewWriterSize(f, 1<<16), json.NewEncoder(&text)
 	encoder.SetEscapeHTML(false)
 	start := &j.Start
 	checksummer := checksum.Writer{Rows: len(recording.Calls)} // lets a reader detect that the log was cut or altered
 	loader := j.NewLoader()
+
 	err = encoder.Encode(callLogHeader{
 		Schema: "reprise.calls", Version: 1, Upstream: start.Upstream, Started: start.Started, Redacted: start.Redacted,
 		Complete: len(result.Incomplete) == 0, Incomplete: result.Incomplete, LeftOut: result.LeftOut, Unrecorded: recording.Unrecorded,
@@ -85,6 +88,7 @@ func writeCallLog(path string, j *journal.Journal, recording *graph.Recording, r
 	if err == nil {
 		_, err = out.Write(checksummer.Line(text.Bytes()))
 	}
+
 	var line []byte
 	for i := 0; err == nil && i < len(recording.Calls); i++ {
 		c := recording.Calls[i]
@@ -95,6 +99,7 @@ func writeCallLog(path string, j *journal.Journal, recording *graph.Recording, r
 		if err != nil {
 			break
 		}
+
 		line = append(line[:0], text.Bytes()...)
 		if !start.Redacted {
 			// The exchange is most of the log and is JSON already, so it is spliced into the encoded row.
@@ -104,6 +109,7 @@ func writeCallLog(path string, j *journal.Journal, recording *graph.Recording, r
 		_, err = out.Write(checksummer.Line(line))
 		onRow()
 	}
+
 	if err == nil {
 		err = out.Flush()
 	}

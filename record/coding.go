@@ -55,6 +55,8 @@ func decompress(body []byte, encoding string, limit int) ([]byte, error) {
 	default:
 		return nil, fmt.Errorf("its encoding must be gzip, deflate, br or zstd, but is %s", encoding)
 	}
+
+	// One byte more than the limit is read, to detect a body that exceeds it.
 	text, err := io.ReadAll(io.LimitReader(reader, int64(limit)+1))
 	if err == nil && len(text) > limit {
 		err = errTooLarge

@@ -17,11 +17,12 @@ import (
 type deltaEncoder struct {
 	mu        sync.Mutex
 	tokenTree *lineage.Tree             // the token ids of the calls
-	spill     *scratchFile              // the part of tree that is not in memory
+	spill     *scratchFile              // the part of tokenTree that is not in memory
 	histories *chathistory.HistoryIndex // the messages of the calls
 	// expertPrefixBySeq maps each call to the number of its leading tokens whose MoE expert ids are in the journal.
 	expertPrefixBySeq map[int64]int
-	// imagesByID has the image digests of each conversation that the server may hold, by response id and conversation id.
+	// imagesByID has the image digests of each conversation that the server may hold, by response id and conversation
+	// id.
 	imagesByID map[string][]uint64
 }
 
@@ -56,16 +57,18 @@ type tokenIDs struct {
 // isComplete reports whether both the prompt and the output have ids.
 func (i *tokenIDs) isComplete() bool { return i.inputFrom != "" && i.outputFrom != "" }
 
-// encodeIDs encodes a call's token ids for the journal: the longest prefix of the prompt that an earlier call has becomes a
-// reference to that call (Base and Keep). It returns nil if there are no ids.
+// encodeIDs encodes a call's token ids for the journal: the longest prefix of the prompt that an earlier call has
+// becomes a reference to that call (Base and Keep). It returns nil if there are no ids.
 func (k *deltaEncoder) encodeIDs(ids *tokenIDs) *journal.IDs {
 	if ids.inputFrom == "" && ids.outputFrom == "" {
 		return nil
 	}
+
 	input, placeholders := ids.images.embedDigests(ids.input)
 	k.mu.Lock()
 	base, keep := k.tokenTree.Longest(input)
 	k.mu.Unlock()
+
 	return &journal.IDs{
 		InputFrom: ids.inputFrom, OutputFrom: ids.outputFrom, Placeholders: placeholders,
 		Base: base, Keep: int32(keep), Own: journal.Pack(input[keep:]), Output: journal.Pack(ids.output),
@@ -75,6 +78,7 @@ func (k *deltaEncoder) encodeIDs(ids *tokenIDs) *journal.IDs {
 // indexIDs indexes ids that have been written. Output ids may be added after the prompt's.
 func (k *deltaEncoder) indexIDs(seq int64, ids *tokenIDs) {
 	input, _ := ids.images.embedDigests(ids.input)
+
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.tokenTree.Len(seq) == 0 {
@@ -114,11 +118,12 @@ func (k *deltaEncoder) storedExpertPrefix(ids *journal.IDs) int {
 	return min(int(ids.Keep), k.expertPrefixBySeq[ids.Base])
 }
 
-// indexCall indexes a call that has been written. routed is the length of its prefix with expert ids.
+// indexCall indexes a call that has been written. expertPrefix is the length of its prefix with expert ids.
 func (k *deltaEncoder) indexCall(entry *journal.Call, ids *tokenIDs, reply *wire.Reply, expertPrefix int) {
 	if ids.inputFrom != "" {
 		k.indexIDs(entry.Seq, ids)
 	}
+
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if entry.Talk != nil {

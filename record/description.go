@@ -59,6 +59,7 @@ func (c *capabilityCache) get(ctx context.Context, maxWait time.Duration) capabi
 		case <-ctx.Done():
 		}
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.value == nil {
@@ -87,6 +88,7 @@ func (c *capabilityCache) update(done chan struct{}) {
 	if mayHideIDs && c.recorder.backgroundCtx.Err() == nil && c.recorder.opts.Ask == AskAuto {
 		c.recorder.opts.Log("the server does not say that it can return token ids; if it can, ask it with --return-token-ids always")
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.value = caps
@@ -94,7 +96,7 @@ func (c *capabilityCache) update(done chan struct{}) {
 	c.retryAt = retryAt
 }
 
-// fetch reads the description. If the server is not ready, caps is nil and retryAt is the time of
+// fetch reads the OpenAPI document. If the server is not ready, caps is nil and retryAt is the time of
 // the next attempt.
 func (c *capabilityCache) fetch() (caps *capabilities, retryAt time.Time) {
 	switch text, status, err := c.recorder.getPage("/openapi.json"); {
@@ -124,14 +126,17 @@ func (r *Recorder) getPageContext(ctx context.Context, page string) (text []byte
 	}
 	req.URL.RawQuery = query
 	addBasicAuth(req.Header, r.opts.Upstream)
+
 	resp, err := r.opts.Transport.RoundTrip(req)
 	if err != nil {
 		return nil, 0, err
 	}
 	defer resp.Body.Close()
+
 	if resp.Header.Get("Server") == dialect.LlamaCpp.Name {
 		r.serverDialect.Store(dialect.LlamaCpp)
 	}
+
 	text, err = io.ReadAll(io.LimitReader(resp.Body, maxPageBytes))
 	if err != nil || resp.StatusCode != http.StatusOK {
 		text = nil
@@ -148,10 +153,12 @@ func parseCapabilities(doc gjson.Result) *capabilities {
 			caps.canRender[wire.Of(http.MethodPost, apiPath)] = true
 			return true
 		}
+
 		api, schema := wire.Of(http.MethodPost, path.Str), item.Get(`post.requestBody.content.application/json.schema`)
 		if api == "" {
 			return true
 		}
+
 		lacks := func(field string) bool { return !schemaHasField(schema, field, schemas, 8) }
 		// Take the longest list of fields, among those of all known servers, that the schema has in full.
 		for _, kind := range []requestKind{{api, false}, {api, true}} {
@@ -174,9 +181,11 @@ func schemaHasField(schema gjson.Result, field string, schemas map[string]gjson.
 	if schema.Get("properties." + field).Exists() {
 		return true
 	}
+
 	if ref, ok := strings.CutPrefix(schema.Get(`$ref`).Str, "#/components/schemas/"); ok && schemaHasField(schemas[ref], field, schemas, depth-1) {
 		return true
 	}
+
 	for _, keyword := range []string{"allOf", "anyOf", "oneOf"} {
 		for _, s := range schema.Get(keyword).Array() {
 			if schemaHasField(s, field, schemas, depth-1) {

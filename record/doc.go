@@ -8,7 +8,7 @@
 // # Token ids
 //
 // The recorder asks for ids and experts if the server's /openapi.json lists such fields or is still
-// loading, and the request does not set them. After a refusal it leaves such requests alone. It never
+// loading, and the request does not set them. After a rejection it leaves such requests alone. It never
 // adds stream_options.include_usage, because clients may not expect the extra event, and it removes
 // the event in which SGLang answers. Hop-by-hop headers are not forwarded.
 //

@@ -41,13 +41,17 @@ func (r *Recorder) acceptedDrafts(ctx context.Context) *trace.Drafts {
 		text, _, _ := r.getPageContext(ctx, page) // without the page, less is known
 		return text
 	}
+
 	d := &r.draftCounts
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
+	// The server's metrics, if they count drafts, take precedence over the counts in the responses.
 	count := &d.fromResponses
 	if d.baseline != nil {
 		count = draftreuse.Between(d.baseline, serverinfo.Drafts(serverinfo.ParseMetrics(get("/metrics"))))
 	}
+
 	if count == nil || count.Outputs == 0 || !r.opts.DescribeServer {
 		return nil
 	}

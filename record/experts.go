@@ -41,6 +41,7 @@ func (r *expertWriter) write(recording *graph.Recording, tracePath string, resul
 	if !hasResponseExperts && r.routeTables.dir == "" {
 		return nil
 	}
+
 	r.expertsByNode = map[string]*trace.Experts{}
 	r.callsBySeq = map[int64]*graph.Call{}
 	r.expertPrefixBySeq = map[int64]int32{}
@@ -49,6 +50,7 @@ func (r *expertWriter) write(recording *graph.Recording, tracePath string, resul
 		c := &recording.Calls[i]
 		r.callsBySeq[c.Seq], callsByNode[c.Node] = c, c
 	}
+
 	if hasResponseExperts {
 		r.blobs, err = os.Open(r.blobPath)
 		if err != nil {
@@ -60,6 +62,7 @@ func (r *expertWriter) write(recording *graph.Recording, tracePath string, resul
 	if err != nil {
 		return err
 	}
+
 	for t := range recording.Tasks {
 		for i := range t.Nodes {
 			if n := &t.Nodes[i]; n.Kind == trace.LLM {
@@ -67,6 +70,7 @@ func (r *expertWriter) write(recording *graph.Recording, tracePath string, resul
 			}
 		}
 	}
+
 	r.addToResult(result)
 	if len(r.expertsByNode) == 0 {
 		return r.out.Abort()
@@ -77,16 +81,21 @@ func (r *expertWriter) write(recording *graph.Recording, tracePath string, resul
 // addToResult adds the numbers of calls with and without expert ids to a result.
 func (r *expertWriter) addToResult(result *Result) {
 	result.Experts, result.routeTablePaths = len(r.expertsByNode), r.routeTables.usedPaths
+
+	// If no table came at all and the wait was not cancelled, the server probably writes none, so nothing counts as
+	// lost.
 	if r.routeTables.numMissing > 0 && (len(r.routeTables.usedPaths) > 0 || r.routeTables.waitCancelled) {
 		result.Partial += r.routeTables.numMissing
 		result.Incomplete = append(result.Incomplete, fmt.Sprintf("the expert ids of %s did not arrive in --routes-dir in time", human.Plural(r.routeTables.numMissing, "call")))
 	} else if r.routeTables.numMissing > 0 {
 		result.Notes = append(result.Notes, "--routes-dir has no expert ids of these calls: start the server with REPRISE_RECORD_ROUTES=all")
 	}
+
 	result.ImpossibleExperts = r.numImpossibleRows
 	if r.numImpossibleRows > 0 {
 		result.Notes = append(result.Notes, "the experts of "+human.Plural(r.numImpossibleRows, "token")+" are recorded as unknown: the server named one expert twice, which no router does")
 	}
+
 	if len(r.nodeErrors) > 0 {
 		result.Partial += len(r.nodeErrors)
 		firstFailure := usererr.Of(r.nodeErrors[0]).Statement()
@@ -97,8 +106,11 @@ func (r *expertWriter) addToResult(result *Result) {
 
 // addCall writes the rows that a call does not inherit. Unusable rows are skipped.
 func (r *expertWriter) addCall(node *trace.Node, c *graph.Call) {
-	from := min(r.expertPrefixBySeq[c.Extends], node.Keep) // the prompt starts with Keep tokens of the call Extends
+	// The prompt starts with Keep tokens of the call that it extends, and inherits their experts as far as they are
+	// known.
+	from := min(r.expertPrefixBySeq[c.Extends], node.Keep)
 	r.expertPrefixBySeq[c.Seq] = from
+
 	newRows, err := r.knownRows(c, int(from), experts.Positions(node))
 	hasIDs := newRows != nil && (from > 0 || newRows.Known() > 0)
 	if hasIDs {
@@ -108,12 +120,14 @@ func (r *expertWriter) addCall(node *trace.Node, c *graph.Call) {
 		r.nodeErrors = append(r.nodeErrors, fmt.Errorf("%s: %w", node.ID, err))
 		return
 	}
+
 	if newRows == nil {
 		if c.Outcome == journal.Done && r.routeTables.dir != "" {
 			r.routeTables.numMissing++
 		}
 		return
 	}
+
 	dropped := r.routeTables.impossibleByResponse[c.Response]
 	if c.Experts != nil {
 		dropped = int(c.Experts.Impossible)
@@ -122,22 +136,26 @@ func (r *expertWriter) addCall(node *trace.Node, c *graph.Call) {
 	if !hasIDs {
 		return
 	}
+
 	holes := newRows.Holes(from)
 	r.expertsByNode[node.ID] = &trace.Experts{Key: node.ID, From: from, Holes: holes}
+
+	// Later calls can inherit experts only up to the first hole.
 	r.expertPrefixBySeq[c.Seq] += int32(newRows.Rows)
 	if len(holes) > 0 {
 		r.expertPrefixBySeq[c.Seq] = holes[0][0]
 	}
 }
 
-// knownRows returns the known expert ids of a call's positions [from, to), or nil. A server reports no experts for cached
-// tokens, so holes are filled from the earlier call with the same prefix (IDs.Base), then from that call's base, and so
-// on.
+// knownRows returns the known expert ids of a call's positions [from, to), or nil. A server reports no experts for
+// cached tokens, so holes are filled from the earlier call with the same prefix (IDs.Base), then from that call's base,
+// and so on.
 func (r *expertWriter) knownRows(c *graph.Call, from, to int) (*experts.Table, error) {
 	reported, firstPos, err := r.reportedRows(c)
 	if reported == nil || err != nil {
 		return nil, err
 	}
+
 	to = min(to, firstPos+reported.Rows)
 	merged := experts.NewTable(max(0, to-from), reported.Layers, reported.TopK)
 	for range r.callsBySeq { // bounded, in case a damaged journal has a cycle
@@ -147,11 +165,14 @@ func (r *expertWriter) knownRows(c *graph.Call, from, to int) (*experts.Table, e
 		if c.IDs == nil {
 			break
 		}
+
+		// The base can fill only the prefix that it shares, and is needed only while that prefix has holes.
 		to = min(to, int(c.IDs.Keep))
 		c = r.callsBySeq[c.IDs.Base]
 		if c == nil || to <= from || merged.Slice(0, to-from).Known() == to-from {
 			break
 		}
+
 		reported, firstPos, err = r.reportedRows(c)
 		if err != nil {
 			return nil, err
@@ -163,8 +184,8 @@ func (r *expertWriter) knownRows(c *graph.Call, from, to int) (*experts.Table, e
 	return merged, nil
 }
 
-// reportedRows returns the rows that the server gave for a call itself, or nil, and the position of the first row. The rows come
-// from the call's response, or else from the plug-in's files.
+// reportedRows returns the rows that the server gave for a call itself, or nil, and the position of the first row. The
+// rows come from the call's response, or else from the plug-in's files.
 func (r *expertWriter) reportedRows(c *graph.Call) (rows *experts.Table, firstPos int, err error) {
 	if c.Experts == nil {
 		rows, err = r.routeTables.awaitTable(c.Response)
@@ -180,12 +201,14 @@ func (r *expertWriter) readBlobRows(stored *journal.Experts) (*experts.Table, er
 	if err != nil {
 		return nil, err
 	}
+
 	size, rowLen := info.Size(), int64(stored.Layers)*int64(stored.TopK)
 	// The sizes come from the journal, which may be damaged, so they are checked before anything is allocated.
 	hasShape := stored.From >= 0 && stored.Rows >= 0 && rowLen > 0 && rowLen <= size
 	if !hasShape || stored.Offset < 0 || int64(stored.Rows) > (size-stored.Offset)/2/rowLen { // an id takes 2 bytes
 		return nil, errors.New("they are not in the file beside the journal")
 	}
+
 	packed := make([]byte, 2*int64(stored.Rows)*rowLen)
 	if _, err := r.blobs.ReadAt(packed, stored.Offset); err != nil {
 		return nil, err
@@ -193,6 +216,7 @@ func (r *expertWriter) readBlobRows(stored *journal.Experts) (*experts.Table, er
 	if stored.Checksum != 0 && stored.Checksum != linelog.Checksum(packed) {
 		return nil, errors.New("the file beside the journal is damaged")
 	}
+
 	table := &experts.Table{Rows: int(stored.Rows), Layers: int(stored.Layers), TopK: int(stored.TopK), IDs: make([]uint16, len(packed)/2)}
 	for i := range table.IDs {
 		table.IDs[i] = binary.LittleEndian.Uint16(packed[2*i:])

@@ -12,11 +12,11 @@ import (
 	"github.com/reprise-sim/reprise/internal/servers/dialect"
 )
 
-// fallbackTransport is a transport that hides from the client when a server rejects the fields that the recorder added to ask
-// for token ids (call.addedFields). It sends the request again, with other fields or as the client wrote it.
+// fallbackTransport is a transport that hides from the client when a server rejects the fields that the recorder added
+// to ask for token ids (call.addedFields). It sends the request again, with other fields or as the client wrote it.
 type fallbackTransport struct{ next http.RoundTripper }
 
-// RoundTrip implements [http.RoundTripper]. A refusal may also come with status 200, as a short body or as the first
+// RoundTrip implements [http.RoundTripper]. A rejection may also come with status 200, as a short body or as the first
 // event of a stream, so successful responses are inspected too until the server has accepted the fields once.
 func (f fallbackTransport) RoundTrip(req *http.Request) (*http.Response, error) {
 	resp, err := f.next.RoundTrip(req)
@@ -24,6 +24,7 @@ func (f fallbackTransport) RoundTrip(req *http.Request) (*http.Response, error) 
 	if err != nil || c == nil || c.addedFields == nil {
 		return resp, err
 	}
+
 	if resp.StatusCode < http.StatusBadRequest {
 		const maxRejectionBytes = 1 << 10
 		switch {
@@ -37,11 +38,14 @@ func (f fallbackTransport) RoundTrip(req *http.Request) (*http.Response, error) 
 			return resp, nil
 		}
 	}
+
 	bodyStart, _ := io.ReadAll(io.LimitReader(resp.Body, bufferSize)) // an error recurs on the next read
 	if c.addedFields.mayBeRejection(resp.StatusCode, bodyStart) {
 		resp.Body.Close()
 		return f.resend(c, req, bodyStart)
 	}
+
+	// The response is no rejection, so the client also gets the bytes that were read here.
 	resp.Body = readCloser{io.MultiReader(bytes.NewReader(bodyStart), resp.Body), resp.Body}
 	return resp, nil
 }
@@ -51,7 +55,7 @@ func (a *addedFields) mayBeRejection(status int, body []byte) bool {
 	switch status {
 	case http.StatusBadRequest, http.StatusUnauthorized, http.StatusForbidden,
 		http.StatusRequestEntityTooLarge, http.StatusUnprocessableEntity:
-		if !a.acceptedBefore { // strict schemas and signed bodies refuse the field without naming it
+		if !a.acceptedBefore { // strict schemas and signed bodies reject the field without naming it
 			return true
 		}
 	}
@@ -68,24 +72,27 @@ func (a *addedFields) namedInError(text []byte) bool {
 	return a.namedIn(text) && (gjson.GetBytes(text, "error").Type != gjson.Null || gjson.GetBytes(text, "object").Str == "error")
 }
 
-// resend sends a refused request again. If the refusal's text reveals the kind of server, the request gets that
-// server's fields; otherwise it gets the next set that was not refused, or none. If the new request succeeds, later
-// requests of this kind no longer get the refused fields.
+// resend sends a rejected request again. If the rejection's text reveals the kind of server, the request gets that
+// server's fields; otherwise it gets the next set that was not rejected, or none. If the new request succeeds, later
+// requests of this kind no longer get the rejected fields.
 func (f fallbackTransport) resend(c *call, req *http.Request, rejection []byte) (*http.Response, error) {
 	added := c.addedFields
 	req = req.Clone(req.Context())
 	c.addedFields = nil
 	c.rejectedFieldSets = append(c.rejectedFieldSets, added.idFieldSet)
+
 	for _, d := range dialect.All {
 		if d.AskRefusal != "" && bytes.Contains(rejection, []byte(d.AskRefusal)) {
 			c.recorder.serverDialect.Store(d)
 		}
 	}
+
 	setBody(req, c.addIDFields(req, added.originalBody))
 	resp, err := f.RoundTrip(req)
 	if err != nil || resp.StatusCode >= http.StatusBadRequest {
 		return resp, err
 	}
+
 	if _, known := c.recorder.acceptedByFieldSet.LoadOrStore(added.idFieldSet, false); !known && c.addedFields == nil {
 		c.recorder.opts.Log(fmt.Sprintf("the server refuses %s in %s requests with stream=%t: they pass unchanged", added.joinedNames, added.api, added.stream))
 	}
@@ -107,10 +114,12 @@ func (s *fallbackStream) Read(p []byte) (int, error) {
 	if resend == nil || !bytes.ContainsRune(p[:n], '{') { // a keep-alive comment
 		return n, err
 	}
+
 	s.resend = nil
 	if !s.addedFields.namedInError(p[:n]) {
 		return n, err
 	}
+
 	resp, resendErr := resend()
 	if resendErr != nil {
 		return n, err

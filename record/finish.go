@@ -68,6 +68,7 @@ func Discard(journalPath string, r *Result) error {
 			}
 		}
 	}
+
 	for _, path := range r.routeTablePaths {
 		_ = os.Remove(path) // the server owns the folder and may deny this
 	}
@@ -100,6 +101,7 @@ func summarize(recording *graph.Recording) *Result {
 		Lost: recording.Lost, Damaged: len(recording.Damage.Lines), Missing: recording.Missing(), PlayOnly: recording.PlayOnly,
 		Partial: recording.Unsettled, Waiting: len(recording.Waiting),
 	}
+
 	numMultiChoice := 0
 	numCorrected := 0
 	numUnchecked := 0
@@ -120,6 +122,7 @@ func summarize(recording *graph.Recording) *Result {
 			numMultiChoice++
 		}
 	}
+
 	if recording.Doubt != "" {
 		result.Notes = append(result.Notes, "the tasks are in doubt: "+tasks.Doubt(recording.Doubt))
 	}

@@ -41,6 +41,8 @@ func parseIdentity(h http.Header, pathSession string) (identity journal.Who, att
 		Task: h.Get(headerTask), Parent: h.Get(headerParent), Call: h.Get(headerCall),
 		After: splitHeaderList(h.Values(headerAfter)),
 	}
+
+	// The session comes from Reprise's header, else from the path, else from another tool's header.
 	switch name := h.Get(headerSession); {
 	case name != "":
 		identity.Session, identity.From = name, headerSession
@@ -56,12 +58,14 @@ func parseIdentity(h http.Header, pathSession string) (identity journal.Who, att
 			}
 		}
 	}
+
 	for _, name := range []*string{&identity.Task, &identity.Session, &identity.Parent, &identity.Call} {
 		*name = decodeHeaderValue(*name)
 	}
 	for i := range identity.After {
 		identity.After[i] = decodeHeaderValue(identity.After[i])
 	}
+
 	n, err := strconv.ParseInt(firstHeader(h, headerAttempt, "X-Stainless-Retry-Count"), 10, 31)
 	if err != nil || n < 0 {
 		return identity, 0
@@ -75,6 +79,7 @@ func decodeHeaderValue(value string) string {
 	if utf8.ValidString(value) {
 		return value
 	}
+
 	text := make([]rune, len(value))
 	for i := range len(value) {
 		text[i] = rune(value[i])

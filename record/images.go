@@ -20,17 +20,20 @@ type promptImages struct {
 // idRun is a range of a prompt in which one id repeats.
 type idRun struct{ from, to int }
 
-// embedDigests returns a copy of a prompt in which different images have different ids, and the number of its placeholders.
-// Normally each image has one run of placeholders. If the numbers of runs and images differ, as when images are cut
-// into tiles, the first run gets one digest of all images. Without any run, the start of the prompt gets that digest.
+// embedDigests returns a copy of a prompt in which different images have different ids, and the number of its
+// placeholders. Normally each image has one run of placeholders. If the numbers of runs and images differ, as when
+// images are cut into tiles, the first run gets one digest of all images. Without any run, the start of the prompt gets
+// that digest.
 func (p promptImages) embedDigests(prompt []uint32) (marked []uint32, numPlaceholders int32) {
 	if len(p.Digests) == 0 || len(prompt) == 0 {
 		return prompt, 0
 	}
+
 	runs := p.placeholderRuns(prompt)
 	for _, r := range runs {
 		numPlaceholders += int32(r.to - r.from)
 	}
+
 	digests := p.Digests
 	if len(runs) != len(digests) {
 		var combined token.Key
@@ -38,8 +41,11 @@ func (p promptImages) embedDigests(prompt []uint32) (marked []uint32, numPlaceho
 			combined = token.Chain(combined, digest)
 		}
 		digests = []uint64{uint64(combined)}
+
+		// This last run is used only if the prompt has no other.
 		runs = append(runs, idRun{0, len(prompt)})
 	}
+
 	marked = slices.Clone(prompt)
 	for i, digest := range digests {
 		for k := range min(digestTokens, runs[i].to-runs[i].from) {
@@ -52,10 +58,11 @@ func (p promptImages) embedDigests(prompt []uint32) (marked []uint32, numPlaceho
 // placeholderRuns returns the runs of the placeholder id. That id depends on the model, so it is guessed: it is the id
 // whose runs add up to the reported image tokens, or else the id with the longest run.
 func (p promptImages) placeholderRuns(prompt []uint32) []idRun {
-	const minRunTokens = 4 // tokens; shorter runs are ignored
+	const minRunTokens = 4
 	runsByID, tokensByID := map[uint32][]idRun{}, map[uint32]int{}
 	var order []uint32 // of the ids that have runs
 	var longest idRun
+
 	for r := (idRun{}); r.to < len(prompt); r.from = r.to {
 		id := prompt[r.from]
 		for r.to < len(prompt) && prompt[r.to] == id {
@@ -64,6 +71,7 @@ func (p promptImages) placeholderRuns(prompt []uint32) []idRun {
 		if r.to-r.from < minRunTokens {
 			continue
 		}
+
 		order = append(order, id)
 		runsByID[id] = append(runsByID[id], r)
 		tokensByID[id] += r.to - r.from
@@ -71,6 +79,7 @@ func (p promptImages) placeholderRuns(prompt []uint32) []idRun {
 			longest = r
 		}
 	}
+
 	if i := slices.IndexFunc(order, func(id uint32) bool { return tokensByID[id] == int(p.Tokens) }); i >= 0 {
 		return runsByID[order[i]]
 	}

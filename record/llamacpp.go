@@ -41,10 +41,12 @@ func (l llamaLookup) outputIDs() []uint32 {
 	if lookup.API == wire.Completions {
 		return l.tokenizeWithEnd(lookup.Text, l.endOfText())
 	}
+
 	endToken := l.endOfTurn()
 	if ids := l.tokenizeWithEnd(lookup.Text, endToken); ids != nil || endToken == "" {
 		return ids
 	}
+
 	// The text alone does not match, as with tool calls or reasoning. Render the conversation with the response, and
 	// cut out what lies between the prompt and the end token.
 	prompt := l.render(wire.TokenizePrompt(lookup.API, lookup.Body, false))
@@ -61,14 +63,15 @@ func (l llamaLookup) outputIDs() []uint32 {
 	return nil
 }
 
-// tokenizeWithEnd returns the ids of an output's text, followed by the end token if the model generated one. It returns nil
-// unless their number matches the server's count.
+// tokenizeWithEnd returns the ids of an output's text, followed by the end token if the model generated one. It returns
+// nil unless their number matches the server's count.
 func (l llamaLookup) tokenizeWithEnd(text, endToken string) []uint32 {
 	lookup := l.lookup
 	mayBeCut := lookup.AtLimit || lookup.API == wire.Responses // that API does not report an end at the token limit
 	if ids := l.tokenizeContinuation(text); mayBeCut && matchesCount(ids, lookup.OutputTokens) {
 		return ids
 	}
+
 	if lookup.AtLimit || endToken == "" || l.mayEndInStopWord(endToken) {
 		return nil
 	}
@@ -97,6 +100,7 @@ func (l llamaLookup) endOfText() string {
 	if cached, ok := l.tokenizers.eosByModel.Load(l.lookup.Model); ok {
 		return cached.(string)
 	}
+
 	eos := gjson.GetBytes(l.tokenizers.send(l.lookup, http.MethodGet, "/props", nil), "eos_token").Str
 	if eos != "" {
 		l.tokenizers.eosByModel.Store(l.lookup.Model, eos)
@@ -109,6 +113,7 @@ func (l llamaLookup) endOfText() string {
 func (l llamaLookup) endOfTurn() string {
 	const turns = `[{"role":"user","content":"a"},{"role":"assistant","content":"REPLY"},{"role":"user","content":"b"}]`
 	_, after, _ := strings.Cut(l.postJSON(templatePath, map[string]any{"messages": json.RawMessage(turns)}).Get("prompt").Str, "REPLY")
+
 	firstPiece := func(special bool) string {
 		request := map[string]any{"content": strings.TrimSpace(after), "with_pieces": true, "parse_special": special}
 		return l.postJSON(tokenizePath, request).Get("tokens.0.piece").Str
@@ -119,14 +124,15 @@ func (l llamaLookup) endOfTurn() string {
 	return ""
 }
 
-// tokenizeContinuation tokenizes a text that follows a prompt. A SentencePiece vocabulary would put a space before the text. To
-// avoid that, the text is tokenized behind a control character, which merges with nothing and is then cut off.
+// tokenizeContinuation tokenizes a text that follows a prompt. A SentencePiece vocabulary would put a space before the
+// text. To avoid that, the text is tokenized behind a control character, which merges with nothing and is then cut off.
 func (l llamaLookup) tokenizeContinuation(text string) []uint32 {
 	const guard = "\x01"
 	before := l.tokenize(guard, false)
 	if addsSpace := len(before) > 1; !addsSpace {
 		return l.tokenize(text, false)
 	}
+
 	ids := l.tokenize(guard+text, false)
 	return ids[min(len(before), len(ids)):]
 }

@@ -18,10 +18,12 @@ func tokenizeLocally(model *tokenize.Model, body []byte) []uint32 {
 		Generate  *bool           `json:"add_generation_prompt"`
 		Continue  bool            `json:"continue_final_message"`
 	}{}
-	const maxBodyBytes = 8 << 20 // bytes, about two million tokens
+
+	const maxBodyBytes = 8 << 20 // about two million tokens
 	if len(body) > maxBodyBytes || json.Unmarshal(body, &request) != nil || request.Template != "" || request.Continue {
 		return nil
 	}
+
 	var ids []uint32
 	var err error
 	if request.Prompt != nil {

@@ -9,8 +9,8 @@ import (
 	"github.com/reprise-sim/reprise/record/internal/wire"
 )
 
-// idLookup holds what is needed to find a finished call's token ids, if its response had none. The server's /tokenize or
-// the local tokenizer then supplies them. A lookup can wait in the journal, as JSON.
+// idLookup holds what is needed to find a finished call's token ids, if its response had none. The server's /tokenize
+// or the local tokenizer then supplies them. A lookup can wait in the journal, as JSON.
 type idLookup struct {
 	Seq   int64           `json:"seq"`
 	API   wire.API        `json:"api"`
@@ -36,7 +36,7 @@ type idLookup struct {
 	credentials http.Header // the client's credentials
 }
 
-// newIDLookup describes a call that has the journal entry entry and the ids found.
+// newIDLookup returns the lookup for a call, given its journal entry and the ids that are known so far.
 func newIDLookup(c *call, entry *journal.Call, ids tokenIDs) *idLookup {
 	reply := c.reply
 	lookup := &idLookup{
@@ -51,17 +51,20 @@ func newIDLookup(c *call, entry *journal.Call, ids tokenIDs) *idLookup {
 	if !reply.Ended || c.request.Choices != 1 {
 		lookup.OutputTokens = -1 // the count is partial or covers several choices
 	}
+
 	if reply.Ended {
 		lookup.Replies = []json.RawMessage{reply.TrimmedMessage()}
 		if lookup.OutputTokens >= 0 { // some servers keep the newline before a tool call in the text
 			lookup.Replies = append(lookup.Replies, reply.ChatMessage())
 		}
+
 		// In a plain answer all white space is the model's own, so try the untrimmed text first. The count would not
 		// reveal a wrong choice, because a word may be one token with or without a space.
 		if len(reply.Tools) == 0 && !reply.Reasoned() {
 			slices.Reverse(lookup.Replies)
 		}
 	}
+
 	if len(reply.Tools) == 0 {
 		lookup.Text = reply.Text()
 	}

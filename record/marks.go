@@ -44,13 +44,16 @@ func writeJSON(w http.ResponseWriter, status int, v any) {
 	_ = json.NewEncoder(w).Encode(v) // the client may have disconnected
 }
 
-// writeMarks writes one mark or a list of them, all or none. A mark is an event that the agent reports, such as a tool's
-// start.
+// writeMarks writes one mark or a list of them, all or none. A mark is an event that the agent reports, such as a
+// tool's start.
 func (r *Recorder) writeMarks(body []byte, ms float64) error {
 	body = bytes.TrimSpace(body)
+
+	// A single mark is read as a list of one.
 	if len(body) == 0 || body[0] != '[' {
 		body = append(append([]byte{'['}, body...), ']')
 	}
+
 	decoder := json.NewDecoder(bytes.NewReader(body))
 	decoder.DisallowUnknownFields()
 	var marks []journal.Mark
@@ -60,11 +63,13 @@ func (r *Recorder) writeMarks(body []byte, ms float64) error {
 	if _, err := decoder.Token(); err != io.EOF {
 		return usererr.New("the request has more text after its marks").Remedy("Send one mark, or one list of them.")
 	}
+
 	for i := range marks {
 		if err := validateMark(&marks[i]); err != nil {
 			return fmt.Errorf("mark %d: %w", i, err)
 		}
 	}
+
 	for i := range marks {
 		m := &marks[i]
 		m.Ms = ms
@@ -96,6 +101,7 @@ func validateMark(m *journal.Mark) error {
 		kinds := []string{journal.Invocation, journal.ToolStart, journal.ToolEnd, journal.Spawn, journal.Join}
 		return usererr.Unknown("", "mark", m.Kind, kinds)
 	}
+
 	if missingField != "" {
 		return usererr.New("the mark %s needs the field '%s'", m.Kind, missingField)
 	}

@@ -19,8 +19,8 @@ const (
 	// Memory budgets, as multiples of that limit: for calls in flight, and for calls waiting for
 	// their token ids.
 	inFlightBudgetFactor, queuedBudgetFactor = 16, 8
-	// Journaling copies a call several times, so calls above largeCallBytes bytes are written one at a time. A response with
-	// a single chunk of that size gets no tape, which is its verbatim copy for playback.
+	// Journaling copies a call several times, so calls above largeCallBytes bytes are written one at a time. A response
+	// with a single chunk of that size gets no tape, which is its verbatim copy for playback.
 	largeCallBytes = 4 << 20
 )
 
@@ -45,8 +45,8 @@ func (r *Recorder) resizeReservation(reservedBytes *int, size int) bool {
 	return true
 }
 
-// readBody reads the body of a request, and reserves its size in held. If the body is too large, the result is nil, and
-// req.Body can still be read from its start.
+// readBody reads the body of a request, and reserves its size in reservedBytes. If the body is too large, the result is
+// nil, and req.Body can still be read from its start.
 func (r *Recorder) readBody(req *http.Request, reservedBytes *int) (body []byte, err error) {
 	if size := req.ContentLength; size >= 0 {
 		if !r.resizeReservation(reservedBytes, int(min(size, math.MaxInt32))) {
@@ -56,6 +56,8 @@ func (r *Recorder) readBody(req *http.Request, reservedBytes *int) (body []byte,
 		_, err = io.ReadFull(req.Body, body)
 		return body, err
 	}
+
+	// The length is unknown, so the reservation grows by one buffer for each read.
 	var pieces net.Buffers
 	for r.resizeReservation(reservedBytes, *reservedBytes+bufferSize) {
 		piece, err := io.ReadAll(io.LimitReader(req.Body, bufferSize))
@@ -64,6 +66,7 @@ func (r *Recorder) readBody(req *http.Request, reservedBytes *int) (body []byte,
 			return bytes.Join(append(pieces, nil), nil), err
 		}
 	}
+
 	req.Body = readCloser{io.MultiReader(&pieces, req.Body), req.Body}
 	return nil, nil
 }

@@ -59,6 +59,7 @@ type Options struct {
 func (o *Options) Validate() error {
 	displayURL := human.URL(fmt.Sprint(o.Upstream))
 	isHTTP := o.Upstream != nil && (o.Upstream.Scheme == "http" || o.Upstream.Scheme == "https")
+
 	switch {
 	case !isHTTP || o.Upstream.Host == "":
 		return usererr.Invalid("--upstream", displayURL, "a URL such as http://localhost:8000")

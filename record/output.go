@@ -20,7 +20,7 @@ import (
 // ErrNotWritten is wrapped by errors in writing a recording, as opposed to errors in its input.
 var ErrNotWritten = errors.New("the trace is not written")
 
-// Output says where and how a recording is written. Its files appear only once all are whole.
+// Output says where and how a recording is written. Its files appear only once all are complete.
 type Output struct {
 	Path      string
 	RoutesDir string // as in [Finish]
@@ -30,11 +30,11 @@ type Output struct {
 	Protect bool
 	// Begun, if set, receives a function that deletes the unfinished files.
 	Begun func(abort func() error)
-	// Progress, if set, receives the share of the work that is done, from any goroutine.
+	// Progress, if set, receives the fraction of the work that is done, from any goroutine.
 	Progress func(share float64)
 }
 
-// indexingFraction is roughly the share of the work that indexing the journal takes.
+// indexingFraction is roughly the fraction of the work that indexing the journal takes.
 const indexingFraction = 0.25
 
 // Finish is like [FinishContext]. Its memory use grows with the number of calls, not with their size.
@@ -44,6 +44,7 @@ func (o Output) Finish(ctx context.Context, journalPath string) (*Result, error)
 		return nil, err
 	}
 	defer j.Close()
+
 	j.Start.PauseTool = cmp.Or(o.PauseTool, j.Start.PauseTool)
 	return o.writeRecording(j, graph.Build(j), Format, &expertWriter{
 		blobPath:    journal.BlobPath(journalPath),
@@ -57,7 +58,8 @@ func (o Output) reportProgress(fraction float64) {
 	}
 }
 
-// writeRecording writes a recording's trace, call log and expert ids as drafts, and publishes them once all are whole.
+// writeRecording writes the trace, call log and expert ids as temporary files, and publishes them once all are
+// complete.
 func (o Output) writeRecording(j *journal.Journal, recording *graph.Recording, format string, expertsOut *expertWriter) (*Result, error) {
 	files, err := atomicfile.New(o.Path)
 	if err != nil {
@@ -67,6 +69,7 @@ func (o Output) writeRecording(j *journal.Journal, recording *graph.Recording, f
 	if o.Begun != nil {
 		o.Begun(files.Discard)
 	}
+
 	result := summarize(recording)
 	err = expertsOut.write(recording, files.Path(), result)
 	if err == nil {
@@ -87,14 +90,16 @@ type notWrittenError struct{ error }
 
 func (e notWrittenError) Unwrap() []error { return []error{e.error, ErrNotWritten} }
 
-// writeTraceAndLog writes the trace and the call log side by side.
+// writeTraceAndLog writes the trace and the call log concurrently.
 func (o Output) writeTraceAndLog(path string, j *journal.Journal, recording *graph.Recording, result *Result, format string, expertsOut *expertWriter) error {
 	var rowsWritten atomic.Int64
 	onRow := func() {
 		o.reportProgress(indexingFraction + float64((1-indexingFraction)*float64(rowsWritten.Add(1)))/float64(recording.Size.Nodes+len(recording.Calls)))
 	}
+
 	logErr := make(chan error)
 	go func() { logErr <- writeCallLog(path+CallsSuffix, j, recording, result, onRow) }()
+
 	date, _, _ := strings.Cut(j.Start.Started, "T")
 	header := trace.Header{
 		Model: recording.Model, Tokenizer: j.Start.Tokenizer, Template: j.Start.Template, Server: j.Server, Drafts: recording.Drafts, Date: date,
@@ -106,6 +111,7 @@ func (o Output) writeTraceAndLog(path string, j *journal.Journal, recording *gra
 		header.IDs = trace.IDsGlobal
 		header.IDsCover = trace.CoverFull
 	}
+
 	err := writeTrace(path, recording, header, func(n *trace.Node) {
 		n.Details.Experts = expertsOut.expertsByNode[n.ID]
 		onRow()
@@ -114,12 +120,13 @@ func (o Output) writeTraceAndLog(path string, j *journal.Journal, recording *gra
 }
 
 // writeTrace writes the tasks in the native format, readable only by the owner. It passes each node
-// to complete first.
+// to prepareNode first.
 func writeTrace(path string, recording *graph.Recording, h trace.Header, prepareNode func(*trace.Node)) error {
 	w, err := trace.CreateRecording(path, h, recording.Size.Nodes)
 	if err != nil {
 		return err
 	}
+
 	for t := range recording.Tasks {
 		err := w.WriteFilled(&t.Task, func(i int, n *trace.Node) error {
 			prepareNode(n)
@@ -129,6 +136,7 @@ func writeTrace(path string, recording *graph.Recording, h trace.Header, prepare
 			return errors.Join(err, w.Abort())
 		}
 	}
+
 	if err := w.Close(); err != nil {
 		return err
 	}
@@ -140,6 +148,7 @@ func (o Output) finalPath(r *Result) string {
 	if _, err := os.Stat(o.Path); !o.Protect || err != nil {
 		return o.Path
 	}
+
 	wouldLoseData := r.Calls == 0 || len(r.Incomplete) > 0 && !isIncomplete(o.Path)
 	if wouldLoseData {
 		return atomicfile.Beside(o.Path)

@@ -52,6 +52,8 @@ func NewPlayer(path string) (*Player, error) {
 			return &Player{cassette: c}, nil
 		}
 	}
+
+	// Without a call log that has responses, they are rebuilt from the trace's text.
 	t, err := formats.Open([]string{path}, formats.Options{})
 	if err != nil {
 		return nil, err
@@ -60,6 +62,7 @@ func NewPlayer(path string) (*Player, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if c.Len() == 0 {
 		return nil, usererr.New("no call in %s has its text, so there is nothing to answer with", path).
 			Remedy("Use a recording that reprise record made without --redact.")
@@ -115,6 +118,7 @@ func (p *Player) serveCall(w http.ResponseWriter, req *http.Request, api wire.AP
 		p.writeError(w, http.StatusBadRequest, err)
 		return
 	}
+
 	p.numPlayed.Add(1)
 	if match.Inexact {
 		p.numInexact.Add(1)
@@ -122,10 +126,12 @@ func (p *Player) serveCall(w http.ResponseWriter, req *http.Request, api wire.AP
 	for _, line := range match.Differences {
 		p.log(line)
 	}
+
 	awaitOverlappingCalls(req.Context(), match)
 	w.Header().Set("Content-Type", match.Tape.Type)
 	setRetryHeaders(w.Header(), match.Tape.Retry)
 	w.WriteHeader(match.Status)
+
 	for ms, piece := range match.Tape.All {
 		if p.Pauses {
 			select {
@@ -139,8 +145,9 @@ func (p *Player) serveCall(w http.ResponseWriter, req *http.Request, api wire.AP
 	}
 }
 
-// awaitOverlappingCalls holds a response back until the agent has sent the calls that overlapped with it in the recording, but no
-// longer than the recorded call took. An agent's next request depends on the order in which its sub-agents end.
+// awaitOverlappingCalls holds a response back until the agent has sent the calls that overlapped with it in the
+// recording, but no longer than the recorded call took. An agent's next request depends on the order in which its
+// sub-agents end.
 func awaitOverlappingCalls(ctx context.Context, m *cassette.Match) {
 	ctx, cancel := context.WithTimeout(ctx, time.Duration((m.EndMs-m.StartMs)*1e6))
 	defer cancel()
@@ -158,7 +165,8 @@ func (p *Player) log(line string) {
 	}
 }
 
-// takeResponse takes the recorded response to a request. The request's secrets are masked first, as they were in the recording.
+// takeResponse takes the recorded response to a request. The request's secrets are masked first, as they were in the
+// recording.
 func (p *Player) takeResponse(req *http.Request, api wire.API, session string) (*cassette.Match, error) {
 	const maxBodyBytes = inFlightBudgetFactor * DefaultMaxCallBytes
 	body, err := io.ReadAll(http.MaxBytesReader(nil, req.Body, maxBodyBytes))
@@ -168,6 +176,7 @@ func (p *Player) takeResponse(req *http.Request, api wire.API, session string) (
 	if err != nil {
 		return nil, err
 	}
+
 	request := wire.ParseRequest(api, journal.Mask(body, requestSecrets(req)), 0)
 	if request.Broken {
 		return nil, errors.New("the request is not a JSON object")

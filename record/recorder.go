@@ -39,19 +39,19 @@ type Recorder struct {
 	deltas              *deltaEncoder    // reduces a call to what the journal does not have yet
 	mu                  sync.Mutex       // guards counts
 	counts              Counts
-	callsInFlight       sync.WaitGroup                  // in flight
+	callsInFlight       sync.WaitGroup
 	memoryBudget        byteBudget                      // shared by the calls in flight
-	acceptedByFieldSet  sync.Map                        // by ask: whether the server accepts those fields for token ids
+	acceptedByFieldSet  sync.Map                        // whether the server accepts each idFieldSet that has been tried
 	serverDialect       atomic.Pointer[dialect.Dialect] // the kind of server, once its responses reveal it; else nil
 	inferredTopK        atomic.Int64                    // experts per token, once inferred
 	serverSurvey        *serverSurvey                   // reads the server's configuration for the trace's header
 	draftCounts         draftCounts
-	trafficCtx          context.Context // cancelTraffic cancels it, to end the calls in flight
+	trafficCtx          context.Context // cancelled to end the calls in flight
 	cancelTraffic       context.CancelFunc
 	largeCallMu         sync.Mutex // held while a large call is written
 	logWriteFailureOnce sync.Once
 	loggedLossReasons   sync.Map  // the reasons for which a lost call has been logged
-	logDroppedIDsOnce   sync.Once // logs once that a gateway drops ids
+	logDroppedIDsOnce   sync.Once // for a gateway that drops ids
 }
 
 // Counts summarizes the traffic so far.
@@ -76,6 +76,7 @@ func New(o Options) (*Recorder, error) {
 	if err := o.Validate(); err != nil {
 		return nil, err
 	}
+
 	start := &journal.Start{
 		Upstream: redactedURL(o.Upstream), Started: time.Now().UTC().Format(time.RFC3339),
 		Redacted: o.Redact, PauseTool: o.PauseTool,
@@ -83,16 +84,21 @@ func New(o Options) (*Recorder, error) {
 	if o.Tokenizer != nil {
 		start.Tokenizer, start.Template = o.Tokenizer.Digest(), o.Tokenizer.TemplateDigest()
 	}
+
 	w, err := journal.Create(o.Journal, start)
 	if err != nil {
 		return nil, err
 	}
 	w.Hide(urlSecrets(o.Upstream)...)
+
 	r := newRecorder(o, w)
 	r.serverSurvey = newServerSurvey(r)
+
+	// The server's capabilities are fetched now, so that the first calls can use them.
 	if r.opts.Ask != AskNever {
 		r.capabilities.get(r.backgroundCtx, maxStartupWait)
 	}
+
 	r.proxy = r.newProxy()
 	return r, nil
 }
@@ -106,6 +112,7 @@ func newRecorder(o Options, w *journal.Writer) *Recorder {
 	if o.Transport == nil {
 		o.Transport = newTransport()
 	}
+
 	r := &Recorder{opts: o, journal: w, startTime: time.Now(), salt: randomUint64(), deltas: newDeltaEncoder(filepath.Dir(o.Journal), o.Redact)}
 	r.backgroundCtx, r.cancelBackground = context.WithCancel(context.Background())
 	r.trafficCtx, r.cancelTraffic = context.WithCancel(r.backgroundCtx)
@@ -204,6 +211,7 @@ func (r *Recorder) EndCalls(ctx context.Context) {
 	}
 	awaitGroup(ctx, &r.callsInFlight)
 	r.cancelTraffic()
+
 	graceCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 	defer cancel()
 	awaitGroup(graceCtx, &r.callsInFlight)
@@ -219,9 +227,11 @@ func (r *Recorder) Close(ctx context.Context) error {
 		defer cancel()
 		ctx = graceCtx
 	}
+
 	accepted := r.acceptedDrafts(ctx)
 	r.idResolver.close(ctx)
 	r.deltas.close()
+
 	r.appendEntry(&journal.Entry{End: &journal.End{Ms: r.nowMs(), Unrecorded: r.Counts().PassedOn, Hurried: ctx.Err() != nil, Drafts: accepted}})
 	return r.journal.Close()
 }

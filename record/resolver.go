@@ -16,9 +16,9 @@ const (
 	resolverWorkers, closingWorkers = 2, 8
 )
 
-// idResolver finds token ids in the background for calls whose responses had none. It owns the queue of lookups and their
-// workers. To bound memory, further lookups are "parked" in the journal's blob file, where [LookUp] also finds them
-// after the recorder has ended. A lookup is vital if the trace cannot have the call without it.
+// idResolver finds token ids in the background for calls whose responses had none. It owns the queue of lookups and
+// their workers. To bound memory, further lookups are "parked" in the journal's blob file, where [LookUp] also finds
+// them after the recorder has ended. A lookup is vital if the trace cannot have the call without it.
 type idResolver struct {
 	recorder   *Recorder
 	tokenizers *tokenizers
@@ -31,8 +31,8 @@ type idResolver struct {
 	finalRetries  []queuedLookup // vital lookups to try once more at the end
 	numPending    int            // lookups in the queue or under way
 	numResident   int            // lookups in memory
-	residentBytes int            // the bytes of those lookups
-	closed        bool           // no more calls are accepted
+	residentBytes int
+	closed        bool // no more calls are accepted
 }
 
 // queuedLookup is a lookup in the queue: in memory or in the journal.
@@ -66,9 +66,12 @@ func (r *idResolver) enqueue(lookup *idLookup) {
 	if !hasTokenizer {
 		r.recorder.logLostCall(noTokenCountsReason)
 	}
+
+	// A lookup that cannot run now, or does not fit into memory, is parked.
 	if !hasTokenizer || !r.reserveMemory(lookup) {
 		queued.lookup, queued.parked = nil, r.backlog.put(lookup)
 	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch {
@@ -93,7 +96,7 @@ func (r *idResolver) reserveMemory(lookup *idLookup) bool {
 	return true
 }
 
-// dequeue waits for a turn. ok is false once the resolver is closed and its queue is empty.
+// dequeue waits for the next lookup. ok is false once the resolver is closed and its queue is empty.
 func (r *idResolver) dequeue() (queued queuedLookup, ok bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -103,12 +106,14 @@ func (r *idResolver) dequeue() (queued queuedLookup, ok bool) {
 	if len(r.queue) == 0 {
 		return queued, false
 	}
+
 	queued, r.queue[0] = r.queue[0], queuedLookup{}
 	r.queue = r.queue[1:]
 	return queued, true
 }
 
-// runWorker runs lookups until the resolver is closed. A lookup that fails to settle its call is parked for another attempt.
+// runWorker runs lookups until the resolver is closed. A lookup that fails to settle its call is parked for another
+// attempt.
 func (r *idResolver) runWorker() {
 	for queued, ok := r.dequeue(); ok; queued, ok = r.dequeue() {
 		settled := false
@@ -118,6 +123,7 @@ func (r *idResolver) runWorker() {
 		if !settled && queued.parked == nil {
 			queued.parked = r.backlog.put(queued.lookup)
 		}
+
 		r.mu.Lock()
 		if queued.lookup != nil {
 			r.numResident, r.residentBytes = r.numResident-1, r.residentBytes-queued.lookup.sizeBytes()
@@ -139,6 +145,8 @@ func (r *idResolver) close(ctx context.Context) {
 	r.closed, r.finalRetries = true, nil
 	r.wake.Broadcast()
 	r.mu.Unlock()
+
+	// The traffic has ended, so more requests may go to the server at once.
 	for range closingWorkers - resolverWorkers {
 		r.workers.Go(r.runWorker)
 	}
@@ -161,6 +169,7 @@ func (r *idResolver) runLookup(queued queuedLookup) (settled bool) {
 		}
 		lookup.credentials = queued.credentials
 	}
+
 	ids, hasNewIDs := r.findIDs(lookup)
 	if !ids.isComplete() && r.recorder.backgroundCtx.Err() != nil {
 		return false
@@ -169,14 +178,18 @@ func (r *idResolver) runLookup(queued queuedLookup) (settled bool) {
 		r.logLoss()
 		return false
 	}
-	if !hasNewIDs && queued.parked == nil { // a parked lookup needs a line even without new ids, to mark it as settled
+
+	// A parked lookup needs a line in the journal even without new ids, to mark it as settled.
+	if !hasNewIDs && queued.parked == nil {
 		return true
 	}
+
 	deltas, encoded := r.recorder.deltas, lookup.Known
 	// A prompt that the journal has already keeps its encoding, because later calls may be stored relative to it.
 	if lookup.Known.InputFrom == "" && ids.inputFrom != "" {
 		encoded = *deltas.encodeIDs(&ids)
 	}
+
 	encoded.Seq = lookup.Seq
 	encoded.OutputFrom = ids.outputFrom
 	encoded.Output = journal.Pack(ids.output)
@@ -200,6 +213,7 @@ func (r *idResolver) findIDs(lookup *idLookup) (ids tokenIDs, hasNewIDs bool) {
 		input: lookup.Prompt, output: journal.Unpack(lookup.Known.Output),
 		inputFrom: lookup.Known.InputFrom, outputFrom: lookup.Known.OutputFrom, images: lookup.Images,
 	}
+
 	if ids.inputFrom == "" {
 		if prompt, from := r.tokenizers.promptIDs(lookup); matchesCount(prompt, lookup.PromptTokens) {
 			ids.input = prompt
@@ -207,6 +221,7 @@ func (r *idResolver) findIDs(lookup *idLookup) (ids tokenIDs, hasNewIDs bool) {
 			hasNewIDs = true
 		}
 	}
+
 	if ids.outputFrom == "" {
 		if output, from := r.tokenizers.outputIDs(lookup, ids.input); output != nil {
 			ids.output = output
@@ -226,22 +241,27 @@ func LookUp(ctx context.Context, o Options, header http.Header) error {
 		return err
 	}
 	defer j.Close()
+
 	waiting := graph.Build(j).Waiting
 	if len(waiting) == 0 {
 		return nil
 	}
+
 	w, err := journal.Reopen(o.Journal, j)
 	if err != nil {
 		return err
 	}
 	r := newRecorder(o, w)
 	defer r.deltas.close()
+
+	// The resolver runs its final retries when it is closed.
 	r.idResolver.mu.Lock()
 	for _, parked := range waiting {
 		r.idResolver.finalRetries = append(r.idResolver.finalRetries, queuedLookup{parked: parked, credentials: header})
 	}
 	r.idResolver.mu.Unlock()
 	r.idResolver.close(ctx)
+
 	if err := w.Close(); err != nil {
 		return notWrittenError{fmt.Errorf("%s: %w", o.Journal, err)}
 	}

@@ -28,9 +28,11 @@ func (c *call) wrapResponse(resp *http.Response) io.ReadCloser {
 	c.encoding = contentEncoding(resp.Header)
 	c.tape.Type = resp.Header.Get("Content-Type")
 	c.tape.Retry = parseRetryHeaders(resp)
+
 	if !c.isStream && resp.ContentLength > int64(c.recorder.opts.MaxCallBytes) {
 		c.markTooLarge()
 	}
+
 	body := &tappedBody{body: resp.Body, call: c, ctx: resp.Request.Context(), remainingBytes: resp.ContentLength}
 	// SGLang returns ids in an extra event. If only the recorder asked for them, the client must not see that event.
 	c.hidesIDEvent = c.isStream && c.encoding == "" && resp.ContentLength < 0 && c.addedFields.causesIDEvent()
@@ -62,6 +64,8 @@ func (w *tappedBody) Read(p []byte) (int, error) {
 		c.pendingChunkMs = c.recorder.nowMs()
 		c.pendingChunk = append(c.pendingChunk[:0], p[:n]...)
 	}
+
+	// The last byte of a Content-Length ends the body, even if EOF would only come with the next read.
 	w.remainingBytes -= int64(n)
 	if w.remainingBytes == 0 && err == nil {
 		err = io.EOF
@@ -69,6 +73,7 @@ func (w *tappedBody) Read(p []byte) (int, error) {
 	if err == nil {
 		return n, nil
 	}
+
 	c.parsePending()
 	switch {
 	case errors.Is(err, io.EOF):
@@ -89,6 +94,7 @@ func (c *call) releaseBuffers() {
 		sseParsers.Put(c.eventParser)
 		copyBuffers.Put(c.pendingChunk[:bufferSize])
 	}
+
 	c.eventParser = nil
 	c.pendingChunk = nil
 	c.bufferedBody = nil
@@ -122,6 +128,7 @@ func (c *call) consumeChunk(chunk []byte) {
 	default:
 		c.bufferedBody = append(c.bufferedBody, bytes.Clone(chunk))
 	}
+
 	if !c.recorder.resizeReservation(&c.reservedBytes, size) {
 		c.markTooLarge()
 	}
@@ -143,6 +150,7 @@ func (c *call) forTape(data []byte) (trimmed []byte, ok bool) {
 	if c.tapeDropped || c.recorder.opts.Redact {
 		return nil, false
 	}
+
 	trimmed = c.withoutLongIDLists(data)
 	if len(trimmed) > largeCallBytes {
 		c.tapeDropped, c.tape = true, journal.Tape{}
@@ -150,8 +158,8 @@ func (c *call) forTape(data []byte) (trimmed []byte, ok bool) {
 	return trimmed, !c.tapeDropped
 }
 
-// withoutLongIDLists replaces long lists of token and expert ids with null if the recorder added fields to ask for them. Such
-// lists would repeat the whole context in every call's tape.
+// withoutLongIDLists replaces long lists of token and expert ids with null if the recorder added fields to ask for
+// them. Such lists would repeat the whole context in every call's tape.
 func (c *call) withoutLongIDLists(data []byte) []byte {
 	const minListBytes = 16 << 10
 	for _, path := range []string{"prompt_token_ids", "choices.0.prompt_token_ids", "choices.0.routed_experts", dialect.Extension} {
@@ -171,6 +179,7 @@ func (c *call) parseBuffered() {
 	if c.inflatedBytes < 0 { // the decompressed request was too large
 		c.markTooLarge()
 	}
+
 	if len(c.bufferedBody) > 0 {
 		text, err := decompress(bytes.Join(c.bufferedBody, nil), c.encoding, c.recorder.opts.MaxCallBytes)
 		c.bufferedBody = nil
@@ -188,6 +197,8 @@ func (c *call) parseBuffered() {
 			}
 		}
 	}
+
+	// A stream may end without the empty line after its last event.
 	if c.isStream && c.reachedEOF {
 		c.eventParser.Flush(func(name, data []byte) {
 			if string(data) == "[DONE]" || json.Valid(data) { // else it was cut off
@@ -195,6 +206,7 @@ func (c *call) parseBuffered() {
 			}
 		})
 	}
+
 	// A finish reason marks the response as complete; many servers send no [DONE].
 	c.reply.Ended = c.reply.Ended || c.reply.Finish != ""
 }

@@ -17,6 +17,7 @@ func parseRetryHeaders(resp *http.Response) (r journal.Retry) {
 	if resp.StatusCode < http.StatusBadRequest {
 		return r
 	}
+
 	r.AfterMs = keepalive.RetryAfter(resp.Header, time.Now()).Milliseconds()
 	if should, err := strconv.ParseBool(resp.Header.Get(shouldRetryHeader)); err == nil {
 		r.Should = &should

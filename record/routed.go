@@ -13,21 +13,24 @@ import (
 )
 
 // storeExperts stores the MoE expert ids of a response in the blob file, one row for each token position. It skips the
-// positions before from, which earlier calls have stored. prompt and output are the call's lengths. routed is the
-// number of leading positions whose experts are now known; the first unknown position, a hole, ends them.
+// positions before from, which earlier calls have stored. expertPrefix is the number of leading positions whose experts
+// are now known; the first unknown position, a hole, ends them.
 func (c *call) storeExperts(from, promptTokens, outputTokens int) (stored *journal.Experts, expertPrefix int) {
 	hasExperts := len(c.reply.Experts) > 0 || c.reply.FlatExperts != ""
 	if !hasExperts || c.request == nil {
 		return nil, from
 	}
+
 	table, err := c.expertTable(promptTokens, outputTokens)
 	if err != nil {
 		c.recorder.opts.Log("expert ids of a call are left out: " + usererr.Of(err).Statement())
 		return nil, from
 	}
+
 	from = min(from, table.Rows)
 	numImpossible := dropImpossible(table, from)
 	newRows := table.Slice(from, table.Rows)
+
 	packed := make([]byte, 0, 2*len(newRows.IDs))
 	for _, id := range newRows.IDs {
 		packed = binary.LittleEndian.AppendUint16(packed, id)
@@ -36,6 +39,7 @@ func (c *call) storeExperts(from, promptTokens, outputTokens int) (stored *journ
 	if !ok {
 		return nil, from
 	}
+
 	expertPrefix = table.Rows
 	if holes := newRows.Holes(int32(from)); len(holes) > 0 {
 		expertPrefix = int(holes[0][0])
@@ -50,9 +54,12 @@ func (c *call) expertTable(promptTokens, outputTokens int) (*experts.Table, erro
 	if firstPos < 0 { // the client asked for the prompt's last position
 		firstPos = max(0, promptTokens-1)
 	}
-	if c.reply.FlatExperts == "" { // vLLM sends arrays with a shape, and SGLang a flat list
+
+	// vLLM sends arrays with a shape, and SGLang a flat list.
+	if c.reply.FlatExperts == "" {
 		return experts.Join(c.reply.Experts, firstPos, promptTokens)
 	}
+
 	r := c.recorder
 	topK := cmp.Or(r.opts.ExpertsPerToken, int(r.inferredTopK.Load()))
 	// The last output token never passes through the model, so it has no experts.
@@ -60,10 +67,14 @@ func (c *call) expertTable(promptTokens, outputTokens int) (*experts.Table, erro
 	if err != nil {
 		return nil, err
 	}
-	const minRowsToInfer = 8 // positions; from fewer, too many experts per token may be inferred
+
+	// An inferred number of experts per token is kept for later calls, unless it comes from so few rows that it may be
+	// too high.
+	const minRowsToInfer = 8
 	if topK == 0 && reported.Rows >= minRowsToInfer && r.inferredTopK.CompareAndSwap(0, int64(reported.TopK)) {
 		r.opts.Log(fmt.Sprintf("expert ids come without a shape and are read as %d in each of %d layers; --experts-per-token corrects that", reported.TopK, reported.Layers))
 	}
+
 	if firstPos == 0 {
 		return reported, nil
 	}
@@ -78,6 +89,7 @@ func dropImpossible(t *experts.Table, from int) (rows int) {
 	before := *after
 	before.IDs = slices.Clone(after.IDs)
 	t.DropImpossible()
+
 	keepsID := func(oldID, newID uint16) bool { return oldID == newID || oldID == experts.Hole }
 	for i := range after.Rows {
 		if !slices.EqualFunc(before.Row(i), after.Row(i), keepsID) {

@@ -30,17 +30,22 @@ func requestSecrets(req *http.Request) (secrets []string) {
 		}
 		for _, v := range values {
 			secrets = append(secrets, v)
+
+			// A value such as "Bearer <token>" is also masked without its scheme. A first word with "=", as in a
+			// cookie, is no scheme.
 			if scheme, token, ok := strings.Cut(v, " "); ok && !strings.Contains(scheme, "=") {
 				secrets = append(secrets, strings.TrimSpace(token))
 			}
 		}
 	}
+
 	if user, password, ok := req.BasicAuth(); ok {
 		secrets = append(secrets, password, user+":"+password)
 	}
 	for _, cookie := range req.Cookies() {
 		secrets = append(secrets, cookie.Value)
 	}
+
 	for name, values := range req.URL.Query() {
 		if isSecret(name) {
 			secrets = append(secrets, values...)
@@ -68,6 +73,7 @@ func urlSecrets(server *url.URL) []string {
 	if server.User == nil {
 		return nil
 	}
+
 	password, ok := server.User.Password()
 	if !ok {
 		password = server.User.Username()

@@ -33,8 +33,10 @@ func (r *Recorder) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		r.serveControl(w, req, path)
 		return
 	}
+
 	// Keep net/http from adding headers that the upstream did not send.
 	w.Header()["Date"], w.Header()["Content-Type"] = nil, nil
+
 	api := wire.Of(req.Method, req.URL.Path)
 	if wire.Unsupported(req.Method, req.URL.Path) {
 		api = wire.Completions // for the journal, which counts the call as lost
@@ -43,6 +45,7 @@ func (r *Recorder) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		r.forwardUnrecorded(w, req)
 		return
 	}
+
 	reservedBytes := 0
 	defer r.resizeReservation(&reservedBytes, 0)
 	body, err := r.readBody(req, &reservedBytes)
@@ -50,14 +53,17 @@ func (r *Recorder) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		http.Error(w, "the request cannot be read: "+err.Error(), http.StatusBadRequest)
 		return
 	}
+
 	c := r.beginCall(api, req, body, session)
 	// The proxy panics to abort a response, and the call must still end.
 	defer c.end()
 	if body == nil { // too large to record, so it is streamed through
-		_ = http.NewResponseController(w).EnableFullDuplex() // as in forward
+		_ = http.NewResponseController(w).EnableFullDuplex() // as in forwardUnrecorded
 	} else {
 		setBody(req, c.addIDFields(req, body))
 	}
+
+	// The call is cancelled when the client disconnects, or when EndCalls stops waiting.
 	ctx, cancel := context.WithCancel(context.WithValue(req.Context(), callKey{}, c))
 	defer cancel()
 	defer context.AfterFunc(r.trafficCtx, cancel)()
@@ -80,12 +86,14 @@ func stripPathSession(u *url.URL) (session string) {
 	if !ok {
 		return ""
 	}
+
 	session, rest, ok := strings.Cut(after, "/")
 	name, err := url.PathUnescape(session)
 	path, pathErr := url.PathUnescape(rest)
 	if !ok || name == "" || err != nil || pathErr != nil {
 		return ""
 	}
+
 	u.Path, u.RawPath = "/"+path, "/"+rest
 	return name
 }

@@ -8,18 +8,18 @@ import (
 )
 
 const (
-	// After maxEndpointFailures consecutive failures, a source is skipped for endpointRetryDelay.
+	// After maxEndpointFailures consecutive failures, an endpoint is skipped for endpointRetryDelay.
 	maxEndpointFailures = 3
 	endpointRetryDelay  = time.Minute
 )
 
-// circuitBreaker is a circuit breaker for a server endpoint that returns token ids.
+// circuitBreaker pauses or stops the requests to a failing endpoint for token ids.
 type circuitBreaker struct {
 	mu                  sync.Mutex
-	disabled            bool      // missing or forbidden
-	consecutiveFailures int       // consecutive failures
+	disabled            bool // missing or forbidden
+	consecutiveFailures int
 	retryAt             time.Time // earliest next attempt
-	warningReported     bool      // a refusal has been reported
+	warningReported     bool
 }
 
 // available reports whether the endpoint may be called.
@@ -29,11 +29,12 @@ func (b *circuitBreaker) available(now time.Time) bool {
 	return !b.disabled && !now.Before(b.retryAt)
 }
 
-// observe records a response status, or 0 for no response. It returns the reason the first time
-// that the source is disabled.
+// observe records a response status, or 0 for no response. The first time that the endpoint proves unusable, it returns
+// a warning that says why.
 func (b *circuitBreaker) observe(status int, now time.Time) (warning string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	switch {
 	case status == http.StatusNotFound || status == http.StatusMethodNotAllowed || status == http.StatusNotImplemented:
 		b.disabled, warning = true, "is not there"
@@ -52,6 +53,7 @@ func (b *circuitBreaker) observe(status int, now time.Time) (warning string) {
 	default: // includes errors specific to this request
 		b.consecutiveFailures, b.retryAt = 0, time.Time{}
 	}
+
 	if warning == "" || b.warningReported {
 		return ""
 	}

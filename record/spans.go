@@ -42,6 +42,7 @@ func (o Output) FromSpans(files []string, redact bool) (*Result, error) {
 			return nil, usererr.Of(err).At(name)
 		}
 	}
+
 	j := otlp.Journal(&telemetry, redact)
 	if !slices.ContainsFunc(j.Entries, func(e journal.Entry) bool { return e.Call != nil }) {
 		return nil, usererr.New("no span describes a call to a model, among %s", human.Plural(len(telemetry.Spans), "span")).
@@ -49,16 +50,19 @@ func (o Output) FromSpans(files []string, redact bool) (*Result, error) {
 			Remedy("Export spans whose gen_ai.operation.name is chat, text_completion or generate_content.").
 			Remedy("If this is a chat log or a request log, use reprise trace convert instead.")
 	}
+
 	recording := graph.Build(j)
 	if recording.Size.Tasks == 0 {
 		return nil, usererr.New("no successful inference has token counts").At(strings.Join(files, ", ")).
 			Remedy("Export spans with gen_ai.usage.input_tokens and gen_ai.usage.output_tokens.")
 	}
+
 	j.Digest = "sha256:" + hex.EncodeToString(sum.Sum(nil))
 	result, err := o.writeRecording(j, recording, SpansFormat, &expertWriter{})
 	if err != nil {
 		return nil, err
 	}
+
 	if numUnrelated := j.Entries[len(j.Entries)-1].End.Unrecorded; numUnrelated > 0 {
 		result.Notes = append(result.Notes, fmt.Sprintf("%d spans are about something else", numUnrelated))
 	}
@@ -70,6 +74,7 @@ func readSpans(telemetry *otlp.Telemetry, name string, sum io.Writer) error {
 	if name == "-" {
 		return telemetry.Read(io.TeeReader(os.Stdin, sum))
 	}
+
 	f, err := os.Open(name)
 	if err != nil {
 		return err

@@ -40,6 +40,7 @@ func (s *serverSurvey) fetch() bool {
 		if err != nil || status == http.StatusServiceUnavailable {
 			return false
 		}
+
 		info.Read(page, text)
 		if page == "/metrics" {
 			s.recorder.draftCounts.setBaseline(text)

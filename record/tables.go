@@ -37,6 +37,7 @@ func (t *routeTableReader) awaitTable(responseID string) (*experts.Table, error)
 	if t.dir == "" || responseID == "" {
 		return nil, nil
 	}
+
 	for {
 		for _, suffix := range []string{"", "-0", "_0"} { // how vLLM numbers prompts of one request
 			path := filepath.Join(t.dir, tableName(responseID+suffix)+".npy")
@@ -47,6 +48,7 @@ func (t *routeTableReader) awaitTable(responseID string) (*experts.Table, error)
 			if err != nil {
 				return nil, err
 			}
+
 			table, err := experts.DecodeNPY(data)
 			if err != nil {
 				return nil, fmt.Errorf("%s: %w", path, err)
@@ -55,6 +57,7 @@ func (t *routeTableReader) awaitTable(responseID string) (*experts.Table, error)
 			t.usedPaths = append(t.usedPaths, path)
 			return table, nil
 		}
+
 		timeout := firstTableTimeout
 		if t.usedPaths != nil {
 			timeout = laterTablesTimeout
@@ -62,6 +65,7 @@ func (t *routeTableReader) awaitTable(responseID string) (*experts.Table, error)
 		if time.Since(t.waitStart) > timeout {
 			return nil, nil
 		}
+
 		select {
 		case <-t.cancel:
 			t.waitCancelled = true

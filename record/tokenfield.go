@@ -25,8 +25,9 @@ func (k requestKind) idFields(d *dialect.Dialect) []string {
 	return d.Ask(k.api == wire.Chat, k.stream)
 }
 
-// longestIDFields returns the longest list of fields of any known server that includes the common field, return_token_ids. The
-// recorder sends these while the server is unknown, so that the first calls get their expert ids too.
+// longestIDFields returns the longest list of fields of any known server that includes the common field,
+// return_token_ids. The recorder sends these while the server is unknown, so that the first calls get their expert ids
+// too.
 func (k requestKind) longestIDFields() (longest []string) {
 	for _, d := range dialect.All {
 		if fields := k.idFields(d); len(fields) > len(longest) && slices.Contains(fields, dialect.ReturnTokenIDs) {
@@ -36,8 +37,8 @@ func (k requestKind) longestIDFields() (longest []string) {
 	return longest
 }
 
-// idFieldSet is a set of request fields that make a server return token ids and experts, for one kind of request. The recorder
-// remembers for each ask whether the server accepts it.
+// idFieldSet is a set of request fields that make a server return token ids and experts, for one kind of request. The
+// recorder remembers for each set whether the server accepts it.
 type idFieldSet struct {
 	requestKind
 	joinedNames string
@@ -59,16 +60,19 @@ func (c *call) addIDFields(req *http.Request, body []byte) []byte {
 	if isOpaque || r.opts.Ask == AskNever {
 		return body
 	}
+
 	kind := requestKind{c.api, gjson.GetBytes(body, "stream").Bool()}
 	caps := r.capabilities.get(req.Context(), maxCallWait) // what the server's OpenAPI document lists
 	if caps.idFieldsByKind[kind] == nil && !caps.isLoading && r.opts.Ask == AskAuto {
 		return body
 	}
-	likelyFields, serverDialect := caps.idFieldsByKind[kind], r.serverDialect.Load() // speaks is the kind of server, if a response has shown it
+
+	likelyFields, serverDialect := caps.idFieldsByKind[kind], r.serverDialect.Load()
 	if likelyFields == nil && serverDialect == nil {
 		likelyFields = kind.longestIDFields()
 	}
-	// Take the first set of fields that the server has not refused, from the most to the least specific.
+
+	// Take the first set of fields that the server has not rejected, from the most to the least specific.
 	for _, fields := range [][]string{likelyFields, kind.idFields(cmp.Or(serverDialect, dialect.OpenAI)), kind.idFields(dialect.OpenAI)} {
 		fieldSet := idFieldSet{kind, strings.Join(fields, ", ")}
 		accepted, tried := r.acceptedByFieldSet.Load(fieldSet)
@@ -76,6 +80,7 @@ func (c *call) addIDFields(req *http.Request, body []byte) []byte {
 		if fields == nil || wasRejected {
 			continue
 		}
+
 		newBody, added := withFields(body, fields)
 		if added != nil {
 			c.addedFields = &addedFields{fieldSet, added, body, tried}
@@ -92,6 +97,7 @@ func withFields(body []byte, fields []string) (newBody []byte, added []string) {
 	if !bytes.HasPrefix(body[braceIndex:], []byte("{")) {
 		return body, nil
 	}
+
 	var members []string
 	for _, field := range fields {
 		if !bodyHasField(body, field) {
@@ -101,6 +107,7 @@ func withFields(body []byte, fields []string) (newBody []byte, added []string) {
 	if added == nil {
 		return body, nil
 	}
+
 	if !bytes.HasPrefix(bytes.TrimLeft(body[braceIndex+1:], spaces), []byte("}")) {
 		members = append(members, "") // for a comma before the client's first member
 	}
@@ -118,6 +125,7 @@ func (a *addedFields) causesIDEvent() bool {
 	if a == nil {
 		return false
 	}
+
 	wasAdded := func(field string) bool { return slices.Contains(a.names, field) }
 	clientAsked := func(field string) bool {
 		return bodyHasField(a.originalBody, field) && gjson.GetBytes(a.originalBody, field).Bool()
@@ -125,8 +133,8 @@ func (a *addedFields) causesIDEvent() bool {
 	return slices.ContainsFunc(dialect.ExtensionFields, wasAdded) && !slices.ContainsFunc(dialect.ExtensionFields, clientAsked)
 }
 
-// isIDEvent reports whether text starts that extra event, which has [dialect.Extension] and no choices. Behind
-// LiteLLM (c.gatewayDropsChunks), any event without choices and without usage is taken for what remains of it.
+// isIDEvent reports whether text starts SGLang's extra event, which has [dialect.Extension] and no choices. Behind
+// LiteLLM (gatewayDropsChunks), any event without choices and without usage is taken for what remains of it.
 func (c *call) isIDEvent(text []byte) bool {
 	text = text[:min(len(text), 1<<10)]
 	hasMember := func(member string) bool { return bytes.Contains(text, []byte(`"`+member+`":{`)) }
@@ -159,6 +167,7 @@ func (f *eventFilter) Read(p []byte) (n int, err error) {
 		copied := copy(p[n:], f.line)
 		n, f.line = n+copied, f.line[copied:]
 	}
+
 	if len(f.line) > 0 {
 		return n, nil
 	}
@@ -173,6 +182,7 @@ func (f *eventFilter) readLine() {
 	if !f.inLongLine {
 		f.err = err
 	}
+
 	switch {
 	case f.dropping:
 		f.dropping = !atLineStart || len(bytes.TrimSpace(line)) > 0

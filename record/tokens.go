@@ -31,9 +31,9 @@ const (
 // tokenizer. Tokenizing a text need not give the ids that the model saw, so they must match the server's counts.
 type tokenizers struct {
 	recorder       *Recorder
-	breakersByPath sync.Map // server endpoints, by path
-	suffixByModel  sync.Map // tokens that the template appends to a response, by model
-	eosByModel     sync.Map // the text of llama.cpp's EOS token, by model
+	breakersByPath sync.Map // a circuitBreaker for each endpoint of the server
+	suffixByModel  sync.Map // tokens that the template appends to a response
+	eosByModel     sync.Map // the text of llama.cpp's EOS token
 }
 
 // anyAvailable reports whether any tokenizer is available.
@@ -63,11 +63,13 @@ func (t *tokenizers) promptIDs(lookup *idLookup) (ids []uint32, from string) {
 			return ids, journal.FromRender
 		}
 	}
+
 	if t.isLlamaCpp() {
 		if ids := (llamaLookup{t, lookup}).promptIDs(); matchesCount(ids, lookup.PromptTokens) {
 			return ids, journal.FromTokenize
 		}
 	}
+
 	return t.tokenizeConversation(lookup, func(systemFirst bool) []byte { return wire.TokenizePrompt(lookup.API, lookup.Body, systemFirst) })
 }
 
@@ -82,6 +84,7 @@ func (t *tokenizers) tokenizeConversation(lookup *idLookup, buildRequest func(sy
 	if ids != nil || lookup.API != wire.Messages {
 		return ids, from
 	}
+
 	if reordered := buildRequest(true); !bytes.Equal(reordered, body) {
 		return t.tokenize(lookup, reordered)
 	}
@@ -97,6 +100,7 @@ func (t *tokenizers) outputIDs(lookup *idLookup, prompt []uint32) (ids []uint32,
 			return ids, journal.FromTokenize
 		}
 	}
+
 	for _, message := range lookup.Replies {
 		if prompt == nil {
 			break
@@ -108,6 +112,7 @@ func (t *tokenizers) outputIDs(lookup *idLookup, prompt []uint32) (ids []uint32,
 			return ids, from
 		}
 	}
+
 	if lookup.Text == "" {
 		return nil, ""
 	}
@@ -117,9 +122,9 @@ func (t *tokenizers) outputIDs(lookup *idLookup, prompt []uint32) (ids []uint32,
 	return nil, ""
 }
 
-// extractOutput cuts the response out of whole, which is the prompt, the response and the ending that the chat template
-// appends. The ending's first token is the end token, which the model generated unless it hit its token limit. The
-// result is nil unless whole starts with prompt.
+// extractOutput cuts the response out of a conversation, which is the prompt, the response and the suffix that the chat
+// template appends. The suffix's first token is the end token, which the model generated unless it hit its token limit.
+// The result is nil unless the conversation starts with prompt.
 func extractOutput(conversation, prompt, suffix []uint32, atLimit bool) []uint32 {
 	end := len(conversation) - len(suffix)
 	if !atLimit {
@@ -138,12 +143,14 @@ func (t *tokenizers) templateSuffix(lookup *idLookup) []uint32 {
 	if cached, ok := t.suffixByModel.Load(model); ok {
 		return cached.([]uint32)
 	}
+
 	first, _ := t.tokenize(lookup, wire.TokenizeAnswer(model, "b"))
 	second, _ := t.tokenize(lookup, wire.TokenizeAnswer(model, "7"))
 	n := 0
 	for n < min(len(first), len(second)) && first[len(first)-1-n] == second[len(second)-1-n] {
 		n++
 	}
+
 	suffix := first[len(first)-n:]
 	if first != nil && second != nil {
 		t.suffixByModel.Store(model, suffix)
@@ -191,6 +198,7 @@ func (t *tokenizers) send(lookup *idLookup, method, path string, body []byte) []
 	if t.isUnavailable(path) {
 		return nil
 	}
+
 	ctx, cancel := context.WithTimeout(t.recorder.backgroundCtx, tokenizeTimeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, method, t.recorder.upstreamURL(path).String(), bytes.NewReader(body))
@@ -200,18 +208,22 @@ func (t *tokenizers) send(lookup *idLookup, method, path string, body []byte) []
 	maps.Copy(req.Header, lookup.credentials)
 	addBasicAuth(req.Header, t.recorder.opts.Upstream)
 	req.Header.Set("Content-Type", "application/json")
+
 	resp, err := t.recorder.opts.Transport.RoundTrip(req)
 	if err != nil {
+		// A request that the recorder has cancelled is no failure of the endpoint.
 		if t.recorder.backgroundCtx.Err() == nil {
 			t.observeStatus(path, 0)
 		}
 		return nil
 	}
 	defer resp.Body.Close()
+
 	t.observeStatus(path, resp.StatusCode)
 	if resp.StatusCode != http.StatusOK {
 		return nil
 	}
+
 	respBody, err := io.ReadAll(io.LimitReader(resp.Body, int64(t.recorder.opts.MaxCallBytes)))
 	if err != nil {
 		return nil
@@ -226,6 +238,7 @@ func (t *tokenizers) observeStatus(path string, status int) {
 	if warning == "" || path != tokenizePath && path != templatePath {
 		return
 	}
+
 	consequence := "calls whose responses have no token ids keep their lengths only, if they have counts (--tokenizer gives them ids)"
 	if t.recorder.opts.Tokenizer != nil {
 		consequence = "missing token ids come from the local tokenizer"

@@ -12,22 +12,24 @@ import (
 	"github.com/reprise-sim/reprise/record/internal/wire"
 )
 
-// writeToJournal appends a finished call to the journal, with only the tokens, messages and experts that no earlier call has. It
-// then learns from the response what the server supports, and queues a lookup if token ids are missing.
+// writeToJournal appends a finished call to the journal, with only the tokens, messages and experts that no earlier
+// call has. It then learns from the response what the server supports, and queues a lookup if token ids are missing.
 func (c *call) writeToJournal() {
 	if c.reservedBytes+len(c.body) > largeCallBytes {
 		c.recorder.largeCallMu.Lock()
 		defer c.recorder.largeCallMu.Unlock()
 	}
+
 	c.parseBuffered()
 	entry := c.journalEntry()
-	ids := c.observedIDs(entry) // the token ids that came with the request or the response
+	ids := c.observedIDs(entry)
 	if !c.recorder.opts.Redact {
 		entry.Error = c.reply.Message
 		if len(c.tape.Pieces) > 0 || c.tape.Retry != (journal.Retry{}) {
 			entry.Tape = &c.tape
 		}
 	}
+
 	deltas := c.recorder.deltas
 	if c.request != nil {
 		ids.images = deltas.trackImages(c.request, c.reply)
@@ -38,27 +40,35 @@ func (c *call) writeToJournal() {
 		c.recorder.journal.Hide(c.request.Secrets()...)
 		entry.Talk = deltas.encodeHistory(c.request, c.reply)
 	}
+
 	promptTokens := max(int(entry.Input), len(ids.input))
 	outputTokens := cmp.Or(len(ids.output), int(entry.Output))
 	stored, expertPrefix := c.storeExperts(deltas.storedExpertPrefix(entry.IDs), promptTokens, outputTokens)
 	entry.Experts = stored
-	c.recorder.journal.Hide(c.secrets...) // again, since the journal remembers only the latest secrets
+
+	// The secrets are registered again, because the journal remembers only the latest ones.
+	c.recorder.journal.Hide(c.secrets...)
 	written := c.recorder.appendEntry(&journal.Entry{Call: entry})
 	if written {
 		deltas.indexCall(entry, &ids, c.reply, expertPrefix)
 	}
 	c.addToCounts(entry, ids)
+
 	// A complete response shows that the server is up, which kind it is, and that it accepts the added fields.
 	if entry.Outcome == journal.Done {
 		c.recorder.serverSurvey.retryIfWasDown()
+
+		// Choices is 0 for a request with a single choice.
 		if accepted := c.reply.Accepted; accepted != nil && entry.Output > 0 && entry.Choices == 0 {
 			c.recorder.draftCounts.add(draftreuse.Count{Accepted: int64(*accepted), Outputs: int64(entry.Output)})
 		}
+
 		if d := c.reply.From; d != nil {
 			c.recorder.serverDialect.Store(d)
 		} else {
 			c.recorder.serverDialect.CompareAndSwap(nil, dialect.OpenAI)
 		}
+
 		if c.addedFields != nil {
 			c.recorder.acceptedByFieldSet.LoadOrStore(c.addedFields.idFieldSet, true)
 		}
@@ -66,6 +76,8 @@ func (c *call) writeToJournal() {
 			c.recorder.logDroppedIDsOnce.Do(func() { c.recorder.opts.Log(dialect.LossyAdvice) })
 		}
 	}
+
+	// A cancelled call counts as answered if some of its content arrived.
 	answered := entry.Outcome == journal.Done || entry.Outcome == journal.Cancelled && entry.FirstMs != nil
 	request := c.request
 	hasOnePrompt := request != nil && !request.Broken && !request.Batched
@@ -116,12 +128,14 @@ func (c *call) journalEntry() *journal.Call {
 		ChunkMs: reply.ChunkMs, ChunkIDs: reply.IDsByChunk(), Metrics: reply.Metrics, Corrected: reply.Corrected, Hidden: reply.Hidden(),
 		Unchecked: c.gatewayDropsChunks && reply.HasIDs() && reply.OutputTokens < 0, // LiteLLM may have dropped ids, and no count would show it
 	}
+
 	if c.lastByteMs == 0 { // no response; the call ended when the client disconnected
 		entry.EndMs = c.recorder.nowMs()
 	}
 	if ms := reply.FirstMs(); !math.IsNaN(ms) {
 		entry.FirstMs = &ms
 	}
+
 	entry.Outcome, entry.Reason = c.outcome()
 	if request := c.request; request != nil {
 		c.addRequest(entry, request)
@@ -140,11 +154,13 @@ func (c *call) addRequest(entry *journal.Call, request *wire.Request) {
 	if request.Choices != 1 {
 		entry.Choices = request.Choices
 	}
+
 	entry.Who.Previous = request.Previous
 	entry.Who.Conversation = request.Conversation
 	if entry.Who.Session == "" && request.Session != "" {
 		entry.Who.Session, entry.Who.From = request.Session, request.Field
 	}
+
 	entry.SamplingVersion = wire.SamplingVersion
 	entry.Sampling, entry.Other = request.Sampling, request.Other
 	if c.recorder.opts.Redact {
@@ -189,9 +205,11 @@ func (c *call) observedIDs(entry *journal.Call) (ids tokenIDs) {
 	if reply.HasIDs() {
 		ids.output, ids.outputFrom = reply.OutputIDs, journal.FromServer
 	}
+
 	if entry.Input >= 0 && ids.inputFrom != "" && len(ids.input) != int(entry.Input) {
 		ids.input, ids.inputFrom = nil, ""
 	}
+
 	// Choices is 0 for a single choice. With several, the count covers all of them and cannot check the first one's
 	// ids.
 	if entry.Output >= 0 && entry.Choices == 0 && ids.outputFrom != "" && len(ids.output) != int(entry.Output) {

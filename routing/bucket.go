@@ -95,6 +95,7 @@ func LengthPenalty(inputTokens int32, b *Bucket) float64 {
 	case inputTokens > b.Max:
 		distance = int64(inputTokens) - int64(b.Max)
 	}
+
 	width := int64(b.Max) - int64(b.Min) + 1
 	if b.Max == Unlimited {
 		width = int64(max(b.Min, 1))
@@ -121,7 +122,7 @@ func BucketLoad(v BucketView) float64 {
 	return float64(c.Active) / float64(int64(c.Instances)*int64(seqs))
 }
 
-// BucketMiss returns the share of a prompt that a bucket would have to compute, from 0 to 1:
+// BucketMiss returns the fraction of a prompt that a bucket would have to compute, from 0 to 1:
 //
 //	1 − predicted_prefix_blocks × block_size ÷ input_length    1 for an empty prompt
 func BucketMiss(inputTokens int32, v BucketView) float64 {

@@ -22,7 +22,7 @@ func capacityLoad(v BucketView) float64 {
 	c := v.Counts()
 	running := c.Active - c.QueueSum
 	hasMeanSize := running > 0 && c.BlocksUsed > 0 && c.BlocksTotal > 0
-	if !hasMeanSize { // the mean size of a request is unknown
+	if !hasMeanSize {
 		return BucketLoad(v)
 	}
 	fitInCache := float64(running) * float64(c.BlocksTotal) / float64(c.BlocksUsed)

@@ -111,8 +111,8 @@ type scoredBucket struct {
 	id                   int32
 }
 
-// scoreBucket scores a bucket. A term with weight 0 is left out, because an infinite load times 0 is NaN, and because Needs
-// declares the prefixes that the miss reads only if Cache is above 0.
+// scoreBucket scores a bucket. A term with weight 0 is left out, because an infinite load times 0 is NaN, and because
+// Needs declares the prefixes that the miss reads only if Cache is above 0.
 func (p BucketScore) scoreBucket(r *Request, v BucketView, penalty, load float64) scoredBucket {
 	scored := scoredBucket{penalty: penalty, load: load, id: v.Bucket().ID}
 	scored.score = float64(p.Length * scored.penalty)

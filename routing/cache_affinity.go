@@ -48,11 +48,13 @@ func (p *CacheAffinity) RouteInstance(r *Request, v View, nowMs float64) (Choice
 	if len(keys) == 0 {
 		return p.routeAmongAll(r, v, nowMs)
 	}
+
 	owners := p.owners(v, p.order.rankTargets(v, prefixKey(keys)))
 	if len(owners) == 0 {
 		return Choice{}, noTargetError(r)
 	}
 	r.Decision.Consider(owners)
+
 	c := Choice{Row: r.Row, Reason: "lowest_score_of_affine"}
 	minScore := 0.0
 	for i, target := range owners {
@@ -74,7 +76,7 @@ func (p *CacheAffinity) routeAmongAll(r *Request, v View, nowMs float64) (Choice
 }
 
 // owners returns the leading part of ranked that forms the candidate set. The set doubles while all of its targets are
-// congested; each turn tests only the targets that the last turn has added.
+// congested; each iteration tests only the targets that the previous one added.
 func (p *CacheAffinity) owners(v View, ranked []int32) []int32 {
 	queued := 0
 	for _, i := range ranked {
@@ -82,6 +84,7 @@ func (p *CacheAffinity) owners(v View, ranked []int32) []int32 {
 	}
 	mean := float64(queued) / float64(len(ranked))
 	limit := float64(2*mean) + 4
+
 	n := min(p.fanOut, len(ranked))
 	for from := 0; n < len(ranked) && allCongested(v, ranked[from:n], limit); {
 		from, n = n, min(2*n, len(ranked))

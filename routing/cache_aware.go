@@ -21,7 +21,8 @@ func init() {
 
 // cacheAware is the policy of that name in vllm-router 0.1.17, sglang-router 0.3.2 and smg 1.13
 // (policies/cache_aware.rs in each). A target's load is its open requests. Its match is the longest prefix of the
-// prompt that was sent to the target before, as a share of the prompt. The holders are the targets with the best match.
+// prompt that was sent to the target before, as a fraction of the prompt. The holders are the targets with the best
+// match.
 //
 //  1. If max − min load > balance_abs_threshold and max > balance_rel_threshold × min: the least
 //     loaded target. smg has no such step.
@@ -33,8 +34,8 @@ type cacheAware struct {
 	pickRandom func(targets []int32) int32
 	index      *promptIndex
 
-	maxTreeTokens      int     // tokens that stay in the tree after an eviction
-	evictionIntervalMs float64 // between evictions
+	maxTreeTokens      int // tokens that stay in the tree after an eviction
+	evictionIntervalMs float64
 	lastEvictionTick   float64 // intervals that had passed at the last eviction
 
 	// Scratch: the least loaded targets, the holders, and the least loaded among the holders.
@@ -58,6 +59,7 @@ func newCacheAware(s CacheAwareSettings, pickRandom func([]int32) int32) *cacheA
 		treeChars = 1 << 25
 		charsPerToken = encodedTokenChars
 	}
+
 	return &cacheAware{
 		// The tree matches single tokens. Under smg, all targets share one size limit.
 		CacheAwareSettings: s, pickRandom: pickRandom, index: newPromptIndex(1, s.Gateway == SMG),
@@ -72,6 +74,7 @@ func (p *cacheAware) Worker(c Change) { p.index.dropRemovedWorker(c) }
 func (p *cacheAware) RouteInstance(r *Request, v View, nowMs float64) (Choice, error) {
 	p.evictIfDue(nowMs)
 	p.index.match(r.Prompt, math.MaxInt, v.Len())
+
 	p.lightest.reset()
 	p.holders.reset()
 	maxLoad := 0.0
@@ -89,6 +92,7 @@ func (p *cacheAware) RouteInstance(r *Request, v View, nowMs float64) (Choice, e
 	if numTargets == 0 {
 		return Choice{}, noTargetError(r)
 	}
+
 	c := Choice{Row: r.Row}
 	minLoad := p.lightest.minValue
 	bestMatch := -p.holders.minValue
@@ -109,6 +113,7 @@ func (p *cacheAware) RouteInstance(r *Request, v View, nowMs float64) (Choice, e
 			r.Decision.Consider(p.holders.targets)
 		}
 	}
+
 	p.index.add(c.Target)
 	return c, nil
 }
@@ -143,15 +148,15 @@ func (p *cacheAware) leastLoadedHolder(v View) int32 {
 	return p.breakTie(p.lightestHolders.targets)
 }
 
-// isOverloaded reports whether smg passes over a holder with that load. The load must exceed the mean both by the relative
-// threshold and by a margin: 2√mean rounded up, but at least 4, and at most the absolute threshold.
+// isOverloaded reports whether smg passes over a holder with that load. The load must exceed the mean both by the
+// relative threshold and by a margin: 2√mean rounded up, but at least 4, and at most the absolute threshold.
 func (p *cacheAware) isOverloaded(load, mean float64) bool {
 	margin := min(float64(p.BalanceAbsThreshold), max(4, math.Ceil(2*math.Sqrt(mean))))
 	return load > p.BalanceRelThreshold*mean && load > mean+margin
 }
 
-// evictIfDue trims the tree if an interval has ended. The gateways trim on a timer. Trimming at the next request gives the
-// same result, because only requests add to the tree.
+// evictIfDue trims the tree if an interval has ended. The gateways trim on a timer. Trimming at the next request gives
+// the same result, because only requests add to the tree.
 func (p *cacheAware) evictIfDue(nowMs float64) {
 	if p.evictionIntervalMs == 0 || math.Floor(nowMs/p.evictionIntervalMs) <= p.lastEvictionTick {
 		return

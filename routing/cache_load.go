@@ -33,6 +33,7 @@ func (p *CacheLoad) RouteInstance(r *Request, v View, _ float64) (Choice, error)
 	ranked := p.order.rankTargets(v, p.LoadAlpha)
 	leastLoaded := ranked[:min(max(2, (len(ranked)+3)/4), len(ranked))]
 	r.Decision.Consider(leastLoaded)
+
 	best, prefix := NewBest(v, p.LoadAlpha), v.Prefix()
 	for _, i := range leastLoaded {
 		best.Offer(int(i), -float64(prefix[i])) // negated, because the lowest offer wins

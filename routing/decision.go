@@ -50,7 +50,7 @@ type Decision struct {
 	Considered []int32 `json:"considered,omitempty"`
 
 	// Outside marks a decision in a live replay on real servers. A client cannot see their queues, blocks, prefixes and
-	// prices, so those fields are null.
+	// prefill times, so those fields are null.
 	Outside bool `json:"-"`
 
 	// Pool is prefill or decode in disaggregated serving, where each pool makes a decision.
@@ -121,6 +121,7 @@ func (d *Decision) SeeBuckets(r *Request, buckets []BucketView) {
 	if d == nil {
 		return
 	}
+
 	for _, v := range buckets {
 		b, c := v.Bucket(), v.Counts()
 		candidate := BucketCandidate{
@@ -135,6 +136,7 @@ func (d *Decision) SeeBuckets(r *Request, buckets []BucketView) {
 		if ms, ok := v.DrainMs(); ok {
 			candidate.DrainMs = ptr(ms)
 		}
+
 		d.Buckets = append(d.Buckets, candidate)
 		d.ViewAgeMs = v.AgeMs()
 	}
@@ -217,6 +219,7 @@ func (d *Decision) ChooseInstance(c Choice, bestAvailable int32) {
 		d.truncateInstances(-1)
 		return
 	}
+
 	d.ChosenInstance = ptr(c.Target)
 	d.LocalReason = ptr(c.Reason)
 	d.ProbeMs = c.DelayMs
@@ -254,11 +257,13 @@ func (d *Decision) truncateInstances(chosen int32) {
 	if d.InstancesTotal == 0 && len(d.Instances) <= maxLoggedCandidates { // with a total, Seen has left some out
 		return
 	}
+
 	d.InstancesTotal = max(d.InstancesTotal, len(d.Instances))
 	policyOrder := map[int32]int{}
 	for i, id := range d.Considered {
 		policyOrder[id] = i - len(d.Considered) // negative, so they sort before the others
 	}
+
 	d.Instances = keepBest(d.Instances,
 		func(i *InstanceCandidate) bool { return i.ID == chosen },
 		func(a, b *InstanceCandidate) int {
@@ -270,6 +275,7 @@ func (d *Decision) truncateInstances(chosen int32) {
 
 // keepBest keeps the chosen candidate and the numBestCandidates best ones, in their original order. It overwrites list.
 func keepBest[C any](list []C, isChosen func(*C) bool, compare func(a, b *C) int) []C {
+	// An insertion sort into a bounded list finds the best candidates without sorting them all.
 	keep := make([]int, 0, numBestCandidates+1) // indexes into list, best first
 	for i := range list {
 		pos := len(keep)
@@ -279,11 +285,14 @@ func keepBest[C any](list []C, isChosen func(*C) bool, compare func(a, b *C) int
 		keep = slices.Insert(keep, pos, i)
 		keep = keep[:min(len(keep), numBestCandidates)]
 	}
+
 	for i := range list {
 		if isChosen(&list[i]) && !slices.Contains(keep, i) {
 			keep = append(keep, i)
 		}
 	}
+
+	// The indexes must ascend, so that moving a candidate forward overwrites none that is still needed.
 	slices.Sort(keep)
 	for n, i := range keep {
 		list[n] = list[i]

@@ -17,6 +17,7 @@ func (d *Decision) AppendJSON(b []byte) []byte {
 	j.writeInt("input_length", int64(d.InputLength))
 	j.writeString("global_mode", d.GlobalMode)
 	j.writeString("local_mode", d.LocalMode)
+
 	j.writeIntOrNull("chosen_bucket", d.ChosenBucket)
 	j.writeStringOrNull("chosen_bucket_name", d.ChosenBucketName)
 	j.writeIntOrNull("chosen_instance", d.ChosenInstance)
@@ -24,6 +25,7 @@ func (d *Decision) AppendJSON(b []byte) []byte {
 	j.writeNonZeroInt("bucket_candidates_total", d.BucketsTotal)
 	writeArray(&j, "instance_candidates", d.Instances, (*InstanceCandidate).appendTo)
 	j.writeNonZeroInt("candidates_total", d.InstancesTotal)
+
 	j.writeString("global_reason", d.GlobalReason)
 	j.writeStringOrNull("local_reason", d.LocalReason)
 	j.writeBoolOrNull("length_bucket_match", d.LengthBucketMatch)
@@ -31,6 +33,7 @@ func (d *Decision) AppendJSON(b []byte) []byte {
 	j.writeNonZeroFloat("view_age_ms", d.ViewAgeMs)
 	j.writeServerCount("best_available_prefix_blocks", int64(d.BestAvailable))
 	j.writeIntOrNull("regret_blocks", d.Regret)
+
 	if len(d.Considered) > 0 {
 		writeArray(&j, "considered", d.Considered, func(id *int32, j *jsonWriter) { j.buf = strconv.AppendInt(j.buf, int64(*id), 10) })
 	}
@@ -80,7 +83,7 @@ func (c *InstanceCandidate) appendTo(j *jsonWriter) {
 	j.buf = append(j.buf, '}')
 }
 
-// jsonWriter is a JSON object being encoded.
+// jsonWriter appends the fields of a JSON object to a buffer.
 type jsonWriter struct {
 	buf    []byte
 	isLive bool // a decision among real servers, whose counts are unknown
@@ -199,7 +202,6 @@ func (j *jsonWriter) writeStringOrNull(key string, v *string) {
 	j.writeString(key, *v)
 }
 
-// writeArray writes an array.
 func writeArray[E any](j *jsonWriter, key string, elements []E, appendTo func(*E, *jsonWriter)) {
 	j.writeKey(key)
 	j.buf = append(j.buf, '[')

@@ -54,6 +54,7 @@ func (d *Decision) ensureInstance(target int) *InstanceCandidate {
 	if len(d.Instances) > maxLoggedCandidates { // the router names many, so read them all at once
 		d.readDeferred()
 	}
+
 	i, ok := slices.BinarySearchFunc(d.Instances, target, func(c InstanceCandidate, id int) int { return int(c.ID) - id })
 	if !ok {
 		c := InstanceCandidate{ID: int32(target)}

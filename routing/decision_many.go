@@ -3,7 +3,7 @@ package routing
 import "slices"
 
 // The routing log keeps only a few candidates of a large pool, and reading all candidates would make the cost of a
-// decision grow with the pool. So they stay unread ("unseen") until the router has answered.
+// decision grow with the pool. So they stay unread until the router has answered.
 
 // Weighed is a view that finds its least loaded candidates without reading every load.
 type Weighed interface {
@@ -35,28 +35,32 @@ func (d *Decision) Seen(c Choice, queued bool) {
 	if d == nil || d.deferred.view == nil {
 		return
 	}
+
 	v := d.deferred.view
 	ready, _ := v.Ready()
 	if queued { // the router may choose any candidate later, when the view has changed
 		d.readDeferred()
 		return
 	}
+
+	// Read the candidates that the log may keep: the least loaded, the considered and the chosen one.
 	for _, targets := range [...][]int32{v.Lightest(numBestCandidates), d.Considered, {c.Target}} {
 		for _, target := range targets {
 			if _, ok := slices.BinarySearch(ready, target); ok {
-				d.ensureInstance(int(target)) // reads it into the record
+				d.ensureInstance(int(target))
 			}
 		}
 	}
 	d.deferred, d.InstancesTotal = deferredView{}, len(ready)
 }
 
-// readDeferred reads the candidates that are still unseen, and keeps what the router has recorded.
+// readDeferred reads the candidates that are still unread, and keeps what the router has recorded.
 func (d *Decision) readDeferred() {
 	deferred := d.deferred
 	if deferred.view == nil {
 		return
 	}
+
 	recorded := slices.Clone(d.Instances)
 	d.deferred, d.Instances = deferredView{}, d.Instances[:0]
 	d.SeeInstances(deferred.view, deferred.loadAlpha)

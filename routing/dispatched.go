@@ -11,16 +11,16 @@ import (
 //
 // It is one radix tree for all targets. A node is a segment of tokens, and has a hold for each target that was sent
 // those tokens. The holds also form LRU lists, by which the index is trimmed. Lengths are in tokens and are multiples
-// of unit. A prompt costs one step per branch and trace block, not per token.
+// of unitTokens. A prompt costs one step per branch and trace block, not per token.
 //
-// A decision calls match, reads each target's share, and calls add for the chosen target. add relies on the path that
-// match has left, so no other match or trim may come between.
+// A decision calls match, reads each target's matchFraction, and calls add for the chosen target. add relies on the
+// path that match has left, so no other match or trim may come between.
 type promptIndex struct {
 	unitTokens int  // tokens that are matched as one block
 	sharesLRU  bool // all targets share one LRU list and size limit
 	children   map[childKey]*segment
 	lruLists   []*lruList    // by target, or one for all
-	numSent    int64         // prompts so far
+	numSent    int64         // prompts
 	runs       [2]token.Runs // scratch
 
 	// The result of the last match.
@@ -31,7 +31,8 @@ type promptIndex struct {
 	matchByTarget []targetMatch // by target
 }
 
-// targetMatch is how many leading tokens of a prompt a target holds. since is copied from the hold in which the match ends.
+// targetMatch is how many leading tokens of a prompt a target holds. firstPrompt is copied from the hold in which the
+// match ends.
 type targetMatch struct {
 	tokens      int
 	firstPrompt int64
@@ -52,7 +53,8 @@ type segment struct {
 	holds    []*segmentHold
 }
 
-// segmentHold says that a target has a segment up to position to. The target then has all of the segment's ancestors too.
+// segmentHold says that a target has a segment up to position to. The target then has all of the segment's ancestors
+// too.
 type segmentHold struct {
 	segment      *segment
 	target       int32
@@ -72,14 +74,15 @@ func newPromptIndex(unitTokens int, sharesLRU bool) *promptIndex {
 	return &promptIndex{unitTokens: unitTokens, sharesLRU: sharesLRU, children: map[childKey]*segment{}}
 }
 
-// match looks up a prompt, which may be nil, and sets the reach of the targets below numTargets. It reads no more than most
-// tokens. A partial last unit counts as a whole one, and matches only the same partial unit.
+// match looks up a prompt, which may be nil, and fills matchByTarget. It reads no more than maxTokens. A partial last
+// unit counts as a whole one, and matches only the same partial unit.
 func (p *promptIndex) match(prompt *token.Seq, maxTokens, numTargets int) {
 	p.prompt = prompt
 	p.promptTokens = min((prompt.Len()+p.unitTokens-1)/p.unitTokens, maxTokens/p.unitTokens) * p.unitTokens // rounds the prompt up and the limit down
 	p.matchByTarget = slices.Grow(p.matchByTarget[:0], numTargets)[:numTargets]
 	clear(p.matchByTarget)
 	p.path, p.matchedTokens = p.path[:0], 0
+
 	commonTokens := 0 // leading tokens that the prompt shares with s.prompt
 	var s *segment    // nil is the root
 	// Descend for as long as the prompt goes on and has matched the whole of s.
@@ -95,6 +98,7 @@ func (p *promptIndex) match(prompt *token.Seq, maxTokens, numTargets int) {
 			p.runs[1].Set(s.prompt, 0)
 			commonTokens = p.runs[0].Mismatch(&p.runs[1], s.from+p.unitTokens, p.promptTokens) / p.unitTokens * p.unitTokens
 		}
+
 		p.path = append(p.path, s)
 		p.matchedTokens = min(s.to, commonTokens)
 		for _, h := range s.holds {
@@ -103,8 +107,8 @@ func (p *promptIndex) match(prompt *token.Seq, maxTokens, numTargets int) {
 	}
 }
 
-// nextSharesPrompt reports whether s.next is still a child of s in the tree, and has the same prompt as s. A comparison with
-// that prompt then holds for the child too.
+// nextSharesPrompt reports whether s.next is still a child of s in the tree, and has the same prompt as s. A comparison
+// with that prompt then holds for the child too.
 func (s *segment) nextSharesPrompt() bool {
 	return s.next != nil && s.next.parent == s && s.next.prompt == s.prompt && len(s.next.holds) > 0
 }
@@ -114,7 +118,7 @@ func (p *promptIndex) matchFraction(target int) float64 {
 	return float64(p.matchByTarget[target].tokens) / float64(max(p.promptTokens, 1))
 }
 
-// childKey returns the key of the child of parent that a prompt enters at position at.
+// childKey returns the key of the child of parent that a prompt enters at position pos.
 func (p *promptIndex) childKey(parent *segment, prompt *token.Seq, pos int) childKey {
 	p.runs[0].Set(prompt, 0)
 	return childKey{parent, p.runs[0].Hash(pos, pos+p.unitTokens)}
@@ -123,6 +127,8 @@ func (p *promptIndex) childKey(parent *segment, prompt *token.Seq, pos int) chil
 // add records that the matched prompt was sent to a target.
 func (p *promptIndex) add(target int32) {
 	p.numSent++
+
+	// Let the path end exactly where the match ends, and add the rest of the prompt as a new leaf.
 	var last *segment
 	if n := len(p.path); n > 0 {
 		p.path[n-1] = p.split(p.path[n-1], p.matchedTokens)
@@ -133,6 +139,7 @@ func (p *promptIndex) add(target int32) {
 		p.children[s.childKey] = s
 		p.path = append(p.path, s)
 	}
+
 	// The target now holds the whole path. Renew its holds from the leaf to the root, so that the leaf is trimmed
 	// first.
 	list := p.lruListFor(target)
@@ -141,6 +148,7 @@ func (p *promptIndex) add(target int32) {
 		s.prompt = p.prompt
 		s.next = next
 		next = s
+
 		i := slices.IndexFunc(s.holds, func(h *segmentHold) bool { return h.target == target })
 		if i < 0 {
 			i = len(s.holds)
@@ -148,6 +156,7 @@ func (p *promptIndex) add(target int32) {
 		} else {
 			s.holds[i].unlink()
 		}
+
 		h := s.holds[i]
 		list.tokens += s.to - h.to
 		h.to = s.to
@@ -155,13 +164,15 @@ func (p *promptIndex) add(target int32) {
 	}
 }
 
-// split cuts s at position at and returns the first part, which becomes the parent. s keeps the rest.
+// split cuts s at position pos and returns the first part, which becomes the parent. s keeps the rest.
 func (p *promptIndex) split(s *segment, pos int) *segment {
 	if pos == s.to {
 		return s
 	}
+
 	head := &segment{childKey: s.childKey, prompt: s.prompt, from: s.from, to: pos}
 	p.children[head.childKey] = head
+
 	// A hold that ends within the head moves there. A longer hold stays on s, and its target gets a new hold on the
 	// head.
 	s.holds = slices.DeleteFunc(s.holds, func(h *segmentHold) bool {
@@ -175,6 +186,8 @@ func (p *promptIndex) split(s *segment, pos int) *segment {
 		head.holds = append(head.holds, headHold)
 		return false
 	})
+
+	// The rest stays in the tree only if some target still holds it.
 	if len(s.holds) > 0 {
 		s.childKey = p.childKey(head, s.prompt, pos)
 		s.from = pos
@@ -183,7 +196,7 @@ func (p *promptIndex) split(s *segment, pos int) *segment {
 	return head
 }
 
-// lruListFor returns the recency list that holds a target's segments.
+// lruListFor returns the LRU list that holds a target's segments.
 func (p *promptIndex) lruListFor(target int32) *lruList {
 	if p.sharesLRU {
 		target = 0
@@ -227,6 +240,7 @@ func (p *promptIndex) shortenHold(list *lruList, h *segmentHold, to int) {
 	if to > s.from {
 		return
 	}
+
 	h.unlink()
 	s.holds = slices.DeleteFunc(s.holds, func(o *segmentHold) bool { return o == h })
 	if len(s.holds) == 0 {

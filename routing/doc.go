@@ -4,7 +4,7 @@
 //
 // A router sees the service through read-only views ([BucketView], [View]) and never sees output
 // lengths. It declares what it reads ([Needs]), so unused values are not computed, and a run that
-// cannot provide them is refused before it starts. A [Decision] optionally records the candidates
+// cannot provide them is rejected before it starts. A [Decision] optionally records the candidates
 // and their scores. Each policy has its own file and registers itself by name.
 //
 // A bucket is a pool of instances that is meant for a range of prompt lengths. Its meta store is its index of
@@ -23,12 +23,12 @@
 //   - Use no clock, no map order, and no randomness but the stream passed to New.
 //   - Choose and query only [Candidates]. Prefixes from the meta store may be stale.
 //   - Give one snake_case reason for each cause. Choice.DelayMs delays a request, and
-//     Choice.Rejected refuses it.
+//     Choice.Rejected rejects it.
 //   - Test with the views of package routingtest. In this repository, also add the mode and its
 //     keys to [Settings].
 //
 // To queue requests, implement [Placement]: Place keeps a request, and Tell, Topology or Settled
-// releases it. [Scheduler] adds timers, [Prepared] the block size and prices, and [Subscriber] the KV events.
+// releases it. [Scheduler] adds timers, [Prepared] the block size and prefill times, and [Subscriber] the KV events.
 //
 // A [GlobalRouter] ([RegisterGlobal]) gets one [BucketView] per bucket, view_delay_ms old. It can
 // reuse [Home], [LengthPenalty], [BucketLoad] and [BucketMiss].

@@ -48,7 +48,8 @@ func (p EstimatedTTFT) RouteInstance(r *Request, v View, _ float64) (Choice, err
 	return best.Choice(r, "lowest_estimate")
 }
 
-// prefillTimeCache caches the prefill time of the tokens that the previous target lacked. Most targets lack the same number.
+// prefillTimeCache caches the prefill time of the tokens that the previous target lacked. Most targets lack the same
+// number.
 type prefillTimeCache struct {
 	tokens int64
 	ms     float64
@@ -66,6 +67,7 @@ func estimateTTFTMs(r *Request, v View, target int, cache *prefillTimeCache) (fl
 			fetchMs = v.RemoteMs(fetchedBlocks)
 		}
 	}
+
 	missingTokens := int64(r.InputTokens) - int64(cachedBlocks+fetchedBlocks)*int64(v.BlockSize())
 	aheadMs, ok := v.PrefillMs(int64(v.Load(target).PrefillTokens))
 	if missingTokens != cache.tokens || !cache.ok {

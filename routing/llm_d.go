@@ -40,8 +40,8 @@ const (
 	maxScoredTokens    = 4194304 // queueThresholdTokens
 )
 
-// endpointPicker is what llm-d's profiles share: an LRU index of the blocks sent to each target, the saturation filter, and the
-// choice of the best score. llm-d breaks ties by the order of a Go map, which a random draw stands for here.
+// endpointPicker is what llm-d's profiles share: an LRU index of the blocks sent to each target, the saturation filter,
+// and the choice of the best score. llm-d breaks ties by the order of a Go map, which a random draw stands for here.
 type endpointPicker struct {
 	LLMDSettings
 	pickRandom func(targets []int32) int32
@@ -82,6 +82,7 @@ func (p *endpointPicker) pick(r *Request, v View, reason string) (Choice, error)
 	if len(p.best.targets) == 0 {
 		return Choice{}, noTargetError(r)
 	}
+
 	target := p.pickRandom(p.best.targets)
 	blocks := cmp.Or(v.Load(int(target)).BlocksTotal, defaultIndexBlocks)
 	p.index.add(target)
@@ -102,20 +103,25 @@ type defaultProfile struct{ endpointPicker }
 func (p *defaultProfile) RouteInstance(r *Request, v View, nowMs float64) (Choice, error) {
 	p.matchPrompt(r, v)
 	p.refreshGauges(v, nowMs)
+
 	p.keepAll(v)
 	numUnfiltered := len(p.filteredTargets)
 	p.dropSaturated(func(i int32) int { return p.gauges[i].waiting })
-	if r.Decision != nil && len(p.filteredTargets) < numUnfiltered { // log the dropped targets too, which get no score below
+
+	// Log the dropped targets too, which get no score below.
+	if r.Decision != nil && len(p.filteredTargets) < numUnfiltered {
 		r.Decision.Consider(p.filteredTargets)
 		for i := range Candidates(v) {
 			r.Decision.Observe(i, Observed{Match: p.index.matchFraction(i), Waiting: int32(p.gauges[i].waiting), KVUsage: p.gauges[i].kvUsage})
 		}
 	}
+
 	minWaiting, maxWaiting := math.MaxInt, 0
 	for _, i := range p.filteredTargets {
 		minWaiting = min(minWaiting, p.gauges[i].waiting)
 		maxWaiting = max(maxWaiting, p.gauges[i].waiting)
 	}
+
 	for _, target := range p.filteredTargets {
 		i := int(target)
 		gauges := &p.gauges[i]
@@ -142,9 +148,9 @@ func (p *defaultProfile) RouteInstance(r *Request, v View, nowMs float64) (Choic
 type baselineProfile struct {
 	Placement // adapts this type's RouteInstance
 	endpointPicker
-	prefillTokens []int64               // by target
-	inFlight      []int                 // requests, by target
-	openByRow     map[int32]openRequest // by row
+	prefillTokens []int64 // by target
+	inFlight      []int   // requests, by target
+	openByRow     map[int32]openRequest
 }
 
 // openRequest is what one request adds to its target's tokens.
@@ -156,14 +162,18 @@ type openRequest struct {
 // RouteInstance implements [LocalRouter].
 func (p *baselineProfile) RouteInstance(r *Request, v View, nowMs float64) (Choice, error) {
 	p.matchPrompt(r, v)
+
+	// Extend the counters to any targets that have joined the pool.
 	p.prefillTokens = append(p.prefillTokens, make([]int64, v.Len()-len(p.prefillTokens))...)
 	p.inFlight = append(p.inFlight, make([]int, v.Len()-len(p.inFlight))...)
+
 	reason := p.filterByAffinity(v)
 	_, hasGauges := v.(Gauged) // a live replay has no gauges
 	if hasGauges {
 		p.refreshGauges(v, nowMs)
 		p.dropSaturated(p.queueDepth)
 	}
+
 	for i := range Candidates(v) {
 		observed := Observed{Match: p.index.matchFraction(i), Tokens: p.prefillTokens[i] + p.unmatchedTokens(r, i)}
 		if hasGauges {
@@ -172,10 +182,12 @@ func (p *baselineProfile) RouteInstance(r *Request, v View, nowMs float64) (Choi
 		}
 		r.Decision.Observe(i, observed)
 	}
+
 	r.Decision.Consider(p.filteredTargets)
 	for _, i := range p.filteredTargets {
 		p.best.offer(int(i), float64(min(p.prefillTokens[i]+p.unmatchedTokens(r, int(i)), maxScoredTokens)))
 	}
+
 	c, err := p.pick(r, v, reason)
 	if err == nil {
 		req := openRequest{c.Target, p.unmatchedTokens(r, int(c.Target))}
@@ -186,8 +198,8 @@ func (p *baselineProfile) RouteInstance(r *Request, v View, nowMs float64) (Choi
 	return c, err
 }
 
-// queueDepth returns a target's queue length: the scraped one or, if more, the requests in flight that were not running at
-// the scrape (Detector.queueDepth).
+// queueDepth returns a target's queue length: the scraped one or, if more, the requests in flight that were not running
+// at the scrape (Detector.queueDepth).
 func (p *baselineProfile) queueDepth(target int32) int {
 	s := &p.gauges[target]
 	return max(s.waiting, p.inFlight[target]-s.running)
@@ -198,7 +210,8 @@ func (p *baselineProfile) unmatchedTokens(r *Request, target int) int64 {
 	return int64(max(int(r.InputTokens), p.index.promptTokens) - p.index.matchByTarget[target].tokens)
 }
 
-// filterByAffinity applies the prefix cache affinity filter (step 1). It sets p.kept, and returns the reason for the log.
+// filterByAffinity applies the prefix cache affinity filter (step 1). It sets p.filteredTargets, and returns the reason
+// for the log.
 func (p *baselineProfile) filterByAffinity(v View) (reason string) {
 	p.filteredTargets = p.filteredTargets[:0]
 	stickyMs, otherMs := math.Inf(1), math.Inf(1) // the shortest wait with and without affinity
@@ -211,6 +224,7 @@ func (p *baselineProfile) filterByAffinity(v View) (reason string) {
 			otherMs = min(otherMs, waitMs)
 		}
 	}
+
 	switch {
 	case len(p.filteredTargets) == 0:
 		reason = "no_affinity"
@@ -229,6 +243,7 @@ func (p *baselineProfile) Tell(n Notice, _ float64, released []Choice) []Choice 
 	if !ok || n.Kind == engine.Admitted {
 		return released
 	}
+
 	p.prefillTokens[req.target] -= req.tokens
 	if n.Kind == engine.First {
 		p.openByRow[n.Row] = openRequest{target: req.target} // the request stays in flight, without tokens

@@ -9,15 +9,16 @@ import (
 type scrapedGauges struct {
 	validUntilMs     float64
 	waiting, running int
-	kvUsage          float64 // of the KV cache, from 0 to 1
+	kvUsage          float64 // from 0 to 1
 }
 
-// refreshGauges renews the gauges of the candidates. They are read at the first request of each refresh interval, and all
-// requests of that interval see the same values.
+// refreshGauges renews the gauges of the candidates. They are read at the first request of each refresh interval, and
+// all requests of that interval see the same values.
 func (p *endpointPicker) refreshGauges(v View, nowMs float64) {
 	for len(p.gauges) < v.Len() {
 		p.gauges = append(p.gauges, scrapedGauges{validUntilMs: math.Inf(-1)})
 	}
+
 	untilMs := nowMs
 	if intervalMs := p.RefreshMetricsIntervalMs; intervalMs > 0 {
 		untilMs = nowMs - math.Mod(nowMs, intervalMs) + intervalMs // the end of the current interval
@@ -30,7 +31,7 @@ func (p *endpointPicker) refreshGauges(v View, nowMs float64) {
 	}
 }
 
-// dropSaturated removes the kept targets that have reached a threshold, unless none would remain. This is
+// dropSaturated removes the filtered targets that have reached a threshold, unless none would remain. This is
 // the utilization detector's Filter, which llm-d's loader appends to every profile (ensureSaturationDetector).
 func (p *endpointPicker) dropSaturated(waiting func(target int32) int) {
 	saturated := func(i int32) bool {

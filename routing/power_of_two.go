@@ -34,12 +34,14 @@ func (p *PowerOfTwo) RouteInstance(r *Request, v View, _ float64) (Choice, error
 	case 1:
 		pair = append(pair, int32(nthCandidate(v, 0)))
 	default:
+		// The second draw skips the first, so that the two instances differ.
 		a, b := p.Draws.Below(n), p.Draws.Below(n-1)
 		if b >= a {
 			b++
 		}
 		pair = append(pair, int32(nthCandidate(v, min(a, b))), int32(nthCandidate(v, max(a, b))))
 	}
+
 	r.Decision.Consider(pair)
 	best := NewBest(v, p.LoadAlpha)
 	for _, i := range pair {

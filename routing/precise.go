@@ -32,12 +32,14 @@ type Precise struct {
 func (p *Precise) RouteInstance(r *Request, v View, _ float64) (Choice, error) {
 	ranked := p.order.rankTargets(v, p.LoadAlpha)
 	probed := ranked[:min(p.TopK, len(ranked))]
+
 	best, maxBlocks := NewBest(v, p.LoadAlpha), MaxPrefix(r.InputTokens, v.BlockSize())
 	for _, i := range probed {
 		blocks := min(int32(v.Resident(int(i), r.Prompt)/v.BlockSize()), maxBlocks)
 		r.Decision.Probe(int(i), blocks)
 		best.Offer(int(i), -float64(blocks)) // negated, because the lowest offer wins
 	}
+
 	c, err := best.Choice(r, "longest_resident_prefix")
 	c.DelayMs = float64(len(probed)) * p.LatencyUs / 1000
 	return c, err

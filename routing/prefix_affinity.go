@@ -40,6 +40,7 @@ func (p *PrefixAffinity) RouteInstance(r *Request, v View, _ float64) (Choice, e
 		}
 		return best.Choice(r, noFullBlock)
 	}
+
 	ranked := p.order.rankTargets(v, prefixKey(keys))
 	if len(ranked) == 0 {
 		return Choice{}, noTargetError(r)

@@ -113,12 +113,14 @@ func (g registry[New]) checkMode(mode string, p *setting.Problems) {
 	}
 }
 
-// unmetNeedsError returns a message if the named policy needs something in missing, or nil. It lists the policies that do not.
+// unmetNeedsError returns a message if the named policy needs something in missing, or nil. It lists the policies that
+// do not.
 func (g registry[New]) unmetNeedsError(mode string, missing Needs, needs func(*Policy[New]) Needs) *usererr.Error {
 	unmet := needs(g.mustFind(mode)) & missing
 	if unmet == 0 {
 		return nil
 	}
+
 	var modes []string
 	for _, p := range g.listPolicies() {
 		if needs(&p)&missing == 0 {

@@ -27,9 +27,9 @@ func init() {
 type RoundRobin struct {
 	workers          []worker
 	cursor           int
-	savedRankCursors map[int32]int // rank cursors of draining workers
-	// ranksFirst makes the cursor visit all ranks of a worker before the next worker, as in the prefill and decode pools of
-	// AISimulate 0.13. Otherwise each request goes to the next worker, and to that worker's next rank.
+	savedRankCursors map[int32]int // of draining workers, by id
+	// ranksFirst makes the cursor visit all ranks of a worker before the next worker, as in the prefill and decode
+	// pools of AISimulate 0.13. Otherwise each request goes to the next worker, and to that worker's next rank.
 	ranksFirst bool
 }
 
@@ -37,7 +37,7 @@ type RoundRobin struct {
 type worker struct {
 	id         int32
 	targets    []int32
-	rankCursor int // rank cursor
+	rankCursor int
 }
 
 // NewRoundRobin returns a round robin over no workers.
@@ -48,11 +48,14 @@ func (rr *RoundRobin) RouteInstance(r *Request, _ View, _ float64) (Choice, erro
 	if len(rr.workers) == 0 {
 		return Choice{}, noTargetError(r)
 	}
+
+	// With ranksFirst, the cursor counts the ranks of all workers as one sequence.
 	if ranks := len(rr.workers[0].targets); rr.ranksFirst && r.Rank < 0 {
 		pos := rr.cursor % (len(rr.workers) * ranks)
 		rr.cursor = pos + 1
 		return Choice{Row: r.Row, Target: rr.workers[pos/ranks].targets[pos%ranks], Reason: "next_in_turn"}, nil
 	}
+
 	i := rr.cursor % len(rr.workers)
 	w := &rr.workers[i]
 	rank := w.rankCursor % len(w.targets)
@@ -64,6 +67,7 @@ func (rr *RoundRobin) RouteInstance(r *Request, _ View, _ float64) (Choice, erro
 	} else {
 		w.rankCursor = rank + 1
 	}
+
 	rr.cursor = i + 1
 	return Choice{Row: r.Row, Target: w.targets[rank], Reason: "next_in_turn"}, nil
 }

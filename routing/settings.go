@@ -59,9 +59,11 @@ func (s Settings) Validate() error {
 	p.Check(s.AffinityFanOut >= 0, "affinity_fan_out", s.AffinityFanOut, "at least 0 instances")
 	checkNotNegative(&p, "precise_probe_latency_us", s.PreciseProbeLatencyUs)
 	p.Check(s.PreciseProbeTopK >= 1, "precise_probe_topk", s.PreciseProbeTopK, "at least 1 instance")
+
 	const maxCount = 1 << 16
 	invalid.CheckRange(&p, "instances_per_server", s.InstancesPerServer, 0, maxCount)
 	invalid.CheckRange(&p, "api_server_count", s.APIServerCount, 0, maxCount)
+
 	s.checkKV(&p)
 	s.checkCacheAware(&p)
 	s.checkLLMD(&p, s.Mode == "llm_d")
@@ -136,12 +138,14 @@ func (s GlobalSettings) Validate() error {
 	checkNotNegative(&p, "length_penalty_weight", s.LengthPenaltyWeight)
 	checkNotNegative(&p, "load_weight", s.LoadWeight)
 	checkNotNegative(&p, "cache_weight", s.CacheWeight)
+
 	weightless := s.LengthPenaltyWeight == 0 && s.LoadWeight == 0 && s.CacheWeight == 0
 	if s.Mode == "bucket_score" && weightless {
 		needs := usererr.Needs("the router bucket_score", "a weight above 0, but all three are 0").
 			Remedy("Raise %s, %s or %s.", usererr.This, usererr.Sibling("load_weight"), usererr.Sibling("cache_weight"))
 		p.Add(invalid.Setting("length_penalty_weight", s.LengthPenaltyWeight, needs))
 	}
+
 	checkChoice(&p, "distance", s.Distance, ratioDistance, widthDistance)
 	checkChoice(&p, "load_basis", s.LoadBasis, capacityBasis, slotsBasis)
 	checkNotNegative(&p, "spill_load", s.SpillLoad)

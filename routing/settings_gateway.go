@@ -74,8 +74,8 @@ func (s CacheAwareSettings) checkCacheAware(p *setting.Problems) {
 	}
 }
 
-// checkLLMD validates the keys of llm_d. used says that the mode is llm_d. Other modes accept zero values, because
-// settings that were stored before these keys existed have them.
+// checkLLMD validates the keys of llm_d. isSelected says that the mode is llm_d. Other modes accept zero values,
+// because settings that were stored before these keys existed have them.
 func (s LLMDSettings) checkLLMD(p *setting.Problems, isSelected bool) {
 	checkChoice(p, "profile", s.Profile, DefaultProfile, OptimizedBaseline)
 	checkWeight(p, "queue_scorer_weight", s.QueueWeight)
@@ -86,6 +86,7 @@ func (s LLMDSettings) checkLLMD(p *setting.Problems, isSelected bool) {
 	checkNotNegative(p, "max_ttft_penalty_ms", s.MaxTTFTPenaltyMs)
 	p.Check(s.QueueDepthThreshold >= 0, "queue_depth_threshold", s.QueueDepthThreshold, "at least 0 requests")
 	checkFraction(p, "kv_cache_util_threshold", s.KVCacheUtilThreshold)
+
 	rate, tokens := s.PeakPrefillThroughput, s.MaxPrefixTokensToMatch
 	validRate := rate > 0 && rate <= math.MaxFloat64
 	p.Check(validRate || rate == 0 && !isSelected, "peak_prefill_throughput", rate, "a finite number above 0")

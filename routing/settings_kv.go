@@ -92,12 +92,14 @@ func (s KVSettings) checkKV(p *setting.Problems) {
 	checkWeight(p, "decode_active_request_weight", s.DecodeActiveRequestWeight)
 	checkWeight(p, "temperature", s.Temperature)
 	checkNotNegative(p, "kv_event_lag_ms", s.KVEventLagMs)
+
 	checkChoice(p, "ties", s.Ties, "seeded", "lowest_id")
 	checkChoice(p, "prefill_load_model", s.PrefillLoadModel, "none", "latency")
 	checkChoice(p, "queue_policy", s.QueuePolicy, queuePolicies...)
 	if s.QueueThreshold != nil {
 		checkNotNegative(p, "queue_threshold", *s.QueueThreshold)
 	}
+
 	for i, c := range s.Classes() {
 		keyPrefix := fmt.Sprintf("policy_classes.%d.", i)
 		first := slices.IndexFunc(s.Classes(), func(o Class) bool { return o.Name == c.Name })
@@ -121,6 +123,7 @@ func (c *Class) check(p *setting.Problems, keyPrefix string) {
 	if c.BusyFraction != nil {
 		checkNotNegative(p, keyPrefix+"prefill_busy_threshold_frac", *c.BusyFraction)
 	}
+
 	checkCount := func(key string, n *int, minValue int) {
 		if n != nil {
 			invalid.CheckRange(p, keyPrefix+key, *n, minValue, math.MaxInt32)

@@ -92,6 +92,7 @@ func chooseLowest(r *Request, v View, order Order, reason string) (Choice, error
 			return Choice{Row: r.Row, Target: int32(target), Reason: reason}, nil
 		}
 	}
+
 	best := NewBest(v, order.LoadAlpha)
 	for i := range Candidates(v) {
 		best.Offer(i, float64(order.Count(v.Load(i))))
@@ -108,6 +109,7 @@ func Candidates(v View) iter.Seq[int] {
 		if hasList {
 			ready, hasList = s.Ready()
 		}
+
 		n := len(ready)
 		if !hasList {
 			n = v.Len()

@@ -40,14 +40,14 @@ func init() {
 // interval. Until the next report, an API server assumes that the others send as it does: each request that it sends to
 // a rank adds the number of API servers to waiting. Ties go to the first rank from a start that rotates.
 type rankBalancer struct {
-	Placement                // adapts this type's RouteInstance
-	instancesPerServer int32 // instances of one server
-	numClients         int   // API servers of one server; 0: one for each rank
+	Placement          // adapts this type's RouteInstance
+	instancesPerServer int32
+	numClients         int // API servers of one server; 0: one for each rank
 	rng                *arrival.Rand
 
 	servers      map[int32]*dpServer
 	readyServers []*dpServer    // those with a rank, by id
-	counterByRow map[int32]*int // by row: the dpClient.numOpen that counts the request
+	counterByRow map[int32]*int // the dpClient.numOpen that counts the request
 }
 
 // statsIntervalMs is min_stats_update_interval_ms of vLLM's DPCoordinator.
@@ -57,7 +57,7 @@ const statsIntervalMs = 100
 type dpServer struct {
 	ranks              []*dpRank   // those that take requests, by target
 	scanStarts         map[int]int // by API server, where its next scan begins
-	lastReportInterval float64     // the interval of the last report
+	lastReportInterval float64
 }
 
 // dpRank is a rank, with its load at the last report.
@@ -73,16 +73,19 @@ type dpClient struct{ numOpen, sentSinceReport int }
 
 // Worker implements [Follower].
 func (b *rankBalancer) Worker(c Change) {
-	if b.instancesPerServer == 0 { // by default an instance with several ranks is a server, and otherwise all form one
+	// By default, an instance with several ranks is a server of its own. Otherwise all instances form one server.
+	if b.instancesPerServer == 0 {
 		b.instancesPerServer = math.MaxInt32
 		if len(c.Targets) > 1 {
 			b.instancesPerServer = 1
 		}
 	}
+
 	id := c.Worker / b.instancesPerServer
 	server := cmp.Or(b.servers[id], &dpServer{scanStarts: map[int]int{}})
 	b.servers[id] = server
 	server.lastReportInterval = math.Inf(-1) // the next request reads the loads again
+
 	for _, target := range c.Targets {
 		i, found := slices.BinarySearchFunc(server.ranks, target, func(r *dpRank, t int32) int { return cmp.Compare(r.target, t) })
 		switch {
@@ -92,6 +95,7 @@ func (b *rankBalancer) Worker(c Change) {
 			server.ranks = slices.Delete(server.ranks, i, i+1)
 		}
 	}
+
 	if len(server.ranks) == 0 {
 		delete(b.servers, id)
 	}
@@ -108,6 +112,7 @@ func (b *rankBalancer) RouteInstance(r *Request, v View, nowMs float64) (Choice,
 	if len(b.readyServers) == 0 {
 		return Choice{}, noTargetError(r)
 	}
+
 	server := b.readyServers[b.rng.Below(uint64(len(b.readyServers)))]
 	if int(r.Rank) >= len(server.ranks) {
 		return Choice{}, noSuchRankError(r, len(server.ranks))
@@ -115,12 +120,15 @@ func (b *rankBalancer) RouteInstance(r *Request, v View, nowMs float64) (Choice,
 	numClients := cmp.Or(b.numClients, len(server.ranks))
 	client := int(b.rng.Below(uint64(numClients)))
 	server.refreshLoads(v, nowMs, numClients)
+
+	// A request that names its rank bypasses the balancer.
 	var rank *dpRank
 	if r.Rank >= 0 {
 		rank = server.ranks[r.Rank]
 	} else {
 		rank = server.pickRank(client, numClients, r.Decision)
 	}
+
 	b.release(r.Row) // a retry after a fault must not count twice
 	rank.clients[client].numOpen++
 	b.counterByRow[r.Row] = &rank.clients[client].numOpen
@@ -149,6 +157,7 @@ func (s *dpServer) refreshLoads(v View, nowMs float64, numClients int) {
 	if interval == s.lastReportInterval {
 		return
 	}
+
 	s.lastReportInterval = interval
 	for _, r := range s.ranks {
 		l := Reported(v, int(r.target))
@@ -171,6 +180,7 @@ func (s *dpServer) pickRank(client, numClients int, d *Decision) (best *dpRank) 
 		start = len(s.ranks) * client / numClients
 	}
 	s.scanStarts[client] = (start + 1) % len(s.ranks)
+
 	minScore := math.Inf(1)
 	for i := range s.ranks {
 		r := s.ranks[(start+i)%len(s.ranks)]
@@ -183,6 +193,7 @@ func (s *dpServer) pickRank(client, numClients int, d *Decision) (best *dpRank) 
 			minScore = score
 		}
 	}
+
 	best.clients[client].sentSinceReport++
 	return best
 }

@@ -15,8 +15,8 @@ type optionalInt int32
 // csvBuilder builds CSV lines. Floats use the shortest text that round-trips; undefined values are empty.
 type csvBuilder struct {
 	text               []byte
-	lastFloat          float64 // last float written on this line
-	lastStart, lastEnd int     // its range in text; from is -1 if there is none
+	lastFloat          float64 // on the current line
+	lastStart, lastEnd int     // its range in text; lastStart is -1 if there is none
 }
 
 // appendCell appends the cell of a field and a comma.
@@ -65,6 +65,7 @@ func (c *csvBuilder) appendFloat(v float64) {
 	case math.IsNaN(v) || math.IsInf(v, 0):
 		return
 	}
+
 	c.lastFloat, c.lastStart = v, len(c.text)
 	c.text = appendFloat(c.text, v)
 	c.lastEnd = len(c.text)

@@ -10,6 +10,7 @@ import (
 // appendFloat appends the shortest decimal that round-trips. Like encoding/json, it uses no exponent
 // in [1e-6, 1e21).
 func appendFloat(b []byte, v float64) []byte {
+	// Comparing the bits keeps -0, which must retain its sign, off the path for integers.
 	if i := int64(v); math.Float64bits(float64(i)) == math.Float64bits(v) && -1<<53 < i && i < 1<<53 {
 		return appendInt(b, i)
 	}
@@ -44,12 +45,16 @@ var powersOfTen = [...]uint64{1, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9, 1e
 // nearest integer is the shortest (Giulietti, "The Schubfach way to render doubles", 2020).
 func appendFraction(b []byte, v float64) []byte {
 	raw := math.Float64bits(v)
-	mantissa, fractionBits := raw&(1<<52-1)|1<<52, 1075-raw>>52 // v = mantissa / 2^point
+	mantissa, fractionBits := raw&(1<<52-1)|1<<52, 1075-raw>>52 // v = mantissa / 2^fractionBits
 	one := uint64(1) << fractionBits
+
+	// The scaled fraction is n + remainder/one.
 	digits := int(fractionBits*78913>>18) + 1 // log10(2) is 78913 / 2^18
 	scale := powersOfTen[digits]
 	hi, lo := bits.Mul64(mantissa&(one-1), scale)
 	n, remainder := hi<<(64-fractionBits)|lo>>fractionBits, lo&(one-1)
+
+	// Try the multiple of 10 below, then the one above. Otherwise round to the nearest integer, with ties to even.
 	switch aboveMultiple := n%10<<fractionBits + remainder; {
 	case 2*aboveMultiple < scale:
 		n, digits = n/10, digits-1
@@ -58,6 +63,7 @@ func appendFraction(b []byte, v float64) []byte {
 	case 2*remainder > one || 2*remainder == one && n%2 == 1:
 		n++
 	}
+
 	b = appendDigits(append(appendInt(b, int64(mantissa>>fractionBits)), '.'), n, digits)
 	for b[len(b)-1] == '0' {
 		b = b[:len(b)-1]

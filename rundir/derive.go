@@ -17,11 +17,13 @@ func (d *Draft) Derive(name, source string, convert func(dst io.Writer, src io.R
 	if i < 0 {
 		return nil
 	}
+
 	sourceFile := d.files[i]
 	derivedFile, err := d.File(name)
 	if err != nil {
 		return err
 	}
+
 	d.flushFuncs = append(d.flushFuncs, func() {
 		sourceFile.recordError(sourceFile.buffer.Flush())
 		src, err := os.Open(sourceFile.tempPath)

@@ -25,9 +25,9 @@ var ErrHoldsRun = errors.New("already holds a run")
 // removes them. One goroutine writes; any goroutine may call Abort.
 type Draft struct {
 	dir         string
-	createdDirs []string      // folders created, innermost first
+	createdDirs []string      // innermost first
 	oldFiles    []os.FileInfo // files of an earlier run to be replaced
-	// protectsOldRun is set if those have a result that only a finished run may replace.
+	// protectsOldRun is set if oldFiles hold a result that only a finished run may replace.
 	protectsOldRun bool
 
 	mu         sync.Mutex
@@ -67,15 +67,18 @@ func newDraft(dir string, overwrite bool) (*Draft, error) {
 	case err != nil:
 		return nil, err
 	}
+
 	var present, foreign []string
 	for _, e := range entries {
 		present = append(present, e.Name())
 		if isPrediction(e) {
+			// The draft is discarded: this only checks that the subfolder holds nothing but a run.
 			if _, err := newDraft(filepath.Join(dir, e.Name()), true); err != nil {
 				return nil, err
 			}
 			continue
 		}
+
 		if e.IsDir() || !isRunFile(e.Name()) && e.Name() != JournalFile {
 			foreign = append(foreign, e.Name())
 		}
@@ -83,6 +86,7 @@ func newDraft(dir string, overwrite bool) (*Draft, error) {
 			d.oldFiles = append(d.oldFiles, info)
 		}
 	}
+
 	switch {
 	case len(foreign) > 0:
 		return nil, usererr.New("the folder %s holds files that are not part of a run (%s)", dir, abbreviateNames(foreign)).
@@ -104,16 +108,20 @@ func (d *Draft) makeFolders() error {
 		}
 		missing = append(missing, dir)
 	}
+
 	for i := len(missing) - 1; i >= 0; i-- {
 		err := os.Mkdir(missing[i], 0o777)
 		if err == nil {
 			d.createdDirs = slices.Insert(d.createdDirs, 0, missing[i])
 			continue
 		}
+
+		// If the name exists after all, either another process has just created the folder, or the name is a dangling
+		// link.
 		if !errors.Is(err, os.ErrExist) {
 			return err
 		}
-		if _, err := os.Stat(missing[i]); err != nil { // otherwise another process created it meanwhile
+		if _, err := os.Stat(missing[i]); err != nil {
 			return usererr.New("%s is a link whose target does not exist", missing[i]).
 				Remedy("Create the target, or choose another folder.")
 		}
@@ -144,11 +152,13 @@ func (d *Draft) File(name string) (*File, error) {
 	if !isRunFile(name) {
 		return nil, usererr.Unknown("", "file of a run", name, fileNames[:])
 	}
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.closed {
 		return nil, ErrAborted
 	}
+
 	f, err := newFile(d.dir, name)
 	if err != nil {
 		return nil, err
@@ -166,12 +176,14 @@ func (d *Draft) Close(info *Info, s *metrics.Summary) error {
 	for _, flush := range d.flushFuncs {
 		flush()
 	}
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.closed {
 		return ErrAborted
 	}
 	d.closed = true
+
 	for _, f := range d.files {
 		err = errors.Join(err, f.close())
 	}
@@ -183,6 +195,7 @@ func (d *Draft) Close(info *Info, s *metrics.Summary) error {
 	} else if err == nil {
 		err = d.publish()
 	}
+
 	if err != nil {
 		return errors.Join(err, d.removeTemporaries())
 	}
@@ -196,6 +209,7 @@ func (d *Draft) Abort() error {
 	if d.closed {
 		return nil
 	}
+
 	d.closed = true
 	for _, f := range d.files {
 		f.file.Close()
@@ -242,6 +256,7 @@ func (d *Draft) publish() error {
 	if err := os.Remove(infoPath); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
+
 	written := map[string]bool{InfoFile: true}
 	var infoFile *File
 	for _, f := range d.files {
@@ -254,6 +269,8 @@ func (d *Draft) publish() error {
 		}
 		written[filepath.Base(f.path)] = true
 	}
+
+	// Delete the files of the earlier run that no new file has replaced.
 	for _, old := range d.oldFiles {
 		if !written[old.Name()] {
 			if err := os.Remove(filepath.Join(d.dir, old.Name())); err != nil {
@@ -271,6 +288,7 @@ func (d *Draft) publishBeside(finished bool) error {
 	if err != nil {
 		return err
 	}
+
 	d.dir = beside
 	d.oldFiles = nil
 	d.createdDirs = []string{beside}
@@ -280,6 +298,7 @@ func (d *Draft) publishBeside(finished bool) error {
 	if err := d.publish(); err != nil || !finished {
 		return err
 	}
+
 	d.dir = dir
 	return Replace(dir, beside)
 }

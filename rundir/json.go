@@ -11,6 +11,7 @@ import (
 func (r *Record) MarshalJSON() ([]byte, error) {
 	record := *r
 	record.fillDerived()
+
 	columns := commonColumns
 	if record.Split.Present {
 		columns = slices.Concat(columns, partColumns)
@@ -33,6 +34,7 @@ func (r *Record) MarshalJSON() ([]byte, error) {
 	if record.Live != nil {
 		columns = slices.Concat(commonColumns, liveColumns)
 	}
+
 	text := []byte{'{'}
 	for i := range columns {
 		if i > 0 {
@@ -50,6 +52,7 @@ func appendJSONCell(text []byte, field any) []byte {
 	c.beginLine()
 	c.appendCell(field)
 	cell := c.text[:len(c.text)-1] // without the comma
+
 	switch v := field.(type) {
 	case *metrics.Status:
 		return appendJSONString(text, v.String())

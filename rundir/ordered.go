@@ -34,6 +34,7 @@ func (o *orderedWriter[T]) nextSlot() *T {
 	if o.currentChunk == nil {
 		o.currentChunk = o.emptyChunk()
 	}
+
 	c := o.currentChunk
 	c.items = c.items[:len(c.items)+1]
 	return &c.items[len(c.items)-1]
@@ -44,6 +45,7 @@ func (o *orderedWriter[T]) startFormatting() {
 	if len(o.pendingChunks) == maxPendingChunks {
 		o.writeOldest()
 	}
+
 	c := o.currentChunk
 	go func() {
 		c.text = c.text[:0]
@@ -64,6 +66,7 @@ func (o *orderedWriter[T]) writeOldest() {
 	o.pendingChunks = append(o.pendingChunks[:0], o.pendingChunks[1:]...)
 	<-c.done
 	o.file.Write(c.text)
+
 	clear(c.items)
 	c.items = c.items[:0]
 	o.freeChunks = append(o.freeChunks, c)

@@ -35,11 +35,11 @@ type RequestReader struct {
 	fileName       string
 	buckets        []string
 	columns        []*column // in file order; nil for an unknown column
-	hasLiveColumns bool      // the file has live columns
-	hasPartColumns bool      // the file has the [RequestParts] columns
+	hasLiveColumns bool
+	hasPartColumns bool // those of [RequestParts]
 	close          func() error
-	scratchLoss    metrics.Loss   // scratch
-	scratchImages  metrics.Images // likewise
+	scratchLoss    metrics.Loss
+	scratchImages  metrics.Images
 }
 
 // NewRequestReader starts reading. name appears in errors, and buckets lists the bucket names by
@@ -49,6 +49,7 @@ func NewRequestReader(r io.Reader, name string, buckets []string) (*RequestReade
 	if err != nil {
 		return nil, err
 	}
+
 	in := &RequestReader{csv: csv, fileName: name, buckets: buckets, close: func() error { return nil }}
 	in.columns = make([]*column, len(csv.Names))
 	for i := range commonColumns {
@@ -58,6 +59,7 @@ func NewRequestReader(r io.Reader, name string, buckets []string) (*RequestReade
 		}
 		in.columns[index] = &commonColumns[i]
 	}
+
 	for i := range liveColumns {
 		if index := csv.Column(liveColumns[i].name); index >= 0 {
 			in.columns[index], in.hasLiveColumns = &liveColumns[i], true
@@ -86,12 +88,15 @@ func (in *RequestReader) Next(r *Record) error {
 	if err != nil {
 		return err
 	}
+
+	// Loss and Images are parsed into scratch values, so that only the records that have them allocate.
 	*r = Record{Split: RequestParts{Present: in.hasPartColumns}}
 	in.scratchLoss, r.Loss = noLoss, &in.scratchLoss
 	r.Images = &in.scratchImages
 	if in.hasLiveColumns {
 		r.Live = new(LiveCall)
 	}
+
 	for i, c := range in.columns {
 		if c == nil {
 			continue
@@ -106,11 +111,16 @@ func (in *RequestReader) Next(r *Record) error {
 			}
 		}
 	}
+
 	r.detachLoss()
 	r.detachImages()
-	if h := r.Handoff; h != nil && h.PrefillInstance < 0 && r.CachedTokens >= 0 { // admitted in a bucket without a pair
+
+	// A request that was admitted without a prefill instance ran in a bucket without P/D disaggregation.
+	if h := r.Handoff; h != nil && h.PrefillInstance < 0 && r.CachedTokens >= 0 {
 		r.Handoff = nil
 	}
+
+	// The file has no count of admissions, but cached_tokens is empty for a request that was never admitted.
 	if r.CachedTokens >= 0 {
 		r.Admissions = 1
 	} else {

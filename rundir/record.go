@@ -96,6 +96,7 @@ func (r *Record) fillDerived() {
 	r.TTFTMs = r.Row.TTFTMs()
 	r.TPOTMs = r.Row.TPOTMs()
 	r.E2EMs = r.Row.E2EMs()
+
 	if r.Instance < 0 {
 		r.Rank = -1
 	}

@@ -8,10 +8,12 @@ import (
 
 // Remove deletes a run and its folder. It refuses a folder that holds other files.
 func Remove(dir string) error {
+	// The draft only serves to check the folder and to list its files.
 	d, err := newDraft(dir, true)
 	if err != nil {
 		return err
 	}
+
 	names := []string{InfoFile} // removed first, because it marks a complete run
 	for _, f := range d.oldFiles {
 		names = append(names, f.Name())
@@ -21,6 +23,7 @@ func Remove(dir string) error {
 			return err
 		}
 	}
+
 	if prediction := filepath.Join(dir, PredictionFolder); exists(prediction) {
 		if err := Remove(prediction); err != nil {
 			return err

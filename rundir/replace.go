@@ -112,6 +112,8 @@ func Beside(dir string) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
+	// Create the folder inside dir, and try to move it out. Success proves that its files can later move back.
 	for n := 1; ; n++ {
 		beside, inside := unfinishedPaths(dir, n)
 		if exists(beside) {
@@ -121,7 +123,7 @@ func Beside(dir string) (string, error) {
 		case errors.Is(err, fs.ErrExist):
 		case err != nil:
 			return "", err
-		case os.Rename(inside, beside) == nil: // which proves that files can move back
+		case os.Rename(inside, beside) == nil:
 			return beside, nil
 		default:
 			return inside, nil
@@ -132,7 +134,9 @@ func Beside(dir string) (string, error) {
 // Later returns the folder [Beside] dir with the latest run, if that is later than the one in dir.
 func Later(dir string) (latestDir string) {
 	latestTime := Written(dir)
-	for n, numUnused := 1, 0; numUnused < 10; n++ { // users may have removed some
+
+	// Users may have removed some of the folders, so stop only after ten unused numbers in a row.
+	for n, numUnused := 1, 0; numUnused < 10; n++ {
 		beside, inside := unfinishedPaths(dir, n)
 		numUnused++
 		for _, other := range []string{beside, inside} {
@@ -163,11 +167,13 @@ func Replace(dir, from string) error {
 
 // removeRunFiles deletes the files of a run and of its repetitions.
 func removeRunFiles(dir string) error {
-	for _, dir := range withRepetitions(dir) { // first, because it marks a complete run
+	// Remove run.json first, because it marks a complete run.
+	for _, dir := range withRepetitions(dir) {
 		if err := os.Remove(filepath.Join(dir, InfoFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}
+
 	entries, err := os.ReadDir(dir)
 	for _, e := range entries {
 		if path := filepath.Join(dir, e.Name()); IsRepetition(e) || isPrediction(e) {
@@ -185,6 +191,7 @@ func linkRunFiles(dir, from string) error {
 	if i := slices.IndexFunc(entries, func(e fs.DirEntry) bool { return e.Name() == InfoFile }); i >= 0 {
 		entries[i], entries[len(entries)-1] = entries[len(entries)-1], entries[i]
 	}
+
 	for _, e := range entries {
 		source, target := filepath.Join(from, e.Name()), filepath.Join(dir, e.Name())
 		switch {

@@ -29,6 +29,7 @@ func Open(dir string) (*Run, error) {
 		}
 		return nil, err
 	}
+
 	if i := &r.Info; i.Schema != InfoSchema || i.Version != InfoVersion {
 		return nil, usererr.New("the file has the schema %q version %d, but this Reprise reads %q version %d",
 			i.Schema, i.Version, InfoSchema, InfoVersion).At(filepath.Join(dir, InfoFile))
@@ -54,10 +55,12 @@ func (r *Run) Requests() (*RequestReader, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var buckets []string
 	for _, b := range r.Summary.PerBucket {
 		buckets = append(buckets, b.Name)
 	}
+
 	reader, err := NewRequestReader(f, f.Name(), buckets)
 	if err != nil {
 		return nil, errors.Join(err, f.Close())

@@ -20,10 +20,12 @@ func (d *Draft) Tasks() (*Lines[metrics.Task], error) {
 }
 
 func appendTask(text []byte, t *metrics.Task) []byte {
+	// A negative count is unknown, and NaN gives it an empty cell.
 	cached := float64(t.CachedTokens)
 	if cached < 0 {
 		cached = math.NaN()
 	}
+
 	c := csvBuilder{text: text}
 	c.beginLine()
 	for _, field := range [...]any{

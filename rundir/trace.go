@@ -28,10 +28,12 @@ func TraceOf(t trace.Trace) Trace {
 	if info.Recording {
 		info.RecordedHitRatio = report.RecordedHitRatio()
 	}
+
 	info.OtherChoices = report.OtherChoices
 	info.OtherChoiceShare = float64(report.OtherChoiceTokens) / float64(max(1, report.OutputTokens))
 	info.Reading = report.Summary
 	info.Shape, info.Content = report.Fingerprints()
+
 	var names, partitions []string
 	for _, f := range report.Files {
 		names = append(names, filepath.Base(f.Path))
@@ -41,6 +43,7 @@ func TraceOf(t trace.Trace) Trace {
 		info.Partitions = partitions
 	}
 	info.Path = cmp.Or(strings.Join(names, ", "), strings.TrimSpace(info.Format+" traffic"))
+
 	for _, l := range report.LeftOut {
 		if info.LeftOut == nil {
 			info.LeftOut = map[string]int64{}
@@ -61,6 +64,7 @@ func Digest(t trace.Trace) string {
 	if len(files) == 1 {
 		return files[0].Digest
 	}
+
 	sum := sha256.New()
 	for _, f := range files {
 		fmt.Fprintln(sum, f.Digest)
@@ -76,6 +80,7 @@ func ClassesOf(t trace.Trace, sla *metrics.SLA) (map[string]int, error) {
 		return nil, usererr.New("the trace has more than %d classes", trace.MaxClasses).
 			Remedy("Use fewer different values in its field class, policy_class or slo_class.")
 	}
+
 	var problems setting.Problems
 	for i, c := range sla.OwnTargets() {
 		if report.Classes[c.Name] <= 0 {
@@ -85,6 +90,8 @@ func ClassesOf(t trace.Trace, sla *metrics.SLA) (map[string]int, error) {
 	if len(report.Classes) == 0 {
 		return nil, problems.Err()
 	}
+
+	// The class "" counts the calls that have no class.
 	classes := map[string]int{"": report.Calls}
 	for name, calls := range report.Classes {
 		classes[name] = calls
@@ -93,7 +100,7 @@ func ClassesOf(t trace.Trace, sla *metrics.SLA) (map[string]int, error) {
 	return classes, problems.Err()
 }
 
-// unknownClassError words an SLO for a class that no request has.
+// unknownClassError returns the error about an SLO for a class that no request has.
 func unknownClassError(name string, r *trace.Report) *usererr.Error {
 	if len(r.Classes) == 0 {
 		return usererr.New("%s names the class %q, but the trace has no classes", usererr.This, name).
@@ -114,13 +121,16 @@ var nonRequestReasons = []string{"a row of totals", "child", "no requests", trac
 // whether the run starts tasks at their recorded times.
 func TraceFindings(t trace.Trace, timed bool) (findings metrics.Findings) {
 	report := t.Report()
+
+	// The findings are weighted by the rows lost for all reasons together, because many small losses add up.
 	numLostRequests := 0
 	for _, leftOut := range report.LeftOut {
 		if !slices.Contains(nonRequestReasons, leftOut.Reason) && leftOut.Reason != tasks.ClientError {
 			numLostRequests += leftOut.Rows
 		}
 	}
-	weight := metrics.WeightOfShare(numLostRequests, report.Rows) // many small reasons add up
+	weight := metrics.WeightOfShare(numLostRequests, report.Rows)
+
 	for _, leftOut := range report.LeftOut {
 		if leftOut.Reason == trace.Duplicate || leftOut.Reason == trace.ResponseCache || leftOut.Reason == trace.WarmUp || leftOut.Reason == trace.SumOfRows {
 			findings.AddAtMost(weight, "not_requests", "%d of the trace's %s are no load on the servers (%s) and are left out: %s.", leftOut.Rows, human.Plural(report.Rows, "row"), leftOut.Reason,
@@ -133,6 +143,7 @@ func TraceFindings(t trace.Trace, timed bool) (findings metrics.Findings) {
 			findings.AddAtMost(weight, "rows_left_out", "%d of the trace's %s are left out (%s), so the load is lower than the file's: fix or remove them.", leftOut.Rows, human.Plural(report.Rows, "row"), leftOut.Reason)
 		}
 	}
+
 	for _, note := range report.AllNotes() {
 		if note.Code == tasks.Refuted {
 			findings.Add("not_confirmed", "%s", note.Text)

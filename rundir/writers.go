@@ -61,11 +61,13 @@ func (d *Draft) startRequests(routing Routing, columns []column) (*Requests, err
 	if routing.Classes {
 		columns = slices.Concat(columns, classColumns)
 	}
+
 	f, err := d.File(RequestsFile)
 	if err != nil {
 		return nil, err
 	}
 	f.Write([]byte(headerLine(columns)))
+
 	w := &Requests{routing: routing}
 	w.lines = orderedWriter[Record]{file: f, format: func(text []byte, r *Record) []byte {
 		c := csvBuilder{text: text}
@@ -87,6 +89,7 @@ func (w *Requests) add(r *metrics.Row, live *LiveCall) error {
 	if w.routing.Parts && live == nil {
 		record.fillParts()
 	}
+
 	record.BucketPolicy = w.routing.BucketPolicy
 	if r.Bucket >= 0 {
 		record.BucketName = w.routing.Buckets[r.Bucket]
@@ -186,6 +189,7 @@ func (w *Samples) Add(s metrics.Sample) error {
 		c.appendCell(field)
 	}
 	c.endLine()
+
 	_, err := w.file.Write(c.text)
 	return err
 }

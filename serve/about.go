@@ -91,6 +91,7 @@ func (s *Server) tokenize(body []byte) (any, *apiError) {
 	if apiErr != nil {
 		return nil, apiErr
 	}
+
 	var ids []uint32
 	switch {
 	case req.Model != "" && req.Model != s.options.Model:
@@ -102,6 +103,7 @@ func (s *Server) tokenize(body []byte) (any, *apiError) {
 	default:
 		apiErr = badRequest("prompt", "prompt or messages is required")
 	}
+
 	var pieces []string
 	if req.Strings {
 		for _, id := range ids {

@@ -63,6 +63,7 @@ func (b *Backend) Run(ctx context.Context) (simulate.End, error) {
 	b.clock.startTime = time.Now()
 	err := b.loop(ctx)
 	close(b.stopped)
+
 	end, closeErr := b.stepper.Close(workload.Interrupted)
 	for _, t := range b.ticketsByRow {
 		t.markUnfinished()
@@ -73,13 +74,16 @@ func (b *Backend) Run(ctx context.Context) (simulate.End, error) {
 func (b *Backend) loop(ctx context.Context) error {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
+
 	for {
+		// If the simulation has no next event, due stays nil and never fires.
 		nextMs := b.stepper.NextMs()
 		var due <-chan time.Time
 		if wait := b.clock.timeUntil(nextMs); wait >= 0 {
 			timer.Reset(wait)
 			due = timer.C
 		}
+
 		var command func() error
 		select {
 		case <-ctx.Done():
@@ -88,6 +92,7 @@ func (b *Backend) loop(ctx context.Context) error {
 			nextMs = b.stepper.NowMs()
 		case <-due:
 		}
+
 		if err := b.step(b.clock.nowMs(nextMs), command); err != nil {
 			return err
 		}
@@ -99,6 +104,8 @@ func (b *Backend) step(nowMs float64, command func() error) error {
 	if err := b.stepper.Advance(nowMs); err != nil {
 		return err
 	}
+
+	// Take all waiting commands, so that the schedulers see their calls arrive at the same instant.
 	for command != nil {
 		if err := command(); err != nil {
 			return err
@@ -109,9 +116,11 @@ func (b *Backend) step(nowMs float64, command func() error) error {
 			command = nil
 		}
 	}
+
 	if err := b.stepper.Decide(); err != nil {
 		return err
 	}
+
 	for _, t := range b.ticketsByRow {
 		b.reportPreemptions(t)
 	}
@@ -126,11 +135,13 @@ func (b *Backend) runInLoop(f func() error) error {
 		defer close(done)
 		return f()
 	}
+
 	select {
 	case b.commands <- command:
 	case <-b.stopped:
 		return ErrStopped
 	}
+
 	select {
 	case <-done:
 		return nil
@@ -200,13 +211,16 @@ func (b *Backend) dispatch(n simulate.News) {
 	if !ok {
 		return
 	}
+
 	if len(n.TokenMs) > 0 {
 		b.listener.Tokens(n.State, n.TokenMs, t.lastTokenMs)
 		t.lastTokenMs = n.TokenMs[len(n.TokenMs)-1]
 	}
+
 	t.latestRow = n.State
 	b.reportPreemptions(t)
 	t.update(&n)
+
 	if n.State.Status != metrics.Open {
 		b.listener.Ended(n.State, t.finishReason)
 		delete(b.ticketsByRow, n.Row)

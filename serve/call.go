@@ -20,14 +20,14 @@ type call struct {
 	requestEnvelope
 	class           string // traffic class
 	id              string // the request id
-	createdUnix     int64  // Unix time, s
+	createdUnix     int64  // in seconds
 	name            string // the call's name in the cluster
 	choiceIndex     int    // index in the response
 	sampleIndex     int    // index among the choices for the same prompt
 	prompt, output  []uint32
 	images          []promptImage
-	cacheableTokens int32      // prompt tokens in full blocks
-	finishReason    string     // finish reason
+	cacheableTokens int32 // prompt tokens in full blocks
+	finishReason    string
 	stopMatch       *stopMatch // nil if no stop condition matched
 	isPretokenized  bool       // the prompt came as token ids
 	returnIDs       bool
@@ -41,8 +41,8 @@ const defaultMaxTokens = 16
 // maxChoices bounds the work of one request. vLLM allows more (16,384 per prompt).
 const maxChoices = 1024
 
-// expandChoices expands c into numChoices calls per prompt, in prompt order. open is set for chats, which generate
-// until the model stops unless max_tokens is given.
+// expandChoices expands c into one call for each choice of each prompt, in prompt order. Chats generate until the model
+// stops unless max_tokens is given.
 func (s *Server) expandChoices(c *call, prompts [][]uint32, params *samplingParams, plugin *pluginArgs, isChat bool) ([]*call, *apiError) {
 	numChoices := params.numChoices()
 	switch {
@@ -55,12 +55,14 @@ func (s *Server) expandChoices(c *call, prompts [][]uint32, params *samplingPara
 	if apiErr := s.validateSampling(params); apiErr != nil {
 		return nil, apiErr
 	}
+
 	c.returnIDs, c.keepSpecial = bool(params.ReturnIDs), params.SkipSpecial != nil && !bool(*params.SkipSpecial)
 	var calls []*call
 	for _, prompt := range prompts {
 		if apiErr := s.checkPrompt(prompt); apiErr != nil {
 			return nil, apiErr
 		}
+
 		for sampleIndex := range numChoices {
 			choice := *c
 			choice.prompt = prompt
@@ -73,6 +75,7 @@ func (s *Server) expandChoices(c *call, prompts [][]uint32, params *samplingPara
 			if len(prompts)*numChoices > 1 {
 				choice.name = fmt.Sprintf("%s-%d", c.id, choice.choiceIndex)
 			}
+
 			var apiErr *apiError
 			choice.logprobs, apiErr = s.parseLogprobs(params, isChat)
 			if apiErr == nil {
@@ -100,10 +103,13 @@ func (s *Server) planOutput(c *call, params *samplingParams, plugin *pluginArgs,
 	if numTokens >= contextLeft {
 		numTokens, finishReason = contextLeft, "length"
 	}
+
+	// Tokens that the request forces take the place of synthetic output, and no stop condition applies to them.
 	forced, apiErr := s.forcedNatively(params, len(c.prompt))
 	if apiErr == nil && forced == nil {
 		forced, apiErr = s.forcedByPlugin(plugin, params, len(c.prompt), numTokens)
 	}
+
 	switch {
 	case apiErr != nil:
 		return apiErr
@@ -166,6 +172,8 @@ func (s *Server) initCall(c *call, r *http.Request, idPrefix string, params *sam
 		name := cmp.Or(params.maxTokensField, "max_tokens")
 		return badRequest(name, "%s=%d cannot be greater than max_model_len=%d. Please request fewer output tokens.", name, *params.MaxTokens, maxModelLen)
 	}
+
+	// For the request id and the priority, a header overrides the body. For the session, the body wins.
 	if id := r.Header.Get(requestHeader); id != "" {
 		c.RequestID = id
 	}
@@ -178,6 +186,7 @@ func (s *Server) initCall(c *call, r *http.Request, idPrefix string, params *sam
 	if n, err := strconv.Atoi(r.Header.Get(priorityHeader)); err == nil {
 		c.Priority = new(lenientInt(n))
 	}
+
 	c.class = strings.ToValidUTF8(r.Header.Get(classHeader), "\uFFFD")
 	c.id = idPrefix + c.RequestID
 	c.createdUnix = s.options.Now().Unix()

@@ -19,12 +19,14 @@ func (s *Server) parseChat(c *call, r *http.Request, body []byte) ([]*call, resp
 	if req.MaxCompletionTokens != nil {
 		req.MaxTokens = req.MaxCompletionTokens
 	}
+
 	if apiErr == nil {
 		apiErr = s.initCall(c, r, "chatcmpl-", &req.samplingParams)
 	}
 	if apiErr != nil {
 		return nil, nil, apiErr
 	}
+
 	calls, apiErr := s.chatCalls(c, &req.conversation, &req.truncationParams, &req.samplingParams)
 	return calls, chatFormat{model: s.options.Model}, apiErr
 }
@@ -86,6 +88,7 @@ func (f chatFormat) chunk(c *call, p *outputPiece) any {
 	if c.returnIDs {
 		choice.TokenIDs = p.ids
 	}
+
 	resp := f.newCompletion(c, chatChunk, choice)
 	resp.Usage = c.partialUsage(p.tokensSoFar)
 	return resp
@@ -101,6 +104,7 @@ func (f chatFormat) finalUsage(calls []*call, states []State) any {
 func (f chatFormat) fullResponse(calls []*call, pieces []outputPiece, states []State) any {
 	resp := f.finalUsage(calls, states).(*chatCompletion)
 	resp.Object = "chat.completion"
+
 	for i, c := range calls {
 		p := &pieces[i]
 		choice := chatChoice{

@@ -27,6 +27,8 @@ func (c *simClock) timeUntil(nextMs float64) time.Duration {
 	case c.speed == 0:
 		return 0
 	}
+
+	// A wait that could overflow a Duration counts as forever.
 	ns := math.Ceil(nextMs / c.speed * 1e6)
 	if ns > math.MaxInt64/2 {
 		return -1

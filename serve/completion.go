@@ -27,6 +27,8 @@ func (p *promptList) UnmarshalJSON(raw []byte) error {
 	var texts []string
 	var lists []tokenIDs
 	var err error
+
+	// The first characters tell the four forms apart: a text, a list of texts, a list of id lists, and a list of ids.
 	switch inner, isList := bytes.CutPrefix(raw, []byte("[")); {
 	case string(raw) == "null":
 	case !isList:
@@ -43,6 +45,7 @@ func (p *promptList) UnmarshalJSON(raw []byte) error {
 	if err != nil {
 		return schemaError("prompt", "prompt must be a string, a list of token ids, or a list of one of these.")
 	}
+
 	for i := range texts {
 		*p = append(*p, promptInput{text: &texts[i]})
 	}
@@ -110,6 +113,7 @@ func (s *Server) parseCompletions(c *call, r *http.Request, body []byte) ([]*cal
 	case isSet(req.Suffix):
 		return nil, nil, badRequest("suffix", "suffix is not supported")
 	}
+
 	prompts, apiErr := s.encodePrompts(req.Prompt, req.Special)
 	if apiErr != nil {
 		return nil, nil, apiErr
@@ -120,6 +124,7 @@ func (s *Server) parseCompletions(c *call, r *http.Request, body []byte) ([]*cal
 			return nil, nil, apiErr
 		}
 	}
+
 	c.isPretokenized = req.Prompt[0].text == nil
 	calls, apiErr := s.expandChoices(c, prompts, &req.samplingParams, &req.Xargs, false)
 	return calls, completionFormat{model: s.options.Model}, apiErr

@@ -39,6 +39,7 @@ func (s *Server) chatPrompt(conv *conversation, images []promptImage) ([]uint32,
 	case conv.Special != nil && bool(*conv.Special):
 		return nil, badRequest("add_special_tokens", "add_special_tokens is not supported for messages: the template adds them")
 	}
+
 	addsGenerationPrompt := conv.Generate == nil || bool(*conv.Generate)
 	arguments := translate.Arguments(conv.Arguments, conv.Effort, conv.Documents)
 	ids, err := s.options.Tokenizer.Chat(conv.Messages, conv.Tools, arguments, addsGenerationPrompt)

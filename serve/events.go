@@ -31,7 +31,7 @@ func newSSEWriter(w http.ResponseWriter) *sseWriter {
 	return &sseWriter{w, func() { control.Flush() }} // fails only if the client disconnected
 }
 
-// send writes and flushes an event or a series. It ignores nil.
+// send writes and flushes an event or an [eventSeries]. It ignores nil.
 func (s *sseWriter) send(v any) {
 	switch v := v.(type) {
 	case nil:
@@ -66,7 +66,7 @@ func mustMarshal(v any) []byte {
 	return text
 }
 
-// openAIFormat holds the dialect methods shared by OpenAI's older APIs and vLLM's generate API.
+// openAIFormat holds the [responseFormat] methods shared by OpenAI's older APIs and vLLM's generate API.
 type openAIFormat struct{}
 
 func (openAIFormat) errorBody(apiErr *apiError) any { return map[string]*apiError{"error": apiErr} }

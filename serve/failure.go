@@ -47,7 +47,7 @@ func invalidValue(field string, value any, valid string) string {
 	return usererr.Invalid(field, value, valid).OneLine()
 }
 
-// asStreamEvent sets e.sentAsEvent and returns e.
+// asStreamEvent marks the error as one that a streaming request gets as an event, and returns it.
 func (e *apiError) asStreamEvent() *apiError {
 	e.sentAsEvent = true
 	return e

@@ -8,10 +8,12 @@ func (s *Server) forcedByPlugin(plugin *pluginArgs, params *samplingParams, prom
 	if plugin.Tokens == nil {
 		return nil, nil
 	}
+
 	ids := *plugin.Tokens
 	reject := func(format string, args ...any) ([]uint32, *apiError) {
 		return nil, badRequest("reprise_tokens", "reprise_tokens "+format, args...).asStreamEvent()
 	}
+
 	switch badIndex := slices.IndexFunc(ids, s.outOfVocabulary); {
 	case len(ids) == 0:
 		return reject("must hold at least one token id.")
@@ -39,6 +41,7 @@ func (s *Server) forcedNatively(params *samplingParams, promptTokens int) ([]uin
 	if params.DecodeTokens == nil {
 		return nil, nil
 	}
+
 	ids := *params.DecodeTokens
 	switch badIndex := slices.IndexFunc(ids, s.outOfVocabulary); {
 	case len(ids) == 0:
@@ -50,6 +53,7 @@ func (s *Server) forcedNatively(params *samplingParams, promptTokens int) ([]uin
 	case isSet(params.Structured) || len(params.BadWords) > 0:
 		return nil, badRequest("trace_decode_token_ids", "trace replay does not go together with structured_outputs or bad_words")
 	}
+
 	n := min(len(ids), s.options.ContextTokens-promptTokens)
 	if params.MaxTokens != nil {
 		n = min(n, int(*params.MaxTokens))

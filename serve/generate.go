@@ -26,6 +26,7 @@ func (s *Server) parseGenerate(c *call, r *http.Request, body []byte) ([]*call, 
 	case req.OutputMode != "" && req.OutputMode != "tokens":
 		return nil, nil, badRequest("output_mode", "%s", invalidValue("output_mode", req.OutputMode, "tokens"))
 	}
+
 	req.Sampling.ReturnIDs, c.isPretokenized = req.ReturnIDs, true
 	var calls []*call
 	prompt, apiErr := s.checkIDs(req.TokenIDs)

@@ -54,9 +54,11 @@ func (s *Server) parseWithImages(body []byte, field string, into any) (images []
 	if s.options.ImageTokens == nil || !bytes.Contains(body, []byte("image")) || !json.Valid(body) {
 		return nil, parseBody(body, into)
 	}
+
 	var rewritten []byte
 	copiedBytes := 0
 	for _, part := range imageParts(gjson.GetBytes(body, field), 3) {
+		// OpenAI's APIs put the image into a data URL, and Anthropic's into source.data.
 		_, data, _ := strings.Cut(cmp.Or(part.Get("image_url.url").Str, part.Get("image_url").Str), ";base64,")
 		data = cmp.Or(data, part.Get("source.data").Str)
 		header, _, err := image.DecodeConfig(base64.NewDecoder(base64.StdEncoding, strings.NewReader(data)))
@@ -64,11 +66,13 @@ func (s *Server) parseWithImages(body []byte, field string, into any) (images []
 			return nil, badRequest(field, "Image %d of %s must be a PNG, JPEG or GIF in base64, with sides of at most %s pixels.",
 				len(images)+1, field, human.Count(imagesize.LongestSide))
 		}
+
 		img := promptImage{digest: xxh3.HashString(data), numTokens: s.options.ImageTokens(header.Width, header.Height)}
 		images = append(images, img)
 		if len(images) > imagesize.MostImages {
 			return nil, badRequest(field, "%s may hold at most %s images.", field, human.Count(imagesize.MostImages))
 		}
+
 		rewritten = fmt.Appendf(rewritten, `%s{"type":"text","text":%q}`, body[copiedBytes:part.Index], img.placeholder())
 		copiedBytes = part.Index + len(part.Raw)
 	}
@@ -80,18 +84,23 @@ func (s *Server) expandImages(prompt []uint32, images []promptImage) (ids []uint
 	if len(images) == 0 {
 		return prompt, nil
 	}
+
+	// A placeholder need not start or end at a token boundary, so look for it in the decoded text.
 	var text []byte
-	tokenEnds := make([]int, len(prompt)) // of each token in the text
+	tokenEnds := make([]int, len(prompt)) // byte offsets in text
 	for i, id := range prompt {
 		text = s.options.Tokenizer.AppendPiece(text, id)
 		tokenEnds[i] = len(text)
 	}
-	var copiedTokens, searchedBytes int // in tokens, and in bytes
+
+	var copiedTokens, searchedBytes int
 	for i, img := range images {
 		offset := bytes.Index(text[searchedBytes:], []byte(img.placeholder()))
 		if offset < 0 {
 			return nil, badRequest("messages", "Image %d has no place in the chat template. Put images into the user's messages.", i+1)
 		}
+
+		// The image replaces every token that overlaps its placeholder.
 		firstToken := max(copiedTokens, sort.SearchInts(tokenEnds, searchedBytes+offset+1))
 		ids = append(ids, prompt[copiedTokens:firstToken]...)
 		ids = append(ids, syntheticOutput(nil, img.numTokens, s.outputVocab, img.digest)...)

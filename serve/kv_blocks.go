@@ -9,15 +9,15 @@ import (
 	"github.com/reprise-sim/reprise/token"
 )
 
-// blockRegistry maps the engine's block words (local hashes) back to token ids. It covers the blocks of
+// blockRegistry maps the engine's local block hashes back to token ids. It covers the blocks of
 // open calls and the blocks that instances cache.
 type blockRegistry struct {
 	blockSize int
-	// hashers compute block words, one per pool. Under EAGLE a word also covers the next token.
+	// hashers has one function per pool. Under EAGLE a block's hash also covers the next token.
 	hashers []blockHasher
 
 	mu           sync.Mutex
-	blocksByHash map[uint64]*registeredBlock // by word
+	blocksByHash map[uint64]*registeredBlock
 	isCached     map[cachedBlockID]bool
 }
 
@@ -41,7 +41,7 @@ func newBlockRegistry(size int) *blockRegistry {
 	return &blockRegistry{blockSize: size, hashers: []blockHasher{plain}, blocksByHash: map[uint64]*registeredBlock{}, isCached: map[cachedBlockID]bool{}}
 }
 
-// setHashers takes the namer of each pool from its first instance.
+// setHashers takes the hasher of each pool from its first instance.
 func (b *blockRegistry) setHashers(instances []*cluster.Instance) {
 	b.hashers = nil
 	for i, in := range instances {
@@ -51,13 +51,14 @@ func (b *blockRegistry) setHashers(instances []*cluster.Instance) {
 	}
 }
 
-// registerCall registers the blocks of a call. forget releases them; cached blocks stay registered.
+// registerCall registers the blocks of a call. unregister releases them; cached blocks stay registered.
 func (b *blockRegistry) registerCall(c *call) (unregister func()) {
 	ids := slices.Concat(c.prompt, c.output)
 	seq, hashesByPool := token.IDs(saltedIDs(ids, c.CacheSalt)), make([][]uint64, len(b.hashers))
 	for i, hasher := range b.hashers {
 		hashesByPool[i] = hasher(nil, seq, b.blockSize)
 	}
+
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, hashes := range hashesByPool {
@@ -68,6 +69,7 @@ func (b *blockRegistry) registerCall(c *call) (unregister func()) {
 			b.blocksByHash[hash].refCount++
 		}
 	}
+
 	return func() {
 		b.mu.Lock()
 		defer b.mu.Unlock()
@@ -87,7 +89,7 @@ func (b *blockRegistry) release(hash uint64) {
 	}
 }
 
-// blockStoredEvent and removed are vLLM's BlockStored and BlockRemoved events, without LoRA.
+// blockStoredEvent and blockRemovedEvent are vLLM's BlockStored and BlockRemoved events, without LoRA.
 type (
 	blockStoredEvent struct {
 		Type      string        `msgpack:"type"`
@@ -115,11 +117,13 @@ func (b *blockRegistry) convertEvent(instance int, event *engine.BlockEvent) any
 	if event.Kind == engine.Used {
 		return nil
 	}
+
 	keys := prefixKeys(event.Words[:event.To])
 	hashes := make([]uint64, 0, event.To-event.From)
 	for _, k := range keys[event.From:] {
 		hashes = append(hashes, uint64(k))
 	}
+
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if event.Kind == engine.Evicted {
@@ -128,15 +132,19 @@ func (b *blockRegistry) convertEvent(instance int, event *engine.BlockEvent) any
 		}
 		return &blockRemovedEvent{Type: "BlockRemoved", Hashes: hashes, Medium: "GPU"}
 	}
+
 	stored := &blockStoredEvent{Type: "BlockStored", Hashes: hashes, IDs: []uint32{}, BlockSize: b.blockSize, Medium: "GPU", Attention: "full_attention"}
 	if event.From > 0 {
 		parent := uint64(keys[event.From-1])
 		stored.Parent = &parent
 	}
+
 	for i := event.From; i < event.To; i++ {
 		var extra []cacheSalt
 		if block := b.markCached(cachedBlockID{instance, keys[i]}, event.Words[i]); block != nil {
 			stored.IDs = append(stored.IDs, block.ids...)
+
+			// Only the first block of a prompt carries the cache salt as an extra key.
 			if i == 0 && block.salt != "" {
 				extra = []cacheSalt{block.salt}
 			}
@@ -156,7 +164,7 @@ func (b *blockRegistry) markCached(id cachedBlockID, hash uint64) *registeredBlo
 	return block
 }
 
-// markEvicted undoes hold.
+// markEvicted undoes markCached.
 func (b *blockRegistry) markEvicted(id cachedBlockID, hash uint64) {
 	if b.isCached[id] {
 		delete(b.isCached, id)
@@ -164,8 +172,8 @@ func (b *blockRegistry) markEvicted(id cachedBlockID, hash uint64) {
 	}
 }
 
-// prefixKeys chains block words into prefix keys. With explicit token ids, the words are the blocks'
-// local hashes (see [token.Seq.Words]).
+// prefixKeys chains the engine's block hashes into prefix keys. With explicit token ids, these hashes are local to
+// their blocks (see [token.Seq.Words]).
 func prefixKeys(blockHashes []uint64) []token.Key {
 	keys := make([]token.Key, len(blockHashes))
 	for i, hash := range blockHashes {

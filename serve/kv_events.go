@@ -27,7 +27,7 @@ import (
 type KVEvents struct {
 	blocks         *blockRegistry
 	publishers     []*kvPublisher // by instance and rank
-	firstPublisher []int          // index of the first socket of each instance
+	firstPublisher []int          // by instance: the index in publishers of its first rank
 	replayAddrs    []net.Addr
 }
 
@@ -64,6 +64,7 @@ func NewRankKVEvents(ctx context.Context, endpoint, topic string, ranks []int, b
 	if err != nil {
 		return nil, err
 	}
+
 	k := &KVEvents{blocks: newBlockRegistry(blockSize)}
 	for i, n := range ranks {
 		k.firstPublisher = append(k.firstPublisher, len(k.publishers))
@@ -87,6 +88,7 @@ func parseEndpoint(endpoint string) (host string, port int, err error) {
 	if err != nil || !isTCP {
 		return "", 0, usererr.Invalid("the address", endpoint, "tcp://HOST:PORT, such as tcp://127.0.0.1:5557")
 	}
+
 	port, err = strconv.Atoi(text)
 	if err != nil {
 		return "", 0, usererr.Invalid("the port of "+endpoint, text, "a number")
@@ -121,12 +123,14 @@ func (k *KVEvents) Tell(i int, change *engine.BlockEvent, atMs float64) {
 	if event == nil {
 		return
 	}
+
 	var payload bytes.Buffer
 	e := msgpack.NewEncoder(&payload)
 	e.UseCompactInts(true)
 	if err := e.Encode([]any{atMs / 1000, []any{event}, change.Rank}); err != nil {
 		panic(err) // unreachable: only numbers and strings
 	}
+
 	pub := k.publishers[i]
 	msg := kvMessage{pub.nextSequence, payload.Bytes()}
 	if pub.backlog != nil {

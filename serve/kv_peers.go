@@ -22,6 +22,7 @@ func listenZMQ(ctx context.Context, address string, kind zmq4.SocketType, serve 
 		return nil, err
 	}
 	context.AfterFunc(ctx, func() { listener.Close() })
+
 	go func() {
 		for ctx.Err() == nil {
 			conn, err := listener.Accept()
@@ -29,6 +30,7 @@ func listenZMQ(ctx context.Context, address string, kind zmq4.SocketType, serve 
 				time.Sleep(10 * time.Millisecond) // closed, or out of file descriptors for now
 				continue
 			}
+
 			go func() {
 				defer conn.Close()
 				defer context.AfterFunc(ctx, func() { conn.Close() })()
@@ -51,7 +53,7 @@ const (
 type subscriber struct {
 	queue            chan kvMessage
 	queuedBytes      atomic.Int64
-	numSubscriptions atomic.Int64 // subscriptions that match the topic
+	numSubscriptions atomic.Int64 // those that match the topic
 }
 
 // publish queues a message for every subscriber that has room for it.
@@ -85,6 +87,7 @@ func (p *kvPublisher) serveSubscriber(peer *zmq4.Conn) {
 	p.mu.Lock()
 	p.subscribers[sub] = true
 	p.mu.Unlock()
+
 	go func() {
 		for msg := range sub.queue {
 			sub.queuedBytes.Add(-int64(len(msg.payload)))
@@ -93,11 +96,14 @@ func (p *kvPublisher) serveSubscriber(peer *zmq4.Conn) {
 			}
 		}
 	}()
+
+	// A subscription that matches the topic adds 1 to the count, and its cancellation subtracts 1.
 	for m, err := peer.RecvMsg(); err == nil; m, err = peer.RecvMsg() {
 		if frame := m.Bytes(); m.Type == zmq4.UsrMsg && len(frame) > 0 && frame[0] <= 1 && bytes.HasPrefix(p.topic, frame[1:]) {
 			sub.numSubscriptions.Store(max(0, sub.numSubscriptions.Load()+2*int64(frame[0])-1))
 		}
 	}
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	delete(p.subscribers, sub)

@@ -16,7 +16,7 @@ import (
 // backlogLength is the number of messages kept for replay: vLLM's buffer_steps.
 const backlogLength = 10_000
 
-// replayBacklog holds a socket's recent messages, oldest first.
+// replayBacklog holds a publisher's recent messages, oldest first.
 type replayBacklog struct {
 	mu    sync.Mutex
 	queue []kvMessage
@@ -31,7 +31,7 @@ func (b *replayBacklog) add(msg kvMessage) {
 	b.queue = append(b.queue, msg)
 }
 
-// since returns the retained messages with a sequence number of at least number.
+// since returns the retained messages with a sequence number of at least start.
 func (b *replayBacklog) since(start uint64) (messages []kvMessage) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -47,6 +47,7 @@ func (k *KVEvents) Replay(ctx context.Context, endpoint string) error {
 	if err != nil {
 		return err
 	}
+
 	for i, pub := range k.publishers {
 		pub.backlog = &replayBacklog{}
 		addr, err := listenZMQ(ctx, listenAddress(host, port, i), zmq4.Router, pub.serveReplay)
@@ -66,6 +67,7 @@ func (p *kvPublisher) serveReplay(peer *zmq4.Conn) {
 	reply := func(topic []byte, msg kvMessage) {
 		_ = peer.SendMsg(zmq4.NewMsgFrom(append([][]byte{nil}, msg.frames(topic)...)...)) // the next read fails too
 	}
+
 	for m, err := peer.RecvMsg(); err == nil; m, err = peer.RecvMsg() {
 		if len(m.Frames) != 2 || len(m.Frames[1]) != 8 {
 			continue // vLLM also ignores malformed requests

@@ -31,13 +31,17 @@ func Listen(l net.Listener, s *Server, b *Backend, closing, now context.Context)
 		web.Shutdown(now) // if now is cancelled, halt ends the open requests
 	case <-b.stopped:
 	}
+
 	halt()
 	backend.Wait()
-	grace, cancel := context.WithTimeout(context.Background(), time.Second) // let handlers send their errors
+
+	// Give the handlers a second to send the errors of their unfinished calls.
+	grace, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	if web.Shutdown(grace) != nil {
 		web.Close()
 	}
+
 	if errors.Is(serveErr, http.ErrServerClosed) {
 		serveErr = nil
 	}

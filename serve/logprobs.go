@@ -24,6 +24,7 @@ func newDistribution(outputVocab []uint32) *tokenDistribution {
 	for _, id := range outputVocab {
 		countByID[id]++
 	}
+
 	dist := &tokenDistribution{logprobByID: make(map[uint32]float64, len(countByID))}
 	for id, n := range countByID {
 		dist.logprobByID[id] = math.Round(math.Log(float64(n)/float64(len(outputVocab)))*1e6) / 1e6 // rounded to be identical on all machines
@@ -47,6 +48,8 @@ func (d *tokenDistribution) rank(id uint32, vocabulary int) int {
 	if !ok {
 		return vocabulary
 	}
+
+	// The comparison never reports a match, so the search ends at the first less likely token.
 	n, _ := slices.BinarySearchFunc(d.rankedIDs, p, func(other uint32, p float64) int {
 		if d.logprobByID[other] >= p {
 			return -1
@@ -60,9 +63,9 @@ func (d *tokenDistribution) rank(id uint32, vocabulary int) int {
 type logprobWriter struct {
 	server       *Server
 	distribution *tokenDistribution
-	numTop       int  // number of top alternatives
+	numTop       int  // alternatives per token
 	asIDs        bool // return_tokens_as_token_ids
-	textOffset   int  // text offset of the next token, in characters
+	textOffset   int  // of the next token, in characters
 }
 
 // maxLogprobs is vLLM's --max-logprobs.
@@ -74,6 +77,7 @@ func (s *Server) parseLogprobs(params *samplingParams, isChat bool) (*logprobWri
 	if isSet(params.PromptLogprob) {
 		return nil, badRequest("prompt_logprobs", "prompt_logprobs is not supported by a simulated server.")
 	}
+
 	field, rawCount := "logprobs", params.Logprobs
 	if isChat {
 		switch {
@@ -92,6 +96,7 @@ func (s *Server) parseLogprobs(params *samplingParams, isChat bool) (*logprobWri
 	if !isSet(rawCount) {
 		return nil, nil
 	}
+
 	writer := &logprobWriter{server: s, distribution: s.distribution(), asIDs: bool(params.AsIDs)}
 	if json.Unmarshal(rawCount, &writer.numTop) != nil || writer.numTop < 0 {
 		return nil, badRequest(field, "%s must be a whole number from 0 to %d, but is %s.", field, maxLogprobs, rawCount)
@@ -136,6 +141,7 @@ func (t *logprobWriter) forChat(ids []uint32) *chatLogprobs {
 	if t == nil {
 		return nil
 	}
+
 	l := &chatLogprobs{Content: []chatLogprob{}}
 	for _, id := range ids {
 		entry := chatLogprob{t.chatEntry(id), []namedLogprob{}}
@@ -169,6 +175,7 @@ func (t *logprobWriter) forCompletion(ids []uint32) *completionLogprobs {
 	if t == nil {
 		return nil
 	}
+
 	l := &completionLogprobs{[]int{}, []float64{}, []string{}, []map[string]float64{}}
 	for _, id := range ids {
 		name, piece := t.tokenName(id)
@@ -177,6 +184,7 @@ func (t *logprobWriter) forCompletion(ids []uint32) *completionLogprobs {
 			name, _ := t.tokenName(other)
 			top[name] = t.distribution.logprob(other)
 		}
+
 		l.Offsets, l.Tokens = append(l.Offsets, t.textOffset), append(l.Tokens, name)
 		l.Chosen, l.Top = append(l.Chosen, t.distribution.logprob(id)), append(l.Top, top)
 		t.textOffset += utf8.RuneCount(piece)
@@ -204,9 +212,11 @@ func (t *logprobWriter) forGenerate(ids []uint32) *generateLogprobs {
 	if t == nil {
 		return nil
 	}
+
 	ranked := func(id uint32) rankedLogprob {
 		return rankedLogprob{id, t.distribution.logprob(id), t.distribution.rank(id, t.server.options.Vocabulary)}
 	}
+
 	l := &generateLogprobs{Content: []generateLogprob{}}
 	for _, id := range ids {
 		entry := generateLogprob{ranked(id), []rankedLogprob{}}

@@ -32,6 +32,7 @@ func (s *Server) parseMessages(c *call, r *http.Request, body []byte) ([]*call, 
 	c.images = images
 	c.requestEnvelope = req.requestEnvelope
 	c.StreamOptions = nil // this API has none
+
 	params := req.samplingParams()
 	if apiErr == nil {
 		apiErr = s.initCall(c, r, "chatcmpl-", params)
@@ -42,6 +43,8 @@ func (s *Server) parseMessages(c *call, r *http.Request, body []byte) ([]*call, 
 	if apiErr != nil {
 		return nil, nil, apiErr
 	}
+
+	// This API always streams its usage. The option is set only now, because initCall rejects it without streaming.
 	c.StreamOptions = &streamOptions{IncludeUsage: true}
 	s.dropLargeLimit(params)
 	conv, apiErr := toConversation(req.Chat(s.needsSystemFirst()))
@@ -67,6 +70,7 @@ func (s *Server) countTokens(body []byte) (any, *apiError) {
 	if apiErr != nil {
 		return nil, apiErr
 	}
+
 	conv, apiErr := toConversation(req.Chat(s.needsSystemFirst()))
 	if apiErr != nil {
 		return nil, apiErr
@@ -157,6 +161,7 @@ func (f *messagesFormat) chunk(_ *call, p *outputPiece) any {
 	if p.text == "" {
 		return nil
 	}
+
 	var s eventSeries
 	if !f.textStarted {
 		f.textStarted = true

@@ -48,7 +48,7 @@ type engineMetrics struct {
 	tokensByPassEnd  map[float64]int // tokens awaiting Settled, by pass end time in ms
 	label            string
 	blockTokens      float64
-	hasExternalCache bool // external caches exist
+	hasExternalCache bool
 }
 
 // vLLM's histogram buckets for request latency, TTFT and TPOT (in s), tokens per pass, and
@@ -78,10 +78,12 @@ func newMetricsExporter(b *Backend, o *Options) *metricsExporter {
 	gauge := func(name, help string, labels ...string) *prometheus.Desc {
 		return prometheus.NewDesc("vllm:"+name, help, append([]string{"engine"}, labels...), prometheus.Labels{"model_name": o.Model})
 	}
+
 	m.running = gauge("num_requests_running", "Number of requests in model execution batches.")
 	m.waiting = gauge("num_requests_waiting", "Number of requests waiting to be processed.")
 	m.waitingByReason = gauge("num_requests_waiting_by_reason", "Number of waiting requests by reason.", "reason")
 	m.kvUsage = gauge("kv_cache_usage_perc", "KV-cache usage. 1 means 100 percent usage.")
+
 	m.registry.MustRegister(m)
 	for _, in := range b.stepper.Instances() {
 		m.metricsFor(instanceKey{in.Bucket(), in.ID(), in.Pool()})
@@ -89,7 +91,7 @@ func newMetricsExporter(b *Backend, o *Options) *metricsExporter {
 	return m
 }
 
-// metricsFor returns the meters of an instance, creating them with the next label on first use.
+// metricsFor returns the metrics of an instance, creating them with the next label on first use.
 func (m *metricsExporter) metricsFor(key instanceKey) *engineMetrics {
 	e := m.engines[key]
 	if e == nil {
@@ -118,12 +120,14 @@ func newEngineMetrics(registerer prometheus.Registerer, options *Options) *engin
 		registerer.MustRegister(h)
 		return h
 	}
+
 	bySource := func(source string) prometheus.Counter {
 		return labelled("prompt_tokens_by_source_total", "Number of prompt tokens by source.", "source", source)
 	}
 	byTier := func(source string) prometheus.Counter {
 		return labelled("prompt_tokens_cached_by_source_total", "Number of cached prompt tokens by the tier that had them.", "source", source)
 	}
+
 	counts := countBuckets(options.ContextTokens)
 	m := &engineMetrics{
 		promptTokens:    counter("prompt_tokens_total", "Number of prefill tokens processed."),
@@ -159,6 +163,7 @@ func newEngineMetrics(registerer prometheus.Registerer, options *Options) *engin
 		blockTokens:      float64(options.BlockSize),
 		hasExternalCache: options.Tiered,
 	}
+
 	if options.Speculates { // vLLM has these only then
 		m.drafts = counter("spec_decode_num_drafts_total", "Number of spec decoding drafts.")
 		m.draftTokens = counter("spec_decode_num_draft_tokens_total", "Number of draft tokens.")
@@ -209,13 +214,16 @@ func (m *metricsExporter) Collect(ch chan<- prometheus.Metric) {
 			labels = append([]string{e.label}, labels...)
 			gauges = append(gauges, prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, value, labels...))
 		}
+
 		add(m.running, float64(load.Running))
 		add(m.waiting, float64(load.Waiting))
 		add(m.kvUsage, float64(load.BlocksUsed)/float64(max(1, load.BlocksTotal)))
+
 		// Simulated requests wait only for capacity.
 		add(m.waitingByReason, float64(load.Waiting), "capacity")
 		add(m.waitingByReason, 0, "deferred")
 	})
+
 	for _, gauge := range gauges {
 		ch <- gauge
 	}

@@ -16,13 +16,17 @@ func (m *metricsExporter) Tokens(row *metrics.Row, tokenMs []float64, lastTokenM
 	if engine == nil { // the request has lost its instance
 		return
 	}
+
 	engine.outputTokens.Add(float64(len(tokenMs)))
+
+	// The first token ends the prefill, whose tokens count on the prefill instance if there is one.
 	if math.IsNaN(lastTokenMs) {
 		prefiller := cmp.Or(m.prefillMetrics(row), engine)
 		prefiller.countPrompt(row)
 		engine.ttft.Observe((tokenMs[0] - row.ArrivalMs) / 1000)
 		prefiller.tokensByPassEnd[tokenMs[0]] += int(row.InputTokens - row.CachedTokens)
 	}
+
 	for _, ms := range tokenMs {
 		engine.tokensByPassEnd[ms]++
 		if !math.IsNaN(lastTokenMs) {
@@ -32,7 +36,7 @@ func (m *metricsExporter) Tokens(row *metrics.Row, tokenMs []float64, lastTokenM
 	}
 }
 
-// prefillMetrics returns the prefill instance of a disaggregated request, nil for others.
+// prefillMetrics returns the metrics of the prefill instance of a disaggregated request, nil for others.
 func (m *metricsExporter) prefillMetrics(r *metrics.Row) *engineMetrics {
 	if r.Handoff == nil || r.Handoff.PrefillInstance < 0 {
 		return nil
@@ -46,6 +50,7 @@ func (e *engineMetrics) countPrompt(r *metrics.Row) {
 	input, cached := float64(r.InputTokens), float64(r.CachedTokens)
 	host, peer := e.blockTokens*float64(r.Tiers.L1+r.Tiers.Storage), e.blockTokens*float64(r.Tiers.Remote)
 	local := cached - host - peer
+
 	e.promptTokens.Add(input)
 	e.cacheQueries.Add(input)
 	e.cacheHits.Add(local)
@@ -53,6 +58,7 @@ func (e *engineMetrics) countPrompt(r *metrics.Row) {
 		e.externalQueries.Add(input - local)
 		e.externalHits.Add(host + peer)
 	}
+
 	e.cachedTokens.Add(cached)
 	e.computedTokens.Add(input - cached)
 	e.localTokens.Add(local)
@@ -68,16 +74,19 @@ func (m *metricsExporter) Ended(row *metrics.Row, finishReason string) {
 	if !ok || row.Status != metrics.Completed {
 		return
 	}
+
 	engine.successByReason[finishReason].Inc()
 	if b := row.Bursts; b != nil && engine.drafts != nil {
 		engine.drafts.Add(float64(b.Verifications))
 		engine.draftTokens.Add(float64(b.Drafted))
 		engine.acceptedTokens.Add(float64(b.Accepted))
 	}
+
 	engine.promptLength.Observe(float64(row.InputTokens))
 	engine.outputLength.Observe(float64(row.OutputTokens))
 	engine.uncachedLength.Observe(float64(row.InputTokens - row.CachedTokens))
 	engine.timesPreempted.Observe(float64(row.Preemptions))
+
 	if row.OutputTokens > 1 {
 		engine.tpot.Observe(row.TPOTMs() / 1000)
 	}

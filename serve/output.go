@@ -7,7 +7,7 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// syntheticOutput draws n tokens from words, deterministically for a prompt and seed.
+// syntheticOutput samples n tokens from vocab, deterministically for a prompt and seed.
 func syntheticOutput(prompt []uint32, n int, vocab []uint32, seed uint64) []uint32 {
 	r := rand.New(rand.NewPCG(seed, xxh3.HashSeed(bytesOf(prompt), seed)))
 	ids := make([]uint32, n)

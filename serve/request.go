@@ -13,7 +13,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
-// requestParser parses a request into one call per choice and returns the dialect of the response. It
+// requestParser parses a request into one call per choice and returns the format of the response. It
 // stores the fields that the choices share in c.
 type requestParser func(c *call, r *http.Request, body []byte) ([]*call, responseFormat, *apiError)
 
@@ -31,6 +31,7 @@ func (s *Server) generationHandler(errFormat errorFormat, parse requestParser) h
 			rejectRequest(w, apiErr, errFormat, bool(c.Stream))
 			return
 		}
+
 		s.serveCalls(w, r, calls, format)
 	}
 }
@@ -59,6 +60,7 @@ func readBody(w http.ResponseWriter, r *http.Request) ([]byte, *apiError) {
 	if kind, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type")); kind != "application/json" {
 		return nil, schemaError("", "Unsupported Media Type: Only 'application/json' is allowed")
 	}
+
 	text, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxBodyBytes))
 	var tooLarge *http.MaxBytesError
 	switch {
@@ -96,7 +98,6 @@ func parseBody(body []byte, into any) *apiError {
 	}
 }
 
-// sendJSON sends a value as JSON.
 func sendJSON(w http.ResponseWriter, v any) {
 	w.Header().Set("Content-Type", "application/json")
 	e := json.NewEncoder(w)

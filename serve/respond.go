@@ -35,35 +35,40 @@ type responseFormat interface {
 // outputPiece is a run of output tokens.
 type outputPiece struct {
 	ids          []uint32
-	tokensSoFar  int // output tokens so far, including this piece
+	tokensSoFar  int // including this piece
 	text         string
 	isFirst      bool
-	finishReason *string // finish reason; set on the last piece
+	finishReason *string // set on the last piece
 }
 
 // serveCalls submits the calls of a request and writes the response.
 func (s *Server) serveCalls(w http.ResponseWriter, r *http.Request, calls []*call, format responseFormat) {
 	offers := make([]Offer, len(calls))
 	for i, c := range calls {
+		// KV events need the tokens of the call's blocks, which stay registered until the response ends.
 		if e := s.options.Events; e != nil {
 			defer e.blocks.registerCall(c)()
 		}
 		offers[i] = Offer{c.toOffer(), c.finishReason}
 	}
+
 	tickets, err := s.backend.Submit(offers...)
 	if err != nil {
 		outOfService().write(w, format)
 		return
 	}
+
 	if bool(calls[0].Stream) {
 		s.streamResponse(w, r, calls, format, tickets)
 		return
 	}
+
 	states, err := tickets.End(r.Context())
 	if err != nil { // the client disconnected
 		s.backend.Cancel(tickets)
 		return
 	}
+
 	pieces := make([]outputPiece, len(calls))
 	for i, c := range calls {
 		if apiErr := callError(&states[i]); apiErr != nil {
@@ -85,8 +90,10 @@ func (s *Server) streamResponse(w http.ResponseWriter, r *http.Request, calls []
 		stream.detokenizers = append(stream.detokenizers, s.newDetokenizer(c))
 	}
 	stream.sentStates = make([]State, len(calls))
+
 	stream.flush() // send the headers before the first token
 	stream.send(format.openStream(calls[0]))
+
 	for stream.numCompleted < len(calls) {
 		if err := tickets.Wait(r.Context()); err != nil {
 			s.backend.Cancel(tickets)
@@ -100,6 +107,7 @@ func (s *Server) streamResponse(w http.ResponseWriter, r *http.Request, calls []
 			}
 		}
 	}
+
 	if o := calls[0].StreamOptions; o != nil && bool(o.IncludeUsage) {
 		stream.send(format.finalUsage(calls, stream.sentStates))
 	}
@@ -112,9 +120,9 @@ type responseStream struct {
 	responseFormat
 	calls        []*call
 	detokenizers []*detokenizer
-	sentStates   []State // as last sent to the client
+	sentStates   []State
 	hasBegun     bool
-	numCompleted int // choices that are complete
+	numCompleted int // choices that have sent their last token
 }
 
 // sendNewTokens sends the new tokens of choice i. It returns an error if the call has failed.
@@ -123,16 +131,20 @@ func (s *responseStream) sendNewTokens(i int, current State) *apiError {
 	if sent.Status != metrics.Open {
 		return nil
 	}
+
+	// Hold new tokens back until they fill a chunk or the call completes.
 	apiErr := callError(&current)
 	if current.Status != metrics.Completed && current.Tokens < sent.Tokens+c.minChunkTokens(sent.Tokens) {
 		return apiErr
 	}
+
 	if !s.hasBegun {
 		s.hasBegun = true
 		for _, c := range s.calls {
 			s.send(s.beginChoice(c))
 		}
 	}
+
 	p := outputPiece{ids: c.output[sent.Tokens:current.Tokens], tokensSoFar: current.Tokens, isFirst: sent.Tokens == 0}
 	p.text = s.detokenizers[i].decodeNext(p.ids)
 	s.sentStates[i] = current
@@ -141,6 +153,7 @@ func (s *responseStream) sendNewTokens(i int, current State) *apiError {
 		p.finishReason = &c.finishReason
 		s.numCompleted++
 	}
+
 	s.send(s.chunk(c, &p))
 	return apiErr
 }

@@ -46,7 +46,7 @@ type echoedFields struct {
 	User         json.RawMessage `json:"user"`
 }
 
-// parseEchoed extracts them from a validated request. room is the maximum output length.
+// parseEchoed extracts the echoed fields from a validated request.
 func parseEchoed(body []byte, maxOutputTokens int) echoedFields {
 	fields := echoedFields{Parallel: true, MaxTokens: maxOutputTokens, Temperature: 1, TopP: 1, Tier: "auto", Truncation: "disabled"}
 	json.Unmarshal(body, &fields) // nulls and quoted numbers keep their defaults

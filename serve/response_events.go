@@ -35,7 +35,7 @@ type responsesFormat struct {
 	model string
 	echoedFields
 	tokenizer    Tokenizer
-	nextSequence int // next sequence number
+	nextSequence int
 	text         strings.Builder
 	logprobs     []chatLogprob
 }
@@ -72,6 +72,8 @@ func (f *responsesFormat) chunk(c *call, p *outputPiece) any {
 	case begun:
 		return f.numberEvents(delta)
 	}
+
+	// The first text also announces the output item and its content part.
 	item := responseEvent{Type: "response.output_item.added", Output: new(0), Item: itemOf(c, "in_progress")}
 	part := partEvent(c, "added", &responseText{"output_text", "", []struct{}{}, []chatLogprob{}})
 	return f.numberEvents(item, part, delta)
@@ -83,6 +85,7 @@ func (f *responsesFormat) finalUsage(calls []*call, states []State) any {
 	if f.text.Len() == 0 {
 		return f.numberEvents(end)
 	}
+
 	text := textEvent(c, "done")
 	text.Text, text.Logprobs = new(f.text.String()), []chatLogprob{}
 	item := responseEvent{Type: "response.output_item.done", Output: new(0), Item: &end.Response.Output[0]}
@@ -136,6 +139,7 @@ func (f *responsesFormat) finalResponse(calls []*call, states []State) *response
 	if c.finishReason == "length" {
 		r.Status, r.Incomplete = "incomplete", &incompleteDetails{"max_output_tokens"}
 	}
+
 	if text != "" {
 		r.Output = append(r.Output, *itemOf(c, "completed", responseText{"output_text", text, []struct{}{}, f.logprobs}))
 	}

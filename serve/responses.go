@@ -53,6 +53,7 @@ func (s *Server) parseResponses(c *call, r *http.Request, body []byte) ([]*call,
 	c.images = images
 	c.requestEnvelope = req.requestEnvelope
 	c.StreamOptions = nil // this API's options differ
+
 	params := req.samplingParams()
 	if apiErr == nil {
 		apiErr = s.initCall(c, r, "resp_", params)
@@ -63,20 +64,25 @@ func (s *Server) parseResponses(c *call, r *http.Request, body []byte) ([]*call,
 	if apiErr != nil {
 		return nil, nil, apiErr
 	}
+
 	conv, apiErr := toConversation(req.Chat())
 	if apiErr != nil {
 		return nil, nil, apiErr
 	}
+
+	// This API always streams its usage. The option is set only now, because initCall rejects it without streaming.
 	c.StreamOptions = &streamOptions{IncludeUsage: true}
 	trunc := &truncationParams{}
 	if req.Truncation == "auto" {
 		trunc.Truncate = new(lenientInt(-1))
 	}
+
 	s.dropLargeLimit(params)
 	calls, apiErr := s.chatCalls(c, conv, trunc, params)
 	if apiErr != nil {
 		return nil, nil, apiErr
 	}
+
 	contextLeft := s.options.ContextTokens - len(calls[0].prompt)
 	return calls, &responsesFormat{model: s.options.Model, tokenizer: s.options.Tokenizer, echoedFields: parseEchoed(body, contextLeft)}, nil
 }

@@ -84,9 +84,8 @@ func (s *cacheSalt) UnmarshalJSON(raw []byte) error {
 	return nil
 }
 
-// validateSampling validates the sampling parameters.
 func (s *Server) validateSampling(params *samplingParams) *apiError {
-	aboveZero := math.SmallestNonzeroFloat64 // 0 is excluded
+	aboveZero := math.SmallestNonzeroFloat64
 	for _, r := range []struct {
 		field      string
 		value      *lenientFloat
@@ -105,6 +104,7 @@ func (s *Server) validateSampling(params *samplingParams) *apiError {
 			return badRequest(r.field, "%s must be %s, got %v.", r.field, r.wantedText, *r.value)
 		}
 	}
+
 	switch badIndex := slices.IndexFunc(params.StopTokenIDs, s.outOfVocabulary); {
 	case badIndex >= 0:
 		return badRequest("stop_token_ids", "stop_token_ids has the id %d, which is outside the vocabulary of %d.",

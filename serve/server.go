@@ -45,8 +45,8 @@ type Options struct {
 type Server struct {
 	backend      *Backend
 	options      Options
-	outputVocab  []uint32                  // vocabulary of synthetic output
-	distribution func() *tokenDistribution // probabilities of the words
+	outputVocab  []uint32                  // the token ids of synthetic output
+	distribution func() *tokenDistribution // their probabilities
 	// needsSystemFirst reports whether the chat template requires system messages to come first.
 	needsSystemFirst func() bool
 	mux              *http.ServeMux
@@ -59,6 +59,7 @@ func NewServer(b *Backend, o Options) *Server {
 	if o.Events != nil {
 		o.Events.blocks.setHashers(b.stepper.Instances())
 	}
+
 	if o.Tokenizer == nil {
 		o.Tokenizer = Bytes{}
 	}
@@ -68,11 +69,13 @@ func NewServer(b *Backend, o Options) *Server {
 	if o.Now == nil {
 		o.Now = time.Now
 	}
+
 	s := &Server{backend: b, options: o, outputVocab: o.Tokenizer.Words(), mux: http.NewServeMux()}
 	s.distribution = sync.OnceValue(func() *tokenDistribution { return newDistribution(s.outputVocab) })
 	s.needsSystemFirst = probeSystemFirst(o.Tokenizer)
 	exporter := newMetricsExporter(b, &o)
 	b.listener = exporter
+
 	s.mux.HandleFunc("POST /v1/completions", s.generationHandler(openAIFormat{}, s.parseCompletions))
 	s.mux.HandleFunc("POST /v1/chat/completions", s.generationHandler(openAIFormat{}, s.parseChat))
 	s.mux.HandleFunc("POST /inference/v1/generate", s.generationHandler(openAIFormat{}, s.parseGenerate))

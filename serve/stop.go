@@ -39,6 +39,7 @@ func (s *Server) applyStops(c *call, params *samplingParams) {
 	if len(params.Stop)+len(params.StopTokenIDs) == 0 {
 		return
 	}
+
 	detok, text := s.newDetokenizer(c), []byte(nil)
 	for i, id := range c.output {
 		bytesBefore := len(text)
@@ -46,6 +47,7 @@ func (s *Server) applyStops(c *call, params *samplingParams) {
 		if i < int(params.MinTokens) {
 			continue
 		}
+
 		match, found := params.findStop(text, bytesBefore, id)
 		if found {
 			c.output = c.output[:i+1]
@@ -66,12 +68,15 @@ func (p *samplingParams) findStop(text []byte, bytesBefore int, id uint32) (matc
 		}
 		return match, true
 	}
+
 	for _, stop := range p.Stop {
+		// A new match ends in the latest token, but may begin in earlier ones.
 		start := max(0, bytesBefore-len(stop)+1)
 		offset := bytes.Index(text[start:], []byte(stop))
 		if offset < 0 {
 			continue
 		}
+
 		match = stopMatch{stop, start + offset}
 		if p.IncludeStop {
 			match.textBytes += len(stop)

@@ -13,10 +13,10 @@ import (
 type Ticket struct {
 	row                 int32
 	finishReason        string
-	lastTokenMs         float64       // time of the last token, or NaN; owned by Run
+	lastTokenMs         float64       // NaN before the first token; owned by Run
 	wake                chan struct{} // signals a change; shared by a client's tickets
 	latestRow           *metrics.Row  // nil until the first update; owned by Run
-	reportedPreemptions int32         // already reported to the listener
+	reportedPreemptions int32         // the number that the listener knows of
 
 	mu    sync.Mutex
 	state State
@@ -74,6 +74,7 @@ func (list Tickets) End(ctx context.Context) ([]State, error) {
 				return states, nil
 			}
 		}
+
 		if !anyOpen {
 			return states, nil
 		}
@@ -106,6 +107,8 @@ func (t *Ticket) changeState(f func(s *State)) {
 	t.mu.Lock()
 	f(&t.state)
 	t.mu.Unlock()
+
+	// Wake the client, unless a signal is pending already.
 	select {
 	case t.wake <- struct{}{}:
 	default:

@@ -66,6 +66,7 @@ func (b Bytes) Chat(messages, tools, _ json.RawMessage, generate bool) ([]uint32
 	if err := json.Unmarshal(messages, &parsed); err != nil {
 		return nil, err
 	}
+
 	text := ""
 	if tools != nil {
 		text = "<|tools|>\n" + string(tools) + "\n"
@@ -77,6 +78,7 @@ func (b Bytes) Chat(messages, tools, _ json.RawMessage, generate bool) ([]uint32
 		}
 		text += "\n"
 	}
+
 	if generate {
 		text += "<|assistant|>\n"
 	}
@@ -103,12 +105,12 @@ func decodeTokens(t Tokenizer, ids []uint32) string {
 	return d.decodeNext(ids) + d.flush()
 }
 
-// detokenizer is an incremental detokenizer. It buffers incomplete UTF-8 sequences.
+// detokenizer decodes tokens incrementally. It buffers incomplete UTF-8 sequences.
 type detokenizer struct {
 	tokenizer    Tokenizer
 	keepSpecial  bool // include special tokens
 	pendingBytes []byte
-	bytesLeft    int // remaining bytes to emit; negative: unlimited
+	bytesLeft    int // limits the remaining text; negative: unlimited
 }
 
 func (d *detokenizer) decodeNext(ids []uint32) string {
@@ -117,6 +119,8 @@ func (d *detokenizer) decodeNext(ids []uint32) string {
 			d.pendingBytes = d.tokenizer.AppendPiece(d.pendingBytes, id)
 		}
 	}
+
+	// Hold back the last character if some of its bytes are still to come.
 	completeBytes := len(d.pendingBytes)
 	for back := 1; back < utf8.UTFMax && back <= len(d.pendingBytes); back++ {
 		if tail := d.pendingBytes[len(d.pendingBytes)-back:]; utf8.RuneStart(tail[0]) {
@@ -126,6 +130,7 @@ func (d *detokenizer) decodeNext(ids []uint32) string {
 			break
 		}
 	}
+
 	text := validUTF8(d.pendingBytes[:completeBytes])
 	d.pendingBytes = append(d.pendingBytes[:0], d.pendingBytes[completeBytes:]...)
 	return d.applyLimit(text)

@@ -17,10 +17,13 @@ func (s *Server) truncatePrompt(prompt []uint32, trunc *truncationParams) ([]uin
 	case int(*trunc.Truncate) < -1 || int(*trunc.Truncate) > maxModelLen:
 		return nil, badRequest("truncate_prompt_tokens", "truncate_prompt_tokens must be from -1 to %d, but is %d.", maxModelLen, *trunc.Truncate)
 	}
+
+	// -1 keeps as much of the prompt as leaves room for one output token.
 	n := int(*trunc.Truncate)
 	if n < 0 {
 		n = maxModelLen - 1
 	}
+
 	switch {
 	case n >= len(prompt):
 		return prompt, nil

@@ -70,6 +70,7 @@ func (l *tokenIDs) UnmarshalJSON(raw []byte) error {
 	case !isList:
 		return typeError(raw, *l)
 	}
+
 	list := make(tokenIDs, 0, len(raw)/4)
 	for part := range bytes.SplitSeq(bytes.TrimSuffix(inner, []byte("]")), []byte(",")) {
 		text := bytes.TrimSpace(part)

@@ -12,7 +12,7 @@ import (
 type Error struct {
 	Field string // key path within the section, such as "vllm.watermark"
 	Value any    // the actual value
-	Want  string // describes the valid values; "" if Cause does, as for a fault inside a file
+	Want  string // describes the valid values; "" if Cause does, as for an error inside a file
 	Cause error  // the underlying error, or nil
 
 	// Wording is the message of an error of another kind than an invalid value, or of one with a remedy. It may be nil.
@@ -73,6 +73,7 @@ func All(err error) []*Error {
 		}
 		return out
 	}
+
 	if errors.As(err, &settingErr) {
 		clone := *settingErr
 		return []*Error{&clone}

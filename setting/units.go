@@ -12,7 +12,7 @@ type Unit struct {
 	Want string
 	// Pattern matches a value with a unit. Its groups are the number, the prefix and the base unit.
 	Pattern      *regexp.Regexp
-	bytesPerUnit float64 // in one of the key's own unit
+	bytesPerUnit float64 // of the key's own unit
 }
 
 // amountPattern matches a number and an SI or IEC prefix. Case matters, since b is a bit and B a byte.
@@ -46,6 +46,7 @@ func (u *Unit) Parse(text string) (v float64, ok bool) {
 	if m == nil {
 		return 0, false
 	}
+
 	v, err := strconv.ParseFloat(m[1], 64)
 	if m[3] == "b" || strings.HasPrefix(m[3], "bit") {
 		v /= 8

@@ -37,6 +37,7 @@ func (l *Loop) runAhead(ctx context.Context) (workload.Reason, error) {
 	if ctx.Err() != nil {
 		return workload.Interrupted, nil
 	}
+
 	// All calls up to the time cap are placed. Run the instances until they are idle or reach the cap.
 	l.nowMs = max(l.nowMs, l.aheadPlacer.Arrive(l.CapMs)) // submits the requests that are still in a front end
 	for l.anyInstanceBusy() && runner.nowMs < l.CapMs {
@@ -53,12 +54,15 @@ func (l *Loop) runAhead(ctx context.Context) (workload.Reason, error) {
 			return "", err
 		}
 	}
+
+	// Work that is left at this point means that the time cap has ended the run.
 	if l.workRemains() {
 		if err := runner.flushSamples(math.Nextafter(l.CapMs, 0)); err != nil {
 			return "", err
 		}
 		return workload.TimeCap, l.takeSamples(l.CapMs)
 	}
+
 	if err := runner.flushSamples(l.nowMs); err != nil {
 		return "", err
 	}
@@ -84,6 +88,7 @@ func (a *aheadRunner) placeAll(ctx context.Context) error {
 		fleetMs := l.nextFleetMs()
 		numPlaced, err := l.placeAhead(min(math.Nextafter(fleetMs, -1), l.CapMs))               // strictly before fleetMs
 		fleetIsNext := numPlaced < l.batchSize && fleetMs <= l.CapMs && !math.IsInf(fleetMs, 1) // all calls before fleetMs are placed
+
 		switch {
 		case err != nil:
 		case fleetIsNext:
@@ -110,6 +115,7 @@ func (l *Loop) placeAhead(untilMs float64) (int, error) {
 		if t > untilMs {
 			break
 		}
+
 		l.nowMs = t
 		l.aheadPlacer.Arrive(t) // requests that leave a front end by t must reach their instances first
 		l.releasedCalls = l.Driver.Release(t, l.releasedCalls[:0])
@@ -166,6 +172,7 @@ func (a *aheadRunner) runWindow(untilMs float64) error {
 	if err != nil {
 		return err
 	}
+
 	prevPasses := a.numPasses
 	isFullWindow := untilMs >= a.nowMs+a.windowMs
 	a.nowMs = untilMs
@@ -175,12 +182,15 @@ func (a *aheadRunner) runWindow(untilMs float64) error {
 		a.numPasses += in.Use().Passes
 		in.Ended(func(cluster.Ended) {}) // nothing waits for these ends
 	}
-	switch newPasses := a.numPasses - prevPasses; { // steer the next window toward passesAhead passes
+
+	// Steer the next window toward passesAhead passes.
+	switch newPasses := a.numPasses - prevPasses; {
 	case newPasses > 2*passesAhead:
 		a.windowMs /= 2
 	case newPasses < passesAhead/2 && isFullWindow:
 		a.windowMs = min(2*a.windowMs, a.maxWindowMs)
 	}
+
 	// The run may end at its last event, l.nowMs, and the instant untilMs is not over, so later samples must wait.
 	if err := a.flushSamples(min(l.nowMs, math.Nextafter(untilMs, 0))); err != nil {
 		return err
@@ -220,8 +230,8 @@ func (a *aheadRunner) flushSamples(untilMs float64) error {
 	return nil
 }
 
-// forEachInstance calls f for all instances in parallel. It returns the error of the first instance that has one, so the result
-// does not depend on the order in which the goroutines run.
+// forEachInstance calls f for all instances in parallel. It returns the error of the first instance that has one, so
+// the result does not depend on the order in which the goroutines run.
 func (l *Loop) forEachInstance(f func(i int, in *cluster.Instance) error) error {
 	instances := l.Service.Instances()
 	errs := make([]error, len(instances))
@@ -231,14 +241,17 @@ func (l *Loop) forEachInstance(f func(i int, in *cluster.Instance) error) error 
 			errs[i] = f(i, instances[i])
 		}
 	}
+
 	var wg sync.WaitGroup
-	if time.Now().After(l.serialUntil) { // a run that is still short keeps to one goroutine
+	// The calling goroutine is one of the workers, and the only one while the run is still short.
+	if time.Now().After(l.serialUntil) {
 		for range min(l.Workers, len(instances)) - 1 {
 			wg.Go(work)
 		}
 	}
 	work()
 	wg.Wait()
+
 	for _, err := range errs {
 		if err != nil {
 			return err
@@ -260,8 +273,8 @@ func (l *Loop) anyInstanceBusy() bool {
 // sampleBuffer buffers the samples of instances that advance independently.
 type sampleBuffer struct {
 	intervalMs float64
-	byInstance [][]metrics.Sample // buffered samples, by instance
-	numTaken   []int              // samples ever taken, by instance
+	byInstance [][]metrics.Sample
+	numTaken   []int // samples ever taken, by instance
 }
 
 func newSampleBuffer(numInstances int, intervalMs float64) *sampleBuffer {

@@ -31,10 +31,12 @@ func (l *Loop) nextWithFleet(t, untilMs float64) (next float64, again bool, err 
 	if f == nil || t <= l.nowMs {
 		return t, false, nil
 	}
+
 	prevVersion := f.Version()
 	if err := f.Reap(l.nowMs); err != nil || f.Version() != prevVersion { // the version grows with every change to an instance
 		return t, true, err
 	}
+
 	next = max(l.nowMs, min(t, f.NextMs()))
 	// Fleet events alone do not keep a run alive. A Stepper, which has no driver, may always get more requests.
 	workloadOver := math.IsInf(t, 1) && l.Driver != nil
@@ -48,11 +50,13 @@ func (l *Loop) nextWithFleet(t, untilMs float64) (next float64, again bool, err 
 	}
 }
 
-// runScalingTick takes the samples up to t and runs the scaling policies. A tick that changes nothing does not move the clock.
+// runScalingTick takes the samples up to t and runs the scaling policies. A tick that changes nothing does not move the
+// clock.
 func (l *Loop) runScalingTick(t float64) error {
 	if err := l.takeSamples(t); err != nil {
 		return err
 	}
+
 	prevVersion := l.fleet.Version()
 	err := l.fleet.Tick(t)
 	if err != nil || l.fleet.Version() != prevVersion {
@@ -100,6 +104,7 @@ func (a *aheadRunner) runFleetAt(t float64) (bool, error) {
 	if err := a.flushSamples(math.Nextafter(t, -1)); err != nil {
 		return false, err
 	}
+
 	defer func() { a.samples.restart(len(l.Service.Instances()), l.nextSample) }() // the instances may change
 	if fleetActs {
 		l.nowMs = t
@@ -107,6 +112,7 @@ func (a *aheadRunner) runFleetAt(t float64) (bool, error) {
 	if err := l.runFleetRounds(t); err != nil || l.fleet.TickMs() > t {
 		return true, err
 	}
+
 	// A scaling tick is due. It must see the end of the instant, and its orders may be due at once, so rounds run
 	// again.
 	if alive, err := l.hasWorkAt(t, (*cluster.Instance).Finish); err != nil || !alive {
@@ -118,14 +124,15 @@ func (a *aheadRunner) runFleetAt(t float64) (bool, error) {
 	return true, l.runFleetRounds(t)
 }
 
-// advanceIfNeeded advances all instances to t if a sample or a scaling tick reads them by then, or if they lag by more than a
-// window. Otherwise they go on lagging, and the fleet advances only the instances that it changes.
+// advanceIfNeeded advances all instances to t if a sample or a scaling tick reads them by then, or if they lag by more
+// than a window. Otherwise they go on lagging, and the fleet advances only the instances that it changes.
 func (a *aheadRunner) advanceIfNeeded(t float64) error {
 	l := a.loop
 	nobodyReads := !l.sampleDue(math.Nextafter(t, -1)) && l.fleet.TickMs() > t
 	if nobodyReads && t-a.nowMs <= a.windowMs {
 		return nil
 	}
+
 	for a.nowMs < t && l.anyInstanceBusy() {
 		if err := a.runWindow(min(a.nowMs+a.windowMs, t)); err != nil {
 			return err
@@ -135,7 +142,8 @@ func (a *aheadRunner) advanceIfNeeded(t float64) error {
 	return nil
 }
 
-// runFleetRounds runs the fleet's timers and places the calls of the instant t, until the fleet has nothing more to do at t.
+// runFleetRounds runs the fleet's timers and places the calls of the instant t, until the fleet has nothing more to do
+// at t.
 func (l *Loop) runFleetRounds(t float64) error {
 	for {
 		if err := l.fleet.Act(t); err != nil {
@@ -153,12 +161,13 @@ func (l *Loop) runFleetRounds(t float64) error {
 	}
 }
 
-// hasWorkAt reports whether the run has work left at t. If no call is still to arrive, it uses bring to advance the
+// hasWorkAt reports whether the run has work left at t. If no call is still to arrive, it calls advance to bring the
 // instances to t, until it finds one that is not idle.
 func (l *Loop) hasWorkAt(t float64, advance func(*cluster.Instance, float64) error) (bool, error) {
 	if !math.IsInf(l.Driver.Next(), 1) {
 		return true, nil
 	}
+
 	for _, in := range l.Service.Instances() {
 		err := advance(in, t)
 		l.nowMs = max(l.nowMs, in.NowMs())

@@ -7,12 +7,13 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// progressTracker tracks calls whose partial output another node of their task waits for, such as a tool that starts while the
-// model still writes. From the first such call on, the loop stops after every pass, to count the tokens on time.
+// progressTracker tracks calls whose partial output another node of their task waits for, such as a tool that starts
+// while the model still writes. From the first such call on, the loop stops after every pass, to count the tokens on
+// time.
 type progressTracker struct {
 	calls            []trackedCall
 	openRuns         map[int32]cluster.Run // by row: tokens that are not in the row yet; nil until the first such call
-	visitedInstances []*cluster.Instance   // the instances whose tokens this update has put into runs
+	visitedInstances []*cluster.Instance   // the instances whose tokens this update has put into openRuns
 	tokenMs          []float64             // scratch: the times of a call's new tokens
 }
 
@@ -43,6 +44,7 @@ func (l *Loop) trackProgress(row int32) {
 	if l.Driver.WantsProgress(row) == 0 {
 		return
 	}
+
 	p := &l.progress
 	if p.openRuns == nil {
 		p.openRuns = map[int32]cluster.Run{}
@@ -56,11 +58,12 @@ func (p *progressTracker) forget(row int32) {
 	p.calls = slices.DeleteFunc(p.calls, func(c trackedCall) bool { return c.row == row })
 }
 
-// reportProgress tells the driver how many tokens the followed calls have at nowMs.
+// reportProgress tells the driver how many tokens the tracked calls have at nowMs.
 func (l *Loop) reportProgress(nowMs float64) {
 	p := &l.progress
 	clear(p.openRuns)
 	p.visitedInstances = p.visitedInstances[:0]
+
 	for i := range p.calls {
 		call := &p.calls[i]
 		row := l.Ledger.Row(call.row)
@@ -71,13 +74,17 @@ func (l *Loop) reportProgress(nowMs float64) {
 			}
 			call.instance, call.numPasses = l.Service.Instances()[index], 0
 		}
+
 		if call.instance.Complete() == call.numPasses || row.Status != metrics.Open { // no pass has completed since the last update
 			continue
 		}
+
+		// OpenRuns covers all requests of an instance, so each instance is asked only once.
 		if !slices.Contains(p.visitedInstances, call.instance) {
 			call.instance.OpenRuns(p.openRuns)
 			p.visitedInstances = append(p.visitedInstances, call.instance)
 		}
+
 		p.tokenMs = call.instance.TokenMs(p.tokenMs[:0], call.row, p.openRuns[call.row], call.numTokens)
 		call.numPasses = call.instance.Complete()
 		call.numTokens += len(p.tokenMs)

@@ -56,14 +56,14 @@ type Stepper struct {
 // openOffer is an offer that has not ended.
 type openOffer struct {
 	row            int32
-	reportedTokens int // tokens reported so far
-	instanceIndex  int // index of its instance; -1: none yet
+	reportedTokens int
+	instanceIndex  int // -1: none yet
 }
 
 // passCursor tracks which passes of an instance have been reported.
 type passCursor struct {
-	numPasses    int  // completed at the last report
-	hasNewPasses bool // more have completed since
+	numPasses    int // completed at the last report
+	hasNewPasses bool
 }
 
 // NewStepper returns a stepper at time 0 over idle instances. The ledger must keep token times.
@@ -73,6 +73,7 @@ func NewStepper(s cluster.Service, l *metrics.Ledger, observer Observer, sampleM
 	if !l.KeepTokens {
 		panic("simulate: a stepper tells token times, its ledger has to keep them")
 	}
+
 	s.Relax(false)
 	loop := Loop{Service: s, Ledger: l, Observer: observer, SampleMs: sampleMs, CapMs: math.Inf(1), fleet: cluster.FleetOf(s)}
 	loop.stopAfterEachPass()
@@ -99,6 +100,7 @@ func (s *Stepper) Advance(toMs float64) error {
 		if t >= toMs {
 			break
 		}
+
 		rounds++
 		if t > l.nowMs {
 			rounds = 0
@@ -110,6 +112,7 @@ func (s *Stepper) Advance(toMs float64) error {
 			return err
 		}
 	}
+
 	if err := s.settle(toMs, 0); err != nil {
 		return err
 	}
@@ -142,12 +145,14 @@ func (s *Stepper) settle(t float64, rounds int) error {
 	if rounds > maxRounds {
 		return fmt.Errorf("at %v ms: %w", t, noProgressError(rounds))
 	}
+
 	if t > l.nowMs {
 		if err := l.takeSamples(math.Nextafter(t, math.Inf(-1))); err != nil {
 			return err
 		}
 		l.nowMs = t
 	}
+
 	if err := l.Service.Settle(t, s.reportEnd); err != nil {
 		return s.withTime(err)
 	}
@@ -169,6 +174,7 @@ func (s *Stepper) Submit(o *Offer) (row int32, err error) {
 	inputTokens := int32(o.Prompt.Len())
 	row = l.Ledger.Open(o.Label, l.nowMs, inputTokens, o.MaxTokens)
 	s.openOffers = append(s.openOffers, openOffer{row: row, instanceIndex: -1})
+
 	l.routingRequest = routing.Request{
 		Row: row, ID: o.Label.Request, InputTokens: inputTokens, Prompt: o.Prompt, Rank: -1,
 		Priority: o.Priority, StrictPriority: o.StrictPriority, Class: o.Class,
@@ -190,6 +196,7 @@ func (s *Stepper) Cancel(row int32) error {
 	if !ok {
 		return nil
 	}
+
 	s.openOffers = slices.Delete(s.openOffers, i, i+1)
 	if !s.loop.Ledger.IsOpen(row) { // it has failed in this instant
 		return nil
@@ -224,6 +231,7 @@ func (s *Stepper) reportEnd(e cluster.Ended) {
 	if !ok { // cancelled
 		return
 	}
+
 	numReported := s.openOffers[i].reportedTokens
 	s.openOffers = slices.Delete(s.openOffers, i, i+1)
 	row := s.loop.Ledger.Row(e.Row)
@@ -235,6 +243,8 @@ func (s *Stepper) reportNews() error {
 	s.syncFleet()
 	clear(s.openRuns)
 	instances := s.Instances()
+
+	// Collect the unfinished token runs of the instances that have completed a pass since the last report.
 	for i, in := range instances {
 		cursor := &s.passCursors[i]
 		cursor.hasNewPasses = in.Complete() > cursor.numPasses
@@ -243,6 +253,7 @@ func (s *Stepper) reportNews() error {
 			in.OpenRuns(s.openRuns)
 		}
 	}
+
 	for i := range s.openOffers {
 		o := &s.openOffers[i]
 		if o.instanceIndex < 0 {
@@ -251,12 +262,14 @@ func (s *Stepper) reportNews() error {
 		if o.instanceIndex < 0 || !s.passCursors[o.instanceIndex].hasNewPasses {
 			continue
 		}
+
 		s.tokenMs = instances[o.instanceIndex].TokenMs(s.tokenMs[:0], o.row, s.openRuns[o.row], o.reportedTokens)
 		if len(s.tokenMs) > 0 {
 			o.reportedTokens += len(s.tokenMs)
 			s.onNews(News{Row: o.row, TokenMs: s.tokenMs, State: s.loop.Ledger.Row(o.row)})
 		}
 	}
+
 	return s.loop.flush(false)
 }
 

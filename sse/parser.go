@@ -9,14 +9,14 @@ const MaxEvent = 1 << 28
 // Parser splits a stream into events. Lines end in LF, CR or CRLF, an empty line ends an event, and
 // data lines are joined with LF. The zero value is ready to use.
 type Parser struct {
-	limit          int    // maximum event size; 0: MaxEvent
-	partialLine    []byte // incomplete line
+	limit          int // maximum event size; 0: MaxEvent
+	partialLine    []byte
 	name           []byte // the current event's name
 	data           []byte
 	hasData        bool // the event has a data line
-	eventDelivered bool // the event has been delivered
+	eventDelivered bool
 	afterCR        bool // the last line ended in CR, so skip a following LF
-	pastFirstLine  bool // past the first line, which may have a byte order mark
+	pastFirstLine  bool // the first line may have a byte order mark
 	tooLong        bool // the event is longer than the limit
 }
 
@@ -35,12 +35,13 @@ func (p *Parser) Write(chunk []byte, event func(name, data []byte)) {
 	}
 }
 
-// consume reads piece up to the end of the next event and reports whether that event is complete.
+// consume reads chunk up to the end of the next event and reports whether that event is complete.
 // The event stays in p until the next call.
 func (p *Parser) consume(chunk []byte) (rest []byte, complete bool) {
 	if p.eventDelivered {
 		p.resetEvent()
 	}
+
 	for len(chunk) > 0 {
 		if p.afterCR {
 			p.afterCR = false
@@ -49,19 +50,24 @@ func (p *Parser) consume(chunk []byte) (rest []byte, complete bool) {
 				continue
 			}
 		}
+
 		end := lineEnd(chunk)
 		if end < 0 {
 			p.bufferPartialLine(chunk)
 			return nil, false
 		}
+
 		p.afterCR = chunk[end] == '\r'
 		line := chunk[:end]
 		chunk = chunk[end+1:]
+
+		// The line may have begun in an earlier chunk.
 		if len(p.partialLine) > 0 {
 			p.bufferPartialLine(line)
 			line = p.partialLine
 			p.partialLine = p.partialLine[:0]
 		}
+
 		if p.endLine(line) {
 			return chunk, true
 		}
@@ -109,7 +115,7 @@ func lineEnd(chunk []byte) int {
 	return lf
 }
 
-// bufferPartialLine appends to the incomplete line.
+// bufferPartialLine appends to the incomplete line, unless that would exceed the size limit.
 func (p *Parser) bufferPartialLine(chunk []byte) {
 	if len(p.partialLine)+len(chunk) > p.maxSize() {
 		p.tooLong = true
@@ -131,6 +137,7 @@ func (p *Parser) endLine(line []byte) bool {
 		p.pastFirstLine = true
 		line = bytes.TrimPrefix(line, []byte("\xef\xbb\xbf"))
 	}
+
 	if len(line) == 0 {
 		if !p.hasData {
 			p.resetEvent() // ignore events without data
@@ -138,6 +145,7 @@ func (p *Parser) endLine(line []byte) bool {
 		p.eventDelivered = p.hasData
 		return p.hasData
 	}
+
 	field, value, _ := bytes.Cut(line, []byte(":"))
 	value = bytes.TrimPrefix(value, []byte(" "))
 	switch string(field) {

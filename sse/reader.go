@@ -14,8 +14,8 @@ var ErrTooLong = errors.New("an event of the stream is too long")
 type Reader struct {
 	in       io.Reader
 	buffer   []byte
-	unparsed []byte // read and not yet parsed
-	err      error  // read error, returned once rest is parsed
+	unparsed []byte
+	err      error // read error, returned once unparsed is empty
 	parser   Parser
 }
 
@@ -39,6 +39,7 @@ func (r *Reader) Next() ([]byte, error) {
 		case r.err != nil:
 			return nil, r.err
 		}
+
 		if err := r.fill(); err != nil {
 			return nil, err
 		}

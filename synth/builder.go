@@ -11,7 +11,7 @@ import (
 // taskBuilder turns plans into tasks by assigning block ids.
 type taskBuilder struct {
 	spec        Spec
-	nextBlockID uint64 // next unused block id
+	nextBlockID uint64
 }
 
 // buildTask builds the task for a plan. Calls are named <task>/<turn>; a task of several calls is a
@@ -30,6 +30,7 @@ func (a *taskBuilder) buildTask(id string, plan *taskPlan) *trace.Task {
 		if len(plan.turns) > 1 {
 			node.Session = id
 		}
+
 		if i == 0 {
 			node.Input = a.firstPrompt(turn.inputTokens, plan.group)
 		} else {
@@ -38,6 +39,8 @@ func (a *taskBuilder) buildTask(id string, plan *taskPlan) *trace.Task {
 			node.Input, node.Keep = a.nextPrompt(&task.Nodes[i-1], turn.inputTokens+a.spec.imageTokens())
 		}
 		node.InputTokens = int32(node.Input.Len())
+
+		// A prompt also has the images of all earlier turns.
 		if a.spec.Images > 0 {
 			node.Details = &trace.Details{Images: int32((i + 1) * a.spec.Images), ImageTokens: int32(i+1) * a.spec.imageTokens()}
 		}
@@ -88,12 +91,14 @@ func (a *taskBuilder) nextPrompt(prev *trace.Node, input int32) (prompt *token.S
 		ids := a.appendNewIDs(nil, numBlocks(input, blockSize))
 		return context.Extend(int(keep), token.Blocks(ids, int(blockSize), int(input), 0)), keep
 	}
+
 	var ids []uint64
 	partialTokens := prev.InputTokens % blockSize
 	if partialTokens > 0 {
 		prevIDs := prev.Input.Leaf().BlockIDs
 		ids = append(ids, prevIDs[len(prevIDs)-1])
 	}
+
 	keep = prev.InputTokens - partialTokens
 	ids = a.appendNewIDs(ids, numBlocks(partialTokens+input, blockSize)-int32(len(ids)))
 	return prev.Input.Extend(int(keep), token.Blocks(ids, int(blockSize), int(partialTokens+input), 0)), keep

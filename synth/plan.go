@@ -10,7 +10,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 )
 
-// taskPlan holds all random draws for one task.
+// taskPlan holds all random samples for one task.
 type taskPlan struct {
 	releaseMs float64
 	group     uint64
@@ -24,7 +24,7 @@ type turnPlan struct {
 	promptTokens              int64
 }
 
-// taskSampler draws plans in order. Each quantity has its own stream (see [arrival.NewRand]), so
+// taskSampler samples plans in order. Each quantity has its own stream (see [arrival.NewRand]), so
 // changing output lengths does not move arrivals.
 type taskSampler struct {
 	spec         Spec
@@ -49,24 +49,27 @@ func newTaskSampler(s Spec, dists distributions) *taskSampler {
 	}
 }
 
-// sampleTask draws the plan of the next task into plan, whose storage it reuses.
+// sampleTask samples the plan of the next task into plan, whose storage it reuses.
 func (s *taskSampler) sampleTask(plan *taskPlan) {
 	plan.releaseMs = s.arrivalTimes.Next()
 	if s.spec.PrefixGroups > 0 {
 		plan.group = s.groupRand.Below(uint64(s.spec.PrefixGroups))
 	}
+
 	first := turnPlan{
 		inputTokens:  arrival.Tokens(s.dists.input.Draw(s.inputRand)),
 		outputTokens: arrival.Tokens(s.dists.output.Draw(s.outputRand)),
 	}
 	first.promptTokens = int64(s.spec.SystemPrefixTokens) + int64(first.inputTokens) + int64(s.spec.imageTokens())
 	plan.turns = append(plan.turns[:0], first)
+
+	// One turn beyond maxTurns is enough for validate to reject the plan.
 	for range min(arrival.Tokens(s.dists.turns.Draw(s.turnsRand)), maxTurns+1) - 1 {
 		plan.turns = append(plan.turns, s.sampleNextTurn(plan.turns[len(plan.turns)-1]))
 	}
 }
 
-// sampleNextTurn draws the turn that follows before.
+// sampleNextTurn samples the turn that follows prev.
 func (s *taskSampler) sampleNextTurn(prev turnPlan) turnPlan {
 	t := turnPlan{
 		inputTokens:  arrival.Tokens(s.dists.turnInput.Draw(s.turnInputRand)),
@@ -86,7 +89,7 @@ const maxTurns = 1_000_000
 // maxTimeMs is the latest arrival that a float64 holds with µs precision.
 const maxTimeMs = (1 << 53) / 1000
 
-// validate refuses a plan that a trace or the memory cannot hold.
+// validate rejects a plan that a trace or the memory cannot hold.
 func (p *taskPlan) validate(s *Spec) error {
 	if p.releaseMs > maxTimeMs {
 		return usererr.New("it would arrive at %v ms, after the limit of %d ms", p.releaseMs, int64(maxTimeMs)).
@@ -96,6 +99,7 @@ func (p *taskPlan) validate(s *Spec) error {
 		return usererr.New("it would have more than %s turns, which is the limit", human.Count(maxTurns)).
 			Remedy("Lower the number of turns.")
 	}
+
 	inputTokens := int64(s.SystemPrefixTokens)
 	for i, t := range p.turns {
 		inputTokens += int64(t.inputTokens) + int64(s.imageTokens())
@@ -106,6 +110,7 @@ func (p *taskPlan) validate(s *Spec) error {
 			return usererr.Invalid(fmt.Sprintf("the prompt of turn %d with its output", i), totalTokens, "at most 2,147,483,647 tokens")
 		}
 	}
+
 	if ids := inputTokens / int64(s.BlockSize); ids > tasks.MaxBlockIDs {
 		return usererr.New("its %s input tokens need %s block ids with a block_size of %d, but a task may have at most %s",
 			human.Count(float64(inputTokens)), human.Count(float64(ids)), s.BlockSize, human.Count(tasks.MaxBlockIDs)).

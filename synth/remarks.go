@@ -8,14 +8,14 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
-// A trace gets a remark if it differs from its spec by more than these shares.
+// A trace gets a note if it differs from its spec by more than these fractions.
 const (
 	meanTolerance    = 0.01
 	stdTolerance     = 0.05
 	sharingTolerance = 0.05
 )
 
-// moments sums up numbers.
+// moments accumulates the mean and the standard deviation of samples.
 type moments struct{ n, sum, sumSquares float64 }
 
 func (m *moments) add(v float64) {
@@ -30,17 +30,17 @@ func (m *moments) std() float64 {
 	return math.Sqrt(max(m.sumSquares/m.n-float64(m.mean()*m.mean()), 0))
 }
 
-// clipTracker is a distribution that keeps count of what its bounds do to its draws. Comparing the same draws
-// with and without bounds leaves chance out of it.
+// clipTracker is a distribution that records what its bounds do to its samples. Comparing the same samples with and
+// without bounds excludes sampling noise.
 type clipTracker struct {
 	arrival.Clipped
 	key                        string
 	settings                   *arrival.DistributionSettings
 	rawSamples, clippedSamples moments
-	numClipped                 float64 // draws that were moved
+	numClipped                 float64
 }
 
-// newClipTracker wraps a distribution whose draws a trace raises to at least least.
+// newClipTracker wraps a distribution whose samples a trace raises to at least minValue.
 func newClipTracker(key string, d arrival.Distribution, settings *arrival.DistributionSettings, minValue float64) *clipTracker {
 	clipped, ok := d.(arrival.Clipped)
 	if !ok {
@@ -63,8 +63,8 @@ func (t *clipTracker) Draw(r *arrival.Rand) float64 {
 	return clipped
 }
 
-// clippingMoved reports whether a moment lies on one side of both its stated value and its value without bounds, by
-// more than a share of the former.
+// clippingMoved reports whether a moment of the clipped samples lies on one side of both its configured value and its
+// value without bounds, by more than tolerance times the configured value.
 func clippingMoved(clipped, raw, configured, tolerance float64) bool {
 	margin := float64(tolerance * configured)
 	return clipped > max(raw, configured)+margin || clipped < min(raw, configured)-margin
@@ -77,12 +77,14 @@ func (t *clipTracker) note() string {
 	if !meanMoved && !stdMoved {
 		return ""
 	}
+
 	actual := "a mean of " + human.Short(t.clippedSamples.mean())
 	configured := human.Short(t.Of.Expected())
 	if t.settings.StdDev != nil {
 		actual += " and a standard deviation of " + human.Short(t.clippedSamples.std())
 		configured += " and " + human.Short(*t.settings.StdDev)
 	}
+
 	bounds := "at least " + human.Short(t.Min)
 	if !math.IsInf(t.Max, 1) {
 		bounds += " and at most " + human.Short(t.Max)
@@ -90,29 +92,33 @@ func (t *clipTracker) note() string {
 	return fmt.Sprintf("%s has %s, not %s, because %s of its draws were moved to be %s", t.key, actual, configured, human.Percent(t.numClipped/t.clippedSamples.n), bounds)
 }
 
-// trackClipping replaces the distributions by watched ones, and returns those.
+// trackClipping wraps each distribution in a [clipTracker], and returns the trackers.
 func (d *distributions) trackClipping(s *Spec) []*clipTracker {
 	input := newClipTracker("input", d.input, s.Input, 1)
 	output := newClipTracker("output", d.output, s.Output, 1)
 	turns := newClipTracker("turns", d.turns, s.Turns, 1)
 	think := newClipTracker("think", d.think, s.Think, 0)
+
 	trackers := []*clipTracker{input, output, turns, think}
 	turnInput := input
 	if s.TurnInput != nil {
 		turnInput = newClipTracker("turn_input", d.turnInput, s.TurnInput, 1)
 		trackers = append(trackers, turnInput)
 	}
+
 	*d = distributions{arrival: d.arrival, input: input, turnInput: turnInput, output: output, turns: turns, think: think}
 	return trackers
 }
 
-// deviationNotes lists how a trace differs from its spec. shared is the share of the first inputs that groups share.
+// deviationNotes lists how a trace differs from its spec. sharedFraction is the part of the first inputs that groups
+// share.
 func deviationNotes(s *Spec, trackers []*clipTracker, sharedFraction float64) (notes []string) {
 	for _, tracker := range trackers {
 		if note := tracker.note(); note != "" {
 			notes = append(notes, note)
 		}
 	}
+
 	if math.Abs(sharedFraction-s.SharedPrefixRatio) > sharingTolerance {
 		notes = append(notes, fmt.Sprintf("groups share %s of the first inputs, not %s, because only whole blocks of %d tokens are shared",
 			human.Percent(sharedFraction), human.Percent(s.SharedPrefixRatio), s.BlockSize))

@@ -46,7 +46,7 @@ type Spec struct {
 // rate of one per second.
 func Defaults() Spec { return Spec{Tasks: 100, Seed: 42, BlockSize: 64} }
 
-// withDefaults returns s with default policies filled in. TurnInput may stay nil.
+// withDefaults returns s with the default arrival process and distributions filled in. TurnInput may stay nil.
 func (s Spec) withDefaults() Spec {
 	if s.Arrival == nil {
 		rate := 1.0
@@ -76,18 +76,19 @@ func (s Spec) Validate() error {
 	return err
 }
 
-// distributions are the process and distributions that a spec selects.
+// distributions holds the arrival process and the distributions that a spec selects.
 type distributions struct {
 	arrival                                arrival.Process
 	input, turnInput, output, turns, think arrival.Distribution
 }
 
-// buildDistributions checks a resolved spec and makes its policies.
+// buildDistributions validates a spec that has its defaults, and builds its arrival process and distributions.
 func (s Spec) buildDistributions() (distributions, error) {
 	var problems setting.Problems
 	problems.Check(s.Tasks >= 1 && s.Tasks <= math.MaxInt32, "tasks", s.Tasks, "from 1 to 2,147,483,647")
 	problems.Check(s.BlockSize >= 1 && s.BlockSize <= maxBlockSize, "block_size", s.BlockSize, "from 1 to "+human.Count(maxBlockSize))
 	s.checkPrefixes(&problems)
+
 	invalid.CheckRange(&problems, "images", s.Images, 0, imagesize.MostImages)
 	if s.Images > 0 && s.TokensPerImage == 0 {
 		problems.Add(neededByError("images", "tokens_per_image", s.TokensPerImage, 1000))
@@ -103,6 +104,7 @@ func (s Spec) buildDistributions() (distributions, error) {
 	var err error
 	dists.arrival, err = arrival.NewProcess(*s.Arrival)
 	problems.Under("arrival", err)
+
 	distribution := func(key string, d *arrival.DistributionSettings) arrival.Distribution {
 		dist, err := arrival.NewDistribution(*d)
 		problems.Under(key, err)

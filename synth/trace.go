@@ -21,13 +21,14 @@ type Trace struct {
 	report trace.Report
 }
 
-// New checks the spec and draws all tasks once to count them.
+// New checks the spec and samples all tasks once to count them.
 func New(s Spec) (*Trace, error) {
 	s = s.withDefaults()
 	dists, err := s.buildDistributions()
 	if err != nil {
 		return nil, err
 	}
+
 	canonical, err := json.Marshal(s)
 	if err != nil {
 		return nil, fmt.Errorf("digest of the spec: %w", err)
@@ -40,17 +41,20 @@ func New(s Spec) (*Trace, error) {
 		IDs:       "global",
 		Source:    trace.Origin{Format: Format, Digest: fmt.Sprintf("sha256:%x", sha256.Sum256(canonical))},
 	}
+
 	if err := t.fillReport(); err != nil {
 		return nil, err
 	}
 	return t, nil
 }
 
-// fillReport fills the report.
+// fillReport samples and validates every task, and records the totals.
 func (t *Trace) fillReport() error {
+	// The trackers go into a copy, so that later reads of the trace use the plain distributions.
 	dists := t.dists
 	trackers := dists.trackClipping(&t.spec)
 	sampler, report := newTaskSampler(t.spec, dists), &t.report
+
 	var plan taskPlan
 	var firstTokens, sharedTokens int64
 	for i := range t.spec.Tasks {
@@ -58,6 +62,7 @@ func (t *Trace) fillReport() error {
 		if err := plan.validate(&t.spec); err != nil {
 			return fmt.Errorf("task %d: %w", i, err)
 		}
+
 		report.Calls += len(plan.turns)
 		report.LastMs = plan.releaseMs
 		firstTokens += int64(plan.turns[0].inputTokens)
@@ -67,6 +72,7 @@ func (t *Trace) fillReport() error {
 			report.OutputTokens += int64(turn.outputTokens)
 		}
 	}
+
 	report.Tasks, report.Rows = t.spec.Tasks, report.Calls
 	report.ImageCalls = report.Calls * min(1, t.spec.Images)
 	report.Notes = deviationNotes(&t.spec, trackers, float64(sharedTokens)/float64(firstTokens))

@@ -42,10 +42,9 @@ func (s *Seq) FirstKeys(dst []Key, blockSize, maxBlocks int) []Key {
 	return dst
 }
 
-// Words appends one word for each full block of s to dst. Given that all blocks
-// before them are equal, two blocks hold the same tokens if and only if their
-// words are equal (up to 64-bit hash collisions). A block inside one trace block
-// is named by that block's id, without hashing.
+// Words appends one content hash for each full block of s to dst. Given that all blocks before them are equal, two
+// blocks hold the same tokens if and only if their hashes are equal (up to 64-bit collisions). A block inside one trace
+// block takes that block's id as its hash.
 func (s *Seq) Words(dst []uint64, blockSize int) []uint64 { return s.WordsWith(nil, dst, blockSize) }
 
 // WordsWith is like [Seq.Words] but reuses c, if not nil, to avoid allocations.
@@ -62,6 +61,7 @@ func (s *Seq) WordsWith(c *Scratch, dst []uint64, blockSize int) []uint64 {
 		}
 		return dst
 	}
+
 	return c.appendHashes(s, dst, blockSize, false)
 }
 
@@ -126,6 +126,7 @@ func (b *block) localHash() uint64 {
 			}
 			continue
 		}
+
 		if r.scope != 0 {
 			buf = binary.LittleEndian.AppendUint64(buf, r.scope)
 		}
@@ -135,11 +136,12 @@ func (b *block) localHash() uint64 {
 		}
 		buf = binary.LittleEndian.AppendUint32(buf, uint32(r.n))
 	}
+
 	b.buf = buf
 	return xxh3.HashSeed(buf, hashSeed)
 }
 
-// contentHash returns the block's content word.
+// contentHash returns the block's hash for [Seq.Words].
 func (b *block) contentHash() uint64 {
 	if len(b.runs) == 1 {
 		switch r := &b.runs[0]; {
@@ -152,7 +154,7 @@ func (b *block) contentHash() uint64 {
 	return b.localHash()
 }
 
-// runHash returns the word that a block at a position shares with the other blocks of its run.
+// runHash returns the hash that a block at a position shares with the other blocks of its run.
 func (b *block) runHash(position int) uint64 {
 	if r := &b.runs[0]; len(b.runs) == 1 && r.kind == streamRun {
 		return mix64(r.id + mix64(uint64(r.pos-position)))
@@ -160,7 +162,8 @@ func (b *block) runHash(position int) uint64 {
 	return b.contentHash()
 }
 
-// nextLocalHash advances to the next block of the same run. Only a stream changes from block to block.
+// nextLocalHash advances to the next block of the same run, and returns its local hash. Only a stream changes from
+// block to block.
 func (b *block) nextLocalHash(prevHash uint64) uint64 {
 	if r := &b.runs[0]; r.kind == streamRun {
 		r.pos += r.n
@@ -185,7 +188,7 @@ func mix64(z uint64) uint64 {
 	return z ^ z>>31
 }
 
-// forEachBlock calls visit for each full block of s, in order, and stops after most blocks. Consecutive
+// forEachBlock calls visit for each full block of s, in order, and stops after maxBlocks. Consecutive
 // blocks inside one run take a single call, with their number in repeat.
 func (s *Seq) forEachBlock(blockSize, maxBlocks int, visit func(b *block, repeat int)) {
 	w := blockWalker{visit: visit}
@@ -197,11 +200,13 @@ func (w *blockWalker) walk(s *Seq, blockSize, from, to int) {
 	if blockSize <= 0 {
 		panic("token: block size must be above 0")
 	}
+
 	var stack [8]leafPart
 	w.blockSize, to = blockSize, to-to%blockSize
 	if from >= to {
 		return
 	}
+
 	s, _ = s.ancestorHolding(to - 1) // later turns add nothing
 	for _, p := range s.partsFrom(stack[:0], from) {
 		w.feedLeaf(p.leaf, max(from-p.start, 0), min(p.numTokens, to-p.start))
@@ -213,7 +218,7 @@ type blockWalker struct {
 	blockSize  int
 	visit      func(*block, int)
 	block      block
-	fastHasher *Scratch // if set, it takes the whole blocks of trace blocks instead of visit
+	fastHasher *Scratch // if set, it hashes the full blocks of leaves with block ids, instead of visit
 }
 
 // feedLeaf feeds tokens [from, to) of a leaf.
@@ -222,6 +227,7 @@ func (w *blockWalker) feedLeaf(l *Leaf, from, to int) {
 	case from >= to:
 	case l.BlockIDs != nil:
 		if w.fastHasher != nil {
+			// Complete the block in progress, because the fast path must begin at a block boundary.
 			begin := min(to, from+(w.blockSize-w.block.numTokens)%w.blockSize)
 			w.feedTraceBlocks(l, from, begin)
 			from = w.fastHasher.hashFullBlocks(l, begin, to)
@@ -246,6 +252,7 @@ func (w *blockWalker) feedTraceBlocks(l *Leaf, from, to int) {
 // feedRun feeds a constant run or a stream.
 func (w *blockWalker) feedRun(r tokenRun) {
 	for r.n > 0 {
+		// At a block boundary, one visit covers all full blocks of the run.
 		if w.block.numTokens == 0 && r.n >= w.blockSize {
 			numBlocks := r.n / w.blockSize
 			firstBlock := r
@@ -253,12 +260,14 @@ func (w *blockWalker) feedRun(r tokenRun) {
 			w.block.runs = append(w.block.runs[:0], firstBlock)
 			w.visit(&w.block, numBlocks)
 			w.block.runs = w.block.runs[:0]
+
 			r.n -= numBlocks * w.blockSize
 			if r.kind == streamRun {
 				r.pos += numBlocks * w.blockSize
 			}
 			continue
 		}
+
 		piece := r
 		piece.n = min(r.n, w.blockSize-w.block.numTokens)
 		w.block.add(piece)

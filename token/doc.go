@@ -27,8 +27,7 @@
 // cuts a sequence into runs, which are ranges of tokens from one source, and identifies a block by its runs.
 // It visits consecutive blocks of one run at once. A [Scratch] lets a caller reuse the memory of that walk.
 //
-// A full block has two identifiers. Its [Key] is a hash chained over the whole prefix; routers,
-// meta stores and KV events use it. Its word (see [Seq.Words]) identifies its content among blocks
-// with the same prefix, so walking a prefix tree costs one integer comparison per block and no
-// hashing.
+// A full block has two identifiers. Its [Key] is a hash chained over the whole prefix; routers, meta stores and KV
+// events use it. Its content hash, which exported names call a word (see [Seq.Words]), identifies its content among
+// blocks with the same prefix, so walking a prefix tree costs one integer comparison per block and no hashing.
 package token

@@ -1,10 +1,11 @@
 package token
 
 // LookaheadWords is [Seq.Words] for blocks whose identity includes the token after
-// them. A block that ends the sequence has no word.
+// them. A block that ends the sequence has no hash.
 func (s *Seq) LookaheadWords(dst []uint64, blockSize int) []uint64 {
 	block := len(dst)
 	dst = s.Words(dst, blockSize)
+
 	var stack [8]leafPart
 	pos := blockSize // position of the next lookahead token in the current part
 	for _, p := range s.parts(stack[:0]) {
@@ -33,15 +34,16 @@ func (l *Leaf) tokenHash(pos int) uint64 {
 	return mix64(mix64(l.Stream) ^ uint64(l.Offset+pos+1)<<32)
 }
 
-// mixTraceTokens mixes the tokens of a leaf with block ids at positions at, at + step and so on, up to end,
-// into successive words. It returns their number. The tokens of a trace block are equal, as are most of the
-// words before them.
+// mixTraceTokens mixes the tokens of a leaf with block ids at positions pos, pos + step and so on, up to end, into
+// successive hashes. It returns their number. The tokens of a trace block are equal, as are most of the hashes before
+// them, so it reuses the last result.
 func (l *Leaf) mixTraceTokens(hashes []uint64, pos, end, step int) (n int) {
 	for i := pos / l.BlockSize; pos < end; i++ {
 		stop := min(end, (i+1)*l.BlockSize)
 		if pos >= stop {
 			continue
 		}
+
 		tokenHash, blockHash := mix64(l.Scope+mix64(l.BlockIDs[i])), hashes[n]
 		mixed := mix64(blockHash + tokenHash)
 		for ; pos < stop; pos += step {

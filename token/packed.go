@@ -1,14 +1,14 @@
 package token
 
 // Packed is like the result of [Seq.Words], but blocks in a row that lie in one trace block or stream
-// share a word, which is stored once. So its size and the cost of a comparison follow the runs of a
+// share a hash, which is stored once. So its size and the cost of a comparison follow the runs of a
 // sequence, not its blocks, even if a block is one token.
 //
-// It holds a pair for each run: the block after its end, and its word. Words differ from those of
+// It holds a pair for each run: the block after its end, and its hash. The hashes differ from those of
 // [Seq.Words], and mean the same only at the same position.
 type Packed []uint64
 
-// Pack returns the packed words of the full blocks of s, in the storage of dst. c may be nil.
+// Pack returns the packed hashes of the full blocks of s, in the storage of dst. c may be nil.
 func (s *Seq) Pack(c *Scratch, dst Packed, blockSize int) Packed {
 	if ids, blocksPerID, ok := s.alignedBlockIDs(blockSize); ok {
 		dst = dst[:0]
@@ -20,7 +20,7 @@ func (s *Seq) Pack(c *Scratch, dst Packed, blockSize int) Packed {
 	return c.appendHashes(s, dst[:0], blockSize, true)
 }
 
-// appendRun appends n blocks that have one word.
+// appendRun appends n blocks that have the same hash.
 func (p Packed) appendRun(n int, hash uint64) Packed {
 	if last := len(p) - 2; last >= 0 && p[last+1] == hash {
 		p[last] += uint64(n)
@@ -50,7 +50,7 @@ func (p Packed) pairIndex(block int) int {
 	return 2 * lo
 }
 
-// At returns the word of a block.
+// At returns the hash of a block.
 func (p Packed) At(block int) uint64 { return p[p.pairIndex(block)+1] }
 
 // Runs returns the part of p that describes blocks [from, to), which must not be empty. They keep
@@ -62,7 +62,7 @@ func (p Packed) Runs(from, to int) Packed { return p[p.pairIndex(from) : p.pairI
 func (p Packed) Mismatch(o Packed, from, limit int) int {
 	for i, j := p.pairIndex(from), o.pairIndex(from); from < limit && p[i+1] == o[j+1]; i, j = i+2, j+2 {
 		from = int(min(p[i], o[j]))
-		if p[i] != o[j] { // adjacent runs have different words
+		if p[i] != o[j] { // adjacent runs have different hashes
 			break
 		}
 	}

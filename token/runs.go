@@ -47,10 +47,13 @@ func (r *Runs) Mismatch(o *Runs, from, limit int) int {
 	for pos := from; pos < limit && r != o; {
 		a, b := r.spanAt(pos), o.spanAt(pos)
 		end := min(a.end, b.end, limit)
-		if a.leaf == b.leaf && end < limit { // turns of one session
+
+		// Turns of one session share leaves, so skip all that both have from the same ancestors.
+		if a.leaf == b.leaf && end < limit {
 			pos = max(end, inheritedPrefixLen(r.seq, o.seq))
 			continue
 		}
+
 		pos = a.mismatch(&b, pos, end)
 		if pos < end {
 			return pos
@@ -63,18 +66,22 @@ func (s *leafSpan) mismatch(o *leafSpan, pos, end int) int {
 	if s.leaf == o.leaf && s.start == o.start {
 		return end
 	}
+
 	if a, b := s.leaf.Tokens, o.leaf.Tokens; a != nil && b != nil {
 		for pos < end && a[pos-s.start] == b[pos-o.start] {
 			pos++
 		}
 		return pos
 	}
+
+	// If the trace blocks of both leaves line up, equal ids can be skipped without hashing.
 	sameLayout := s.start == o.start && s.leaf.BlockSize == o.leaf.BlockSize && s.leaf.Scope == o.leaf.Scope
-	if a, b := s.leaf.BlockIDs, o.leaf.BlockIDs; sameLayout && a != nil && b != nil { // equal ids need no hashing
+	if a, b := s.leaf.BlockIDs, o.leaf.BlockIDs; sameLayout && a != nil && b != nil {
 		for i := (pos - s.start) / s.leaf.BlockSize; pos < end && a[i] == b[i]; i++ {
 			pos = s.start + (i+1)*s.leaf.BlockSize
 		}
 	}
+
 	for pos < end {
 		a, endA := s.runAt(pos)
 		b, endB := o.runAt(pos)

@@ -22,7 +22,7 @@ type Seq struct {
 	// jump is an ancestor, chosen so that any ancestor is found in a logarithmic number of steps (Myers,
 	// "An applicative random-access stack", 1983). It is nil without a parent.
 	jump *Seq
-	// cachedHashes holds the *leafHashes that were last asked for. Runs side by side may share a sequence.
+	// cachedHashes holds the *leafHashes that were last asked for. Concurrent simulations may share a sequence.
 	cachedHashes atomic.Value
 }
 
@@ -32,6 +32,7 @@ func (s *Seq) withLeaf(keep int, l Leaf) *Seq {
 	if s == nil {
 		return next
 	}
+
 	next.depth = s.depth + 1
 	if j := s.jump; j != nil && j.jump != nil && s.depth-j.depth == j.depth-j.jump.depth {
 		next.jump = j.jump
@@ -69,6 +70,8 @@ func inheritedPrefixLen(a, b *Seq) int {
 	if a.depth > b.depth {
 		a, b = b, a
 	}
+
+	// Bring b up to the depth of a. The original b has the tokens of that ancestor up to end.
 	end := b.Len()
 	if b.depth > a.depth {
 		b = b.ancestor(a.depth + 1)
@@ -77,6 +80,8 @@ func inheritedPrefixLen(a, b *Seq) int {
 	if a == b {
 		return min(a.Len(), end)
 	}
+
+	// Climb until a and b have the same parent.
 	for a.parent != b.parent {
 		if a.jump != b.jump {
 			a, b = a.jump, b.jump
@@ -142,12 +147,15 @@ func (s *Seq) Extend(keep int, tail *Seq) *Seq {
 	if keep < 0 || keep > s.Len() {
 		panic("token: keep is out of range")
 	}
-	for s != nil && keep <= s.keep { // nothing of s's own leaf is kept
+
+	// Skip each sequence of whose leaf nothing is kept.
+	for s != nil && keep <= s.keep {
 		s = s.parent
 	}
 	if s == nil {
 		keep = 0
 	}
+
 	var stack [8]leafPart
 	parts := tail.parts(stack[:0])
 	if len(parts) == 0 {
@@ -207,6 +215,7 @@ func (s *Seq) partsFrom(buf []leafPart, position int) []leafPart {
 			n = p.keep
 		}
 	}
+
 	for i, j := 0, len(buf)-1; i < j; i, j = i+1, j-1 {
 		buf[i], buf[j] = buf[j], buf[i]
 	}

@@ -8,6 +8,7 @@ func (s *Seq) Skip(n int) (rest *Seq) {
 			n -= p.numTokens
 			continue
 		}
+
 		l := p.leaf.firstTokens(p.numTokens)
 		l.Length -= n
 		switch {
@@ -21,6 +22,7 @@ func (s *Seq) Skip(n int) (rest *Seq) {
 		default:
 			l.Offset += n
 		}
+
 		rest, n = rest.withLeaf(rest.Len(), l), 0
 	}
 	return rest

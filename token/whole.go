@@ -7,24 +7,28 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// hashFullBlocks adds the words of the whole blocks among tokens [from, to) of a leaf with block ids, and
-// returns where the last one ends. A block must begin at from. The words are those of [block.contentHash], but
-// the tokens are not cut into runs first.
+// hashFullBlocks adds the hashes of the full blocks among tokens [from, to) of a leaf with block ids, and returns where
+// the last one ends. A block must begin at from. The hashes are those of [block.contentHash], but the tokens are not
+// cut into runs first.
 func (c *Scratch) hashFullBlocks(l *Leaf, from, to int) int {
 	blockSize, blocksPerID := c.blockSize, l.BlockSize/c.blockSize
 	ids := l.BlockIDs[from/l.BlockSize:]
-	tokensLeft := l.BlockSize - from%l.BlockSize // tokens of ids[0] that have no word yet
+	tokensLeft := l.BlockSize - from%l.BlockSize // tokens of ids[0] that have no hash yet
+
+	// If no block straddles two trace blocks, all complete trace blocks can be added at once.
 	if aligned := tokensLeft == l.BlockSize && blocksPerID*blockSize == l.BlockSize; aligned && !c.packed {
 		n := (to - from) / l.BlockSize
 		c.hashes = appendAlignedHashes(c.hashes, l.Scope, ids[:n], blocksPerID)
 		ids = ids[n:]
 		from += n * l.BlockSize
 	}
+
 	for to-from >= blockSize {
 		if tokensLeft == 0 {
 			ids = ids[1:]
 			tokensLeft = l.BlockSize
 		}
+
 		if tokensLeft < blockSize {
 			var hash uint64
 			hash, ids, tokensLeft = c.straddlingHash(l, ids, tokensLeft)
@@ -32,6 +36,8 @@ func (c *Scratch) hashFullBlocks(l *Leaf, from, to int) int {
 			from += blockSize
 			continue
 		}
+
+		// All blocks inside the current trace block have the same hash.
 		n := blocksPerID
 		if tokens := min(tokensLeft, to-from); tokens < l.BlockSize {
 			n = tokens / blockSize
@@ -43,7 +49,7 @@ func (c *Scratch) hashFullBlocks(l *Leaf, from, to int) int {
 	return from
 }
 
-// appendAlignedHashes appends the words of whole trace blocks, each of which holds so many blocks.
+// appendAlignedHashes appends the hashes of complete trace blocks, each of which holds blocksPerID blocks.
 func appendAlignedHashes(hashes []uint64, scope uint64, ids []uint64, blocksPerID int) []uint64 {
 	offset := len(hashes)
 	hashes = slices.Grow(hashes, len(ids)*blocksPerID)[:offset+len(ids)*blocksPerID]
@@ -57,7 +63,7 @@ func appendAlignedHashes(hashes []uint64, scope uint64, ids []uint64, blocksPerI
 	return hashes
 }
 
-// straddlingHash returns the word of a block that begins with the last tokens of trace block ids[0] and goes
+// straddlingHash returns the hash of a block that begins with the last tokens of trace block ids[0] and goes
 // on in later ones. It also returns the ids from the last one that it used, and the tokens left of that.
 func (c *Scratch) straddlingHash(l *Leaf, ids []uint64, tokens int) (hash uint64, rest []uint64, tokensLeft int) {
 	buf := c.block.buf[:0]
@@ -73,6 +79,8 @@ func (c *Scratch) straddlingHash(l *Leaf, ids []uint64, tokens int) (hash uint64
 		runLen += min(missing, l.BlockSize)
 		tokensLeft = l.BlockSize - missing
 	}
+
+	// If all the trace blocks have the same id, the block is a single constant run.
 	if runLen == c.blockSize {
 		return constantHash(l.Scope, id), ids, tokensLeft
 	}
@@ -88,7 +96,7 @@ func appendConstant(buf []byte, scope, id uint64, n int) []byte {
 	return binary.LittleEndian.AppendUint32(binary.LittleEndian.AppendUint64(buf, id), uint32(n))
 }
 
-// constantHash returns the word of a block that lies within one trace block.
+// constantHash returns the hash of a block that lies within one trace block.
 func constantHash(scope, id uint64) uint64 {
 	if scope == 0 {
 		return id
@@ -96,7 +104,7 @@ func constantHash(scope, id uint64) uint64 {
 	return mix64(scope + mix64(id))
 }
 
-// addRepeated adds n blocks that have one word.
+// addRepeated adds n blocks that have the same hash.
 func (c *Scratch) addRepeated(hash uint64, n int) {
 	if c.packed {
 		c.hashes = Packed(c.hashes).appendRun(n, hash)

@@ -25,13 +25,14 @@ type segment struct {
 // split splits text at its added tokens, preferring the longest match. It honours their lstrip,
 // rstrip and single_word flags.
 func (t *addedTokenIndex) split(text string) (segments []segment) {
-	plainStart := 0 // start of the text not yet in list
+	plainStart := 0 // start of the text not yet in segments
 	for pos := 0; pos < len(text); {
 		token := t.matchPrefix(text[pos:])
 		if token == nil {
 			pos++
 			continue
 		}
+
 		from, to := pos, pos+len(token.Content)
 		pos = to
 		if token.SingleWord && (endsInWord(text[:from]) || beginsWithWord(text[to:])) {
@@ -43,12 +44,14 @@ func (t *addedTokenIndex) split(text string) (segments []segment) {
 		if token.RStrip {
 			to = len(text) - len(strings.TrimLeftFunc(text[to:], unicode.IsSpace))
 		}
+
 		if plainStart < from {
 			segments = append(segments, segment{text: text[plainStart:from]})
 		}
 		segments = append(segments, segment{text[from:to], token})
 		plainStart = to
 	}
+
 	if plainStart < len(text) {
 		segments = append(segments, segment{text: text[plainStart:]})
 	}

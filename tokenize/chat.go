@@ -38,6 +38,8 @@ func (m *Model) openTemplate(dir, source string) error {
 		}
 		m.readNamedTokens(text)
 	}
+
+	// The caller's source takes precedence over chat_template.jinja, and that file over tokenizer_config.json.
 	if source != "" {
 		path = ""
 	} else if file, err := input.ReadFile(filepath.Join(dir, "chat_template.jinja")); err == nil {
@@ -49,6 +51,7 @@ func (m *Model) openTemplate(dir, source string) error {
 	if source == "" {
 		return nil
 	}
+
 	m.template, err = template.Compile(source)
 	if err != nil {
 		return usererr.New("the chat template cannot be read as Jinja (%w)", err).At(path)
@@ -71,6 +74,7 @@ func (m *Model) readNamedTokens(config []byte) {
 	if json.Unmarshal(config, &members) != nil {
 		return // unreachable: the caller has parsed config
 	}
+
 	for _, name := range []string{"bos_token", "eos_token", "pad_token", "unk_token"} {
 		var token string
 		var object struct {
@@ -108,10 +112,13 @@ func (m *Model) render(values map[string]jinja.Value, messages, tools, arguments
 	if m.template == nil {
 		return "", ErrNoTemplate
 	}
+
 	values["add_generation_prompt"] = jinja.NewBool(generate)
 	for name, token := range m.namedTokens {
 		values[name] = jinja.NewString(token)
 	}
+
+	// Each member of chat_template_kwargs becomes a variable of the template.
 	if len(arguments) > 0 {
 		v, err := parseOrdered(arguments)
 		if err != nil {
@@ -124,6 +131,7 @@ func (m *Model) render(values map[string]jinja.Value, messages, tools, arguments
 			}
 		}
 	}
+
 	var err error
 	values["messages"], err = parseOrdered(messages)
 	if err != nil {
@@ -143,6 +151,7 @@ func parseOrdered(text json.RawMessage) (jinja.Value, error) {
 	if !json.Valid(text) { // this also bounds the depth
 		return jinja.None(), json.Unmarshal(text, new(any))
 	}
+
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.UseNumber()
 	return decodeOrdered(d)
@@ -153,6 +162,7 @@ func decodeOrdered(d *json.Decoder) (jinja.Value, error) {
 	if err != nil {
 		return jinja.None(), err
 	}
+
 	switch v := t.(type) {
 	case json.Delim:
 		if v == '[' {
@@ -182,6 +192,7 @@ func decodeList(d *json.Decoder) (jinja.Value, error) {
 		}
 		items = append(items, v)
 	}
+
 	_, err := d.Token()
 	return jinja.NewList(items), err
 }
@@ -200,6 +211,7 @@ func decodeDict(d *json.Decoder) (jinja.Value, error) {
 		}
 		inner.Set(fmt.Sprint(key), v)
 	}
+
 	_, err := d.Token()
 	return dict, err
 }

@@ -69,6 +69,7 @@ func (t templateFeatures) normalize(messages, tools json.RawMessage) (json.RawMe
 	if err != nil {
 		return nil, nil, err
 	}
+
 	tools, err = normalizeTools(tools)
 	if err != nil {
 		return nil, nil, err
@@ -77,6 +78,8 @@ func (t templateFeatures) normalize(messages, tools json.RawMessage) (json.RawMe
 }
 
 func (t templateFeatures) normalizeMessages(list []message) ([]message, error) {
+	// For a template without the developer role, such messages are merged into the system message, which needs their
+	// content as strings.
 	mergeSystem := !t.acceptsDeveloper && slices.ContainsFunc(list, func(m message) bool { return m.Role == "developer" })
 	for i := range list {
 		if err := list[i].normalize(t.acceptsParts && !(mergeSystem && list[i].isSystem())); err != nil {
@@ -93,10 +96,12 @@ func normalizeTools(tools json.RawMessage) (json.RawMessage, error) {
 	if len(tools) == 0 || string(tools) == "null" {
 		return nil, nil
 	}
+
 	var definitions []toolDefinition
 	if err := decodeClientJSON(tools, &definitions); err != nil {
 		return nil, fmt.Errorf("tools: %w", err)
 	}
+
 	for i := range definitions {
 		if definitions[i].Function.Name == "" {
 			return nil, fmt.Errorf("tools[%d] has no function.name", i)
@@ -127,7 +132,7 @@ func mustMarshal(v any) json.RawMessage {
 	return text
 }
 
-// normalize prepares m for a template. parts is set if the template accepts lists of parts.
+// normalize prepares m for a template. keepParts is set if the template accepts lists of parts.
 func (m *message) normalize(keepParts bool) error {
 	if m.Role == "" {
 		return errors.New("a message has no role")
@@ -135,6 +140,8 @@ func (m *message) normalize(keepParts bool) error {
 	if err := m.readContent(keepParts && m.Role != "tool"); err != nil {
 		return err
 	}
+
+	// Drop the fields that do not belong to the message's role.
 	if m.Role != "tool" {
 		m.ToolCallID = nil
 	}
@@ -144,6 +151,7 @@ func (m *message) normalize(keepParts bool) error {
 		m.Reasoning = nil
 		m.Thoughts = nil
 	}
+
 	for i := range m.ToolCalls {
 		c := &m.ToolCalls[i]
 		c.Function.Arguments, c.Type = argumentsObject(c.Function.Arguments), "function"
@@ -151,17 +159,19 @@ func (m *message) normalize(keepParts bool) error {
 	return nil
 }
 
-// readContent converts the content to a string. If parts is set, a list stays a list.
+// readContent converts the content to a string. If keepParts is set, a list stays a list.
 func (m *message) readContent(keepParts bool) error {
 	var text string
 	if len(m.Content) == 0 || json.Unmarshal(m.Content, &text) == nil {
 		m.Content = mustMarshal(m.stripBillingHeader(text))
 		return nil
 	}
+
 	var list []contentPart
 	if json.Unmarshal(m.Content, &list) != nil {
 		return errors.New("content must be a string or a list of parts")
 	}
+
 	texts := make([]string, len(list))
 	for i, p := range list {
 		if p.Type != "text" {
@@ -189,6 +199,7 @@ func argumentsObject(arguments json.RawMessage) json.RawMessage {
 	if json.Unmarshal(arguments, &text) == nil {
 		arguments = json.RawMessage(text)
 	}
+
 	var members map[string]json.RawMessage
 	if json.Unmarshal(arguments, &members) != nil || members == nil {
 		return json.RawMessage("{}")

@@ -24,7 +24,7 @@ var byteToUnicode = func() (table [256]string) {
 	return table
 }()
 
-// unicodeToByte is the inverse of letters.
+// unicodeToByte is the inverse of byteToUnicode.
 var unicodeToByte = func() map[rune]byte {
 	inverse := make(map[rune]byte, len(byteToUnicode))
 	for b, character := range byteToUnicode {

@@ -35,6 +35,8 @@ func (m *Model) EncodeContinuation(text string) ([]uint32, error) {
 
 func (m *Model) appendIDs(ids []uint32, text string, position textPosition) ([]uint32, error) {
 	e := encoder{Model: m, merger: wordMerger{merges: m.merges}, ids: ids}
+
+	// Split at the added tokens of the raw text first, and then at those that appear after normalization.
 	for _, s := range m.rawAddedTokens.split(text) {
 		segments := []segment{s}
 		if s.token == nil {
@@ -64,8 +66,12 @@ func (e *encoder) encodePlain(text string, splits []splitRule) error {
 	if len(splits) == 0 {
 		return e.encodeWord(text)
 	}
+
 	var firstErr error
-	runesConsumed := 0 // runes consumed
+	runesConsumed := 0
+
+	// consume removes the text up to the rune index end. If keep is set, it encodes that text with the remaining
+	// splits.
 	consume := func(end int, keep bool) {
 		numBytes := 0
 		for ; runesConsumed < end; runesConsumed++ {
@@ -77,6 +83,7 @@ func (e *encoder) encodePlain(text string, splits []splitRule) error {
 		}
 		text = text[numBytes:]
 	}
+
 	// A list of all matches would take a hundred times the memory of the text.
 	runes := []rune(text)
 	err := splits[0].FindRunesMatches(runes, 0, func(m regexp2.MatchView) bool {
@@ -95,6 +102,7 @@ func (e *encoder) encodeWord(text string) error {
 		e.ids = append(e.ids, id)
 		return nil
 	}
+
 	for len(text) > maxWordBytes {
 		end := e.lastBoundary(text)
 		if end == 0 {

@@ -20,6 +20,7 @@ const spaceMark = "▁"
 func (m *Model) readCharacters(vocab map[string]uint32) error {
 	m.idByCharacter = map[string]uint32{}
 	m.adjacentRunes = map[[2]rune]bool{}
+
 	for word, id := range vocab {
 		runes := []rune(word)
 		for i := 1; i < len(runes); i++ {
@@ -33,6 +34,8 @@ func (m *Model) readCharacters(vocab map[string]uint32) error {
 			m.idByWholeWord[word] = id
 		}
 	}
+
+	// The token of a single byte is written like <0x0A>.
 	for b := range m.idByByte {
 		name, text := fmt.Sprintf("<0x%02X>", b), string([]byte{byte(b)})
 		id, known := vocab[name]

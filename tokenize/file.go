@@ -71,6 +71,7 @@ func (m *mergeRule) UnmarshalJSON(text []byte) error {
 		}
 		pair = strings.Split(s, " ")
 	}
+
 	if len(pair) != 2 {
 		return usererr.New("each entry of merges must be two tokens, but one is %s", text)
 	}
@@ -110,6 +111,7 @@ func parseComponents(text json.RawMessage) (list []part, err error) {
 	if len(text) == 0 || string(text) == "null" {
 		return nil, nil
 	}
+
 	var p part
 	if err := json.Unmarshal(text, &p); err != nil {
 		return nil, err
@@ -117,6 +119,7 @@ func parseComponents(text json.RawMessage) (list []part, err error) {
 	if p.Type != "Sequence" {
 		return []part{p}, nil
 	}
+
 	for _, inner := range append(append(p.Normalizers, p.PreTokenizers...), p.Processors...) {
 		more, err := parseComponents(inner)
 		if err != nil {

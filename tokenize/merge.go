@@ -58,6 +58,7 @@ func (w *wordMerger) flush(ids []uint32) []uint32 {
 			w.mergeWithNext(m.leftIndex, result.id)
 		}
 	}
+
 	for _, s := range w.symbols {
 		if !s.isRemoved {
 			ids = append(ids, s.id)
@@ -76,6 +77,7 @@ func (w *wordMerger) mergeWithNext(i int, id uint32) {
 	if s.next >= 0 {
 		w.symbols[s.next].prev = i
 	}
+
 	w.enqueue(s.prev)
 	w.enqueue(i)
 }

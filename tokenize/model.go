@@ -22,16 +22,16 @@ type Model struct {
 	digest, templateDigest string
 
 	pieces                []tokenPiece // by id
-	idByByte              [256]int32   // ids of single bytes, -1: none
+	idByByte              [256]int32   // -1: none
 	merges                map[tokenPair]mergeResult
 	idByWholeWord         map[string]uint32 // whole words that bypass BPE (ignore_merges)
-	idByCharacter         map[string]uint32 // ids of single characters; nil in a byte-level BPE
+	idByCharacter         map[string]uint32 // nil in a byte-level BPE
 	adjacentRunes         map[[2]rune]bool  // characters that are adjacent in some token; nil in a byte-level BPE
 	normalizers           []part
 	metaspace             metaspace
 	splitRules            []splitRule
-	rawAddedTokens        addedTokenIndex // added tokens matched before normalization
-	normalizedAddedTokens addedTokenIndex // added tokens matched after normalization
+	rawAddedTokens        addedTokenIndex // matched before normalization
+	normalizedAddedTokens addedTokenIndex // matched after normalization
 	prefixIDs             []uint32
 	suffixIDs             []uint32
 
@@ -55,6 +55,7 @@ func OpenWithTemplate(dir, source string) (*Model, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	m, err := parseTokenizer(text)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)

@@ -21,6 +21,7 @@ func parseTokenizer(text []byte) (*Model, error) {
 	if err := jsonfield.UnmarshalText(text, &f); err != nil {
 		return nil, err
 	}
+
 	m := &Model{digest: digest(text)}
 	if err := m.readVocabulary(&f); err != nil {
 		return nil, err
@@ -42,10 +43,12 @@ func (m *Model) readVocabulary(f *tokenizerFile) error {
 	if bpe.Prefix != "" || bpe.Suffix != "" || bpe.Dropout != 0 {
 		return usererr.New("the model has a subword prefix, a word suffix or dropout, and only BPE without them is supported")
 	}
+
 	vocabSize := f.vocabSize()
 	if vocabSize > maxIDs {
 		return usererr.Invalid("the model's largest token id", vocabSize-1, "less than "+human.Count(maxIDs))
 	}
+
 	m.pieces = make([]tokenPiece, vocabSize)
 	if bpe.IgnoreMerges {
 		m.idByWholeWord = make(map[string]uint32, len(bpe.Vocab))
@@ -53,6 +56,8 @@ func (m *Model) readVocabulary(f *tokenizerFile) error {
 	if f.mergesCharacters() {
 		return errors.Join(m.readCharacters(bpe.Vocab), m.readMerges(bpe.Merges, bpe.Vocab))
 	}
+
+	// In a byte-level vocabulary, each character of an entry stands for one byte.
 	for word, id := range bpe.Vocab {
 		text, ok := decodeByteLevel(word)
 		m.pieces[id].bytes = text
@@ -60,6 +65,7 @@ func (m *Model) readVocabulary(f *tokenizerFile) error {
 			m.idByWholeWord[text] = id
 		}
 	}
+
 	for i, letter := range byteToUnicode {
 		id, ok := bpe.Vocab[letter]
 		switch {
@@ -111,10 +117,12 @@ func (m *Model) readAddedTokens(list []addedToken) error {
 		if token.Content == "" {
 			return usererr.New("token %d of added_tokens has no content", token.ID)
 		}
+
 		m.pieces[token.ID] = tokenPiece{token.Content, token.Special}
 		if m.idByCharacter != nil {
 			m.pieces[token.ID].bytes = strings.ReplaceAll(token.Content, spaceMark, " ")
 		}
+
 		if token.Normalized {
 			token.Content = m.normalize(token.Content, atStart)
 			m.normalizedAddedTokens.add(token)
@@ -125,8 +133,7 @@ func (m *Model) readAddedTokens(list []addedToken) error {
 	return nil
 }
 
-// splitRule cuts a text into the matches of an expression and, unless only is set, the gaps between
-// them.
+// splitRule cuts a text into the matches of an expression and, unless dropsGaps is set, the gaps between them.
 type splitRule struct {
 	*regexp2.Regexp
 	dropsGaps bool
@@ -141,6 +148,7 @@ func (m *Model) readPreTokenizer(text json.RawMessage) error {
 	if err != nil {
 		return err
 	}
+
 	hasByteLevel := false
 	keepsSpaces := m.normalize(" ", afterText) == " "
 	for i, p := range preTokenizers {
@@ -172,6 +180,7 @@ func (m *Model) readPreTokenizer(text json.RawMessage) error {
 		if pattern == "" {
 			continue
 		}
+
 		// No stack limit: one word may span the whole text.
 		re, err := regexp2.Compile(pattern, regexp2.OptionMaxBacktrackingStackSize(-1))
 		if err != nil {
@@ -179,6 +188,7 @@ func (m *Model) readPreTokenizer(text json.RawMessage) error {
 		}
 		m.splitRules = append(m.splitRules, splitRule{re, dropsGaps})
 	}
+
 	if !hasByteLevel && m.idByCharacter == nil {
 		return usererr.Needs("a model without byte_fallback", "the pre_tokenizer ByteLevel")
 	}
@@ -191,10 +201,12 @@ func (m *Model) readPostProcessor(text json.RawMessage) error {
 	if err != nil {
 		return err
 	}
+
 	for _, p := range list {
 		switch p.Type {
 		case "ByteLevel":
 		case "TemplateProcessing":
+			// The piece that is not a special token stands for the text, and separates the prefix from the suffix.
 			ids := &m.prefixIDs
 			for _, piece := range p.Single {
 				if piece.Special == nil {

@@ -29,9 +29,11 @@ const dummyUserMessage = `{"role":"user","content":"?"}`
 // Transcript probes the chat template and returns a Transcript. Templates that print the date use now.
 func (m *Model) Transcript(now time.Time) *Transcript {
 	t := &Transcript{model: m, now: now}
+
 	// Mistral's templates require nine-character ids.
 	text, err := t.Output([]byte(`{"role":"assistant","tool_calls":[{"id":"call00000","function":{"name":"probe"}}]}`), nil)
 	t.callsAsText = err != nil || !strings.Contains(text, "probe")
+
 	text, err = t.Output([]byte(`{"role":"assistant","content":"probe"}`), nil)
 	t.endsTurns = err == nil && !strings.HasSuffix(strings.TrimSpace(text), "probe")
 	return t
@@ -47,10 +49,12 @@ func ToolsText(tools json.RawMessage) (string, error) {
 	if err != nil || tools == nil {
 		return "", err
 	}
+
 	var list []json.RawMessage
 	if err := decodeClientJSON(tools, &list); err != nil {
 		return "", err
 	}
+
 	var text strings.Builder
 	for _, tool := range list {
 		v, err := parseOrdered(tool)
@@ -75,6 +79,7 @@ func (t *Transcript) Output(reply, tools json.RawMessage) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	conversation, err := t.render([]byte("["+dummyUserMessage+","+string(reply)+"]"), tools, false)
 	text := conversation[promptPrefixLen(prompt, conversation):]
 	if t.endsTurns { // space after the marker belongs to the next prompt
@@ -83,7 +88,7 @@ func (t *Transcript) Output(reply, tools json.RawMessage) (string, error) {
 	return text, err
 }
 
-// promptPrefixLen returns the length of the prompt's prefix in whole. It is less than len(prompt) if the
+// promptPrefixLen returns the length of the prompt's prefix in conversation. It is less than len(prompt) if the
 // prompt opens a tag that finished replies lack, such as DeepSeek-R1's <think>.
 func promptPrefixLen(prompt, conversation string) (n int) {
 	for n < min(len(prompt), len(conversation)) && prompt[n] == conversation[n] {
@@ -109,6 +114,8 @@ func (t *Transcript) render(messages, tools json.RawMessage, generate bool) (str
 	if err := decodeClientJSON(messages, &withThinking); err != nil {
 		return "", fmt.Errorf("messages: %w", err)
 	}
+
+	// The reasoning may come under any of its three names.
 	list := make([]message, len(withThinking))
 	for i, m := range withThinking {
 		list[i] = m.message
@@ -119,6 +126,7 @@ func (t *Transcript) render(messages, tools json.RawMessage, generate bool) (str
 			}
 		}
 	}
+
 	list, err := t.model.features.normalizeMessages(list)
 	if err != nil {
 		return "", err
@@ -127,6 +135,7 @@ func (t *Transcript) render(messages, tools json.RawMessage, generate bool) (str
 	for _, m := range list {
 		withThinking = append(withThinking, thinkingMessage{m, m.Reasoning})
 	}
+
 	tools, err = normalizeTools(tools)
 	if err != nil {
 		return "", err
@@ -159,6 +168,7 @@ func (m *message) inlineCalls() error {
 	if err := cmp.Or(m.readContent(false), json.Unmarshal(m.Content, &text)); err != nil {
 		return err
 	}
+
 	for _, c := range m.ToolCalls {
 		call, err := parseOrdered(fmt.Appendf(nil, `{"name":%s,"arguments":%s}`, mustMarshal(c.Function.Name), argumentsObject(c.Function.Arguments)))
 		if err != nil {
@@ -184,13 +194,17 @@ func (m *Model) EncodeAgain(text string, memo Memo) (ids []uint32, err error) {
 			ids = append(ids, s.token.ID)
 			continue
 		}
-		if i == 0 && m.metaspace.prependScheme == "first" { // the same text has other ids after a token
+
+		// This scheme gives the first segment other ids than the same text has after a token, so that segment bypasses
+		// the memo.
+		if i == 0 && m.metaspace.prependScheme == "first" {
 			ids, err = m.Encode(s.text, false)
 			if err != nil {
 				return nil, err
 			}
 			continue
 		}
+
 		segmentIDs, cached := memo[s.text]
 		if !cached {
 			segmentIDs, err = m.appendIDs(nil, s.text, afterToken)

@@ -11,6 +11,7 @@ func Each(t Trace, visit func(*Task) error) error {
 	if err != nil {
 		return err
 	}
+
 	for err == nil {
 		var task *Task
 		task, err = source.Next()
@@ -18,6 +19,7 @@ func Each(t Trace, visit func(*Task) error) error {
 			err = visit(task)
 		}
 	}
+
 	if err == io.EOF {
 		err = nil
 	}

@@ -32,11 +32,13 @@ func (f *fingerprints) add(t *Task) {
 		for _, e := range n.After {
 			shape = shape.mixPair(e.From, e.AtOutput).mix(uint64(e.Trigger)).mixTime(e.DelayMs)
 		}
+
 		content = content.mixString(n.Session).mixString(n.Name).mixPair(n.Extends, n.Keep).mixTokens(n.Input, int(n.Keep)).mixTokens(n.Output, 0)
 		if n.Details != nil {
 			content = content.mixDetails(n.Details)
 		}
 	}
+
 	f.shape += uint64(shape)
 	f.content += uint64(content)
 }
@@ -55,7 +57,8 @@ func (h runningHash) mixPair(a, b int32) runningHash {
 }
 
 func (h runningHash) mixTime(ms float64) runningHash {
-	if math.IsNaN(ms) { // its bits differ between CPUs
+	// The bits of a NaN differ between CPUs, so a fixed number stands for it.
+	if math.IsNaN(ms) {
 		ms = -1
 	}
 	return h.mix(math.Float64bits(ms))
@@ -68,7 +71,7 @@ func (h runningHash) mixString(s string) runningHash {
 	return h.mix(xxh3.HashString(s))
 }
 
-// mixTokens adds the leaves of a sequence that reach beyond its first tokens, which an earlier node has.
+// mixTokens adds the leaves of a sequence that reach beyond the tokens that it inherits from an earlier node.
 func (h runningHash) mixTokens(s *token.Seq, inherited int) runningHash {
 	for ; s.Len() > inherited; s, _ = s.Parent() {
 		leaf := s.Leaf()

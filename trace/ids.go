@@ -11,15 +11,16 @@ import (
 // idSet detects duplicate node ids by their 64-bit hash. It stores nothing while all ids derive
 // from line numbers.
 type idSet struct {
-	firstUses map[uint64]compactPlace // nil until a node has an explicit id
+	firstUses map[uint64]compactPlace // by hashed id; nil until a node has an explicit id
 	lastRows  []Place                 // the last row of each file
 }
 
-// compactPlace is a compact row location.
+// compactPlace is a [Place] with the file's index in place of a pointer.
 type compactPlace struct{ file, line int32 }
 
-// addUnique adds the node ids of a task and refuses duplicates. places locates the task's rows.
+// addUnique adds the node ids of a task and rejects duplicates. places locates the task's rows.
 func (s *idSet) addUnique(l *Label, places []rowPosition, t *Task) error {
+	// Ids that derive from line numbers cannot collide until some row names its task or node.
 	if s.firstUses == nil {
 		if l.Task != "" || l.Named {
 			s.startStoring()
@@ -28,6 +29,7 @@ func (s *idSet) addUnique(l *Label, places []rowPosition, t *Task) error {
 			return nil
 		}
 	}
+
 	for i := range t.Nodes {
 		n := &t.Nodes[i]
 		place := placeOf(n, places)
@@ -46,6 +48,7 @@ func (s *idSet) addUnique(l *Label, places []rowPosition, t *Task) error {
 
 // placeOf returns the location of a node's row.
 func placeOf(n *Node, places []rowPosition) Place {
+	// A node knows only its line, so its file must be looked up if the task spans several files.
 	first, last := places[0].File, places[len(places)-1].File
 	if first != last {
 		for _, p := range places {
@@ -65,7 +68,7 @@ func (s *idSet) trackLast(p Place) {
 	s.lastRows[p.File.fileIndex] = p
 }
 
-// startStoring starts storing ids, including those of the rows already read.
+// startStoring creates firstUses, and fills it with the default ids of the rows already read.
 func (s *idSet) startStoring() {
 	s.firstUses = map[uint64]compactPlace{}
 	var name []byte

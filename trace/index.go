@@ -34,10 +34,12 @@ func (t *rowTrace[R]) buildIndex() (*taskIndex, error) {
 		if err := in.file.Unpack(); err != nil {
 			return nil, err
 		}
+
 		walker, err := newFileWalker(in, reader, rereadObserver{}, true, nil)
 		if err != nil {
 			return nil, err
 		}
+
 		for err == nil {
 			var g *rowGroup[R]
 			g, err = walker.nextGroup()
@@ -45,24 +47,27 @@ func (t *rowTrace[R]) buildIndex() (*taskIndex, error) {
 				builder.add(&g.label, g.places)
 			}
 		}
+
 		walker.close()
 		if err != io.EOF {
 			return nil, err
 		}
 	}
+
 	return builder.build(), nil
 }
 
 // indexBuilder collects rows by task.
 type indexBuilder struct {
-	taskByIDHash map[uint64]int32 // task number by hashed id
+	taskByIDHash map[uint64]int32
 	rows         []rowRef
-	taskOfRow    []int32 // task number of each row
-	rowsPerTask  []int32 // row count of each task
+	taskOfRow    []int32
+	rowsPerTask  []int32
 }
 
 // add records consecutive rows of one task.
 func (a *indexBuilder) add(l *Label, places []rowPosition) {
+	// A row without a task id is always a new task.
 	taskNum, known := int32(len(a.rowsPerTask)), false
 	if l.Task != "" {
 		id := token.Identity(l.Task)
@@ -75,6 +80,7 @@ func (a *indexBuilder) add(l *Label, places []rowPosition) {
 	if !known {
 		a.rowsPerTask = append(a.rowsPerTask, 0)
 	}
+
 	a.rowsPerTask[taskNum] += int32(len(places))
 	for _, p := range places {
 		a.rows = append(a.rows, rowRef{p.offset, p.Line, int32(p.File.fileIndex)})
@@ -90,6 +96,7 @@ func (a *indexBuilder) build() *taskIndex {
 		index.tasks[i].firstRow = firstRow
 		firstRow += n
 	}
+
 	for i, row := range a.rows {
 		t := &index.tasks[a.taskOfRow[i]]
 		index.rows[t.firstRow+t.numRows] = row
@@ -99,13 +106,14 @@ func (a *indexBuilder) build() *taskIndex {
 }
 
 // validateAndSortTasks builds each task once, to validate it and learn its release time, and then sorts the index.
-// named is true if some node has an explicit id.
+// hasExplicitIDs is true if some node has an explicit id.
 func (t *rowTrace[R]) validateAndSortTasks(hasExplicitIDs bool) (*taskCounter[R], error) {
 	stream := newIndexedStream(t, true)
 	counter := newTaskCounter(stream.reader)
 	if hasExplicitIDs {
 		counter.ids.startStoring()
 	}
+
 	var task Task
 	for i := range t.index.tasks {
 		task = Task{}
@@ -120,6 +128,7 @@ func (t *rowTrace[R]) validateAndSortTasks(hasExplicitIDs bool) (*taskCounter[R]
 	if err := counter.taskFaults.orNil(); err != nil {
 		return nil, err
 	}
+
 	slices.SortStableFunc(t.index.tasks, func(a, b taskRef) int { return cmp.Compare(a.releaseMs, b.releaseMs) })
 	return counter, nil
 }

@@ -21,7 +21,7 @@ type Input struct {
 	fileIndex  int    // 0-based position among the trace's files
 	digest     string // "sha256:…", set by validation
 	scope      uint64 // hash of the digest
-	dataOffset int64  // offset of the first row after the header
+	dataOffset int64  // lines that start before it are the header
 	rowCut     linefile.Cut
 	checksum   *checksum.Check // nil if the format has none; filled by validation
 	firstMs    float64         // earliest task release, set by validation
@@ -91,6 +91,7 @@ func (in *Input) HeadAt() (text []byte, skipped int32, err error) {
 	if h := in.cachedHead.Value(); h != nil {
 		return h.text, h.skippedLines, nil
 	}
+
 	text, skipped, err = in.readHead()
 	if err == nil {
 		in.cachedHead = weak.Make(&fileHead{text, skipped})
@@ -104,16 +105,20 @@ func (in *Input) readHead() (head []byte, skipped int32, err error) {
 		return nil, 0, err
 	}
 	defer r.Close()
+
 	for {
 		b := bytes.NewBuffer(make([]byte, 0, min(in.file.TextSize(), headSize)+bytes.MinRead))
 		_, err := b.ReadFrom(io.LimitReader(r, headSize))
 		chunk := b.Bytes()
 		if len(chunk) == 0 {
-			if err != nil { // validation reports later errors, with their line
+			// An error that follows some text is left to validation, which reports it with its line.
+			if err != nil {
 				err = fmt.Errorf("%s: %w", in.Name(), err)
 			}
 			return nil, skipped, err
 		}
+
+		// Skip to the first line with content. If the chunk has none, go on with the next chunk.
 		head = bytes.TrimPrefix(chunk, []byte("\ufeff"))
 		for line := range bytes.Lines(head) {
 			if !linefile.Blank(line) {

@@ -27,15 +27,18 @@ func Of(h Header, tasks ...*Task) Trace {
 	m := &memoryTrace{header: h, tasks: tasks, report: Report{Tasks: len(tasks), Independent: true}}
 	r := &m.report
 	for i, t := range tasks {
+		// Untimed tasks come first, so their count is the index of the first timed task.
 		if math.IsNaN(t.ReleaseMs) {
 			r.Untimed++
 		} else {
 			r.FirstMs, r.LastMs = tasks[min(i, r.Untimed)].ReleaseMs, t.ReleaseMs
 		}
+
 		r.Rows += len(t.Nodes)
 		r.fingerprints.add(t)
 		r.countClasses(t)
 		r.Independent = r.Independent && len(t.Nodes) == 1 && t.Nodes[0].Kind == LLM
+
 		for j := range t.Nodes {
 			if n := &t.Nodes[j]; n.Kind == LLM {
 				r.Calls++

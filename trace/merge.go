@@ -31,6 +31,7 @@ func (m *mergedStream) next(t *Task) error {
 				earliest = i
 			}
 		}
+
 		file := &m.files[earliest]
 		if file.ready {
 			*t = file.task
@@ -38,6 +39,8 @@ func (m *mergedStream) next(t *Task) error {
 			file.ready = false
 			return nil
 		}
+
+		// The file's dueMs is only a lower bound. Read its next task, and compare the files again.
 		err := m.readAhead(file)
 		if err == io.EOF {
 			err = file.stream.close()
@@ -50,7 +53,7 @@ func (m *mergedStream) next(t *Task) error {
 	return io.EOF
 }
 
-// readAhead reads the next task of a part.
+// readAhead reads the next task of a file.
 func (m *mergedStream) readAhead(file *mergeFile) (err error) {
 	if file.stream == nil {
 		file.stream, err = m.open(file.input)
@@ -58,6 +61,7 @@ func (m *mergedStream) readAhead(file *mergeFile) (err error) {
 			return err
 		}
 	}
+
 	before := file.stream.bytesRead()
 	err = file.stream.next(&file.task)
 	m.numBytes += file.stream.bytesRead() - before

@@ -316,7 +316,8 @@ type Report struct {
 	Measured int
 	// ImageCalls counts the calls that have images.
 	ImageCalls int `json:",omitempty"`
-	// callsWithoutPriority counts the calls without a priority, and prioritized those with one other than 0.
+	// callsWithoutPriority counts the calls that were sent without one, and callsWithPriority those with one other than
+	// 0.
 	callsWithoutPriority, callsWithPriority int
 	// cachedTokens of reportedTokens were cache hits, in the prompts whose hits the server reported.
 	cachedTokens, reportedTokens int64
@@ -364,7 +365,7 @@ func (r *Report) countClasses(t *Task) {
 	}
 }
 
-// completeHeader returns a header with what only the counted calls tell.
+// completeHeader returns h with Prioritized set, which is known only once the calls are counted.
 func (r *Report) completeHeader(h Header) Header {
 	onlySomeLack := 0 < r.callsWithoutPriority && r.callsWithoutPriority < r.Calls
 	h.Prioritized = h.Prioritized || r.callsWithPriority > 0 || onlySomeLack
@@ -381,6 +382,7 @@ func (r *Report) countDetails(n *Node) {
 	if n.HasImages() {
 		r.ImageCalls++
 	}
+
 	if n.Details == nil || n.Details.Recorded == nil {
 		return
 	}
@@ -393,7 +395,7 @@ func (r *Report) countDetails(n *Node) {
 	}
 }
 
-// RecordedHitRatio returns the share of prompt tokens that the recorded server reported as cached, or nil
+// RecordedHitRatio returns the fraction of prompt tokens that the recorded server reported as cached, or nil
 // if it reported nothing.
 func (r *Report) RecordedHitRatio() *float64 {
 	if r.reportedTokens == 0 {

@@ -119,6 +119,7 @@ func readHeader(s *jsonrow.Scanner) (h Header, rows int) {
 		}
 	}
 	s.Close()
+
 	if !fields.Has("schema") {
 		s.Missing("schema", nativeSchema)
 	}

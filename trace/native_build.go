@@ -14,9 +14,10 @@ import (
 // nativeReader reads the rows of one pass.
 type nativeReader struct {
 	format       *nativeFormat
-	callsByDepth [3]int // number of calls at each Depth
+	callsByDepth [3]int
 	// reusesTokens is true if any call reuses another call's tokens.
 	reusesTokens bool
+
 	// Per-row scratch space.
 	scanner    jsonrow.Scanner
 	idPrefix   string // id prefix of the row's file
@@ -26,13 +27,14 @@ type nativeReader struct {
 	blockIDBuf []uint64
 	tokenBuf   []uint32
 	countBuf   []int32
+
 	// Per-task scratch space.
-	rowByID        map[string]int32 // by id
-	rowOfNode      []int32          // rows by node
+	rowByID        map[string]int32
+	rowOfNode      []int32
 	nodeOfRow      []int32          // node index by row, or the row's sorting state
-	sortStack      []int32          // stack of the topological sort
+	sortStack      []int32          // rows that the topological sort is placing
 	contexts       []*token.Seq     // input and output of each node, built on demand
-	turnsBySession map[string]int32 // calls so far, by session
+	turnsBySession map[string]int32 // calls so far
 }
 
 // States of a row during the topological sort.
@@ -59,6 +61,7 @@ func (r *nativeReader) Build(rows []nativeRow, t *Task, slab *Slab) error {
 			return err
 		}
 	}
+
 	t.ID, t.ReleaseMs = rows[0].taskID, releaseTimeMs(rows)
 	t.Nodes = slab.Nodes(len(rows))
 	for i, rowIndex := range r.rowOfNode {
@@ -84,6 +87,8 @@ func (r *nativeReader) resetTask(rows []nativeRow) {
 	for i := range r.nodeOfRow {
 		r.nodeOfRow[i] = rowUnplaced
 	}
+
+	// A task of one row does not use the maps.
 	if n == 1 {
 		return
 	}
@@ -116,8 +121,10 @@ func (r *nativeReader) placeNode(rows []nativeRow, rowIndex int32) error {
 	case rowBeingPlaced:
 		return r.cycleError(rows, row, slices.Index(r.sortStack, rowIndex))
 	default:
+		// Any other value is a node index, so the row is already placed.
 		return nil
 	}
+
 	r.nodeOfRow[rowIndex] = rowBeingPlaced
 	r.sortStack = append(r.sortStack, rowIndex)
 	for _, id := range row.sourceIDs {
@@ -130,6 +137,7 @@ func (r *nativeReader) placeNode(rows []nativeRow, rowIndex int32) error {
 			return err
 		}
 	}
+
 	r.sortStack = r.sortStack[:len(r.sortStack)-1]
 	r.nodeOfRow[rowIndex] = int32(len(r.rowOfNode))
 	r.rowOfNode = append(r.rowOfNode, rowIndex)
@@ -144,7 +152,7 @@ func (r *nativeReader) placeSource(rows []nativeRow, row *nativeRow, field, id s
 	return r.placeNode(rows, source)
 }
 
-// cycleError reports a dependency cycle that starts at index at of the path.
+// cycleError reports a dependency cycle that begins at sortStack[start].
 func (r *nativeReader) cycleError(rows []nativeRow, row *nativeRow, start int) error {
 	const maxNames = 8
 	var names []string
@@ -155,6 +163,7 @@ func (r *nativeReader) cycleError(rows []nativeRow, row *nativeRow, start int) e
 		}
 		names = append(names, rows[rowIndex].node.ID)
 	}
+
 	chain := strings.Join(append(names, row.node.ID), " waits for ")
 	return row.place.Fault("after", chain, "no dependency cycle").Worded(jsonrow.Cycle(chain))
 }
@@ -163,6 +172,7 @@ func (r *nativeReader) cycleError(rows []nativeRow, row *nativeRow, start int) e
 func releaseTimeMs(rows []nativeRow) float64 {
 	ms := Untimed()
 	for i := range rows {
+		// The negated comparison also holds while ms is still NaN.
 		if row := &rows[i]; len(row.edges) == 0 && !(row.startMs >= ms) && !math.IsNaN(row.startMs) {
 			ms = row.startMs
 		}
@@ -209,6 +219,7 @@ func (r *nativeReader) linkNode(row *nativeRow, t *Task, i int, slab *Slab) erro
 			return row.place.Fault("after.at_output", fmt.Sprint(e.AtOutput), fmt.Sprintf("at most %d, the output length of %s", from.OutputTokens, from.ID))
 		}
 	}
+
 	if n.Kind != LLM {
 		return nil
 	}

@@ -17,6 +17,7 @@ func (r *Report) noteLeftOutCalls(in *Input) {
 		return
 	}
 	defer file.Close()
+
 	var header struct {
 		Calls map[string]int `json:"left_out"`
 		Tasks *int           `json:"tasks_left_out"`
@@ -24,11 +25,13 @@ func (r *Report) noteLeftOutCalls(in *Input) {
 	if json.NewDecoder(file).Decode(&header) != nil || len(header.Calls) == 0 {
 		return
 	}
+
 	calls, reasons := 0, ""
 	for _, why := range slices.Sorted(maps.Keys(header.Calls)) {
 		calls += header.Calls[why]
 		reasons = human.Join(", ", reasons, fmt.Sprint(header.Calls[why], " ", why))
 	}
+
 	effect := "their time counts in their tasks, but not in the latency of a request"
 	if header.Tasks == nil {
 		effect = "this older recording also lacks their time at the start and the end of a task, so record again"

@@ -33,6 +33,7 @@ func (r *nativeReader) parseInput(row *nativeRow, slab *Slab) {
 			r.parseContent(fields.Name, c, slab)
 		}
 	}
+
 	switch {
 	case fields.Has("tokens") && fields.Has("hash_ids"):
 		s.Refuse("hash_ids", "both tokens and hash_ids", "one of the two", idsAndTokensError())
@@ -41,6 +42,7 @@ func (r *nativeReader) parseInput(row *nativeRow, slab *Slab) {
 	case fields.Has("keep") && !fields.Has("extends"):
 		s.Missing("extends", "the node whose tokens are kept")
 	}
+
 	r.resolveLength(c, &fields, fields.Has("extends"))
 	r.checkBlockCount(row)
 }
@@ -59,6 +61,7 @@ func (r *nativeReader) parseOutput(row *nativeRow, slab *Slab) {
 		}
 		row.node.Details.Finish = slab.Text(s.Text(wantText))
 	}
+
 	if fields.Has("hash_ids") && (len(row.output.blockIDs) != 1 || fields.Has("tokens")) {
 		numIDs := human.Plural(len(row.output.blockIDs), "id")
 		message := usererr.New("%s has %s, but needs one for the whole output", usererr.This, numIDs)
@@ -67,6 +70,7 @@ func (r *nativeReader) parseOutput(row *nativeRow, slab *Slab) {
 		}
 		s.Refuse("hash_ids", numIDs, "one id for the whole output, and no tokens", message)
 	}
+
 	r.resolveLength(&row.output, &fields, false)
 }
 
@@ -104,6 +108,7 @@ func (r *nativeReader) checkBlockCount(row *nativeRow) {
 	if row.input.depth != Blocks || r.scanner.Fault() != nil {
 		return
 	}
+
 	h := r.format.headerByFile[row.place.File]
 	blockSize := int64(h.BlockSize)
 	if blockSize == 0 {
@@ -111,6 +116,7 @@ func (r *nativeReader) checkBlockCount(row *nativeRow) {
 		r.scanner.Refuse("hash_ids", human.Plural(len(row.input.blockIDs), "id"), "none without a block size", message)
 		return
 	}
+
 	wantBlocks, coverage := (int64(row.input.length)+blockSize-1)/blockSize, "started"
 	if h.IDsCover == CoverFull {
 		wantBlocks, coverage = int64(row.input.length)/blockSize, "full"
@@ -121,7 +127,7 @@ func (r *nativeReader) checkBlockCount(row *nativeRow) {
 	}
 }
 
-// idsAndTokensError words content that is given in both ways.
+// idsAndTokensError is the message for content that has both block ids and token ids.
 func idsAndTokensError() *usererr.Error {
 	return usererr.Conflict(usererr.This, "tokens").Remedy("Remove either hash_ids or tokens.")
 }

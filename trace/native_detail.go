@@ -60,6 +60,8 @@ func (r *nativeReader) readRaw(slab *Slab) json.RawMessage { return slab.Bytes(r
 // parseMessages reads a conversation. It may name the call that it continues.
 func (r *nativeReader) parseMessages(slab *Slab) json.RawMessage {
 	raw := r.scanner.Raw()
+
+	// The id in "extends" needs the file's prefix too, which goes right after the opening quote.
 	if r.idPrefix != "" {
 		if e := gjson.GetBytes(raw, "extends"); e.Type == gjson.String && e.Str != "" {
 			idOffset := e.Index + len(`"`)

@@ -29,10 +29,13 @@ func (f *nativeFiles) addHeader(place Place, h *Header) error {
 			return &Refusal{Faults: []*Fault{place.Fault(field, actual, fmt.Sprintf("%s as in %s", want, other.Name()))}}
 		}
 	}
+
 	if len(f.files) == 0 {
 		f.mergedHeader = *h
 	}
 	f.headerByFile[place.File], f.files = h, append(f.files, place.File)
+
+	// The merged header keeps these fields only if all files agree on them.
 	for _, s := range []struct {
 		merged *string
 		inFile string
@@ -47,9 +50,11 @@ func (f *nativeFiles) addHeader(place Place, h *Header) error {
 	if !slices.Equal(f.mergedHeader.Drafts.toJSON(), h.Drafts.toJSON()) {
 		f.mergedHeader.Drafts = nil
 	}
+
 	if source := h.Source.Digest; f.prefixByDigest[source] == "" {
 		f.prefixByDigest[source] = fmt.Sprintf("file%d:", place.File.fileIndex+1)
 	}
+
 	if h.Incomplete != "" && !slices.Contains(f.knownGaps, h.Incomplete) {
 		f.knownGaps = append(f.knownGaps, h.Incomplete)
 	}

@@ -19,6 +19,8 @@ func (r *nativeReader) fillTokens(row *nativeRow, t *Task, i int, slab *Slab) er
 	case Blocks:
 		n.Output = BlockOutput(row.output.blockIDs[0], int(n.OutputTokens), r.blockIDScope(row))
 	}
+
+	// A prompt with only a length gets no tokens here. contextOf creates them if another call extends the prompt.
 	if row.extendsID == "" {
 		r.callsByDepth[row.input.depth]++
 		if row.input.depth != Lengths {
@@ -26,6 +28,7 @@ func (r *nativeReader) fillTokens(row *nativeRow, t *Task, i int, slab *Slab) er
 		}
 		return nil
 	}
+
 	n.Extends = r.nodeOfRow[r.rowIndex(row.extendsID)]
 	if err := checkKeep(row, &t.Nodes[n.Extends]); err != nil {
 		return err
@@ -33,6 +36,7 @@ func (r *nativeReader) fillTokens(row *nativeRow, t *Task, i int, slab *Slab) er
 	if row.input.length > 0 {
 		r.callsByDepth[row.input.depth]++
 	}
+
 	r.reusesTokens = r.reusesTokens || n.Keep > 0
 	n.InputTokens += n.Keep
 	n.Input = r.buildPrompt(r.contextOf(t, n.Extends, n.Keep, slab), int(n.Keep), row, slab)
@@ -63,6 +67,7 @@ func (r *nativeReader) contextOf(t *Task, i, keep int32, slab *Slab) *token.Seq 
 	if keep <= n.InputTokens {
 		return n.Input
 	}
+
 	if n.Output == nil {
 		n.Output = slab.Seq(Generated(n.ID, int(n.OutputTokens)))
 	}
@@ -83,6 +88,8 @@ func (r *nativeReader) buildPrompt(context *token.Seq, keep int, row *nativeRow,
 		size := r.format.headerByFile[row.place.File].BlockSize
 		covered := min(length, len(c.blockIDs)*size)
 		prompt := extend(context, keep, token.Blocks(c.blockIDs, size, covered, r.blockIDScope(row)), slab)
+
+		// The tokens after the last block id are shared with no other prompt.
 		if covered < length {
 			prompt = prompt.Extend(keep+covered, PrivatePrompt(row.node.ID, length-covered))
 		}
@@ -116,12 +123,15 @@ func (r *nativeReader) blockIDScope(row *nativeRow) uint64 {
 // Describe fills in the merged header and the depth of the prompts.
 func (r *nativeReader) Describe(h *Header, report *Report) error {
 	f := r.format
+
+	// A single file keeps the source that its header names. Several files keep the digest over all of them.
 	source := h.Source
 	*h = f.mergedHeader
 	if len(report.Files) > 1 {
 		h.Source = source
 	}
 	h.Extended = r.reusesTokens
+
 	for _, in := range f.files {
 		report.Files[in.fileIndex].Mark = f.idPrefix(in)
 		report.noteLeftOutCalls(in)
@@ -134,16 +144,20 @@ func (r *nativeReader) Describe(h *Header, report *Report) error {
 			report.Files[in.fileIndex].Altered = problem
 		}
 	}
+
 	switch {
 	case r.callsByDepth[Blocks] > 0:
 		h.Depth = Blocks
 	case r.callsByDepth[Tokens] > 0:
 		h.Depth = Tokens
 	}
+
 	if h.Incomplete != "" {
 		report.Notes = append(report.Notes, "the recording is incomplete: "+h.Incomplete)
 	}
-	estimated := h.Source.Format == "record" && h.Depth == Blocks // the recorder gives block ids only to first prompts
+
+	// The recorder gives block ids only to first prompts, so the lack of ids in its other prompts needs no note.
+	estimated := h.Source.Format == "record" && h.Depth == Blocks
 	if n := r.callsByDepth[Lengths]; n > 0 && h.Depth != Lengths && !estimated {
 		report.Notes = append(report.Notes, fmt.Sprintf("%d of %d prompts are known by their length only: their new tokens share no prefix", n, report.Calls))
 	}

@@ -15,7 +15,7 @@ type nativeRow struct {
 	node   Node // without edges and other references to nodes
 	// startMs is the earliest start from the trace's origin, NaN if there is none.
 	startMs float64
-	// edges holds the node's edges with From unresolved, and sources their source ids.
+	// edges holds the node's edges with From unresolved, and sourceIDs the ids of their sources.
 	edges     []Edge
 	sourceIDs []string
 	extendsID string
@@ -37,11 +37,13 @@ func (r *nativeReader) Parse(line []byte, place Place, row *nativeRow, slab *Sla
 	r.idPrefix = r.format.idPrefix(place.File)
 	row.place, row.startMs = place, Untimed()
 	row.node.Line, row.node.Extends = place.Line, -1
+
 	fields := jsonrow.Members{Names: nodeFields}
 	for r.scanner.Open(); r.scanner.Member(&fields); {
 		r.parseField(fields.Name, row, slab)
 	}
 	r.scanner.Close()
+
 	if row.node.NoPriority && fields.Has("priority") {
 		message := usererr.Conflict(usererr.This, "priority").Remedy("Remove either no_priority or priority.")
 		r.scanner.Refuse("no_priority", "true", "false, or no field priority", message)
@@ -143,6 +145,7 @@ func (r *nativeReader) parseEdges(row *nativeRow, slab *Slab) {
 				e.Inferred = s.Bool(wantBool)
 			}
 		}
+
 		if !fields.Has("id") {
 			s.Missing("id", "the node to wait for")
 		}
@@ -153,9 +156,12 @@ func (r *nativeReader) parseEdges(row *nativeRow, slab *Slab) {
 			}
 			s.Refuse("at_output", fmt.Sprint(e.AtOutput), "at_output if and only if the trigger is output", message)
 		}
+
 		r.edgeBuf = append(r.edgeBuf, e)
 		r.sourceBuf = append(r.sourceBuf, source)
 	}
+
+	// The next row reuses the buffers, so the edges are copied to the slab.
 	row.edges = slab.Edges(len(r.edgeBuf))
 	copy(row.edges, r.edgeBuf)
 	row.sourceIDs = slab.sourceIDs.alloc(len(r.sourceBuf), nodeChunk, slab.recycle)
@@ -178,6 +184,7 @@ func (r *nativeReader) completeRow(fields *jsonrow.Members, row *nativeRow, slab
 			}
 		}
 	}
+
 	require("id", wantName)
 	require("kind", "llm, tool or think")
 	if row.node.Kind == LLM {
@@ -189,6 +196,8 @@ func (r *nativeReader) completeRow(fields *jsonrow.Members, row *nativeRow, slab
 		require("duration_ms", wantMs)
 		allowOnlyFor("llm", "input", "output", "sampling", "accepted", "experts", "messages", "images", "image_tokens")
 	}
+
+	// A node without a task is a task of its own. Otherwise its session defaults to its task.
 	if !fields.Has("task") {
 		row.taskID = row.node.ID
 	} else if !row.explicit.session {

@@ -15,11 +15,13 @@ func (w *Writer) writeInput(t *Task, n *Node) {
 		w.line.Text("extends", t.Nodes[n.Extends].ID)
 		w.line.Int("keep", int64(n.Keep))
 	}
+
 	numNew := n.InputTokens - n.Keep
 	if n.Input != nil && n.Input.Len() != int(n.InputTokens) || numNew < 0 {
 		w.line.Refuse("the input has %d tokens of content and keeps %d, but its length is %d", n.Input.Len(), n.Keep, n.InputTokens)
 		return
 	}
+
 	if numNew > 0 || n.Extends < 0 {
 		w.writeNewTokens(t, n, int(numNew))
 	}
@@ -32,6 +34,9 @@ func (w *Writer) writeNewTokens(t *Task, n *Node, numNew int) {
 	if err != nil {
 		w.line.Refuse("the input cannot be written, because %w", err)
 	}
+
+	// A row can hold either token ids, or a run of block ids followed by a run of private tokens. Either run may be
+	// absent.
 	blocks, numPrivate := token.Leaf{}, 0
 	switch numPieces := len(pieces); {
 	case numPieces > 0 && isPrivate(n, pieces[numPieces-1]):
@@ -48,6 +53,7 @@ func (w *Writer) writeNewTokens(t *Task, n *Node, numNew int) {
 		w.writeTokenIDs(pieces)
 		return
 	}
+
 	if blocks.BlockIDs != nil {
 		session := n.Session
 		if session == "" {
@@ -75,7 +81,7 @@ func (w *Writer) writeTokenIDs(pieces []token.Leaf) {
 	jsonrow.List(&w.line, "tokens", ids)
 }
 
-// writeBlockIDs writes block ids. hidden is the number of tokens after them that have no id.
+// writeBlockIDs writes block ids. numPrivate is the number of tokens after them that have no id.
 func (w *Writer) writeBlockIDs(leaf *token.Leaf, numPrivate int, session string) {
 	h := &w.header
 	switch {
@@ -106,10 +112,12 @@ func (w *Writer) scopedIDs(leaf *token.Leaf, session string) []uint64 {
 		}
 		return leaf.BlockIDs
 	}
+
 	if first, ok := w.scopeBySession[session]; !ok || first == leaf.Scope {
 		w.scopeBySession[session] = leaf.Scope
 		return leaf.BlockIDs
 	}
+
 	ids := make([]uint64, len(leaf.BlockIDs))
 	for i, id := range leaf.BlockIDs {
 		ids[i] = uint64(token.Chain(token.Key(leaf.Scope), id)) >> 1
@@ -124,6 +132,9 @@ func (w *Writer) writeOutput(n *Node, finish string) {
 	if n.Output != nil {
 		leaf = n.Output.Leaf()
 	}
+
+	// An output is written as token ids, as one block id, or as a bare length, from which the reader regenerates the
+	// node's synthetic tokens.
 	switch {
 	case n.Output != nil && n.Output.Len() != int(n.OutputTokens):
 		w.line.Refuse("the output has %d tokens of content, but its length is %d", n.Output.Len(), n.OutputTokens)
@@ -137,6 +148,7 @@ func (w *Writer) writeOutput(n *Node, finish string) {
 	default:
 		w.line.Int("length", int64(n.OutputTokens))
 	}
+
 	w.line.Optional("finish", finish)
 	w.line.Shut('}')
 }

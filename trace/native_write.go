@@ -74,18 +74,21 @@ func (w *Writer) writeHeader() error {
 	w.line.Begin()
 	w.line.Text("schema", nativeSchema)
 	w.line.Int("version", nativeVersion)
+
 	w.line.Count("block_size", int64(h.BlockSize))
 	w.line.Optional("ids", h.IDs)
 	w.line.Optional("ids_cover", h.IDsCover)
 	w.line.Optional("model", h.Model)
 	w.line.Optional("tokenizer", h.Tokenizer)
 	w.line.Optional("template", h.Template)
+
 	if h.Source != (Origin{}) {
 		w.line.Open("source", '{')
 		w.line.Optional("format", h.Source.Format)
 		w.line.Optional("digest", h.Source.Digest)
 		w.line.Shut('}')
 	}
+
 	w.line.Optional("date", h.Date)
 	w.line.Raw("server", h.Server.toJSON())
 	w.line.Raw("drafts", h.Drafts.toJSON())
@@ -95,6 +98,7 @@ func (w *Writer) writeHeader() error {
 		w.line.True("text_only")
 	}
 	w.line.Count("rows", int64(w.checksum.Rows))
+
 	text, err := w.line.End()
 	if err == nil {
 		_, err = w.out.Write(w.checksum.Line(text))
@@ -120,6 +124,7 @@ func (w *Writer) WriteFilled(t *Task, fill func(i int, n *Node) error) error {
 				return fmt.Errorf("node %s: %w", n.ID, err)
 			}
 		}
+
 		w.line.Begin()
 		w.writeNode(t, n)
 		text, err := w.line.End()
@@ -149,6 +154,8 @@ func (w *Writer) writeNode(t *Task, n *Node) {
 	if details == nil {
 		details = &Details{}
 	}
+
+	// The task and the session are left out if they equal the reader's defaults.
 	w.line.Text("id", n.ID)
 	defaultSession := ""
 	if t.ID != n.ID {
@@ -158,12 +165,14 @@ func (w *Writer) writeNode(t *Task, n *Node) {
 	if n.Session != defaultSession {
 		w.line.Text("session", n.Session)
 	}
+
 	w.line.Text("kind", n.Kind.String())
 	w.line.Optional("model", details.Model)
 	w.line.Count("attempt", int64(details.Attempt))
 	w.writeTurn(n)
 	w.writeEdges(t, n)
 	w.writeNotBefore(t, n)
+
 	if n.Kind == LLM {
 		w.writeInput(t, n)
 		w.writeOutput(n, details.Finish)
@@ -171,6 +180,7 @@ func (w *Writer) writeNode(t *Task, n *Node) {
 		w.line.Count("images", int64(images))
 		w.line.Count("image_tokens", int64(imageTokens))
 	}
+
 	w.line.Raw("sampling", details.Sampling)
 	w.line.Count("priority", int64(n.Priority))
 	if n.NoPriority && w.header.Prioritized { // an absent priority means 0
@@ -181,10 +191,12 @@ func (w *Writer) writeNode(t *Task, n *Node) {
 	if details.DPRank != nil {
 		w.line.Int("dp_rank", int64(*details.DPRank))
 	}
+
 	if details.Accepted != nil {
 		jsonrow.List(&w.line, "accepted", details.Accepted)
 	}
 	w.writeExperts(details.Experts)
+
 	w.line.Optional("name", n.Name)
 	if n.Kind != LLM {
 		w.line.Time("duration_ms", n.DurationMs)
@@ -212,6 +224,7 @@ func (w *Writer) writeEdges(t *Task, n *Node) {
 	if len(n.After) == 0 {
 		return
 	}
+
 	w.line.Open("after", '[')
 	for i := range n.After {
 		e := &n.After[i]
@@ -264,6 +277,7 @@ func (w *Writer) writeRecorded(r *Recorded) {
 	if r == nil || math.IsNaN(r.StartMs) && math.IsNaN(r.FirstTokenMs) && math.IsNaN(r.EndMs) && r.IDs == "" {
 		return
 	}
+
 	w.line.Open("recorded", '{')
 	for _, m := range []struct {
 		name string
@@ -273,6 +287,7 @@ func (w *Writer) writeRecorded(r *Recorded) {
 			w.line.Time(m.name, m.ms)
 		}
 	}
+
 	w.line.Optional("ids", r.IDs)
 	w.line.Optional("instance", r.Instance)
 	if r.CachedTokens > 0 || r.CacheMiss {

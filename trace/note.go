@@ -24,6 +24,7 @@ func (r *Report) AddNote(n Note) {
 	if n.Rows != nil {
 		r.NoteOnRows(*n.Rows, n.Text)
 	}
+
 	appendIf := func(applies bool, list *[]string) {
 		if applies && !slices.Contains(*list, n.Text) {
 			*list = append(*list, n.Text)
@@ -32,8 +33,10 @@ func (r *Report) AddNote(n Note) {
 	appendIf(true, &r.Notes)
 	appendIf(n.Minor, &r.Minor)
 	appendIf(n.OnArrivals, &r.OnArrivals)
+
 	if n.Code != "" || n.Advice.Text != "" {
-		notesByText := map[string]Note{n.Text: n} // copies of the report share the old map
+		// Copies of the report share the old map, so it must not be modified.
+		notesByText := map[string]Note{n.Text: n}
 		maps.Copy(notesByText, r.notesByText)
 		r.notesByText = notesByText
 	}

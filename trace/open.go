@@ -40,10 +40,13 @@ func OpenRows[R any](inputs []*Input, format RowFormat[R]) (Trace, error) {
 			return nil, err
 		}
 	}
+
 	pass, err := t.validate()
 	if err != nil {
 		return nil, err
 	}
+
+	// If the tasks are scattered or unsorted, they are built and counted again through an index.
 	counter := pass.taskCounter
 	if pass.needsIndex() {
 		t.index, err = t.buildIndex()
@@ -55,6 +58,7 @@ func OpenRows[R any](inputs []*Input, format RowFormat[R]) (Trace, error) {
 			return nil, err
 		}
 	}
+
 	return t, t.fillHeaderAndReport(pass, counter)
 }
 
@@ -63,11 +67,13 @@ func (t *rowTrace[R]) readFileHeader(in *Input) error {
 	if err := t.chooseCut(in); err != nil {
 		return err
 	}
+
 	r, err := in.file.Read(nil)
 	if err != nil {
 		return err
 	}
 	defer r.Close()
+
 	in.dataOffset = 0
 	lines := linefile.NewRows(r, in.rowCut)
 	defer lines.Release()
@@ -78,6 +84,8 @@ func (t *rowTrace[R]) readFileHeader(in *Input) error {
 	if err != nil {
 		return fmt.Errorf("%v: %w", Place{in, lines.Number()}, err)
 	}
+
+	// Passes skip the lines that start before dataOffset, so one byte past the start of the header is enough.
 	isHeader, err := t.format.Begin(line.Text, Place{in, line.Number})
 	if isHeader {
 		in.dataOffset = line.Offset + 1
@@ -89,6 +97,7 @@ func (t *rowTrace[R]) readFileHeader(in *Input) error {
 func (t *rowTrace[R]) fillHeaderAndReport(pass *validationPass[R], counter *taskCounter[R]) error {
 	t.header = Header{Format: t.format.Name(), Source: Origin{Format: t.format.Name(), Digest: t.digest()}}
 	t.report = counter.report
+
 	slices.SortFunc(pass.leftOut, func(a, b LeftOut) int { return strings.Compare(a.Reason, b.Reason) })
 	t.report.Rows = pass.numRows
 	t.report.LeftOut = pass.leftOut
@@ -96,6 +105,7 @@ func (t *rowTrace[R]) fillHeaderAndReport(pass *validationPass[R], counter *task
 	for _, in := range t.inputs {
 		t.report.Files = append(t.report.Files, File{Path: in.Path(), Digest: in.digest, Bytes: in.file.Size()})
 	}
+
 	return counter.reader.Describe(&t.header, &t.report)
 }
 
@@ -150,6 +160,7 @@ func (c *taskCounter[R]) checkAndCount(t *Task, err error, g *rowGroup[R]) bool 
 		c.taskFaults.add(asFault(err, g.places[0].Place))
 		return false
 	}
+
 	c.countTask(t)
 	for i := range t.Nodes {
 		if d := t.Nodes[i].Details; d != nil && d.DPRank != nil && *d.DPRank > c.report.MaxDPRank {
@@ -159,7 +170,7 @@ func (c *taskCounter[R]) checkAndCount(t *Task, err error, g *rowGroup[R]) bool 
 	return true
 }
 
-// checkLengths refuses a call that no model can have served. Runs take memory by the token.
+// checkLengths rejects a call that no model can have served. A run needs memory for each token.
 func checkLengths(t *Task, places []rowPosition) error {
 	for i := range t.Nodes {
 		switch n := &t.Nodes[i]; {
@@ -172,7 +183,7 @@ func checkLengths(t *Task, places []rowPosition) error {
 	return nil
 }
 
-// noteExtraChoices notes the calls of a task whose parameter n asked for more answers than the one that they hold.
+// noteExtraChoices notes the calls of a task whose parameter n asked for more choices than the one that they hold.
 func (r *Report) noteExtraChoices(t *Task) {
 	for i := range t.Nodes {
 		n := &t.Nodes[i]
@@ -183,10 +194,13 @@ func (r *Report) noteExtraChoices(t *Task) {
 		if extraChoices <= 0 {
 			continue
 		}
+
+		// Without a recorded total, each extra choice is assumed to be as long as the first.
 		tokens := extraChoices * int64(n.OutputTokens)
 		if recorded := n.Details.Recorded; recorded != nil && recorded.AllOutputTokens > n.OutputTokens {
 			tokens = int64(recorded.AllOutputTokens - n.OutputTokens)
 		}
+
 		r.OtherChoices += extraChoices
 		r.OtherChoiceTokens += tokens
 		r.NoteOnRows(1, "some calls asked for several outputs (n), but only the first of each is replayed, so their real cost is higher")
@@ -200,15 +214,18 @@ func (c *taskCounter[R]) countTask(t *Task) {
 	r.fingerprints.add(t)
 	r.countClasses(t)
 	r.noteExtraChoices(t)
+
 	if math.IsNaN(t.ReleaseMs) {
 		r.Untimed++
 	} else {
+		// The first timed task starts the range.
 		if r.Tasks-r.Untimed == 1 {
 			r.FirstMs, r.LastMs = t.ReleaseMs, t.ReleaseMs
 		}
 		r.FirstMs = min(r.FirstMs, t.ReleaseMs)
 		r.LastMs = max(r.LastMs, t.ReleaseMs)
 	}
+
 	for i := range t.Nodes {
 		if n := &t.Nodes[i]; n.Kind == LLM {
 			r.Calls++
@@ -217,12 +234,13 @@ func (c *taskCounter[R]) countTask(t *Task) {
 			r.OutputTokens += int64(n.OutputTokens)
 		}
 	}
+
 	if len(t.Nodes) != 1 || t.Nodes[0].Kind != LLM {
 		r.Independent = false
 	}
 }
 
-// tooManyTokens refuses the length of an input or an output.
+// tooManyTokens returns the error for an input or an output that is too long.
 func tooManyTokens(place Place, part string, numTokens int32) *Fault {
 	message := usererr.Invalid("the "+part, numTokens, jsonrow.WantFewerTokens)
 	return place.Fault(part+" tokens", fmt.Sprint(numTokens), jsonrow.WantFewerTokens).Worded(message)

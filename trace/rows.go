@@ -71,6 +71,7 @@ func CurrentID(id string) string {
 	if !isOld || file != "" && !namesFile {
 		return id
 	}
+
 	line, err := strconv.ParseUint(digits, 10, 31)
 	if err != nil {
 		return id

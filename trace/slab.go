@@ -87,6 +87,7 @@ func (s *Slab) Text(b []byte) string {
 	if len(b) == 0 {
 		return ""
 	}
+
 	if s.text == nil || s.text.Cap()-s.text.Len() < len(b) {
 		if len(b) > dataChunk/8 {
 			return string(b)
@@ -94,6 +95,7 @@ func (s *Slab) Text(b []byte) string {
 		s.text = new(strings.Builder)
 		s.text.Grow(dataChunk)
 	}
+
 	from := s.text.Len()
 	s.text.Write(b)
 	return s.text.String()[from:]
@@ -124,6 +126,7 @@ func (a *arena[T]) alloc(n, chunkSize int, recycle bool) []T {
 		}
 		a.chunk, a.used = make([]T, chunkSize), 0
 	}
+
 	elems := a.chunk[a.used : a.used+n : a.used+n]
 	a.used += n
 	if recycle {

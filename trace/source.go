@@ -36,13 +36,14 @@ type prefetcher struct {
 	closeOnce sync.Once
 	parsing   sync.WaitGroup
 	batch     *taskBatch
-	next      int // index into taskBatch.tasks
+	next      int // index of the next task in the batch
 }
 
 // parse fills batches until the stream ends or the source is closed.
 func (a *prefetcher) parse(s taskStream) {
 	defer s.close()
 	for {
+		// Each task is parsed in place, into the next free slot of the batch.
 		b := &taskBatch{tasks: make([]Task, 0, maxBatchTasks)}
 		for startBytes := s.bytesRead(); len(b.tasks) < maxBatchTasks && s.bytesRead()-startBytes < maxBatchBytes; {
 			n := len(b.tasks)
@@ -53,6 +54,7 @@ func (a *prefetcher) parse(s taskStream) {
 				break
 			}
 		}
+
 		select {
 		case a.batches <- b:
 		case <-a.stop:
@@ -73,6 +75,7 @@ func (a *prefetcher) Next() (*Task, error) {
 				return nil, io.ErrClosedPipe
 			}
 		}
+
 		if a.next < len(a.batch.tasks) {
 			a.next++
 			return &a.batch.tasks[a.next-1], nil

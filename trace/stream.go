@@ -23,9 +23,12 @@ func (t *rowTrace[R]) newStream() (taskStream, error) {
 			return nil, err
 		}
 	}
+
 	if t.index != nil {
 		return newIndexedStream(t, false), nil
 	}
+
+	// Without an index, each file is sorted, so the files only need to be merged.
 	reader := t.format.NewReader()
 	merged := &mergedStream{open: func(in *Input) (taskStream, error) {
 		w, err := newFileWalker(in, reader, rereadObserver{}, false, nil)
@@ -34,6 +37,7 @@ func (t *rowTrace[R]) newStream() (taskStream, error) {
 		}
 		return &sequentialStream[R]{w}, nil
 	}}
+
 	if len(t.inputs) == 1 {
 		return merged.open(t.inputs[0])
 	}
@@ -73,7 +77,7 @@ type indexedStream[R any] struct {
 	group    rowGroup[R]
 	slab     *Slab
 	recycle  bool
-	nextTask int // next task
+	nextTask int
 	numBytes int
 }
 
@@ -104,6 +108,7 @@ func (s *indexedStream[R]) loadRows(i int) (*rowGroup[R], error) {
 	if s.recycle {
 		s.slab.reset()
 	}
+
 	index, group := s.trace.index, &s.group
 	task := index.tasks[i]
 	group.rows, group.places = group.rows[:0], group.places[:0]
@@ -114,6 +119,7 @@ func (s *indexedStream[R]) loadRows(i int) (*rowGroup[R], error) {
 			return nil, fmt.Errorf("%v: %w", place, err)
 		}
 		s.numBytes += len(line)
+
 		var row R
 		if err := s.reader.Parse(line, place, &row, s.slab); err != nil {
 			return nil, fmt.Errorf("the file has changed since it was checked: %w", err)
@@ -121,6 +127,7 @@ func (s *indexedStream[R]) loadRows(i int) (*rowGroup[R], error) {
 		group.rows = append(group.rows, row)
 		group.places = append(group.places, rowPosition{place, ref.offset})
 	}
+
 	group.label = s.reader.Label(&group.rows[0])
 	return group, nil
 }

@@ -33,6 +33,7 @@ func (t *rowTrace[R]) validate() (*validationPass[R], error) {
 			return nil, err
 		}
 	}
+
 	if err := pass.rowFaults.orNil(); err != nil {
 		return nil, err
 	}
@@ -40,9 +41,13 @@ func (t *rowTrace[R]) validate() (*validationPass[R], error) {
 		return nil, usererr.New("the trace has %w", ErrNoRequests).At(t.inputNames()).
 			Remedy("Name a file that has a row for each request, or check the export that wrote this one.")
 	}
-	if pass.scattered { // the tasks built so far are fragments
+
+	// If tasks are scattered, those built so far are fragments, and their errors do not count. They are checked again
+	// after indexing.
+	if pass.scattered {
 		return pass, nil
 	}
+
 	if err := pass.taskFaults.orNil(); err != nil {
 		return nil, err
 	}
@@ -63,6 +68,7 @@ func (p *validationPass[R]) validateFile(in *Input) error {
 		return err
 	}
 	defer walker.close()
+
 	walker.checksum, in.firstMs = in.checksum, math.Inf(1)
 	lastRowMs, lastReleaseMs := math.Inf(-1), math.Inf(-1)
 	for {
@@ -74,6 +80,7 @@ func (p *validationPass[R]) validateFile(in *Input) error {
 		if err != nil {
 			return err
 		}
+
 		p.numRows += len(g.rows)
 		if ms := g.label.TimeMs; !math.IsNaN(ms) {
 			if ms < lastRowMs {
@@ -81,6 +88,7 @@ func (p *validationPass[R]) validateFile(in *Input) error {
 			}
 			lastRowMs = ms
 		}
+
 		p.startTask(&g.label)
 		if releaseMs, ok := p.validateTask(walker); ok {
 			p.unsorted = p.unsorted || releaseMs < lastReleaseMs

@@ -37,10 +37,10 @@ type fileWalker[R any] struct {
 	file  io.Closer
 	group rowGroup[R]
 	// The rows read so far and their places. They form the current group, plus the first row of the
-	// next group if ahead is set.
+	// next group if hasLookahead is set.
 	rows         []R
 	places       []rowPosition
-	lastLabel    Label // label of the last row read
+	lastLabel    Label
 	hasLookahead bool
 	slabs        [2]*Slab        // for this group and the next; identical unless recycling
 	numBytes     int             // bytes of rows read
@@ -54,6 +54,7 @@ func newFileWalker[R any](in *Input, reader RowReader[R], o rowObserver, recycle
 	if err != nil {
 		return nil, err
 	}
+
 	w := &fileWalker[R]{input: in, reader: reader, rowObserver: o, lines: linefile.NewRows(r, in.rowCut), file: r}
 	w.slabs[0] = newSlab(recycle)
 	w.slabs[1] = w.slabs[0]
@@ -72,6 +73,9 @@ func (w *fileWalker[R]) nextGroup() (*rowGroup[R], error) {
 		}
 	}
 	w.hasLookahead = false
+
+	// Read on until a row of another task appears, which is kept for the next group. A row without a task id is a group
+	// by itself.
 	g, numRows := &w.group, 1
 	for g.label = w.lastLabel; g.label.Task != ""; numRows++ {
 		err := w.parseNextRow()
@@ -86,6 +90,7 @@ func (w *fileWalker[R]) nextGroup() (*rowGroup[R], error) {
 			break
 		}
 	}
+
 	g.rows, g.places = w.rows[:numRows], w.places[:numRows]
 	return g, nil
 }
@@ -99,6 +104,7 @@ func (w *fileWalker[R]) releaseGroup() {
 	} else {
 		w.rows, w.places = w.rows[:0], w.places[:0]
 	}
+
 	if w.slabs[0] != w.slabs[1] {
 		w.slabs[0], w.slabs[1] = w.slabs[1], w.slabs[0]
 		w.slabs[0].reset()
@@ -110,6 +116,7 @@ func (w *fileWalker[R]) parseNextRow() error {
 	var zero R
 	w.rows = append(w.rows, zero)
 	row := &w.rows[len(w.rows)-1]
+
 	for {
 		line, err := w.lines.Next()
 		if err != nil {
@@ -119,12 +126,15 @@ func (w *fileWalker[R]) parseNextRow() error {
 			}
 			return err
 		}
+
+		// The checksum covers the header too, although the header is not parsed as a row.
 		if w.checksum != nil {
 			w.checksum.Add(line.Text)
 		}
 		if line.Offset < w.input.dataOffset {
 			continue
 		}
+
 		w.numBytes += len(line.Text)
 		place := Place{w.input, line.Number}
 		err = w.reader.Parse(line.Text, place, row, w.slabs[0])
@@ -133,6 +143,8 @@ func (w *fileWalker[R]) parseNextRow() error {
 			w.lastLabel = w.reader.Label(row)
 			return nil
 		}
+
+		// The row is unusable, so its slot is cleared for the next line.
 		*row = zero
 		err = w.reportUnusedRow(err)
 		if err != nil {
@@ -141,7 +153,7 @@ func (w *fileWalker[R]) parseNextRow() error {
 	}
 }
 
-// reportUnusedRow reports an unused row to the observer.
+// reportUnusedRow tells the observer why a row was not used. It returns any error that is not about the row.
 func (w *fileWalker[R]) reportUnusedRow(err error) error {
 	if err == ErrNoRow {
 		return nil

@@ -40,6 +40,7 @@ func (d *Driver) NotReleased() map[Reason]int64 {
 	if d.callsBeforeResume > 0 {
 		byReason[metrics.BeforeSnapshot] = int64(d.callsBeforeResume)
 	}
+
 	reason := cmp.Or(d.stopReason, d.noStartsReason)
 	if rest := d.counts.InTrace - d.counts.Offered - d.counts.Skipped - d.callsBeforeResume; rest > 0 && reason != "" {
 		byReason[reason] += int64(rest)
@@ -53,9 +54,12 @@ func (d *Driver) Stop(why Reason) {
 	if d.isHalted() {
 		return
 	}
-	if d.awaitsTasks() { // a profile was waiting for its last tasks ([FinishTasks]), and waits no longer
+
+	// A profile that was waiting for its last tasks ([FinishTasks]) waits no longer.
+	if d.awaitsTasks() {
 		d.endOvertime()
 	}
+
 	d.stopReason = why
 	d.nextTask = nil
 	d.queue = nil

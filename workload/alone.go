@@ -21,8 +21,8 @@ func (m Makespans) Of(task string) float64 {
 	return math.NaN()
 }
 
-// makespanRecorder measures each task's makespan, its time from start to end, in a run of one task at a time. That is the baseline
-// of a task's slowdown under load.
+// makespanRecorder measures each task's makespan, its time from start to end, in a run of one task at a time. That is
+// the baseline of a task's slowdown under load.
 type makespanRecorder struct {
 	makespans Makespans
 	capMs     float64 // the limit on a pause in the run under load, with which this run is compared
@@ -44,6 +44,7 @@ func Alone(s Settings, makespans Makespans) (Settings, Option) {
 	serial.Tools = s.Tools
 	serial.Think = s.Think
 	serial.GraphRules = s.GraphRules
+
 	capS := s.idleCaps().TaskS
 	return serial, func(d *Driver) {
 		d.makespanRecorder = &makespanRecorder{makespans: makespans, capMs: capMs(capS)}
@@ -64,8 +65,8 @@ func (r *makespanRecorder) recordStart(atMs float64) {
 	}
 }
 
-// recordSkip records that a gap was cut out of a pause that began at sinceMs. Only the part of the gap that the run under
-// load would have waited for, which ends r.capMs into the pause, counts in the makespan.
+// recordSkip records that a gap was cut out of a pause that began at sinceMs. Only the part of the gap that the run
+// under load would have waited for, which ends r.capMs into the pause, counts in the makespan.
 func (r *makespanRecorder) recordSkip(sinceMs float64, g idleGap) {
 	if r != nil {
 		r.skippedMs += min(g.toMs, sinceMs+r.capMs) - g.fromMs

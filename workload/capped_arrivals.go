@@ -15,7 +15,7 @@ type cappedArrivals struct {
 	arrivals *timetable
 
 	startedTasks, delayedTasks int     // tasks that have started, and how many of them had to wait for a slot
-	totalWaitMs                float64 // total wait of all held tasks
+	totalWaitMs                float64 // total wait of all delayed tasks
 }
 
 func (c *cappedArrivals) setNext(t *trace.Task) error { return c.arrivals.setNext(t) }

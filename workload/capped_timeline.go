@@ -41,6 +41,7 @@ func newCappedTimeline(t *trace.Task, capMs float64) *cappedTimeline {
 		for _, e := range n.After {
 			s.StartMs = max(s.StartMs, c.uncapped.firedMs(e))
 		}
+
 		if n.Kind == trace.LLM {
 			calls = append(calls, s)
 			c.outputTokens += int(n.OutputTokens)
@@ -48,10 +49,12 @@ func newCappedTimeline(t *trace.Task, capMs float64) *cappedTimeline {
 		c.uncapped[i] = s
 		endMs = max(endMs, s.StartMs+s.Ms)
 	}
+
 	slices.SortStableFunc(calls, func(a, b metrics.Span) int { return cmp.Compare(a.StartMs, b.StartMs) })
 	c.durationMs = endMs
-	// Walk the pauses between the calls. idleSinceMs is when all earlier calls have ended, and an empty call at the task's
-	// end closes the last pause.
+
+	// Walk the pauses between the calls. idleSinceMs is when all earlier calls have ended, and an empty call at the
+	// task's end closes the last pause.
 	idleSinceMs := 0.0
 	for _, s := range append(calls, metrics.Span{StartMs: endMs}) {
 		c.maxPauseMs = max(c.maxPauseMs, min(s.StartMs-idleSinceMs, capMs))
@@ -73,7 +76,7 @@ func expectedMs(n *trace.Node) float64 {
 	return float64(assumedPromptTokenMs*float64(n.InputTokens-n.Keep)) + float64(assumedOutputTokenMs*float64(max(1, n.OutputTokens)))
 }
 
-// toUncappedMs converts a time since the task's start with the cap to the same moment in c.line, which has no cap.
+// toUncappedMs converts a time since the task's start with the cap to the same moment in c.uncapped.
 func (c *cappedTimeline) toUncappedMs(ms float64) float64 {
 	for _, g := range c.removedGaps {
 		if ms >= g.fromMs {
@@ -97,7 +100,7 @@ func (l taskTimeline) busyMs(t *trace.Task, atMs float64) (ms float64) {
 type cappedTimelines struct {
 	byTask     []*cappedTimeline
 	totalMs    float64 // duration of all timelines, end to end
-	maxPauseMs float64 // the longest
+	maxPauseMs float64
 	totalCalls int
 
 	callsPerTask metrics.Moments // mean and spread of the number of calls in a task
@@ -115,6 +118,7 @@ func readTimelines(t trace.Trace, capMs float64) (*cappedTimelines, error) {
 		if err := checkTask(task, 1); err != nil {
 			return err
 		}
+
 		c := newCappedTimeline(task, capMs)
 		timelines.byTask = append(timelines.byTask, c)
 		timelines.totalMs += c.durationMs

@@ -16,19 +16,21 @@ func Certain(t trace.Trace, s Settings, l Limits) (func(id string) bool, error) 
 	if l.Requests == nil || int64(*l.Requests) >= int64(t.Report().Calls) {
 		return func(string) bool { return true }, nil
 	}
+
 	const fastMs, slowMs = 0.01, 3600e3
 	fast, errFast := releasedCallIDs(fastMs, t, s, l.Requests)
 	slow, errSlow := releasedCallIDs(slowMs, t, s, l.Requests)
 	return func(id string) bool { return fast[id] && slow[id] }, errors.Join(errFast, errSlow)
 }
 
-// releasedCallIDs plays the trace against an imaginary server on which every call takes callMs, and returns the ids of the
-// calls that are released within the limit.
+// releasedCallIDs plays the trace against an imaginary server on which every call takes callMs, and returns the ids of
+// the calls that are released within the limit.
 func releasedCallIDs(callMs float64, t trace.Trace, s Settings, limit *int) (map[string]bool, error) {
 	d, err := New(t, s, Limits{Requests: limit})
 	if err != nil {
 		return nil, err
 	}
+
 	type runningCall struct {
 		row, tokens int32
 		endMs       float64
@@ -36,6 +38,7 @@ func releasedCallIDs(callMs float64, t trace.Trace, s Settings, limit *int) (map
 	var inFlight []runningCall // sorted by end time
 	released := map[string]bool{}
 	for sent := 0; sent < *limit && d.Err() == nil; {
+		// Advance to the next end of a call or the next release, whichever comes first.
 		nowMs := d.Next()
 		if len(inFlight) > 0 && inFlight[0].endMs <= nowMs {
 			nowMs = inFlight[0].endMs
@@ -44,6 +47,7 @@ func releasedCallIDs(callMs float64, t trace.Trace, s Settings, limit *int) (map
 		} else if math.IsInf(nowMs, 1) {
 			break
 		}
+
 		for _, c := range d.Release(nowMs, nil) {
 			n := &c.Task.Nodes[c.Node]
 			released[strings.Clone(n.ID)] = true

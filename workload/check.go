@@ -48,6 +48,7 @@ func untimedError(t trace.Trace) error {
 		if !math.IsNaN(task.ReleaseMs) {
 			return nil
 		}
+
 		name := task.ID
 		if len(task.Nodes) == 1 {
 			name = task.Nodes[0].ID
@@ -88,7 +89,7 @@ func checkPauses(t trace.Trace, s Settings) error {
 	return nil
 }
 
-// checkRecordedStarts reads a trace and refuses calls without a recorded start.
+// checkRecordedStarts reads a trace and rejects calls without a recorded start.
 func checkRecordedStarts(t trace.Trace) error {
 	var first trace.Node
 	numMissing := 0
@@ -139,6 +140,7 @@ func checkTask(t *trace.Task, speedup float64) error {
 		if err := checkPause(n, "duration_ms", n.DurationMs, speedup); err != nil {
 			return err
 		}
+
 		for k := range n.After {
 			e := &n.After[k]
 			if e.From < 0 || int(e.From) >= i {
@@ -186,6 +188,7 @@ func findPath(t *trace.Task, from, goal int32, seen []bool) dependencyPath {
 	case from == goal:
 		return dependencyPath{t.Nodes[from].ID}
 	}
+
 	seen[from] = true
 	for _, e := range t.Nodes[from].After {
 		if rest := findPath(t, e.From, goal, seen); rest != nil {

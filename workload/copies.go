@@ -15,6 +15,7 @@ func CopyFindings(t trace.Trace, s Settings) (findings metrics.Findings, err err
 	scalesUp := s.scaleFactor() > 1 && (s.Mode == ModeTrace || s.Capped())
 	makesCopies := repeats || scalesUp
 	movesTasks := s.Mode == ModeConcurrency || s.DrawnArrivals() != nil
+
 	if why := t.Header().Doubt; why != "" && (makesCopies || movesTasks) {
 		findings.Add("tasks_in_doubt", "The recorder had to guess the tasks: %s.", tasks.Doubt(why))
 	}
@@ -43,20 +44,23 @@ func addReuseFinding(t trace.Trace, s Settings, findings *metrics.Findings) (err
 	if t.Report().Calls > maxComparedCalls && t.Header().Source.Format != "record" {
 		return nil
 	}
+
 	if s.Users != nil { // users repeat whole sessions, which [Steady] joins in the same way
 		t, err = transform.Variant(t, "sessions", transform.JoinSessions)
 		if err != nil {
 			return err
 		}
 	}
+
 	rates, err := transform.CompareCopies(t, s.Users == nil && s.Profile == nil)
-	// These are prefix cache hit rates, so 1 − rate is the share of the prompt tokens that is computed. Explained is
+	// These are prefix cache hit rates, so 1 − rate is the fraction of the prompt tokens that is computed. Explained is
 	// the gain from preambles that several users had, which more real users would get too.
 	expected := rates.Recorded + rates.Explained
 	isFarMore := rates.Copied-expected >= 0.1 && 1-rates.Copied < (1-expected)/2
 	if err != nil || !isFarMore {
 		return err
 	}
+
 	why := "a prefix that any two tasks share is given to all copies: name the parts of one job as one task, or record more users"
 	if rates.HasOneUser {
 		why = "it has one task, whose system prompt and tool definitions are taken to be the same for all users: record a second user"

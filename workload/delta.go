@@ -14,8 +14,8 @@ func hasDeltaPrompts(h trace.Header) bool {
 	return h.Format == format || h.Source.Format == format
 }
 
-// rebuildNextPrompt rebuilds the next turn's prompt from the actual input of call i and the tokens that the call emitted. Both
-// can be shorter than planned after a rejected call or a clipped output.
+// rebuildNextPrompt rebuilds the next turn's prompt from the actual input of call i and the tokens that the call
+// emitted. Both can be shorter than planned after a rejected call or a clipped output.
 func (p *taskRun) rebuildNextPrompt(i, emitted int32) {
 	// The task is copied at its first short output. Until then, its prompts are right as they were read.
 	if p.originalTask == nil {
@@ -25,6 +25,7 @@ func (p *taskRun) rebuildNextPrompt(i, emitted int32) {
 		p.originalTask = p.task
 		p.task = p.task.Clone()
 	}
+
 	call := &p.task.Nodes[i]
 	later := p.task.Nodes[i+1:]
 	k := slices.IndexFunc(later, func(n trace.Node) bool { return n.Kind == trace.LLM })
@@ -32,12 +33,14 @@ func (p *taskRun) rebuildNextPrompt(i, emitted int32) {
 		return
 	}
 	next := &later[k]
+
 	// The next prompt starts with Keep tokens of the context of the call that it Extends: that call's prompt, and then
 	// some of its output. Only such a prompt is rebuilt, from the shorter context and its own added tokens.
 	keptOutput := next.Keep - p.originalTask.Nodes[i].InputTokens
 	if next.Extends != i || keptOutput < 0 {
 		return
 	}
+
 	added := tasks.Pieces(nil, next.Input, int(next.Keep))
 	next.Keep = call.InputTokens + min(keptOutput, emitted)
 	tasks.SetPrompt(p.task, next, added)

@@ -3,8 +3,8 @@
 // A [Driver] reads tasks from a trace and starts them at their recorded times or in a fixed number of slots
 // ([Settings]). Inside a task the driver follows the dependencies. The event loop that owns the driver ("the loop", of
 // a simulation or a live replay) reports the time and the outcome of each call, and takes the calls that are due. The
-// driver has no clock and no goroutine, and its draws do not depend on the order of events, so simulations and live
-// replays share it.
+// driver has no clock and no goroutine, and its random samples do not depend on the order of events, so simulations and
+// live replays share it.
 //
 // A task is a graph of nodes, such as one conversation or one job of an agent. A node is a call (a request to the
 // model), a tool or a wait, and its edges say what it waits for. A slot is the place of one concurrent task in a closed
@@ -12,7 +12,7 @@
 //
 // # How a call is released
 //
-//	trace ──▶ nextTask ──startPolicy──▶ taskRun ──edges fire──▶ queue ──Release──▶ rows
+//	trace ──▶ nextTask ──startPolicy──▶ taskRun ──edges fire──▶ queue ──Release──▶ inFlight
 //	                         ▲             ▲                                         │
 //	                         └─ task ends ─┴──────────── Done, Progress ◀────────────┘
 //
@@ -20,7 +20,7 @@
 // (an open loop), or when a slot is free (a closed loop). A started task is a taskRun, which counts the
 // open dependencies of each node. Tools and waits have known durations, so they only move the times of
 // the nodes behind them. A call whose dependencies are met enters one queue that all tasks share,
-// ordered by due time. Release moves the due calls from there to the rows in flight, and Done fires
+// ordered by due time. Release moves the due calls from there to the calls in flight, and Done fires
 // their edges. A task of a single call skips the taskRun and the queue.
 //
 // These hold between any two calls of a method:

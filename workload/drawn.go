@@ -20,16 +20,16 @@ func (s Settings) DrawnArrivals() *arrival.ProcessSettings {
 	return &arrival.ProcessSettings{Process: cmp.Or(s.Process, "poisson"), Rate: s.Rate, CV: s.CV, Smoothness: s.Smoothness}
 }
 
-// Capped reports whether tasks arrive at a drawn rate and then wait for one of a limited number of
+// Capped reports whether tasks arrive at a sampled rate and then wait for one of a limited number of
 // slots, as with --request-rate and --max-concurrency of vllm bench serve.
 func (s Settings) Capped() bool {
 	return (s.Mode == ModeConcurrency || s.MaxInFlight != nil) && s.DrawnArrivals() != nil
 }
 
-// checkSampledArrivals checks the process and refuses settings that need recorded times.
+// checkSampledArrivals checks the process and rejects settings that need recorded times.
 func (s Settings) checkSampledArrivals(problems *setting.Problems) {
 	process := s.DrawnArrivals()
-	if process == nil || s.Users != nil { // checkUsers refuses a process beside users
+	if process == nil || s.Users != nil { // checkUsers rejects a process beside users
 		return
 	}
 	problems.Add(process.Validate())
@@ -67,7 +67,7 @@ func (s Settings) sampledArrivalsKey() usererr.Sibling {
 	return "smoothness"
 }
 
-// Drawn returns t with arrivals drawn from a process, or t itself for a nil process.
+// Drawn returns t with arrivals sampled from a process, or t itself for a nil process.
 // Tasks keep their order. A simulation and a replay with one seed get the same times.
 func Drawn(t trace.Trace, s *arrival.ProcessSettings, seed int64) (trace.Trace, error) {
 	if s == nil {
@@ -77,10 +77,13 @@ func Drawn(t trace.Trace, s *arrival.ProcessSettings, seed int64) (trace.Trace, 
 	if err != nil {
 		return nil, err
 	}
+
 	d := &sampledTrace{Trace: t, report: *t.Report(), process: process, seed: uint64(seed)}
 	d.report.Untimed = 0
 	d.report.FirstMs = 0
 	d.report.LastMs = 0
+
+	// The report needs the last arrival, so sample all arrivals once.
 	times := d.arrivalTimes()
 	for range d.report.Tasks {
 		d.report.LastMs = times.Next()
@@ -141,7 +144,7 @@ func (h *hastenedTrace) Tasks() (trace.Source, error) {
 	return retimedSource{source, func(ms float64) float64 { return ms / h.factor }}, nil
 }
 
-// retimedSource gives the tasks of a source other arrival times. It calls arrival once for each task, in order.
+// retimedSource gives the tasks of a source other arrival times. It calls newArrivalMs once for each task, in order.
 type retimedSource struct {
 	trace.Source
 	newArrivalMs func(recordedMs float64) float64
@@ -153,9 +156,12 @@ func (s retimedSource) Next() (*trace.Task, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	arrivalMs := s.newArrivalMs(t.ReleaseMs)
 	shiftMs := arrivalMs - t.ReleaseMs
 	t.ReleaseMs = arrivalMs
+
+	// shiftMs is NaN for a task that had no arrival time.
 	for i := range t.Nodes {
 		if n := &t.Nodes[i]; n.Details != nil && n.Details.Recorded != nil && !math.IsNaN(shiftMs) {
 			details := *n.Details

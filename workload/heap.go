@@ -33,6 +33,7 @@ func (h *callHeap) pop() queuedCall {
 		s[hole] = s[child]
 		hole = child
 	}
+
 	s.siftUp(hole, s[last])
 	s[last] = queuedCall{}
 	*h = s[:last]
@@ -48,14 +49,16 @@ func (h callHeap) bringForward(run *taskRun, g idleGap) {
 			indexes = append(indexes, i)
 		}
 	}
-	for _, i := range slices.Backward(indexes) { // lowest index first, as sifting moves only elements before i
+
+	// Move the lowest index first, because sifting moves only the elements before i.
+	for _, i := range slices.Backward(indexes) {
 		x := h[i]
 		x.atMs = g.shiftedMs(x.atMs)
 		h.siftUp(i, x)
 	}
 }
 
-// removeAll removes the elements for which gone is true.
+// removeAll removes the elements for which shouldRemove is true.
 func (h *callHeap) removeAll(shouldRemove func(queuedCall) bool) {
 	s := *h
 	*h = s[:0]

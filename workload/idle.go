@@ -52,13 +52,16 @@ func (d *Driver) capTaskIdle(run *taskRun, sinceMs float64) {
 	if d.idleCaps == nil || d.isHalted() || run.numRunning > 0 {
 		return
 	}
+
 	// Only tools or waits are left. Their end is queued like a call, so that both caps can move it.
 	if run.isFinished() && run.endMs > sinceMs {
 		d.queue.push(queuedCall{atMs: run.endMs, taskPosition: run.position, run: run, node: none})
 		run.unreleasedNodes++
 		d.numWaiting++
 	}
-	sinceMs = max(sinceMs, run.busyUntilMs) // a task that was resumed inside a call is idle only after that call
+
+	// A task that was resumed inside a call is idle only after that call.
+	sinceMs = max(sinceMs, run.busyUntilMs)
 	g := idleGap{sinceMs + capMs(d.idleCaps.TaskS), run.nextDueMs()}
 	if g.toMs > g.fromMs && !run.isFinished() {
 		d.countShift(g, run)
@@ -73,6 +76,7 @@ func (p *taskRun) nextDueMs() float64 {
 	if p.numQueued == 0 {
 		return p.endMs
 	}
+
 	ms := math.Inf(1)
 	for i := range p.nodes {
 		if n := &p.nodes[i]; n.isQueued {
@@ -88,6 +92,7 @@ func (d *Driver) capGlobalIdle() bool {
 	if d.idleCaps == nil || d.numRunning > 0 || len(d.queue) == 0 {
 		return false
 	}
+
 	g := idleGap{max(d.nowMs, d.lastCallEndMs+capMs(d.idleCaps.GlobalS)), d.firstDueMs()}
 	if g.toMs <= g.fromMs || d.nextStartMs(d.nowMs) <= g.fromMs { // a queued call or a new task comes within the cap
 		return false
@@ -99,6 +104,7 @@ func (d *Driver) capGlobalIdle() bool {
 // removeGapFromAll removes a gap from all tasks.
 func (d *Driver) removeGapFromAll(g idleGap) {
 	d.countShift(g, nil)
+
 	queued := d.queue
 	movedRuns := map[*taskRun]bool{}
 	d.queue = d.queue[:0]
@@ -107,6 +113,7 @@ func (d *Driver) removeGapFromAll(g idleGap) {
 		movedRuns[q.run] = true
 		d.queue.push(q)
 	}
+
 	for run := range movedRuns {
 		run.removeGap(g)
 	}
@@ -118,6 +125,7 @@ func (p *taskRun) removeGap(g idleGap) {
 	for i := range p.nodes {
 		p.nodes[i].readyMs = g.shiftedMs(p.nodes[i].readyMs)
 	}
+
 	if p.result == nil {
 		return
 	}

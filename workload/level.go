@@ -3,12 +3,12 @@ package workload
 import "math"
 
 // A run builds its load up at the start and lets it fall at the end, so the calls of a short run meet less load than
-// was asked for. The level is the share of the requested load that was present while the measured calls ran. It is near
-// 1 if the start and the end are short beside the rest. [callAges] measures it in an open loop, and [slotOccupancy] in a closed
-// loop (docs/design/loads.md, "A reached load").
+// was asked for. The level is the fraction of the requested load that was present while the measured calls ran. It is
+// near 1 if the start and the end are short beside the rest. [callAges] measures it in an open loop, and
+// [slotOccupancy] in a closed loop (docs/design/loads.md, "A reached load").
 
-// callAges records how old the tasks of an open loop were when each of their calls was sent and ended. A task's age is the
-// time since its start. The ages tell how much of the load has built up at any time after the first task, whatever
+// callAges records how old the tasks of an open loop were when each of their calls was sent and ended. A task's age is
+// the time since its start. The ages tell how much of the load has built up at any time after the first task, whatever
 // bursts the arrivals have.
 type callAges struct{ atSend, atEnd histogram }
 
@@ -21,6 +21,7 @@ func (h *histogram) add(ms float64) {
 	const droppedBits = 52 - 3
 	us := math.Round(max(0, ms) * 1000)
 	bin := int(math.Float64bits(1+us)>>droppedBits - math.Float64bits(1)>>droppedBits)
+
 	if missing := bin + 1 - len(*h); missing > 0 {
 		*h = append(*h, make(histogram, missing)...)
 	}
@@ -42,8 +43,8 @@ func (a *callAges) add(fromMs, toMs float64) {
 	a.atEnd.add(max(fromMs, toMs))
 }
 
-// workBeforeUs returns the total time, in µs, that calls ran before their tasks reached an age. Each call contributes min(its
-// end, age) − min(its start, age).
+// workBeforeUs returns the total time, in µs, that calls ran before their tasks reached an age. Each call contributes
+// min(its end, age) − min(its start, age).
 func (a *callAges) workBeforeUs(ageMs float64) float64 {
 	ageMs = min(max(0, ageMs), maxAgeMs)
 	return max(0, a.atEnd.cappedSumUs(ageMs)-a.atSend.cappedSumUs(ageMs))
@@ -66,7 +67,7 @@ func (a *callAges) buildUpMs() float64 {
 // level returns the level between two times, which count from the start of the first task. spanMs is the time from that
 // start to the start of the last task.
 //
-// At time t, the tasks have ages from t − spanMs to t. So the load L(t) is the share of a task's work that is done
+// At time t, the tasks have ages from t − spanMs to t. So the load L(t) is the fraction of a task's work that is done
 // between these ages. More calls run when L is high, so the average over calls weights L by itself: ∫L² ÷ ∫L. The
 // midpoint rule gives both integrals, separately before and after the last task has started.
 func (a *callAges) level(spanMs, fromMs, toMs float64) float64 {
@@ -75,6 +76,7 @@ func (a *callAges) level(spanMs, fromMs, toMs float64) float64 {
 	if totalWorkUs == 0 {
 		return 1
 	}
+
 	var load, squares float64
 	for _, part := range [][2]float64{{fromMs, min(spanMs, toMs)}, {max(fromMs, spanMs), toMs}} {
 		stepMs := max(0, part[1]-part[0]) / steps
@@ -85,6 +87,7 @@ func (a *callAges) level(spanMs, fromMs, toMs float64) float64 {
 			squares += float64(float64(fraction*fraction) * stepMs)
 		}
 	}
+
 	if load == 0 {
 		return 0
 	}
@@ -111,6 +114,7 @@ func (o *slotOccupancy) advance(toMs float64, tasks, calls int) {
 	if !(toMs > o.nowMs) {
 		return
 	}
+
 	if n := len(o.periods); n == 0 || o.periods[n-1].numTasks != tasks {
 		o.periods = append(o.periods, occupancyPeriod{fromMs: o.nowMs, numTasks: tasks})
 	}
@@ -120,7 +124,7 @@ func (o *slotOccupancy) advance(toMs float64, tasks, calls int) {
 	o.nowMs = toMs
 }
 
-// level returns the mean share of the slots that had a task between two times of the run, or 1 if no call ran then.
+// level returns the mean fraction of the slots that had a task between two times of the run, or 1 if no call ran then.
 // Each period is weighted by the time that calls ran in it.
 func (o *slotOccupancy) level(slots int, fromMs, toMs float64) float64 {
 	var callMs, taskMs float64
@@ -129,6 +133,7 @@ func (o *slotOccupancy) level(slots int, fromMs, toMs float64) float64 {
 		callMs += float64(overlap * p.callMs)
 		taskMs += float64(float64(overlap*p.callMs) * float64(p.numTasks))
 	}
+
 	if callMs == 0 {
 		return 1
 	}

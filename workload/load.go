@@ -10,10 +10,10 @@ import (
 )
 
 // A run may fall short of the load that was asked for, because the trace runs out, a limit ends the run, or the run is
-// too short to settle. Its latencies then look better than they would be. The judge functions detect this for each kind
-// of load, and return findings with a remedy (docs/design/loads.md, "A reached load").
+// too short to settle. Its latencies then look better than they would be. The load meter's checks detect this for each
+// kind of load, and return findings with a remedy (docs/design/loads.md, "A reached load").
 
-// minLevel is the level from which a load counts as reached. The level is the share of the load that was present
+// minLevel is the level from which a load counts as reached. The level is the fraction of the load that was present
 // while the measured calls ran (level.go).
 const minLevel = 0.75
 
@@ -42,7 +42,7 @@ func (m *loadMeter) tasksAreSingleCalls() bool {
 func (m *loadMeter) taskNoun() string { return human.Task(m.tasksAreSingleCalls()) }
 
 // Describe sets the Load in the summary of a run that has ended. If that load is not the one that was asked for, it
-// adds findings that say why. The summary must already hold its task figures.
+// adds findings that say why. The summary must already hold its task metrics.
 func (d *Driver) Describe(summary *metrics.Summary) {
 	m := &d.loadMeter
 	settings := &m.settings
@@ -50,6 +50,7 @@ func (d *Driver) Describe(summary *metrics.Summary) {
 	load.Tasks = d.counts.Tasks
 	load.SpanS = (m.lastStartMs - m.firstStartMs) / 1000
 	load.Level = 1
+
 	m.describeWindow(load, &summary.Measured)
 	if c, ok := d.startPolicy.(*cappedArrivals); ok {
 		load.HeldTasks = &c.delayedTasks
@@ -58,6 +59,7 @@ func (d *Driver) Describe(summary *metrics.Summary) {
 		}
 	}
 	summary.SetLoad(load)
+
 	var shortfalls metrics.Findings // why the run fell short of its load
 	switch {
 	case settings.Users != nil:
@@ -73,11 +75,15 @@ func (d *Driver) Describe(summary *metrics.Summary) {
 	default:
 		shortfalls = m.checkOpenLoop(load, summary)
 	}
+
 	load.Reached = len(shortfalls) == 0
 	summary.Findings.Join(d.recordedLoopFindings()...)
-	if !settings.arrivesAsRecorded() { // for a trace that plays as recorded, only load.Reached tells
+
+	// A trace that plays as recorded gets no finding for a shortfall, which then shows only in load.Reached.
+	if !settings.arrivesAsRecorded() {
 		summary.Findings.Join(shortfalls...)
 	}
+
 	scalesRecorded := settings.Mode == ModeTrace && settings.DrawnArrivals() == nil && load.Scale != 1
 	if scalesRecorded && d.stopReason == Limit {
 		summary.Findings.Add("limit_counts_copies", "--limit also counts the copies that --scale adds, so each scale runs a different part of the trace, here its first %s, and may leave out a peak: cut the trace first, with reprise trace slice.",
@@ -103,6 +109,7 @@ func (m *loadMeter) describeWindow(load *metrics.Load, measured *metrics.Measure
 	if slots := d.slotPool(); slots != nil {
 		beganMs = slots.firstOpenMs // the warm-up begins after the priming calls
 	}
+
 	if measured.Windowed && !math.IsNaN(measured.EndMs) {
 		load.WarmUpS = new(roundedSeconds(measured.StartMs - beganMs))
 		load.WindowS = new(roundedSeconds(measured.EndMs - measured.StartMs))
@@ -117,16 +124,19 @@ func (m *loadMeter) describeWindow(load *metrics.Load, measured *metrics.Measure
 // roundedSeconds converts a difference of times to seconds, rounded to 1 µs so that no floating-point error shows.
 func roundedSeconds(ms float64) float64 { return math.Round(max(0, ms)*1000) / 1e6 }
 
-// checkClosedLoop sets the level of a closed loop, and returns the findings that say why the load was not reached, if any.
+// checkClosedLoop sets the level of a closed loop, and returns the findings that say why the load was not reached, if
+// any.
 func (m *loadMeter) checkClosedLoop(load *metrics.Load, summary *metrics.Summary) (findings metrics.Findings) {
 	slots := *load.Concurrency
 	used := m.closedLoopSlots().numUsed
 	load.PeakTasks = &used
+
 	toMs := summary.Measured.EndMs
 	if math.IsNaN(toMs) {
 		toMs = math.Inf(1)
 	}
 	load.Level = min(m.occupancy.level(slots, summary.Measured.StartMs, toMs), float64(used)/float64(slots))
+
 	switch {
 	case used < slots:
 		findings.Add("load_not_reached", "Only %s ran at once, so %d of the %d clients stayed idle: %s.",
@@ -150,6 +160,7 @@ func (m *loadMeter) checkDrain(load *metrics.Load, summary *metrics.Summary) (fi
 	hasWarmUp := load.WarmUpS != nil && *load.WarmUpS > 0
 	measuresDrain := m.driver.profile == nil && summary.Measured.EndMs > m.lastStartMs
 	isFull := slots > 1 && load.Level >= minLevel
+
 	if hasWarmUp && measuresDrain && isFull && measured < minRounds*slots {
 		findings.AddAtMost(metrics.Caution, "not_steady", "Of the %s, %d ended while the concurrency was falling at the end of the run, so a steady load may be much slower than shown: %s.",
 			human.Plural(measured, "measured request"), min(slots, measured), m.advise(m.fillAdvice(slots)))
@@ -182,10 +193,12 @@ func (m *loadMeter) checkProfile(slots int, summary *metrics.Summary) (findings 
 		findings.Add("not_steady", "%d requests of the %d clients arrived in one burst, %s after the start, because the limit on think times ended their pauses together: %s.",
 			burstCalls, slots, human.Duration(capMs(d.idleCaps.TaskS)), advice.On("arrival.users", "--users %d has no such burst", slots))
 	}
+
 	taskSummary := summary.Tasks
 	if taskSummary == nil || taskSummary.Completed == 0 && taskSummary.Failed > 0 {
 		return findings
 	}
+
 	durationMs := d.profile.CutOffMs - d.profile.StartMs
 	remedy := func(taskMs float64) string {
 		if d.trace.Report().Independent {
@@ -193,10 +206,12 @@ func (m *loadMeter) checkProfile(slots int, summary *metrics.Summary) (findings 
 		}
 		return fmt.Sprintf("run for at least %s, or use --users %d", human.Duration(4*taskMs), slots)
 	}
+
 	if taskSummary.Makespan.N == 0 {
 		findings.Add("not_steady", "No whole %s ended in the measured part of %s, so the run shows only some of their stages: %s.", m.taskNoun(), human.Duration(durationMs), remedy(durationMs))
 		return findings
 	}
+
 	// By Little's law, a task in a steady state takes slots ÷ the rate at which tasks end. If that is far above the
 	// measured mean, the long tasks were still running at the end, and the mean leaves them out. Measured counts only
 	// completed tasks, so the failed ones are added in proportion.
@@ -222,17 +237,21 @@ func (m *loadMeter) checkOpenLoop(load *metrics.Load, summary *metrics.Summary) 
 	if load.HeldTasks != nil {
 		summary.Findings.Join(d.Findings()...)
 	}
+
 	isBurst := m.settings.DrawnArrivals() != nil && m.settings.Rate == nil
 	measuredNothing := d.counts.Offered == 0 || math.IsNaN(window.EndMs) || window.EndMs <= window.StartMs
 	if isBurst || measuredNothing {
 		return findings
 	}
+
 	spanMs := m.lastStartMs - m.firstStartMs
 	sentFraction := min(1, float64(d.counts.Offered+d.counts.Skipped)/float64(m.startedTaskCalls)) // below 1 if a limit cut tasks short
 	load.Level = sentFraction * m.ages.level(spanMs, max(0, window.StartMs-m.firstStartMs), window.EndMs-m.firstStartMs)
 	if saturated := summary.Saturation.State; saturated != nil && *saturated {
 		return findings
 	}
+
+	// Even at a sufficient level, a few sampled arrivals may by chance come far more slowly than the rate.
 	if load.Level >= minLevel {
 		actualRate := float64(load.Tasks-1) / load.SpanS // the rate at which the tasks really started
 		queuesForSlots := load.SlotWaitMs > 0 && summary.Overloaded()
@@ -242,6 +261,7 @@ func (m *loadMeter) checkOpenLoop(load *metrics.Load, summary *metrics.Summary) 
 		}
 		return findings
 	}
+
 	buildUpMs := m.ages.buildUpMs()
 	if spanMs == 0 {
 		findings.Add("load_not_reached", "No %s started later than the first, so the run is one batch and not a steady load: %s.",
@@ -272,6 +292,7 @@ func (m *loadMeter) sustainAdvice(spanMs, buildUpMs float64) string {
 	case settings.Rate != nil && spanMs > 0 && !settings.Capped():
 		const enoughRequests = 500 // to meet the bursts that chance makes
 		r := m.driver.trace.Report()
+
 		// Multiplying the scale and dividing the rate by one factor keeps the total rate, and makes the arrivals last
 		// longer by that factor. Find the smallest power of two that suffices.
 		factor := 2.0
@@ -282,6 +303,7 @@ func (m *loadMeter) sustainAdvice(spanMs, buildUpMs float64) string {
 	default:
 		remedy = "use a trace whose " + m.taskNoun() + "s start over at least " + human.Duration(needMs)
 	}
+
 	if m.driver.trace.Report().Independent {
 		return remedy
 	}

@@ -32,16 +32,18 @@ func variesLittle(outputs *metrics.Moments) bool {
 // (Ripley's K function).
 func (m *loadMeter) checkLockStep(summary *metrics.Summary) (findings metrics.Findings) {
 	const (
-		nearFraction = 0.02 // as a share of the task time
+		nearFraction = 0.02 // of the task time
 		minPairs     = 5    // pairs that chance would give, so that their count means something
 	)
-	// similarStartsMs holds the start times of the similar tasks. Each of the other slots starts one task per task time, so
-	// the chance that it starts one just before a given start equals the constant near.
+
+	// similarStartsMs holds the start times of the similar tasks. Each of the other slots starts one task per task
+	// time, so the chance that it starts one just before a given start equals nearFraction.
 	starts := slices.DeleteFunc(slices.Clone(m.similarStartsMs), func(ms float64) bool { return !summary.Measured.Contains(ms) })
 	expectedPairs := float64(len(starts)) * float64(m.driver.profile.numSlots-1) * nearFraction
 	if expectedPairs < minPairs {
 		return nil
 	}
+
 	slices.Sort(starts)
 	nearMs := float64(nearFraction * summary.Tasks.TaskTimeMs())
 	minRatio := 4.0
@@ -53,6 +55,8 @@ func (m *loadMeter) checkLockStep(summary *metrics.Summary) (findings metrics.Fi
 		minRatio = min(minRatio, max(1.4, 1+float64(4*deviation)))
 		nearMs = float64(nearFraction * summary.Tasks.Makespan.Mean)
 	}
+
+	// Each start forms a pair with every start in the nearMs before it.
 	var pairs, first int
 	for i, ms := range starts {
 		for starts[first] < ms-nearMs {
@@ -60,10 +64,12 @@ func (m *loadMeter) checkLockStep(summary *metrics.Summary) (findings metrics.Fi
 		}
 		pairs += i - first
 	}
+
 	ratio := float64(pairs) / expectedPairs
 	if !(nearMs > 0) || ratio < minRatio {
 		return nil
 	}
+
 	change := "more"
 	if summary.RankWait != nil { // in a convoy, DP ranks compute their prompts at once instead of waiting for each other's
 		change = "fewer"
@@ -73,6 +79,7 @@ func (m *loadMeter) checkLockStep(summary *metrics.Summary) (findings metrics.Fi
 			"A fleet may serve far %s requests whose outputs vary.", ratio, change)
 		return findings
 	}
+
 	repeated := "one " + m.taskNoun()
 	if tasks := len(m.driver.profile.population.taskOrder); tasks > 1 {
 		repeated = human.Plural(tasks, m.taskNoun()) + " with about the same output tokens"

@@ -13,7 +13,7 @@ type peekSource struct {
 	trace.Source
 	bufferedTasks []*trace.Task // read ahead and not yet taken
 	endErr        error         // error or io.EOF after the buffered tasks; nil until reached
-	numAnnounced  int           // number of buffered tasks already announced
+	numAnnounced  int
 }
 
 // Next implements [trace.Source].
@@ -25,6 +25,7 @@ func (e *peekSource) Next() (*trace.Task, error) {
 	if t == nil {
 		return nil, e.endErr
 	}
+
 	e.bufferedTasks[0] = nil
 	e.bufferedTasks = e.bufferedTasks[1:]
 	e.numAnnounced = max(0, e.numAnnounced-1)
@@ -41,6 +42,7 @@ func (e *peekSource) peek(i int) *trace.Task {
 		}
 		e.bufferedTasks = append(e.bufferedTasks, t)
 	}
+
 	if i >= len(e.bufferedTasks) {
 		return nil
 	}
@@ -54,12 +56,14 @@ func (d *Driver) LookAhead(untilMs float64) (nextMs float64) {
 	if d.announce == nil || d.isHalted() || d.nextTask == nil {
 		return math.Inf(1)
 	}
+
 	// Count one call for d.nextTask and for each announced task, and stop where the request limit would.
 	for s := d.source; d.counts.Offered+s.numAnnounced+1 < d.maxCalls; s.numAnnounced++ {
 		t := s.peek(s.numAnnounced)
 		if t == nil {
 			break
 		}
+
 		startMs := d.startPolicy.predictStartMs(t, s.numAnnounced+1)
 		if startMs > untilMs {
 			return startMs

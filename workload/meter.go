@@ -7,8 +7,8 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// loadMeter follows the load that a driver really offers. At the end of the run, load.go judges from these records whether
-// that was the load that was asked for.
+// loadMeter follows the load that a driver really offers. At the end of the run, load.go checks from these records
+// whether that was the load that was asked for.
 type loadMeter struct {
 	driver   *Driver // only read, except that recordTime removes the slots that no task will use again
 	settings Settings
@@ -21,14 +21,14 @@ type loadMeter struct {
 	emptiedSlots int           // slots whose last task has ended
 	burstCalls   int           // calls that the idle cap moved to one instant
 
-	// similarStartsMs holds the start times in which lockstep.go looks for synchronized clients. They are kept for users
-	// whose tasks have similar output lengths, and for staggered slots (see isStaggered).
+	// similarStartsMs holds the start times in which lockstep.go looks for synchronized clients. They are kept for
+	// users whose tasks have similar output lengths, and for staggered slots (see isStaggered).
 	similarStartsMs []float64
 	outputTokens    metrics.Moments // output tokens of the first call of each task of staggered slots
 }
 
-// closedLoopSlots returns the slots of a closed loop, or nil. Slots that only cap sampled arrivals give nil, because that
-// is an open loop.
+// closedLoopSlots returns the slots of a closed loop, or nil. Slots that only cap sampled arrivals give nil, because
+// that is an open loop.
 func (m *loadMeter) closedLoopSlots() *slotPool {
 	s, _ := m.driver.startPolicy.(*slotPool)
 	return s
@@ -41,6 +41,7 @@ func (m *loadMeter) recordStart(t *trace.Task, startMs float64) {
 	}
 	m.lastStartMs = max(m.lastStartMs, startMs)
 	m.startedTaskCalls += t.Calls()
+
 	p := m.driver.profile
 	repeatsSimilarTasks := p != nil && p.population != nil && p.population.hasSimilarOutputs
 	if repeatsSimilarTasks && m.driver.counts.Tasks >= p.Users { // each user's first task is resumed, and has no real start
@@ -67,12 +68,15 @@ func (m *loadMeter) recordTime(atMs float64) {
 	if s == nil {
 		return
 	}
+
 	calls := d.counts.InFlight
 	if d.primingSlots > 0 { // priming calls are no part of the load
 		calls = 0
 	}
+
 	atMs = min(atMs, d.cutOffMs())
-	for d.nextTask == nil && len(s.freeMs) > 0 && s.freeMs[0].atMs <= atMs { // the trace has run out, so this slot stays empty
+	// Once the trace has run out, each slot that becomes free stays empty.
+	for d.nextTask == nil && len(s.freeMs) > 0 && s.freeMs[0].atMs <= atMs {
 		m.occupancy.advance(s.freeMs[0].atMs, s.numUsed-m.emptiedSlots, calls)
 		s.freeMs.pop()
 		m.emptiedSlots++

@@ -16,7 +16,7 @@ import (
 
 // taskFlow holds two counts of the tasks of a window, which agree in a steady state.
 type taskFlow struct {
-	endedTasks     float64 // tasks that ended
+	endedTasks     float64
 	tasksFromCalls float64 // completed calls ÷ the mean calls of a task
 	stdDev         float64 // the standard deviation of their difference, roughly
 }
@@ -24,9 +24,10 @@ type taskFlow struct {
 // flowOf counts the tasks of a window in both ways.
 func (c *cappedTimelines) flowOf(t *metrics.TaskSummary) taskFlow {
 	f := taskFlow{endedTasks: float64(t.Measured), tasksFromCalls: float64(t.Calls) / c.callsPerTask.Mean}
-	// Chance has two parts: the Poisson noise of a count, and the luck of drawing long or short tasks. The second is
-	// bounded, because a whole round of the trace has exactly the mean length. It is largest for half a round, whose
-	// calls vary as much as those of N ÷ 4 independent tasks, where the trace has N.
+
+	// The deviation has two parts: the Poisson noise of a count, and the noise from sampling long or short tasks. The
+	// second is bounded, because a whole round of the trace has exactly the mean length. It is largest for half a
+	// round, whose calls vary as much as those of N ÷ 4 independent tasks, where the trace has N.
 	sampleSize := min(max(f.endedTasks, f.tasksFromCalls), float64(len(c.byTask))/4)
 	spread := c.callsPerTask.Std() / c.callsPerTask.Mean
 	f.stdDev = math.Sqrt(f.tasksFromCalls + float64(sampleSize*spread*spread))
@@ -42,8 +43,8 @@ func (f taskFlow) differs(factor, deviations float64) bool {
 }
 
 // correctForMix derives a population's rate of tasks from its calls if the mix of tasks was still moving, and
-// overwrites the rates in t and the task time in load. No law corrects the latencies, so it returns a finding if the mix
-// moved fast.
+// overwrites the rates in t and the task time in load. No law corrects the latencies, so it returns a finding if the
+// mix moved fast.
 func (c *cappedTimelines) correctForMix(load *metrics.Load, t *metrics.TaskSummary) (findings metrics.Findings) {
 	const (
 		slowPace           = 1.5 // task time ÷ the recorded one
@@ -53,6 +54,7 @@ func (c *cappedTimelines) correctForMix(load *metrics.Load, t *metrics.TaskSumma
 	if t.Measured == 0 || t.Calls == 0 || t.Failed > 0 { // a task that fails may not make all its calls
 		return nil
 	}
+
 	flow := c.flowOf(t)
 	// userMs ÷ a count of tasks is the mean task time (Little's law). The larger count gives the shorter time, so
 	// isSlowed holds only if both counts show a slowdown.
@@ -61,10 +63,12 @@ func (c *cappedTimelines) correctForMix(load *metrics.Load, t *metrics.TaskSumma
 	if !isSlowed || !flow.differs(moving, likely) {
 		return nil
 	}
+
 	for _, rate := range []*float64{&t.PerHour, &t.PerUser, &t.PerGPU} {
 		*rate *= flow.tasksFromCalls / flow.endedTasks
 	}
 	load.TaskS = new(roundedSeconds(userMs / flow.tasksFromCalls))
+
 	if flow.differs(movingFast, certain) {
 		const hourS = 3600
 		// Advise a warm-up, in whole hours, that outlasts both this run and the longest task at the measured pace.

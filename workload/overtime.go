@@ -4,8 +4,8 @@ package workload
 // have ended. Tasks that a snapshot or a population resumes in their middle are not waited for.
 func FinishTasks() Option { return func(d *Driver) { d.overtime = &overtimeState{} } }
 
-// overtimeState counts the awaited tasks: those that started within a profile's duration and are still running. While any is
-// left, the profile goes on starting further tasks, so that every awaited task ends under the full load.
+// overtimeState counts the awaited tasks: those that started within a profile's duration and are still running. While
+// any is left, the profile goes on starting further tasks, so that every awaited task ends under the full load.
 type overtimeState struct{ awaitedTasks int }
 
 // awaitTask makes the profile wait for a task that starts at startMs, if [FinishTasks] applies to that task.

@@ -53,13 +53,14 @@ func (r *durationRule) collectDurations(t trace.Trace, kind trace.Kind) error {
 		}
 		return nil
 	})
+
 	for _, durations := range r.durationsByName {
 		slices.Sort(durations)
 	}
 	return err
 }
 
-// durationMs returns the duration of a node. A draw depends on the seed, the task and the node alone, so every
+// durationMs returns the duration of a node. A sample depends on the seed, the task and the node alone, so every
 // system under test sees the same durations.
 func (r *durationRule) durationMs(task string, n *trace.Node, seed uint64) float64 {
 	switch r.kind {
@@ -91,6 +92,7 @@ func Paced(t trace.Trace, s Settings, seed uint64) (trace.Trace, error) {
 		rules[kind] = rule
 		changesDurations = changesDurations || rule.kind != PaceRecorded
 	}
+
 	if !changesDurations {
 		return t, nil
 	}
@@ -100,7 +102,7 @@ func Paced(t trace.Trace, s Settings, seed uint64) (trace.Trace, error) {
 	}}, nil
 }
 
-// pacedSource gives the tools and waits of a source the durations of their paces.
+// pacedSource gives the tools and waits of a source the durations of their rules.
 type pacedSource struct {
 	trace.Source
 	rules []durationRule // by kind of node
@@ -113,6 +115,7 @@ func (s *pacedSource) Next() (*trace.Task, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	t = new(*t)
 	t.Nodes = slices.Clone(t.Nodes)
 	for i := range t.Nodes {

@@ -23,12 +23,14 @@ func EachInReach(t trace.Trace, s Settings, l Limits, visit func(task *trace.Tas
 	if l.Requests != nil && s.startsInOrder() {
 		callsLeft = *l.Requests
 	}
+
 	var reached []bool
 	var depth []int // calls on the longest path to each node, itself included
 	err := trace.Each(t, func(task *trace.Task) error {
 		if callsLeft <= 0 {
 			return errOutOfReach
 		}
+
 		reached = reached[:0]
 		depth = depth[:0]
 		immediateCalls := 0 // calls that start with the task, so before all later tasks
@@ -40,7 +42,9 @@ func EachInReach(t trace.Trace, s Settings, l Limits, visit func(task *trace.Tas
 					callsBefore = max(callsBefore, depth[e.From])
 				}
 			}
-			reached = append(reached, callsBefore < callsLeft) // the calls that must precede this node leave room for one more
+
+			// A node is reachable if the calls that must precede it leave room for one more.
+			reached = append(reached, callsBefore < callsLeft)
 			depth = append(depth, callsBefore)
 			if n.Kind == trace.LLM {
 				depth[i]++
@@ -49,6 +53,7 @@ func EachInReach(t trace.Trace, s Settings, l Limits, visit func(task *trace.Tas
 				}
 			}
 		}
+
 		callsLeft -= immediateCalls
 		return visit(task, reached)
 	})

@@ -38,6 +38,8 @@ func newTimeline(t *trace.Task) taskTimeline {
 		if n.Kind != trace.LLM {
 			s.Ms = n.DurationMs
 		}
+
+		// Use the recorded times if the node has them, but let no node start before a node that it depends on.
 		s.StartMs = recordedStart(n) - releaseMs
 		if isFinite(s.StartMs) {
 			if r := n.Details.Recorded; n.Kind == trace.LLM && r.EndMs > r.StartMs {
@@ -48,6 +50,7 @@ func newTimeline(t *trace.Task) taskTimeline {
 			}
 			continue
 		}
+
 		s.StartMs = n.NotBeforeMs
 		for _, e := range n.After {
 			s.StartMs = max(s.StartMs, timeline.firedMs(e))

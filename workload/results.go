@@ -25,16 +25,19 @@ func (d *Driver) reportStart(run *taskRun, startMs float64) {
 	if d.taskResults == nil || d.primingSlots > 0 { // a task of priming calls has no result
 		return
 	}
+
 	run.result = d.taskResults.Release(run.task.ID, run.unreleasedCalls, startMs)
 	for i := range run.task.Nodes {
 		if run.task.Nodes[i].Kind == trace.Tool {
 			run.result.ToolCalls++
 		}
 	}
+
 	run.result.Resumed = run.isResumed
 	if !run.isResumed {
 		run.recordedStartMs = recordedRelease(run.task)
 	}
+
 	// With turns: recorded, calls start at their recorded times and no tool is played, so the tools are reported from
 	// the recording.
 	if d.recordedTurns == nil {
@@ -52,6 +55,7 @@ func (d *Driver) reportSend(q queuedCall) {
 	if d.taskResults == nil || n.Kind != trace.LLM {
 		return
 	}
+
 	// movedMs is how much later in its task the call is sent than in the recording.
 	movedMs := math.NaN()
 	if run.result != nil {

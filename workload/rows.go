@@ -6,7 +6,7 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// inFlightCalls holds the calls in flight in a ring over the row numbers [first, next). Calls end
+// inFlightCalls holds the calls in flight in a ring over the row numbers [firstRow, nextRow). Calls end
 // roughly in order, so the ring stays short.
 type inFlightCalls struct {
 	ring              []sentCall // length is a power of two; row r is at r & (len-1)

@@ -46,9 +46,11 @@ func Scaled(t trace.Trace, s Settings, l Limits, seed int64) (trace.Trace, error
 	if err := Check(t, s); err != nil {
 		return nil, err
 	}
+
 	if d, ok := t.(*sampledTrace); ok && !math.IsInf(d.process.Rate(), 1) { // a burst has no rate to multiply
 		return d.withScale(s.scaleFactor(), l)
 	}
+
 	pool, err := loadForCopies(t, s.scaleFactor(), l)
 	if err != nil {
 		return nil, err
@@ -57,6 +59,7 @@ func Scaled(t trace.Trace, s Settings, l Limits, seed int64) (trace.Trace, error
 	if err != nil {
 		return nil, scaleSettingError(err)
 	}
+
 	open := func() (trace.Source, error) { return scaled.Source(), nil }
 	return &tasks.Derived{Head: t.Header(), Counts: scaled.Report(t.Report()), Open: open}, nil
 }
@@ -78,9 +81,9 @@ func scaleSettingError(err error) error {
 	return err
 }
 
-// withScale copies the tasks first, and then draws the arrivals of them all at a multiple of the rate.
+// withScale copies the tasks first, and then samples the arrivals of them all at a multiple of the rate.
 func (s *sampledTrace) withScale(factor float64, l Limits) (trace.Trace, error) {
-	// Interleave orders the copies, and needs evenly spaced tasks for that. The real times are drawn below.
+	// Interleave orders the copies, and needs evenly spaced tasks for that. The real times are sampled below.
 	evenlySpaced, _ := transform.Variant(s.Trace, "evenly spaced", func(t trace.Trace) (trace.Trace, error) { // it cannot fail
 		return &sampledTrace{Trace: t, report: *t.Report(), process: arrival.Constant{PerSecond: 1}}, nil
 	})
@@ -88,39 +91,45 @@ func (s *sampledTrace) withScale(factor float64, l Limits) (trace.Trace, error) 
 	if err != nil {
 		return nil, err
 	}
+
 	recorded := s.Trace.Report()
 	copies, err := pool.Interleave(factor, s.seed, recorded.LastMs > recorded.FirstMs)
 	if err != nil {
 		return nil, scaleSettingError(err)
 	}
+
 	gapMs := s.gapFunc()
-	// times restarts the arrivals of all copies, for each pass over the result.
+	// newTimes restarts the arrivals of all copies, for each pass over the result.
 	newTimes := func() *arrival.Times {
 		if cycle, ok := s.process.(arrival.Diurnal); ok { // its gaps depend on the time of day
 			cycle.PerSecond *= factor
 			return (&sampledTrace{process: cycle, seed: s.seed}).arrivalTimes()
 		}
+
 		nextOrigin := copies.Origins() // yields the original task and the copy number of each arrival
 		nextOrigin()                   // the first task has no gap before it
 		return arrival.NewTimes(arrival.ProcessFunc(func(_ int64, previousMs float64, _ *arrival.Rand) float64 {
 			return previousMs + float64(gapMs(nextOrigin())/factor)
 		}), nil)
 	}
+
+	// The report needs the last arrival, so sample all arrivals once.
 	report := copies.Report(&s.report)
 	report.FirstMs = 0
 	arrivals := newTimes()
 	for range report.Tasks {
 		report.LastMs = arrivals.Next()
 	}
+
 	return &tasks.Derived{Head: s.Header(), Counts: report, Open: func() (trace.Source, error) {
 		passTimes := newTimes()
 		return retimedSource{copies.Source(), func(float64) float64 { return passTimes.Next() }}, nil
 	}}, nil
 }
 
-// gapFunc returns a function that gives the time between a copy of a task and the arrival before it, at the unscaled rate.
-// Copy number 0 is the original. A copy gets the same gap at any scale, and the originals keep the gaps of the unscaled
-// run, so that a slightly larger scale has the same bursts.
+// gapFunc returns a function that gives the time between a copy of a task and the arrival before it, at the unscaled
+// rate. Copy number 0 is the original. A copy gets the same gap at any scale, and the originals keep the gaps of the
+// unscaled run, so that a slightly larger scale has the same bursts.
 func (s *sampledTrace) gapFunc() func(task, number int) float64 {
 	originalMs := make([]float64, s.report.Tasks)
 	times := s.arrivalTimes()
@@ -130,6 +139,7 @@ func (s *sampledTrace) gapFunc() func(task, number int) float64 {
 		originalMs[i] = ms - previousMs
 		previousMs = ms
 	}
+
 	return func(task, number int) float64 {
 		if number == 0 && task > 0 {
 			return originalMs[task]
@@ -139,7 +149,7 @@ func (s *sampledTrace) gapFunc() func(task, number int) float64 {
 	}
 }
 
-// checkScale refuses a factor whose copies may not fit in memory.
+// checkScale rejects a factor whose copies may not fit in memory.
 func checkScale(pool *transform.Pool, r *trace.Report, factor float64, l Limits) error {
 	maxFactor := max(1, maxCopyBytes/(pool.CopyBytes()+float64(waitingCallBytes*float64(r.Tasks))))
 	startedCopies := factor // copies of the trace that can start; each task uses up at least one request of the limit

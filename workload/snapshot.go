@@ -28,10 +28,12 @@ func (d *Driver) takeSnapshot(slots int, seed uint64) error {
 		if err := checkTask(t, 1); err != nil {
 			return fmt.Errorf("trace: %w", err)
 		}
+
 		d.countRound(slot)
 		if t.Calls() == 0 {
 			continue
 		}
+
 		timeline := newTimeline(t)
 		cutMs := timeline.snapshotMs(t, arrival.NewRand(seed, "workload.snapshot\x00"+t.ID).Float64())
 		if rest := timeline.remainingTask(t, cutMs); rest.Calls() < t.Calls() {
@@ -78,9 +80,9 @@ func (l taskTimeline) snapshotMs(t *trace.Task, u float64) float64 {
 	return first + float64((0.25+float64(0.5*u))*(last-first))
 }
 
-// remainingTask returns the rest of a task from cutMs on. Nodes keep their indexes, so that edges stay valid. A node that had
-// started before the cut lasts for its remaining time, and is not sent: a call becomes a wait. An edge from such a node
-// is replaced by an earliest start (NotBeforeMs) of the dependent node.
+// remainingTask returns the rest of a task from cutMs on. Nodes keep their indexes, so that edges stay valid. A node
+// that had started before the cut lasts for its remaining time, and is not sent: a call becomes a wait. An edge from
+// such a node is replaced by an earliest start (NotBeforeMs) of the dependent node.
 func (l taskTimeline) remainingTask(t *trace.Task, cutMs float64) *trace.Task {
 	rest := new(*t)
 	rest.Nodes = slices.Clone(t.Nodes)
@@ -88,6 +90,7 @@ func (l taskTimeline) remainingTask(t *trace.Task, cutMs float64) *trace.Task {
 		n := &rest.Nodes[i]
 		n.After = nil
 		n.NotBeforeMs = max(0, n.NotBeforeMs-cutMs)
+
 		if l[i].StartMs < cutMs {
 			n.DurationMs = max(0, l[i].StartMs+l[i].Ms-cutMs)
 			if n.Kind == trace.LLM {
@@ -95,6 +98,7 @@ func (l taskTimeline) remainingTask(t *trace.Task, cutMs float64) *trace.Task {
 			}
 			continue
 		}
+
 		for _, e := range t.Nodes[i].After {
 			if l[e.From].StartMs < cutMs {
 				n.NotBeforeMs = max(n.NotBeforeMs, l.firedMs(e)-cutMs)
@@ -121,6 +125,7 @@ func (l taskTimeline) openSessions(t *trace.Task, cutMs float64) (nodes []int) {
 			lastBeforeCut[n.Session] = i
 		}
 	}
+
 	for _, session := range slices.Sorted(maps.Keys(lastBeforeCut)) {
 		if continues[session] {
 			nodes = append(nodes, lastBeforeCut[session])
@@ -165,6 +170,7 @@ func primingTask(t *trace.Task, nodes []int) *trace.Task {
 			Input: original.Input, InputTokens: original.InputTokens, OutputTokens: 1,
 			Priority: original.Priority, NoPriority: original.NoPriority, Extends: none,
 		}
+
 		if original.Output.Len() > 0 {
 			n.Output = original.Output.Extend(1, nil)
 		}
@@ -187,12 +193,14 @@ func (d *Driver) checkPrimed(call sentCall, status metrics.Status) {
 	}
 }
 
-// finishPriming records that a slot's priming calls have ended, and lets the tasks start once that holds for every slot.
+// finishPriming records that a slot's priming calls have ended, and lets the tasks start once that holds for every
+// slot.
 func (d *Driver) finishPriming() {
 	d.primingSlots--
 	if d.primingSlots > 0 {
 		return
 	}
+
 	d.startPolicy.(*slotPool).firstOpenMs = d.nowMs
 	if d.profile != nil {
 		d.profile.startAt(d.nowMs)

@@ -7,8 +7,9 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// This file moves a task through the driver. read fetches the task, start admits it when the start policy allows, and
-// begin queues its first calls. send releases each call when it is due, and finishIfDone ends the task.
+// This file moves a task through the driver. readNextTask fetches the task, startNextTask admits it when the start
+// policy allows, and startTaskRun queues its first calls. releaseQueued releases each call when it is due, and
+// finishIfDone ends the task.
 
 // readNextTask fetches and validates the next task, and keeps it in d.nextTask until it starts.
 func (d *Driver) readNextTask() {
@@ -21,6 +22,7 @@ func (d *Driver) readNextTask() {
 	if err == nil && !isSingleCall(t) {
 		err = checkTask(t, d.speedup)
 	}
+
 	switch err {
 	case nil:
 		d.nextTask = t
@@ -33,20 +35,22 @@ func (d *Driver) readNextTask() {
 	}
 }
 
-// startNextTask admits the next task at startMs and queues its first calls. As a shortcut, a task of a single call needs no
-// taskRun and no queue, and its call goes straight into buf.
+// startNextTask admits the next task at startMs and queues its first calls. As a shortcut, a task of a single call
+// needs no taskRun and no queue, and its call goes straight into buf.
 func (d *Driver) startNextTask(startMs float64, buf []Call) []Call {
 	t := d.nextTask
 	position := d.nextPosition
 	d.startPolicy.taskStarts()
 	d.loadMeter.recordStart(t, startMs)
 	d.counts.Tasks++
+
 	d.readNextTask()
 	if d.profile != nil {
 		d.countProfileStart(t, int(position), startMs)
 	}
+
 	// The shortcut does not apply if something needs the end of each task: a profile that waits for its tasks
-	// (overtime), or a run that measures task times (alone). Nor does it if the queue must sort simultaneous calls.
+	// (overtime), or a run that measures task times ([Alone]). Nor does it if the queue must sort simultaneous calls.
 	watchesEnds := d.overtime != nil || d.makespanRecorder != nil
 	if d.inTaskOrder() && isSingleCall(t) && !watchesEnds {
 		d.reportSingleCall(t, startMs)
@@ -54,30 +58,37 @@ func (d *Driver) startNextTask(startMs float64, buf []Call) []Call {
 		c.Last = true
 		return append(buf, c)
 	}
+
 	d.startTaskRun(t, position, startMs)
 	return buf
 }
 
-// startTaskRun creates the taskRun of a task, and queues its first calls. order is the task's position in the run.
+// startTaskRun creates the taskRun of a task, and queues its first calls. position is the task's position in the run.
 func (d *Driver) startTaskRun(t *trace.Task, position int64, startMs float64) {
 	run := newTaskRun(t, position, startMs, d.speedup, &d.queue, d.runsTool)
 	run.announce = d.announce
 	run.ordersByID = d.followsAISimulate // AISimulate releases simultaneous calls in the order of their ids
 	run.startMs = startMs
-	if point, ok := d.resumePoints[t]; ok { // t is the rest of a task that a snapshot or a population has cut
+
+	// A task with a resume point is the rest of one that a snapshot or a population has cut.
+	if point, ok := d.resumePoints[t]; ok {
 		delete(d.resumePoints, t)
 		run.isResumed = true
 		run.recordedStartMs = point.recordedMs
 		run.busyUntilMs = startMs + point.busyMs
 	}
+
 	d.reportStart(run, startMs)
 	d.awaitTask(run, startMs) // with [FinishTasks], the profile lasts until this task has ended
 	d.makespanRecorder.recordStart(startMs)
-	if d.recordedTurns != nil { // turns: recorded, where calls start at their recorded times and ignore their edges
+
+	// With turns: recorded, calls start at their recorded times and ignore their edges.
+	if d.recordedTurns != nil {
 		run.startRecorded(d.recordedTurns)
 	} else {
 		run.start()
 	}
+
 	d.numWaiting += run.unreleasedNodes
 	d.finishIfDone(run, startMs)
 }
@@ -90,10 +101,12 @@ func (d *Driver) releaseQueued(q queuedCall, buf []Call) []Call {
 		d.finishIfDone(q.run, q.atMs)
 		return buf
 	}
+
 	waiter := q.run    // the task run that is told of the call's end
 	if d.independent { // no release depends on an outcome, so Done need not find the task
 		waiter = nil
 	}
+
 	c := d.registerCall(q.run.task, sentCall{run: waiter, node: q.node, sentMs: q.atMs, taskStartMs: q.run.startMs})
 	q.run.recordSend(q.node, c.DueMs)
 	c.Last = q.run.unreleasedCalls == 0
@@ -124,11 +137,13 @@ func (d *Driver) finishIfDone(run *taskRun, atMs float64) {
 	if !run.isFinished() {
 		return
 	}
+
 	if run.endMs <= max(d.nowMs, d.cutOffMs()) { // a task whose last tool outlasts the profile stays unfinished
 		d.reportEnd(run)
 	}
 	d.stopAwaiting(run)
 	d.makespanRecorder.recordEnd(run)
+
 	if d.primingSlots > 0 { // run was a task of priming calls, which holds no slot
 		d.finishPriming()
 	} else {

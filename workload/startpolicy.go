@@ -8,7 +8,7 @@ import (
 )
 
 // startPolicy decides when the next task starts. Tasks start in trace order. A [timetable] is an open
-// loop, [slotPool] are a closed loop, and [cappedArrivals] combines them.
+// loop, a [slotPool] is a closed loop, and [cappedArrivals] combines them.
 type startPolicy interface {
 	// setNext sets the next task.
 	setNext(t *trace.Task) error
@@ -55,6 +55,7 @@ func (tt *timetable) setNext(t *trace.Task) error {
 		return usererr.New("tasks must come in order of time, but task %q is released at %v ms and not at a finite time from %v ms on",
 			t.ID, t.ReleaseMs, tt.releaseMs)
 	}
+
 	tt.releaseMs = t.ReleaseMs
 	if math.IsNaN(tt.originMs) {
 		tt.originMs = t.ReleaseMs
@@ -71,8 +72,8 @@ func (tt *timetable) taskStarts()                        {}
 func (tt *timetable) taskEnds(float64)                   {}
 func (tt *timetable) arrivalMs(dueMs, _ float64) float64 { return dueMs }
 
-// slotPool runs a fixed number of concurrent tasks and ignores recorded times. unused + used is that number. A used slot
-// enters freeMs once the end of its task is known, and leaves it when the next task starts there.
+// slotPool runs a fixed number of concurrent tasks and ignores recorded times. numUnused + numUsed is that number. A
+// used slot enters freeMs once the end of its task is known, and leaves it when the next task starts there.
 type slotPool struct {
 	numUnused      int      // slots that never had a task
 	numUsed        int      // slots that had one

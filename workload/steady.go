@@ -16,7 +16,7 @@ import (
 )
 
 // A population is a fixed number of users who each run one task after another ([Settings].Users). This file chooses the
-// warm-up, the measured window and the duration of such a run, and judges afterwards whether the run was steady
+// warm-up, the measured window and the duration of such a run, and checks afterwards whether the run was steady
 // (docs/design/loads.md, "Users").
 
 // The window of a population lasts for windowCalls calls at the recorded pace, within these limits.
@@ -26,7 +26,7 @@ const (
 	windowCalls = 5000
 )
 
-// maxWarmUpFraction is the largest share of an explicitly set duration that the default warm-up may take.
+// maxWarmUpFraction is the largest part of an explicitly set duration that the default warm-up may take.
 const maxWarmUpFraction = 0.25
 
 // checkUsers checks the settings of a population.
@@ -39,6 +39,7 @@ func (s Settings) checkUsers(problems *setting.Problems) {
 	if s.MaxInFlight != nil {
 		problems.Add(invalid.Setting("max_in_flight", *s.MaxInFlight, conflictWith("users", reason)))
 	}
+
 	if s.SnapshotSeed != nil {
 		problems.Add(invalid.Setting("snapshot_seed", *s.SnapshotSeed, conflictWithStartOfUsers()))
 	}
@@ -64,10 +65,12 @@ func Steady(t trace.Trace, s *Settings, w *metrics.Window, seed uint64) (trace.T
 	if s.Users == nil {
 		return t, nil
 	}
+
 	s.ImplyMode()
 	if err := cmp.Or(Check(t, *s), CheckCopies(t.Report(), *s, Limits{})); err != nil {
 		return nil, err
 	}
+
 	t, err := transform.Variant(t, "sessions", transform.JoinSessions)
 	if err != nil {
 		return nil, err
@@ -75,10 +78,13 @@ func Steady(t trace.Trace, s *Settings, w *metrics.Window, seed uint64) (trace.T
 	if err := checkRepeatable(t, *s.Users); err != nil {
 		return nil, err
 	}
+
 	timelines, err := s.timelinesOf(t, seed)
 	if err != nil {
 		return nil, err
 	}
+
+	// Fill in a copy of the profile, to which other settings may point too.
 	profile := *cmp.Or(s.Profile, &Profile{})
 	s.Profile = &profile
 	return t, s.fillSchedule(timelines, w)
@@ -97,7 +103,7 @@ func (s Settings) timelinesOf(t trace.Trace, seed uint64) (*cappedTimelines, err
 	return timelines, nil
 }
 
-// checkRepeatable refuses a log of unrelated calls (Independent), which does not show what one user does. Reprise's own
+// checkRepeatable rejects a log of unrelated calls (Independent), which does not show what one user does. Reprise's own
 // recordings pass, because a single call in them is all that its user did.
 func checkRepeatable(t trace.Trace, users int) error {
 	r := t.Report()
@@ -119,6 +125,7 @@ func (s *Settings) fillSchedule(timelines *cappedTimelines, w *metrics.Window) e
 	if w.WarmUp == nil {
 		w.WarmUp = &metrics.WarmUp{Seconds: new(s.defaultWarmUpS(timelines, w.Seconds))}
 	}
+
 	warmUpS := w.WarmUp.Seconds
 	switch {
 	case warmUpS == nil && durationS == nil:
@@ -142,9 +149,9 @@ func (s *Settings) fillSchedule(timelines *cappedTimelines, w *metrics.Window) e
 	return nil
 }
 
-// defaultWarmUpS returns the default warm-up of a population. It lasts as long as the idle cap, the limit on a pause, so that
-// every user has sent a call by its end. A cap above the default counts only as far as the trace has such long pauses.
-// If the run's duration is set, the warm-up shrinks to leave room for the window.
+// defaultWarmUpS returns the default warm-up of a population. It lasts as long as the idle cap, the limit on a pause,
+// so that every user has sent a call by its end. A cap above the default counts only as far as the trace has such long
+// pauses. If the run's duration is set, the warm-up shrinks to leave room for the window.
 func (s *Settings) defaultWarmUpS(timelines *cappedTimelines, windowS *float64) float64 {
 	seconds := min(*s.idleCaps().TaskS, max(defaultTaskIdleS, math.Ceil(timelines.maxPauseMs/1000)))
 	switch durationS := s.Profile.DurationS; {
@@ -175,7 +182,8 @@ func Settling(t trace.Trace, s Settings, seed uint64) (warmUpS, durationS float6
 	return warmUpS, math.Ceil(warmUpS / maxWarmUpFraction), nil
 }
 
-// checkPopulation completes the load of a population, and returns the findings that say why the run was not steady, if any.
+// checkPopulation completes the load of a population, and returns the findings that say why the run was not steady, if
+// any.
 func (m *loadMeter) checkPopulation(load *metrics.Load, summary *metrics.Summary) (findings metrics.Findings) {
 	d := m.driver
 	p := d.profile
@@ -183,11 +191,14 @@ func (m *loadMeter) checkPopulation(load *metrics.Load, summary *metrics.Summary
 	if ms := summary.Tasks.TaskTimeMs(); ms > 0 {
 		load.TaskS = new(roundedSeconds(ms))
 	}
+
 	if timelines.maxPauseMs == 0 && timelines.totalCalls > 0 {
 		summary.Findings.Add("no_pauses", "The trace has no think times, so each user sends the next request as soon as one ends, %s.",
 			advice.On("", "as with --concurrency: to simulate people, use a trace with think times"))
 	}
 	summary.Findings.Join(m.checkLockStep(summary)...)
+
+	// Nothing was measured if the run ended during the priming calls or the warm-up.
 	if d.primingSlots > 0 || load.WindowS == nil || *load.WindowS == 0 {
 		load.Level = 0
 	}

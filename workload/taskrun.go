@@ -22,7 +22,7 @@ type taskRun struct {
 	runsTool     func(*trace.Node) bool // which tools the loop runs; nil: none
 	// announce, if set, is called for each queued call.
 	announce   func(t *trace.Task, node int32, dueMs float64)
-	ordersByID bool // release simultaneous calls in id order
+	ordersByID bool
 
 	result          *metrics.OpenTask // nil: not reported
 	recordedStartMs float64           // the start of the task run, on the clock of the recording
@@ -34,8 +34,8 @@ type taskRun struct {
 	nodes []nodeState // parallel to task.Nodes
 	edges []outEdge
 
-	unreleasedNodes int     // calls, and tools that the loop runs, that are not yet released
-	unreleasedCalls int     // unreleased calls only
+	unreleasedNodes int // calls, and tools that the loop runs, that are not yet released
+	unreleasedCalls int
 	numQueued       int     // unreleased nodes in the queue
 	numRunning      int     // in flight
 	endMs           float64 // the latest end of a node that is known so far
@@ -46,7 +46,7 @@ type taskRun struct {
 type nodeState struct {
 	readyMs      float64 // earliest start known so far
 	pendingEdges int     // incoming edges that have not fired
-	firstOutEdge int     // first outgoing edge, or none
+	firstOutEdge int     // index in taskRun.edges, or none
 	isQueued     bool
 }
 
@@ -103,9 +103,9 @@ const (
 	progressEnded nodeProgress = math.MaxInt32
 )
 
-// fires reports whether an outgoing edge has fired at progress p. An edge waits for its source to be sent (Dispatch),
-// to reach an output token (Output), or to end. The end of a call fires all its Output edges, even if the output was
-// shorter than planned.
+// fires reports whether an outgoing edge has fired at this progress. An edge waits for its source to be sent
+// (Dispatch), to reach an output token (Output), or to end. The end of a call fires all its Output edges, even if the
+// output was shorter than planned.
 func (p nodeProgress) fires(e *trace.Edge) bool {
 	switch e.Trigger {
 	case trace.Dispatch:
@@ -178,6 +178,8 @@ func (p *taskRun) linkEdges() {
 	for i := range p.nodes {
 		count += p.nodes[i].pendingEdges
 	}
+
+	// Each edge goes to the front of its list, so visit the targets in reverse.
 	p.edges = make([]outEdge, 0, count)
 	for i := len(p.nodes) - 1; i >= 0; i-- {
 		for k := range p.task.Nodes[i].After {
@@ -189,8 +191,8 @@ func (p *taskRun) linkEdges() {
 	}
 }
 
-// scheduleNode is called when all edges into a node have fired. It queues a node that the loop runs. Any other node has a
-// known duration, so its edges fire right away, with times that may lie in the future.
+// scheduleNode is called when all edges into a node have fired. It queues a node that the loop runs. Any other node has
+// a known duration, so its edges fire right away, with times that may lie in the future.
 func (p *taskRun) scheduleNode(i int) {
 	startMs := p.nodes[i].readyMs
 	n := &p.task.Nodes[i]
@@ -198,6 +200,7 @@ func (p *taskRun) scheduleNode(i int) {
 		p.enqueueCall(queuedCall{atMs: startMs, node: int32(i)})
 		return
 	}
+
 	endMs := startMs + n.DurationMs/p.speedup
 	p.endMs = max(p.endMs, endMs)
 	p.reportTool(i, startMs, n.DurationMs/p.speedup)
@@ -216,13 +219,14 @@ func (p *taskRun) enqueueCall(call queuedCall) {
 	}
 }
 
-// fireEdges records that node i reached progress at atMs, and fires the satisfied edges.
+// fireEdges records the progress that node i has reached at atMs, and fires the satisfied edges.
 func (p *taskRun) fireEdges(i int, progress nodeProgress, atMs float64) {
 	for k := p.nodes[i].firstOutEdge; k != none; k = p.edges[k].next {
 		e := &p.edges[k]
 		if e.hasFired || !progress.fires(e.Edge) {
 			continue
 		}
+
 		e.hasFired = true
 		to := &p.nodes[e.to]
 		to.readyMs = max(to.readyMs, atMs+e.DelayMs/p.speedup)
@@ -255,7 +259,7 @@ func (p *taskRun) recordEnd(i int32, atMs float64) {
 	}
 }
 
-// recordFailure records a failed call at atMs and drops the rest of the task. jobs counts the dropped calls and
+// recordFailure records a failed call at atMs and drops the rest of the task. nodes counts the dropped calls and
 // executed tools; calls counts only the calls.
 func (p *taskRun) recordFailure(atMs float64) (nodes, calls int) {
 	p.numRunning--
@@ -265,6 +269,7 @@ func (p *taskRun) recordFailure(atMs float64) (nodes, calls int) {
 		p.queue.removeAll(func(call queuedCall) bool { return call.run == p })
 		p.numQueued = 0
 	}
+
 	nodes = p.unreleasedNodes
 	p.unreleasedNodes = 0
 	calls = p.unreleasedCalls

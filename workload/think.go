@@ -12,7 +12,7 @@ import (
 // thinkSpread gives each copy of a task its own think times. Exact copies would keep a common beat, and send
 // their calls in waves that independent people do not make.
 type thinkSpread struct {
-	fraction float64 // a think time varies by up to this share of its length
+	fraction float64 // a think time varies by up to this fraction of its length
 	capMs    float64 // the idle cap: the limit on a pause
 	seed     uint64
 
@@ -45,31 +45,35 @@ func (s thinkSpread) thinkMs(from, to *trace.Node, e trace.Edge) float64 {
 	return 0
 }
 
-// maxChangeMs returns by how much a think time may grow or shrink. The varied time stays within the idle cap, because the
-// cap would cut the long draws and so lower the mean.
+// maxChangeMs returns by how much a think time may grow or shrink. The varied time stays within the idle cap, because
+// the cap would cut the long samples and so lower the mean.
 func (s thinkSpread) maxChangeMs(thinkMs float64) float64 {
 	return max(0, min(s.fraction*thinkMs, s.capMs-thinkMs))
 }
 
-// varyTask draws the think times of a copy, and reports whether it has any that vary. The nodes of t are changed in place,
-// so t must own them. Their edges may be shared, and are copied. A draw depends only on the seed and the copy, so every
-// fleet gets the same think times.
+// varyTask samples the think times of a copy, and reports whether it has any that vary. The nodes of t are changed in
+// place, so t must own them. Their edges may be shared, and are copied. A sample depends only on the seed and the copy,
+// so every fleet gets the same think times.
 func (s thinkSpread) varyTask(t *trace.Task) (varies bool) {
 	if s.fraction == 0 {
 		return false
 	}
+
 	r := arrival.NewRand(s.seed, "workload.think\x00"+t.ID)
 	changeMs := func(thinkMs float64) float64 {
 		maxChangeMs := s.maxChangeMs(thinkMs)
 		varies = varies || maxChangeMs > 0
 		return float64(maxChangeMs * (float64(2*r.Float64()) - 1))
 	}
+
+	// The copied edges of all nodes are appended to one slice, of which each node gets its part.
 	edges := make([]trace.Edge, 0, len(t.Nodes))
 	for i := range t.Nodes {
 		n := &t.Nodes[i]
 		if n.Kind == trace.Think {
 			n.DurationMs += changeMs(n.DurationMs)
 		}
+
 		first := len(edges)
 		for _, e := range n.After {
 			e.DelayMs += changeMs(s.thinkMs(&t.Nodes[e.From], n, e))
@@ -88,19 +92,22 @@ func (d *Driver) Unloaded(alone Makespans) func(task string) float64 {
 	if p == nil || p.thinkSpread.fraction == 0 {
 		return alone.Of
 	}
+
 	positions := make(map[string]int, p.taskPool.Len())
 	for i := range p.taskPool.Len() {
 		positions[p.taskPool.Repeated(i).ID] = i
 	}
+
 	return func(task string) float64 {
 		i, isOriginal := positions[task]
 		if mark := strings.LastIndex(task, tasks.RoundMark); !isOriginal && mark >= 0 {
 			i = positions[task[:mark]] // a copy has its original's name, with the round as a suffix
 		}
+
 		t := p.taskPool.Repeated(i)
 		t.ID = task
 		p.thinkSpread.varyTask(t)
-		// Add by how much the drawn think times make this copy longer than its original.
+		// Add by how much the sampled think times make this copy longer than its original.
 		return alone.Of(task) + newCappedTimeline(t, p.thinkSpread.capMs).durationMs - p.population.timelines.byTask[i].durationMs
 	}
 }

@@ -40,11 +40,13 @@ func main() {
 	if measure == nil || flag.NArg() != 1 {
 		log.Fatal("usage: curve [flags] published|planted")
 	}
+
 	*program = must(filepath.Abs(*program))
 	dir := *keepDir
 	if dir == "" {
 		dir = must(os.MkdirTemp("", "curve"))
 	}
+
 	met := measure(dir)
 	if *keepDir == "" {
 		exitOnError(os.RemoveAll(dir))
@@ -77,7 +79,6 @@ func runReprise(dir string, args ...string) ([]byte, error) {
 	return out, err
 }
 
-// makeSubdir makes a folder in another.
 func makeSubdir(dir string, name any) string {
 	dir = filepath.Join(dir, fmt.Sprint(name))
 	exitOnError(os.MkdirAll(dir, 0o777))
@@ -108,6 +109,7 @@ func errorQuantile(samples []weightedError, q float64) float64 {
 	for _, sample := range samples {
 		total += sample.weight
 	}
+
 	for _, sample := range samples {
 		below += sample.weight
 		if below >= q*total-1e-9 {

@@ -23,7 +23,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/servers/measurement"
 )
 
-// question is a row of the result. goal is the median error in percent that it may have.
+// question is a row of the result, with the limit on its median error.
 type question struct {
 	name            string
 	maxErrorPercent float64
@@ -31,14 +31,14 @@ type question struct {
 
 var questions = []question{{"TPOT between the loads", 3}, {"TTFT between the loads", 22}, {"capacity", 8}, {"TPOT at other lengths", 4.5}}
 
-// maxRejectedPercent is the share of the servers whose fit may be refused. fit refuses an extreme factor, since it
-// cannot tell a server that is so far off from a wrong description.
+// maxRejectedPercent is the percentage of the servers whose fit may be rejected. fit rejects an extreme factor, since
+// it cannot tell a server that is so far off from a wrong configuration.
 const maxRejectedPercent = 5
 
 // sweepScore holds the errors of a sweep, by question.
 type sweepScore struct {
 	errors [4][]float64
-	fitErr error // of the fit, whose factor is used all the same
+	fitErr error // why the fit was rejected; its factor is used all the same
 }
 
 // checkPublished fits to the summaries of the lightest and the heaviest load of each sweep, and simulates the others.
@@ -56,6 +56,7 @@ func checkPublished(dir string) (met bool) {
 		}
 		fmt.Printf("%s, %s: %.2f; refused: %.200v\n", l.publisher, l.server, results[i].errors, fmt.Sprint(results[i].fitErr))
 	})
+
 	met = true
 	table := "question,median_percent,p90_percent,sweeps,publishers\n"
 	for q, question := range questions {
@@ -66,6 +67,7 @@ func checkPublished(dir string) (met bool) {
 				numSweeps++
 			}
 		}
+
 		var errors []weightedError
 		for _, publisher := range slices.Sorted(maps.Keys(byPublisher)) {
 			for _, sweepErrors := range byPublisher[publisher] {
@@ -74,11 +76,13 @@ func checkPublished(dir string) (met bool) {
 				}
 			}
 		}
+
 		median, p90 := errorQuantile(errors, 0.5), errorQuantile(errors, 0.9)
 		fmt.Printf("%-24s median %4.1f %% (goal %v), P90 %3.0f %%; %d sweeps of %d publishers\n", question.name, median, question.maxErrorPercent, p90, numSweeps, len(byPublisher))
 		table += fmt.Sprintf("%s,%.1f,%.0f,%d,%d\n", question.name, median, p90, numSweeps, len(byPublisher))
 		met = met && median <= question.maxErrorPercent
 	}
+
 	numRejected := len(slices.DeleteFunc(results, func(r *sweepScore) bool { return r == nil || r.fitErr == nil }))
 	fmt.Printf("refused fits: %d of %d (goal %d %%)\n", numRejected, len(sweeps), maxRejectedPercent)
 	if *csvPath != "" {
@@ -87,8 +91,8 @@ func checkPublished(dir string) (met bool) {
 	return met && 100*numRejected <= maxRejectedPercent*len(sweeps)
 }
 
-// rejectedFitFactor repeats a refused fit in this process, because the program writes no card for it. The factor is rounded
-// as a user would read it.
+// rejectedFitFactor repeats a rejected fit in this process, because the program writes no card for it. The factor is
+// rounded as a user would read it.
 func rejectedFitFactor(settings []string, results ...string) (factor float64, found bool) {
 	base, err := config.LoadBase(config.Sources{Traceless: true, Set: settings})
 	if err != nil {
@@ -127,6 +131,7 @@ func (s loadSweep) score(dir string) (*sweepScore, error) {
 		fitFlag = fmt.Sprint("--set=latency.speedup=", 1/factor)
 	}
 
+	// The loads of the sweep run with the settings of the heaviest, and those with other lengths with their own.
 	var measured, predicted [][2]float64
 	for i, l := range slices.Concat(s.loads, s.otherLengths) {
 		server := heavy
@@ -137,10 +142,13 @@ func (s loadSweep) score(dir string) (*sweepScore, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		if i >= len(s.loads) {
 			result.errors[3] = append(result.errors[3], ms[tpot]/l.latencyMs[tpot]-1)
 			continue
 		}
+
+		// The lightest and the heaviest load were fitted to, so only those between them count as errors.
 		measured, predicted = append(measured, l.latencyMs), append(predicted, ms)
 		for metric := range ms {
 			if l != light && l != heavy && l.latencyMs[metric] > 0 {
@@ -148,6 +156,8 @@ func (s loadSweep) score(dir string) (*sweepScore, error) {
 			}
 		}
 	}
+
+	// Compare the capacities at each TPOT target that lies within the measured range.
 	slowest := slices.MaxFunc(measured, func(a, b [2]float64) int { return cmp.Compare(a[tpot], b[tpot]) })
 	for _, targetMs := range []float64{5, 7, 10, 15, 20, 25, 30, 40, 50, 60, 80, 100} {
 		if light.latencyMs[tpot] < targetMs && targetMs < slowest[tpot] {
@@ -178,7 +188,7 @@ func (l *publishedLoad) writeSummary(dir, name string) string {
 	return name
 }
 
-// simulate returns the figures of a load. Those of an open loop are means over several draws of its arrivals.
+// simulate returns the TPOT and TTFT of a load. Those of an open loop are means over several seeds of its arrivals.
 func (l *publishedLoad) simulate(dir string, flags []string) (ms [2]float64, err error) {
 	random := rand.New(rand.NewPCG(1, 1))
 	length := func(mean float64) float64 { return max(2, math.Round(mean*(1+l.spread*(2*random.Float64()-1)))) }
@@ -188,6 +198,7 @@ func (l *publishedLoad) simulate(dir string, flags []string) (ms [2]float64, err
 		fmt.Fprintf(&text, "0,%.0f,%.0f\n", length(l.meanInput), length(l.meanOutput))
 	}
 	exitOnError(os.WriteFile(filepath.Join(dir, "load.csv"), []byte(text.String()), 0o666))
+
 	if l.clients > 0 {
 		flags = append(flags, fmt.Sprint("--concurrency=", l.clients))
 	}
@@ -195,6 +206,7 @@ func (l *publishedLoad) simulate(dir string, flags []string) (ms [2]float64, err
 	if l.rate > 0 && !math.IsInf(l.rate, 0) {
 		flags, numSeeds = append(flags, fmt.Sprint("--rate=", l.rate)), 8
 	}
+
 	for seed := range numSeeds {
 		out, err := runReprise(dir, append([]string{"simulate", "load.csv", "--rows=plain", fmt.Sprint("--seed=", seed), "--json", "-q"}, flags...)...)
 		if err != nil {
@@ -222,6 +234,8 @@ func (s loadSweep) capacity(times [][2]float64, targetMs float64) float64 {
 		}
 		return math.Log(times[i][tpot]), math.Log(rate)
 	}
+
+	// Find the two loads on either side of the target, or the last two at that end.
 	above := 1
 	for above < len(times)-1 && times[above][tpot] <= targetMs {
 		above++

@@ -21,7 +21,7 @@ import (
 	"github.com/reprise-sim/reprise/latency/fit"
 )
 
-// The figures of a load.
+// The indices of a load's metrics.
 const (
 	tpot = iota
 	ttft
@@ -29,12 +29,12 @@ const (
 
 var metricNames = [2]string{"tpot", "ttft"}
 
-// publishedLoad is a published run.
+// publishedLoad is one run of a sweep.
 type publishedLoad struct {
 	publisher, server     string
 	settings              []string // the server's configuration
-	meanInput, meanOutput float64  // means
-	spread                float64  // the lengths lie evenly within this share of their means
+	meanInput, meanOutput float64  // tokens
+	spread                float64  // the lengths lie evenly within this fraction of their means
 	clients               int      // 0: no limit
 	rate                  float64  // 0: no limit
 	numRequests           int
@@ -53,12 +53,14 @@ func loadOf(c *accuracy.Case) *publishedLoad {
 	if err != nil || !isPlain || c.Trust == "C" || c.Doubt != "" || c.Concurrency > maxClients || c.Input == 0 {
 		return nil
 	}
+
 	load := &publishedLoad{publisher: c.Origin(), meanInput: float64(c.Input), meanOutput: float64(c.Output), numRequests: c.Requests}
 	load.server = fmt.Sprint(c.Hardware, " ", c.Model, " ", c.Engine, c.Version, " ", c.Weights, " ", c.Cache, " TP", c.TP, " EP", c.ExpertEP)
 	load.settings = slices.DeleteFunc(set, func(s string) bool { return strings.HasPrefix(s, "arrival.") })
 	if mean, err := strconv.ParseFloat(c.Extra["mean_osl"], 64); err == nil {
 		load.meanOutput = mean
 	}
+
 	switch c.Spread {
 	case "uniform[0.8,1.0]":
 		load.meanInput, load.meanOutput = 0.9*load.meanInput, 0.9*load.meanOutput
@@ -66,6 +68,7 @@ func loadOf(c *accuracy.Case) *publishedLoad {
 	case "random":
 		load.spread = 0.99
 	}
+
 	switch c.Arrival {
 	case "closed-loop":
 		load.clients, load.numRequests = c.Concurrency, min(cmp.Or(c.Requests, maxRequests), 10*c.Concurrency)
@@ -73,6 +76,7 @@ func loadOf(c *accuracy.Case) *publishedLoad {
 		load.rate, _ = strconv.ParseFloat(c.Rate, 64) // 0 if it is not published
 	}
 	load.numRequests = min(load.numRequests, maxRequests)
+
 	// Later names win. The median gap between tokens is no TPOT, since it leaves out the passes with prompts.
 	for _, name := range []string{"itl mean", "tpot mean", "tpot median", "ttft mean", "ttft median"} {
 		index := slices.IndexFunc(c.Values, func(v accuracy.Value) bool { return v.Name() == name })
@@ -83,6 +87,7 @@ func loadOf(c *accuracy.Case) *publishedLoad {
 		metric := max(tpot, slices.Index(metricNames[:], v.Metric))
 		load.latencyMs[metric], load.statistics[metric] = v.Value*cmp.Or(map[string]float64{"s": 1000}[v.Unit], 1), v.Stat
 	}
+
 	hasArrivals := load.clients != 0 || load.rate != 0
 	if load.latencyMs[tpot] == 0 || load.numRequests == 0 || !hasArrivals {
 		return nil
@@ -105,8 +110,11 @@ func benchmarkLoads(path string) (loads []*publishedLoad) {
 		if !known {
 			continue
 		}
+
 		l := &publishedLoad{publisher: "vllm-bench", server: r.Text("server"), meanInput: r.Number("isl"), meanOutput: r.Number("osl"), clients: r.Int("clients"), rate: r.Number("rate")}
 		l.settings = []string{"latency.gpu=" + s[0], "latency.model_name=" + s[1], "latency.weights=" + s[2], "engine.tensor_parallel_size=" + s[3], "latency.engine=vllm-0.8"}
+
+		// Each row is a request. Consecutive rows with the same server, lengths and clients belong to one load.
 		if n := len(loads); n > 0 && loads[n-1].server == l.server &&
 			loads[n-1].lengths() == l.lengths() && loads[n-1].clients == l.clients {
 			l = loads[n-1]
@@ -116,6 +124,7 @@ func benchmarkLoads(path string) (loads []*publishedLoad) {
 		promptTokens[l] += r.Number("input")
 		times[l] = [2][]float64{append(times[l][tpot], r.Number("tpot_ms")), append(times[l][ttft], r.Number("ttft_ms"))}
 	}
+
 	for l, latencies := range times {
 		l.numRequests = len(latencies[tpot])
 		l.meanInput = promptTokens[l] / float64(l.numRequests) // a tenth below the nominal length
@@ -134,6 +143,7 @@ func readSweeps() (sweeps []loadSweep) {
 	if tables == "" || benchmarks == "" {
 		log.Fatalf("want folders in %s and %s", externaldata.MeasurementsVariable, externaldata.BenchmarksVariable)
 	}
+
 	loads := benchmarkLoads(filepath.Join(benchmarks, "bench-requests.csv.gz"))
 	paths := append(must(filepath.Glob(filepath.Join(tables, "*.csv"))), must(filepath.Glob(filepath.Join(tables, "more", "*.csv")))...)
 	for _, c := range must(accuracy.ReadFiles(paths)) {
@@ -141,10 +151,12 @@ func readSweeps() (sweeps []loadSweep) {
 			loads = append(loads, l)
 		}
 	}
+
 	loadsByServer := map[string][]*publishedLoad{}
 	for _, l := range loads {
 		loadsByServer[l.publisher+" "+l.server] = append(loadsByServer[l.publisher+" "+l.server], l)
 	}
+
 	byHash := func(a, b string) int {
 		return cmp.Compare(crc32.ChecksumIEEE([]byte(a)), crc32.ChecksumIEEE([]byte(b)))
 	}
@@ -169,6 +181,7 @@ func sweepOf(loads []*publishedLoad) (s loadSweep) {
 	}
 	slices.SortStableFunc(loads, order)
 	loads = slices.CompactFunc(loads, func(a, b *publishedLoad) bool { return order(a, b) == 0 })
+
 	for _, first := range loads {
 		s.loads = slices.DeleteFunc(slices.Clone(loads), func(l *publishedLoad) bool {
 			sameLoop := (l.clients > 0) == (first.clients > 0) // both closed or both open
@@ -177,6 +190,8 @@ func sweepOf(loads []*publishedLoad) (s loadSweep) {
 		if len(s.loads) < minLoads {
 			continue
 		}
+
+		// Add an evenly spaced sample of the loads with other lengths.
 		rest := slices.DeleteFunc(loads, func(l *publishedLoad) bool { return l.lengths() == first.lengths() })
 		for i := range min(maxOthers, len(rest)) {
 			s.otherLengths = append(s.otherLengths, rest[(2*i+1)*len(rest)/(2*min(maxOthers, len(rest)))])

@@ -1,6 +1,6 @@
 // Lasting checks that answers hold in a run that is ten times as long as the longest behind them, with another seed.
 // A highest rate must attain within 3 points of its goal, and the throughput of a closed loop must be within 8 %.
-// It fails if more than one of 40 drawn questions misses.
+// It fails if more than one of 40 random questions misses.
 //
 //	make build && go run ./bench/lasting
 package main
@@ -45,11 +45,13 @@ func main() {
 		if *only != "" && !slices.Contains(strings.Split(*only, ","), strconv.Itoa(number)) {
 			continue
 		}
+
 		q := sampleQuestion(*seed, number)
 		check := q.checkClosedLoop
 		if q.attainmentGoal > 0 {
 			check = q.checkRate
 		}
+
 		text, holds := check(number)
 		numAsked++
 		verdict := "holds"
@@ -59,6 +61,7 @@ func main() {
 		}
 		fmt.Printf("%2d %-6s %s: %s\n", number, verdict, text, strings.Join(q.flags, " "))
 	}
+
 	fmt.Printf("%d of %d answers miss\n", numMisses, numAsked)
 	if numMisses > maxMisses || numAsked == 0 {
 		os.Exit(1)
@@ -71,12 +74,14 @@ func (q question) checkRate(seed int) (text string, holds bool) {
 	if rate.Type != gjson.Number {
 		return "no rate", false
 	}
+
 	longestMs := 0.0
 	for _, row := range result.Get("rows").Array() {
 		if row.Get(`arrival\.rate`).Num == rate.Num {
 			longestMs = max(longestMs, row.Get(summarykey.DurationMs).Num)
 		}
 	}
+
 	attained := q.runLonger(seed, longestMs, "--rate", rate.Raw).Get(summarykey.Attainment).Num
 	return fmt.Sprintf("%v requests/s attain %.1f %%", rate.Num, 100*attained), attained >= q.attainmentGoal-attainmentTolerance
 }
@@ -89,7 +94,7 @@ func (q question) checkClosedLoop(seed int) (text string, holds bool) {
 	return fmt.Sprintf("%.0f tok/s for %.0f (%+.1f %%)", shortThroughput, longThroughput, 100*relErr), math.Abs(relErr) <= throughputTolerance
 }
 
-// runLonger returns the row of the run that judges an answer from a run of some duration.
+// runLonger returns the row of the run that checks an answer from a run of some duration.
 func (q question) runLonger(seed int, durationMs float64, flags ...string) gjson.Result {
 	return q.runSweep(seed+seedOffset, append(flags, "--set", fmt.Sprintf("metrics.window_s=%.0f", durationFactor*durationMs/1000))...).Get("rows.0")
 }
@@ -100,7 +105,7 @@ func (q question) runSweep(seed int, flags ...string) gjson.Result {
 	var messages strings.Builder
 	cmd.Stderr = &messages
 	printed, err := cmd.Output()
-	if len(printed) == 0 { // a missed SLO has a status too
+	if len(printed) == 0 { // the exit status tells nothing, since a missed SLO sets it too
 		log.Fatalf("%v: %v: %s", cmd, err, &messages)
 	}
 	return gjson.ParseBytes(printed)

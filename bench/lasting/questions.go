@@ -9,7 +9,7 @@ import (
 // question asks for the highest rate if it has a goal, and otherwise for the throughput of a closed loop.
 type question struct {
 	flags          []string
-	attainmentGoal float64 // attainment
+	attainmentGoal float64
 }
 
 // fleets are taken in turn. The last two have attention DP.
@@ -30,12 +30,14 @@ func sampleQuestion(seed uint64, number int) (q question) {
 	random := rand.New(rand.NewPCG(seed, uint64(number)))
 	flags := fmt.Sprintf("%s --input %d --output %d --cached %v --set trace.spread=%v", fleets[number%len(fleets)],
 		pick(random, 2000, 4000, 8000), pick(random, 300, 750, 2000), pick(random, 0, 0, 0, 0.5), pick(random, 0.5, 1, 1))
+
 	if number%5 < 3 {
 		q.attainmentGoal = pick(random, 0.9, 0.95, 0.99)
 		flags += fmt.Sprintf(" --arrival poisson --slo ttft<=%ds,tpot<=%dms --attain %v", pick(random, 15, 60, 60, 300), pick(random, 100, 200, 1000), q.attainmentGoal)
 	} else {
 		flags += fmt.Sprintf(" %s %d", pick(random, "--concurrency", "--concurrency", "--users"), pick(random, 32, 128, 256, 512))
 	}
+
 	q.flags = strings.Fields(flags)
 	return q
 }

@@ -26,10 +26,10 @@ import (
 
 // clientLoad is what the client has to bear: tasks that wait, call, wait, call, …
 type clientLoad struct {
-	numTasks, callsPerTask     int           // calls of each task
-	outputTokens, promptTokens int           // output and prompt tokens of each call
-	tokenGap                   time.Duration // between tokens
-	meanToolTime               time.Duration // mean tool time; each is between 0.5 and 1.5 times as long
+	numTasks, callsPerTask     int
+	outputTokens, promptTokens int // of each call
+	tokenGap                   time.Duration
+	meanToolTime               time.Duration // each tool takes between 0.5 and 1.5 times as long
 }
 
 func main() {
@@ -60,6 +60,7 @@ func bench(l clientLoad, out string) error {
 	if err := build.Run(); err != nil {
 		return fmt.Errorf("building the program: %w", err)
 	}
+
 	short := l
 	short.outputTokens = 1
 	shortRun, err := short.run(binary, out)
@@ -73,7 +74,7 @@ func bench(l clientLoad, out string) error {
 	return l.report(fullRun, shortRun)
 }
 
-// runResult is what a run said and took.
+// runResult holds the output and the times of a run.
 type runResult struct {
 	stdout    []byte // the output of --json
 	wall, cpu time.Duration
@@ -90,6 +91,7 @@ func (l clientLoad) run(binary, out string) (runResult, error) {
 		return runResult{}, err
 	}
 	defer stop()
+
 	run := exec.Command(binary, "replay", path, "--target", url, "--json", "-q", "--scrape", "0", "--out", filepath.Join(out, "live"), "--overwrite")
 	run.Stderr = os.Stderr
 	began := time.Now()
@@ -112,7 +114,7 @@ func (l clientLoad) writeTrace(path string) error {
 	return w.Close()
 }
 
-// newTask is a task of waits and calls.
+// newTask returns a task in which waits for a tool and calls alternate.
 func (l clientLoad) newTask(i int, waits *arrival.Rand) *trace.Task {
 	t := &trace.Task{ID: fmt.Sprintf("t%d", i)}
 	ids := func(n, from int) []uint32 {
@@ -122,6 +124,8 @@ func (l clientLoad) newTask(i int, waits *arrival.Rand) *trace.Task {
 		}
 		return list
 	}
+
+	// Node 2k is a tool and node 2k+1 is a call. Each node waits for the one before it.
 	for k := range l.callsPerTask {
 		tool := trace.Node{ID: fmt.Sprintf("t%d/tool%d", i, k), Kind: trace.Tool, Name: "wait", Extends: -1,
 			DurationMs: float64(l.meanToolTime.Milliseconds()) * (0.5 + waits.Float64())}
@@ -151,17 +155,21 @@ func (l clientLoad) report(full, short runResult) error {
 			}
 		}
 	}
+
 	if err := json.Unmarshal(full.stdout, &result); err != nil {
 		return err
 	}
 	if !result.Faithful || len(result.Repetitions) != 1 {
 		return errors.New("the run was not faithful: what it cost says nothing")
 	}
+
 	lag := result.Repetitions[0].Lag
 	calls := float64(l.numTasks * l.callsPerTask)
 	chunks := calls * float64(l.outputTokens)
 	fmt.Printf("%d tasks, %.0f calls, %.0f chunks in %.1f s: %.0f chunks/s\n", l.numTasks, calls, chunks, full.wall.Seconds(), chunks/full.wall.Seconds())
 	fmt.Printf("lag of sending: p50 %.2f, p90 %.2f, p99 %.2f, max %.2f ms\n", lag.P50, lag.P90, lag.P99, lag.Max)
+
+	// Both runs make the same calls, so the further chunks account for the difference in CPU time.
 	marginalChunkS := (full.cpu - short.cpu).Seconds() / (chunks - calls)
 	meanChunkS := full.cpu.Seconds() / chunks
 	fmt.Printf("client: %.1f s of CPU, %.1f %% of a core for 1,000 chunks/s: %.0f µs a chunk (%.1f %%), %.2f ms a call with all that belongs to it\n",

@@ -60,6 +60,7 @@ func measure(calls int) error {
 		return err
 	}
 	defer os.RemoveAll(dir)
+
 	path := filepath.Join(dir, "journal")
 	if err := measureCommand(fmt.Sprint(calls, " calls: recording"), os.Args[0], "-journal", path, fmt.Sprint(calls)); err != nil {
 		return err
@@ -69,6 +70,7 @@ func measure(calls int) error {
 		return err
 	}
 	fmt.Printf("  journal: %d MB\n", info.Size()/1e6)
+
 	for _, p := range []string{*program, *before} {
 		if p != "" {
 			err = errors.Join(err, measureCommand("  trace by "+p, p, "record", "finish", path, "--out", filepath.Join(dir, "t.jsonl.zst"), "--overwrite", "-q"))
@@ -111,6 +113,7 @@ func recordCalls(calls int) error {
 	if err != nil {
 		return err
 	}
+
 	for range calls {
 		upstream.prompt = append(upstream.prompt[:0], '[')
 		for range promptTokens {
@@ -120,6 +123,7 @@ func recordCalls(calls int) error {
 		body := fmt.Appendf(nil, `{"model":"m","stream":true,"return_token_ids":true,"prompt":%s}`, upstream.prompt)
 		recorder.ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "/v1/completions", bytes.NewReader(body)))
 	}
+
 	if n := recorder.Counts(); n.WithIDs != calls || n.Lost > 0 {
 		return fmt.Errorf("%+v", n)
 	}

@@ -32,7 +32,7 @@ type mutantTester struct {
 type baselineRun struct {
 	hasNoTests      bool
 	cpu, wall       time.Duration
-	uncoveredByFile map[string][]coverageBlock // the code that no test runs, by the file's name
+	uncoveredByFile map[string][]coverageBlock // the code that no test runs
 }
 
 // coverageBlock is a range of lines and columns in a coverage profile.
@@ -59,6 +59,7 @@ func (t *mutantTester) testMutant(m mutant) (verdict, error) {
 	if err != nil {
 		return "", err
 	}
+
 	if !base.reaches(m.pos) {
 		// Only the compiler's verdict counts, so it need not optimize.
 		if _, err := goTool(folder, "build", overlay, "-gcflags=-N -l", "-o", os.DevNull); err != nil {
@@ -66,9 +67,11 @@ func (t *mutantTester) testMutant(m mutant) (verdict, error) {
 		}
 		return unreached, nil
 	}
+
 	if _, err := t.compileTests(folder, overlay); err != nil {
 		return invalid, nil
 	}
+
 	// A busy machine must not catch a mutant, so an endless loop is known by its CPU time.
 	err = t.testCommand(folder, 3*base.cpu+3*time.Second, 10*base.wall+2*time.Minute).Run()
 	if _, failed := errors.AsType[*exec.ExitError](err); failed {
@@ -87,6 +90,7 @@ func (t *mutantTester) writeOverlay(m mutant) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	mutated := filepath.Join(t.scratchDir, "mutant.go")
 	overlayFile := filepath.Join(t.scratchDir, "overlay.json")
 	text, err := json.Marshal(map[string]map[string]string{"Replace": {original: mutated}})
@@ -98,12 +102,14 @@ func (t *mutantTester) baseline(folder string) (*baselineRun, error) {
 	if b := t.baselines[folder]; b != nil {
 		return b, nil
 	}
+
 	files, _ := filepath.Glob(filepath.Join(folder, "*_test.go"))
 	base := &baselineRun{hasNoTests: len(files) == 0}
 	t.baselines[folder] = base
 	if base.hasNoTests {
 		return base, nil
 	}
+
 	if out, err := t.compileTests(folder, "-cover"); err != nil {
 		return nil, fmt.Errorf("%s: %w\n%s", folder, err, out)
 	}
@@ -114,6 +120,7 @@ func (t *mutantTester) baseline(folder string) (*baselineRun, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: the tests fail without a mutation: %w\n%s", folder, err, out)
 	}
+
 	base.wall = time.Since(began)
 	base.cpu = tests.ProcessState.UserTime() + tests.ProcessState.SystemTime()
 	_, coverage, _ := bytes.Cut(out, []byte("coverage: "))

@@ -2,8 +2,8 @@
 //
 //	go run ./bench/mutants -n 200 -seed 7 FOLDER...
 //
-// It draws one-line mutations equally from the folders, and inside a folder from all that its
-// packages allow. One that does not compile is drawn again. One that changes no behaviour counts
+// It samples one-line mutations equally from the folders, and inside a folder from all that its
+// packages allow. One that does not compile is replaced. One that changes no behaviour counts
 // as missed. The checkout is not changed.
 package main
 
@@ -63,6 +63,7 @@ func run(folders []string, n int, seed uint64) error {
 			return err
 		}
 	}
+
 	// The folders take turns, so that a run which is stopped early is an equal sample too.
 	counts := make([]verdictCounts, len(folders))
 	var total verdictCounts

@@ -26,7 +26,7 @@ func (m mutant) apply(source []byte) []byte {
 	return slices.Concat(source[:m.pos.Offset], []byte(m.new), source[m.pos.Offset+len(m.old):])
 }
 
-// replacements gives what an operator, a function or a unit is replaced by. An order is both
+// replacements gives what an operator, a function or a unit is replaced by. A comparison is both
 // moved across its boundary and negated.
 var replacements = map[string][]string{
 	"<": {"<=", ">="}, "<=": {"<", ">"}, ">": {">=", "<="}, ">=": {">", "<"}, "==": {"!="}, "!=": {"=="},
@@ -57,6 +57,7 @@ func mutantsBelow(folder string) ([]mutant, error) {
 		if built, err := build.Default.MatchFile(filepath.Split(path)); !built {
 			return err
 		}
+
 		source, err := os.ReadFile(path)
 		if err != nil {
 			return err
@@ -74,6 +75,7 @@ func mutantsOf(path string, source []byte) ([]mutant, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var mutants []mutant
 	add := func(pos token.Pos, old string, newTexts ...string) {
 		for _, text := range newTexts {
@@ -81,6 +83,7 @@ func mutantsOf(path string, source []byte) ([]mutant, error) {
 		}
 	}
 	replace := func(pos token.Pos, old string) { add(pos, old, replacements[old]...) }
+
 	for node := range ast.Preorder(file) {
 		switch n := node.(type) {
 		case *ast.BinaryExpr:
@@ -96,6 +99,7 @@ func mutantsOf(path string, source []byte) ([]mutant, error) {
 				add(n.OpPos, "-", "+")
 			}
 		case *ast.IfStmt:
+			// A condition without an operator is negated as a whole.
 			switch n.Cond.(type) {
 			case *ast.Ident, *ast.SelectorExpr, *ast.CallExpr, *ast.IndexExpr:
 				condition := string(source[files.Position(n.Cond.Pos()).Offset:files.Position(n.Cond.End()).Offset])

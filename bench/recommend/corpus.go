@@ -20,7 +20,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/trial"
 )
 
-// minSavedFraction is the share of some question's calls that a shortcut must save, unless it improves an answer.
+// minSavedFraction is the fraction of some question's calls that a shortcut must save, unless it improves an answer.
 const minSavedFraction = 0.2
 
 // searchResult is the cost of the fleet that a search names, and the calls that it has simulated until then.
@@ -34,7 +34,7 @@ type searchResult struct {
 // shortcutMerit sums what a shortcut does for the questions.
 type shortcutMerit struct {
 	improves, worsens       []string // questions, each with the costs without and with the shortcut
-	maxSaving               float64  // the largest share of a question's calls
+	maxSaving               float64  // the largest fraction of a question's calls
 	maxSavingQuestion       string
 	callsWith, callsWithout int // the calls of all questions
 }
@@ -61,6 +61,7 @@ func checkCorpus() (ok bool) {
 	defer os.RemoveAll(dir)
 	storeDir := cmp.Or(*trialDir, dir)
 	must(storeDir, os.MkdirAll(storeDir, 0o777))
+
 	ok = true
 	merits := make([]shortcutMerit, len(search.Shortcuts))
 	var undercut []string
@@ -68,6 +69,7 @@ func checkCorpus() (ok bool) {
 		if !isChosen(q.name) {
 			continue
 		}
+
 		logPath := q.writeLog(dir)
 		b := &searchBench{space: q.searchSpace(logPath), trialDir: storeDir}
 		answer := b.search("")
@@ -75,26 +77,31 @@ func checkCorpus() (ok bool) {
 		if *exhaustive {
 			cheapest = b.cheapestCost(answer.cost)
 		}
+
 		fmt.Printf("%-18s costs %v, cheapest %v; %d calls, %d configurations, first winner refuted: %t\n", q.name, answer.cost, cheapest, answer.numCalls, len(b.space.Shapes()), answer.isRefuted)
 		if answer.cost < answer.firstCost {
 			undercut = append(undercut, fmt.Sprintf("%s (%v, %v)", q.name, answer.firstCost, answer.cost))
 		}
 		ok = ok && answer.cost <= q.maxAnswerCost && cheapest == q.cheapestCost
+
+		// An answer that is not the cheapest must be no worse than the earlier program's.
 		if *earlierProgram != "" && answer.cost > cheapest {
 			before := q.costBy(*earlierProgram, logPath)
 			fmt.Printf("%-18s cost %v before\n", q.name, before)
 			ok = ok && answer.cost <= before
 		}
+
 		for i, shortcut := range search.Shortcuts {
 			merits[i].add(q.name, answer, b.search(shortcut))
 		}
 	}
+
 	fmt.Printf("\na later step undercuts the first confirmed fleet of %d questions: %s\n", len(undercut), strings.Join(undercut, ", "))
 	return printMerits(merits) && ok
 }
 
-// printMerits prints a row for each shortcut, and reports whether all earn their place. A part of the corpus
-// cannot deny that.
+// printMerits prints a row for each shortcut, and reports whether all earn their place. With -only it reports true,
+// since a part of the corpus cannot show that a shortcut is useless.
 func printMerits(merits []shortcutMerit) (earned bool) {
 	earned = true
 	w := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
@@ -115,7 +122,7 @@ type searchBench struct {
 	trialDir string
 }
 
-// resetRunner gives the lab a runner that has counted no calls.
+// resetRunner gives the trial builder a new runner, which has counted no calls.
 func (b *searchBench) resetRunner() *sweep.TrialBuilder {
 	builder := b.space.Scope().Lab
 	builder.Runner = trial.NewRunner(0, &trial.Store{Dir: b.trialDir})
@@ -130,6 +137,7 @@ func (b *searchBench) search(without search.Shortcut) searchResult {
 	sel := search.NewSelection(b.space, search.Effort{Large: true, Without: without})
 	sel.OnConfirmed = func(o *search.Outcome, _ *study.Confirmation) { firstCost = cmp.Or(firstCost, o.Cost()) }
 	best := must(sel.Run(context.Background(), 0, &recommendation))
+
 	r := searchResult{cost: math.Inf(1), numCalls: builder.Runner.Calls(), isRefuted: recommendation.Confirmation != nil && recommendation.Confirmation.Replaced != nil}
 	r.firstCost = firstCost
 	if best != nil && !recommendation.Refuted() {
@@ -145,6 +153,7 @@ func (b *searchBench) cheapestCost(maxCost float64) float64 {
 	for _, g := range b.space.Gaps() {
 		shapes = append(shapes, g.Between)
 	}
+
 	var candidates []space.Candidate
 	for _, shape := range shapes {
 		for c := range search.UpTo(b.space.Scope().MaxGPUs).All(shape) {
@@ -153,6 +162,7 @@ func (b *searchBench) cheapestCost(maxCost float64) float64 {
 			}
 		}
 	}
+
 	slices.SortStableFunc(candidates, func(a, b space.Candidate) int { return cmp.Compare(a.Cost(), b.Cost()) })
 	for _, c := range candidates {
 		if meetsTarget(builder, c) {
@@ -168,6 +178,7 @@ func meetsTarget(builder *sweep.TrialBuilder, c space.Candidate) bool {
 	if err != nil {
 		return false
 	}
+
 	run := func(traffic sweep.Traffic) (*study.Trial, *sweep.Point) {
 		t, p, err := traffic.Run(context.Background(), builder, base, true)
 		return must(t, err), p
@@ -176,6 +187,7 @@ func meetsTarget(builder *sweep.TrialBuilder, c space.Candidate) bool {
 	if !firstTrial.Meets(&builder.Target) {
 		return false
 	}
+
 	copies, repeats := sweep.RepetitionOf(p.Plan, firstTrial)
 	if !repeats || copies.Exempts(firstTrial) {
 		return true

@@ -61,7 +61,8 @@ func readCorpus() (list []corpusQuestion) {
 	return list
 }
 
-// writeLog draws the question's log into a folder, and returns its path. Arrivals are Poisson, and lengths lognormal.
+// writeLog generates the question's log into a folder, and returns its path. Arrivals are Poisson, and lengths
+// lognormal.
 func (q *corpusQuestion) writeLog(dir string) string {
 	const turns, sigma = 4, 0.5
 	type row struct{ ms, session, prompt, cached, answer int }
@@ -70,6 +71,7 @@ func (q *corpusQuestion) writeLog(dir string) string {
 	length := func(median float64) int {
 		return 2 + int(median*math.Exp(sigma*min(2, random.NormFloat64())))
 	}
+
 	for session, atS := 0, 0.0; len(rows) < int(q.calls); session++ {
 		rate := q.rate
 		input := q.input
@@ -83,6 +85,8 @@ func (q *corpusQuestion) writeLog(dir string) string {
 		case "daily":
 			rate *= 1 - float64(0.6*math.Cos(2*math.Pi*float64(session)/q.calls))
 		}
+
+		// Each turn's prompt extends the session's context, of which whole blocks of 16 tokens count as cached.
 		atS += random.ExpFloat64() / rate
 		context, turnS := 0, atS
 		for range calls {
@@ -92,6 +96,7 @@ func (q *corpusQuestion) writeLog(dir string) string {
 			turnS += 10 + float64(5*random.ExpFloat64())
 		}
 	}
+
 	slices.SortStableFunc(rows, func(a, b row) int { return cmp.Compare(a.ms, b.ms) })
 	lines := []string{"timestamp_ms,input_tokens,output_tokens"}
 	if q.pattern == "chat" {
@@ -104,6 +109,7 @@ func (q *corpusQuestion) writeLog(dir string) string {
 		}
 		lines = append(lines, line)
 	}
+
 	path := filepath.Join(dir, q.name+".csv")
 	return must(path, os.WriteFile(path, []byte(strings.Join(lines, "\n")+"\n"), 0o666))
 }

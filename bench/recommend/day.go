@@ -22,7 +22,9 @@ func writeDay(dir string, calls int) string {
 	var rows []row
 	r := rand.New(rand.NewPCG(1, 0))
 	logNormal := func(mu, sigma float64) int { return int(math.Exp(mu + float64(sigma*r.NormFloat64()))) }
+
 	for session := 0; len(rows) < calls; session++ {
+		// A session gets a uniform start time, and is kept with a probability that follows the time of day.
 		atS := float64(dayS * r.Float64())
 		goesOn := r.Float64() < 0.6+float64(0.4*math.Cos(2*math.Pi*(atS/dayS-14.0/24)))
 		for context := 1024; goesOn && atS < dayS && context < 24000; goesOn = r.Float64() > 0.3 {
@@ -33,11 +35,13 @@ func writeDay(dir string, calls int) string {
 			atS += float64(answer)/25 + 3 + float64(45*r.ExpFloat64())
 		}
 	}
+
 	slices.SortStableFunc(rows, func(a, b row) int { return cmp.Compare(a.ms, b.ms) })
 	text := bytes.NewBufferString("timestamp_ms,session_id,prompt_tokens,cached_tokens,completion_tokens\n")
 	for _, c := range rows {
 		fmt.Fprintf(text, "%d,s%d,%d,%d,%d\n", c.ms, c.session, c.prompt, c.cached, c.answer)
 	}
+
 	path := filepath.Join(dir, fmt.Sprint(calls, ".csv"))
 	if err := os.WriteFile(path, text.Bytes(), 0o666); err != nil {
 		log.Fatal(err)
@@ -51,11 +55,13 @@ func checkDay() (withinLimits bool) {
 		chat   = "--model llama-3.1-70b --gpu h100-sxm --slo ttft<=2s,tpot<=40ms"
 		maxKiB = 2 << 20
 	)
+
 	dir, err := os.MkdirTemp("", "recommend")
 	if err != nil {
 		log.Fatal(err)
 	}
 	defer os.RemoveAll(dir)
+
 	withinLimits = true
 	for _, q := range []struct{ name, traffic, flags string }{
 		{"day", writeDay(dir, 100_000), chat},
@@ -65,6 +71,7 @@ func checkDay() (withinLimits bool) {
 		if !isChosen(q.name) || q.traffic == "" {
 			continue
 		}
+
 		args := append(strings.Fields("recommend --json --quiet --jobs 1 --attain 95% "+q.flags), q.traffic)
 		var usage resourceUsage
 		answer := usage.run(*program, args...)

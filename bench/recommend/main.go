@@ -78,9 +78,11 @@ func main() {
 		}
 		return
 	}
+
 	var searchUsage, sweepUsage resourceUsage
 	answer := searchUsage.ask("recommend", "--vary", "tp=2,4,8", "--max-gpus", fmt.Sprint(maxGPUs))
 	fmt.Printf("recommend:  $%v an hour, proven: %v; %v\n", answer.Get("best.usd_per_hour"), answer.Get("search.proven"), searchUsage)
+
 	cheapest := math.Inf(1)
 	for _, tp := range []int{2, 4, 8} {
 		rows := sweepUsage.ask("sweep", "--tp", fmt.Sprint(tp), "--vary", fmt.Sprint("instances=1..", maxGPUs/tp))
@@ -88,6 +90,7 @@ func main() {
 			cheapest = min(cheapest, usd.Num)
 		}
 	}
+
 	fmt.Printf("exhaustive: $%v an hour; %v\nratio of CPU times: %.2f\n", cheapest, sweepUsage, searchUsage.cpu.Seconds()/sweepUsage.cpu.Seconds())
 	if cheapest != answer.Get("best.usd_per_hour").Num {
 		log.Fatal("the costs differ")
@@ -104,13 +107,14 @@ func (u resourceUsage) String() string {
 	return fmt.Sprintf("%.1f s, %.1f s of CPU, %d MiB", u.wall.Seconds(), u.cpu.Seconds(), u.peakKiB>>10)
 }
 
-// keepsPace reports whether a search, which has used now, is at most 15 % slower than with the earlier program, if
+// keepsPace reports whether a search, whose usage is current, is at most 15 % slower than with the earlier program, if
 // there is one. While it seems slower, both programs run again, since the speed of a machine varies.
 func keepsPace(name string, args []string, current resourceUsage) bool {
 	const maxCPURatio, rounds = 1.15, 3
 	if *earlierProgram == "" {
 		return true
 	}
+
 	var before resourceUsage
 	for round := 1; ; round++ {
 		gpus := before.run(*earlierProgram, args...).Get("best.gpus").Int()
@@ -137,6 +141,7 @@ func (u *resourceUsage) run(program string, args ...string) gjson.Result {
 	if err != nil && cmd.ProcessState.ExitCode() != noFleet {
 		log.Fatal(err)
 	}
+
 	s := cmd.ProcessState
 	u.wall, u.cpu = u.wall+time.Since(began), u.cpu+s.UserTime()+s.SystemTime()
 	u.peakKiB = max(u.peakKiB, s.SysUsage().(*syscall.Rusage).Maxrss)

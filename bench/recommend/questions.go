@@ -35,7 +35,7 @@ var timedQuestions = []timedQuestion{
 	{"500/s", azureLengths(8000), 500, "--model qwen3-32b --gpu h100-sxm --slo ttft<=1s,tpot<=30ms --attain 95% --max-gpus 256"},
 }
 
-// uniformLengths draws the lengths of n calls from half to one and a half times their means.
+// uniformLengths samples the lengths of n calls from half to one and a half times their means.
 func uniformLengths(n, input, output int) func() []callLengths {
 	return func() (calls []callLengths) {
 		r := rand.New(rand.NewPCG(2, 0))
@@ -74,6 +74,7 @@ func (q *timedQuestion) writeTrace(dir string) string {
 		ms += float64(r.ExpFloat64()*1000) / q.rate
 		fmt.Fprintf(&text, "%.3f,%s,%s\n", ms, c.input, c.output)
 	}
+
 	path := filepath.Join(dir, "requests.csv")
 	if err := os.WriteFile(path, []byte(text.String()), 0o666); err != nil {
 		log.Fatal(err)
@@ -92,11 +93,13 @@ func timeQuestions() (isFast bool) {
 		log.Fatal(err)
 	}
 	defer os.RemoveAll(dir)
+
 	isFast = true
 	for _, q := range timedQuestions {
 		if !isChosen(q.name) {
 			continue
 		}
+
 		args := append([]string{"recommend", q.writeTrace(dir), "--json", "--quiet", "--jobs", "1"}, strings.Fields(q.flags)...)
 		ask := func(more ...string) (u resourceUsage, gpus int64) {
 			answer := u.run(*program, slices.Concat(args, more)...)
@@ -104,6 +107,7 @@ func timeQuestions() (isFast bool) {
 				answer.Get("best.gpus").Int(), answer.Get("confirmation.replaced.gpus").Int(), answer.Get("search.trials").Int(), answer.Get("search.proven"), u)
 			return u, answer.Get("best.gpus").Int()
 		}
+
 		usage, gpus := ask()
 		if *thorough {
 			if _, thoroughGPUs := ask("--thorough"); thoroughGPUs < gpus {

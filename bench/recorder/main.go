@@ -29,8 +29,8 @@ import (
 )
 
 const (
-	chunksPerStream = 20                     // chunks per stream
-	chunkGap        = 200 * time.Millisecond // between them
+	chunksPerStream = 20
+	chunkGap        = 200 * time.Millisecond
 )
 
 var (
@@ -44,12 +44,15 @@ func main() {
 	flag.Parse()
 	server := httptest.NewServer(http.HandlerFunc(serveCompletion))
 	defer server.Close()
+
 	fmt.Println("streams: first chunk p50, later chunks p50 and p99 (ms), direct → recorded; recorder's CPU and peak memory")
 	for _, n := range []int{1, 50, 1000} {
 		direct, recorded := measureStreams(server.URL, n), ""
 		cost := measureRecorder(server.URL, func(url string) { recorded = measureStreams(url, n) })
 		fmt.Printf("%4d: %s → %s; %s\n", n, direct, recorded, cost)
 	}
+
+	// Measure the memory with large answers. With "event", the answer is a stream whose one event never ends.
 	for _, c := range []struct {
 		calls int
 		query string
@@ -74,6 +77,7 @@ func serveCompletion(w http.ResponseWriter, req *http.Request) {
 	if mib == 0 || req.URL.Query().Has("event") {
 		w.Header().Set("Content-Type", "text/event-stream")
 	}
+
 	const end = `"},"finish_reason":"stop"}],"usage":{"prompt_tokens":4000,"completion_tokens":20}}`
 	switch {
 	case !strings.HasSuffix(req.URL.Path, "completions"):
@@ -115,7 +119,9 @@ func runStaggered(n int, period time.Duration, call func()) {
 // measureStreams keeps n streams open and describes how late their chunks arrive.
 func measureStreams(url string, n int) string {
 	var mu sync.Mutex
-	var delays [2][]time.Duration // first chunks from the request on, later ones from their sending
+
+	// Kind 0 is a stream's first chunk, timed from the request. Kind 1 is a later chunk, timed from its sending.
+	var delays [2][]time.Duration
 	runStaggered(n, (chunksPerStream-1)*chunkGap, func() {
 		from, kind := time.Since(startTime), 0
 		post(url, "", func(r io.Reader) {
@@ -131,6 +137,7 @@ func measureStreams(url string, n int) string {
 			}
 		})
 	})
+
 	percentileMs := func(kind, percent int) float64 {
 		slices.Sort(delays[kind])
 		return delays[kind][len(delays[kind])*percent/100].Seconds() * 1000
@@ -145,11 +152,15 @@ func measureRecorder(upstream string, load func(url string)) string {
 	cmd := exec.Command(*program, "record", "--upstream", upstream, "--listen", "127.0.0.1:0", "--out", filepath.Join(dir, "t.jsonl"))
 	stderr := bufio.NewReader(must(cmd.StderrPipe()))
 	must(0, cmd.Start())
+
+	// The recorder prints the address on which it listens.
 	var address []string
 	for listens := regexp.MustCompile(`recording (\S+),`); address == nil; {
 		address = listens.FindStringSubmatch(must(stderr.ReadString('\n')))
 	}
 	load(address[1])
+
+	// VmHWM is the peak resident memory. It can be read only while the process lives.
 	status := must(os.ReadFile(fmt.Sprintf("/proc/%d/status", cmd.Process.Pid)))
 	kib := must(strconv.Atoi(string(regexp.MustCompile(`VmHWM:\s*(\d+)`).FindSubmatch(status)[1])))
 	must(0, cmd.Process.Kill())

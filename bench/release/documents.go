@@ -31,12 +31,14 @@ func fileTimes(dir string) map[string]time.Time {
 	return times
 }
 
-// collectDocuments returns a command's standard output and the files that it wrote, as JSON. A file of another format is null.
+// collectDocuments returns a command's standard output and the files that it wrote, as JSON. A file of another format
+// is null.
 func collectDocuments(dir string, oldTimes map[string]time.Time, stdout []byte) map[string]json.RawMessage {
 	docs := map[string]json.RawMessage{}
 	if doc := jsonOf(stdout); doc != nil {
 		docs["stdout"] = doc
 	}
+
 	for name, modTime := range fileTimes(dir) {
 		if modTime.Equal(oldTimes[name]) {
 			continue
@@ -61,6 +63,7 @@ func jsonOf(data []byte) json.RawMessage {
 		}
 		values = append(values, value)
 	}
+
 	switch len(values) {
 	case 0:
 		return nil

@@ -16,7 +16,7 @@ const (
 	trafficFlags  = " --input 1000 --output 100 --rate 2 --limit 100"
 )
 
-// readers are the commands that read data files, by the files' names. The earlier build refuses those of another kind.
+// readers are the commands that read data files, by the files' names. The earlier build rejects those of another kind.
 var readers = []struct {
 	names    *regexp.Regexp
 	commands []string
@@ -39,18 +39,22 @@ func (r *runner) playInputs(folder string) {
 	copied := filepath.Join(r.scratchDir, "inputs")
 	exitOnError(os.RemoveAll(copied))
 	exitOnError(os.CopyFS(copied, os.DirFS(folder)))
+
 	// A page may name the folder by a path from anywhere.
 	pathToFolder := regexp.MustCompile(`(?:[\w.-]*/)+` + regexp.QuoteMeta(filepath.Base(folder)) + `/`)
 	exitOnError(fs.WalkDir(os.DirFS(folder), ".", func(file string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() {
 			return err
 		}
+
 		name := filepath.Join(filepath.Base(folder), file)
 		data, err := os.ReadFile(filepath.Join(folder, file))
 		if filepath.Ext(file) != ".md" {
 			r.withSession("data files", name, func(s *session) { s.playFile(entry.Name(), data) })
 			return err
 		}
+
+		// A page runs in a copy of its own folder, and reaches the other inputs through the link .inputs.
 		r.withSession("pages of the folders", name, func(s *session) {
 			exitOnError(os.CopyFS(s.dir, os.DirFS(filepath.Join(folder, filepath.Dir(file)))))
 			exitOnError(os.Symlink(copied, filepath.Join(s.dir, ".inputs")))
@@ -66,7 +70,7 @@ func (r *runner) playInputs(folder string) {
 	}))
 }
 
-// playFile puts a data file to each command that may read it.
+// playFile passes a data file to each command that may read it.
 func (s *session) playFile(name string, data []byte) {
 	exitOnError(os.WriteFile(filepath.Join(s.dir, name), data, 0o644))
 	isRead := false
@@ -81,6 +85,7 @@ func (s *session) playFile(name string, data []byte) {
 			s.compareBuilds(args)
 		}
 	}
+
 	if !isRead {
 		s.recordSkip(nil, "whole files of a kind that no command reads")
 	}

@@ -14,24 +14,25 @@ import (
 	"strings"
 )
 
-// tolerance is the share of its earlier value by which a figure may move.
+// tolerance is the fraction of its earlier value by which a number may move.
 const tolerance = 0.15
 
 var (
 	// digestPattern is the part of a file's name that differs between builds, as for a stored trial.
 	digestPattern = regexp.MustCompile(`[0-9a-f]{16,}`)
-	// wallClockPattern matches the figures that say how long the program itself took.
+	// wallClockPattern matches the fields that say how long the program itself took.
 	wallClockPattern = regexp.MustCompile(`\.wall[._]`)
 	// labelKeys are the keys that identify an entry of a list.
 	labelKeys = []string{"code", "figure", "name", "label"}
 )
 
-// fieldPath is a key in all entries of a list and all files of a name, such as "mean" under "summary.json.per_bucket[]".
+// fieldPath is a key in all entries of a list and all files of a name, such as "mean" under
+// "summary.json.per_bucket[]".
 type fieldPath struct{ parent, key string }
 
 func (f fieldPath) String() string { return strings.TrimPrefix(f.parent+"."+f.key, ".") }
 
-// outputIndex is what a build printed and wrote for one command.
+// outputIndex holds what a build printed and wrote for one command.
 type outputIndex struct {
 	typesByField map[fieldPath][]string // the Go types of each field's values, other than null
 	isObject     map[string]bool        // the parents that have been objects
@@ -54,6 +55,7 @@ func (o outputIndex) add(exactPath string, f fieldPath, value any) {
 		types = append(types, name)
 	}
 	o.typesByField[f] = types
+
 	switch v := value.(type) {
 	case string:
 	case map[string]any:
@@ -64,6 +66,9 @@ func (o outputIndex) add(exactPath string, f fieldPath, value any) {
 		}
 	case []any:
 		o.valuesByPath[exactPath] = float64(len(v))
+
+		// An entry's path has its label and its index among the entries with that label, which pairs it with the other
+		// build's.
 		seen := map[string]int{}
 		for _, entry := range v {
 			label := labelOf(entry)

@@ -51,11 +51,13 @@ func main() {
 	if !*reportOnly {
 		exitOnError(runAll(recordsPath, flag.Args()))
 	}
+
 	file, err := os.Open(recordsPath)
 	exitOnError(err)
 	r, err := readReport(file, max(0, *maxShownValues))
 	exitOnError(err)
 	r.print(os.Stdout)
+
 	if r.numCompared == 0 || !r.isComplete {
 		exitOnError(errors.New("the comparison is empty or incomplete"))
 	}
@@ -72,17 +74,19 @@ func exitOnError(err error) {
 	}
 }
 
-// runAll runs every command with both builds, and writes a record of each to the file kept.
+// runAll runs every command with both builds, and writes a record of each to recordsPath.
 func runAll(recordsPath string, args []string) error {
 	if len(args) == 0 {
 		return errors.New("want the earlier commit or program, and then any folders of inputs")
 	}
+
 	chosen, err := regexp.Compile(*only)
 	exitOnError(err)
 	scratch, err := os.MkdirTemp("", "reprise-release-")
 	exitOnError(err)
 	defer os.RemoveAll(scratch)
 	r := &runner{scratchDir: scratch, only: chosen, timeLimit: *limit}
+
 	earlier := args[0]
 	r.sourceDir, err = os.Getwd()
 	exitOnError(err)
@@ -92,6 +96,7 @@ func runAll(recordsPath string, args []string) error {
 		_, err = builds.Extract(earlier, r.sourceDir)
 		exitOnError(err)
 	}
+
 	if *prebuiltProgram != "" {
 		earlier = *prebuiltProgram
 	}
@@ -99,10 +104,13 @@ func runAll(recordsPath string, args []string) error {
 	exitOnError(err)
 	r.newProgram, err = builds.Program(*after, *out)
 	exitOnError(err)
+
+	// Fail on an unreadable folder before any command runs.
 	for _, folder := range args[1:] {
 		_, err := os.ReadDir(folder)
 		exitOnError(err)
 	}
+
 	file, err := os.Create(recordsPath)
 	exitOnError(err)
 	r.records = json.NewEncoder(file)

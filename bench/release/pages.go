@@ -29,6 +29,7 @@ func (r *runner) playManual() {
 			for _, block := range shBlock.FindAllStringSubmatch(string(page), -1) {
 				text += block[1] + "\n"
 			}
+
 			s.allowedAddresses = slices.Clone(freePorts)
 			server := s.startServer("plugin", "cached", "per_output=1ms")
 			text = strings.NewReplacer("go run ./cmd/reprise ", "reprise ", "http://localhost:8000", server).Replace(text)
@@ -36,6 +37,7 @@ func (r *runner) playManual() {
 			if !strings.Contains(text, "reprise init\n") {
 				s.runProgram(s.timeLimit, s.oldProgram, "init")
 			}
+
 			for _, c := range commandsOf(text) {
 				s.play(c)
 			}
@@ -68,6 +70,7 @@ func commandsOf(page string) (commands []pageCommand) {
 				commands = append(commands, pageCommand{[]string{line}, "is incomplete, or needs a shell"})
 			}
 		}
+
 		file, err := syntax.NewParser().Parse(strings.NewReader(line), "")
 		if err != nil {
 			skipIncomplete()
@@ -78,10 +81,12 @@ func commandsOf(page string) (commands []pageCommand) {
 			if !ok {
 				return true
 			}
+
 			config := &expand.Config{Env: expand.ListEnviron(variables...), NoUnset: true}
 			argv, err := expand.Fields(config, call.Args...)
 			switch {
 			case len(call.Args) == 0:
+				// A statement of assignments alone sets variables for the later commands.
 				for _, a := range call.Assigns {
 					if value, err := expand.Literal(config, a.Value); err == nil {
 						variables = append(variables, a.Name.Value+"="+value)

@@ -15,14 +15,14 @@ import (
 type diffReport struct {
 	isComplete    bool
 	numCompared   int
-	counts        map[string]int      // by source and fate
+	counts        map[string]int      // commands by their source and by how far they were compared
 	statusChanges map[string][]string // the commands of each change of status
 	lostFields    map[string][]string // the commands that lack each field
 	writtenFields map[string]bool     // the fields that today's build wrote for any command
-	movesByGroup  map[string][]string // the commands of each group, with their moved figures
+	movesByGroup  map[string][]string // the commands of each group, with their moved values
 }
 
-// readReport judges the records. It keeps some figures of each command to show.
+// readReport compares both builds' results in the records. It keeps up to maxShown moved values of each command.
 func readReport(records io.Reader, maxShown int) (*diffReport, error) {
 	r := &diffReport{counts: map[string]int{}, statusChanges: map[string][]string{}, lostFields: map[string][]string{}, writtenFields: map[string]bool{}, movesByGroup: map[string][]string{}}
 	for decoder := json.NewDecoder(records); ; {
@@ -51,10 +51,12 @@ func (r *diffReport) add(record commandRecord, maxShown int) string {
 		lines := append([]string{title}, lastMessage(record.After.Stderr)...)
 		r.statusChanges[change] = append(r.statusChanges[change], strings.Join(lines, "\n      "))
 	}
+
 	hasNoResult := record.After.Status == statusBadInput || record.After.Status == statusKilled
 	if hasNoResult || len(record.Before.Documents) == 0 {
 		return "by status alone"
 	}
+
 	before, after := indexOutput(record.Before.Documents), indexOutput(record.After.Documents)
 	for f := range after.typesByField {
 		r.writtenFields[f.String()] = true
@@ -62,6 +64,8 @@ func (r *diffReport) add(record commandRecord, maxShown int) string {
 	for _, f := range lostFields(before, after) {
 		r.lostFields[f.String()] = append(r.lostFields[f.String()], title)
 	}
+
+	// Numbers that were measured on a server vary from run to run, so they are not compared.
 	if record.Live || !before.hasNumbers() {
 		return "by status and fields"
 	}
@@ -94,6 +98,7 @@ func groupOf(args, moved []string) string {
 			keys = append(keys, key)
 		}
 	}
+
 	if len(keys) > maxKeys {
 		keys = append(keys[:maxKeys], "and others")
 	}
@@ -113,9 +118,11 @@ func (r *diffReport) print(w io.Writer) {
 		}
 		lost[name] = commands
 	}
+
 	r.printSection(w, "Exit statuses that changed", r.statusChanges)
 	r.printSection(w, "Files, JSON fields and CSV columns that are gone", lost)
 	r.printSection(w, fmt.Sprintf("Figures and lengths of lists that moved by over %.0f %%", 100*tolerance), r.movesByGroup)
+
 	fmt.Fprintln(w, "Commands")
 	for _, category := range slices.Sorted(maps.Keys(r.counts)) {
 		fmt.Fprintf(w, "%7d %s\n", r.counts[category], category)

@@ -33,7 +33,7 @@ type commandRecord struct {
 	Source, Where string // such as "scripts" and the script's name
 	Args          []string
 	Skipped       string // why the builds were not compared
-	Live          bool   // its figures were measured on a server
+	Live          bool   // its values were measured on a server
 	Before, After buildResult
 }
 
@@ -48,7 +48,7 @@ type buildResult struct {
 
 // runner holds what all sessions share.
 type runner struct {
-	oldProgram, newProgram string // the programs
+	oldProgram, newProgram string
 	sourceDir, scratchDir  string // the tree with the scripts and the manual, and the parent of all folders of work
 	only                   *regexp.Regexp
 	timeLimit              time.Duration
@@ -72,10 +72,12 @@ func (r *runner) withSession(kind, name string, play func(*session)) {
 		s.recordSkip(nil, "whole scripts, pages or files that -only leaves out")
 		return
 	}
+
 	fmt.Fprintln(os.Stderr, name)
 	// Confined, the program follows no URL that a file names.
 	s.env = []string{"WORK=" + s.dir, "HOME=/no-home", "TMPDIR=" + r.scratchDir, "HF_HUB_OFFLINE=1", input.Confine(r.scratchDir)}
 	exitOnError(os.Mkdir(s.dir, 0o755))
+
 	play(s)
 	for _, stop := range s.stopFuncs {
 		stop()
@@ -87,7 +89,7 @@ func (s *session) recordSkip(args []string, why string) {
 	exitOnError(s.records.Encode(commandRecord{Source: s.kind, Where: s.name, Args: args, Skipped: why}))
 }
 
-// compareBuilds runs a command with both builds. If it asks for no figures, it is first run with --json added.
+// compareBuilds runs a command with both builds. If it has neither --json nor --out, it is first run with --json added.
 func (s *session) compareBuilds(args []string) {
 	defer func() { s.stdin = nil }()
 	s.stdout = nil
@@ -95,8 +97,11 @@ func (s *session) compareBuilds(args []string) {
 		s.recordSkip(args, "names or starts a server")
 		return
 	}
+
+	// Set the folder aside, so that every run starts from a copy of the same state.
 	startDir, resultDir := s.dir+".start", s.dir+".left"
 	exitOnError(os.Rename(s.dir, startDir))
+
 	var withJSON commandRecord
 	if !slices.Contains(args, "--json") && !slices.Contains(args, "--out") {
 		withJSON = s.runBoth(append(slices.Clone(args), "--json"), startDir, resultDir)
@@ -106,6 +111,7 @@ func (s *session) compareBuilds(args []string) {
 	if acceptsJSON {
 		exitOnError(s.records.Encode(withJSON))
 	}
+
 	if acceptsJSON && withJSON.Before.CPUS > longCPUS {
 		s.recordSkip(args, "is long, and was run only with --json added")
 	} else {
@@ -113,12 +119,14 @@ func (s *session) compareBuilds(args []string) {
 		s.stdout = asWritten.Before.stdout
 		exitOnError(s.records.Encode(asWritten))
 	}
+
+	// The next command continues with the files that the earlier build left.
 	exitOnError(os.RemoveAll(startDir))
 	exitOnError(os.RemoveAll(s.dir))
 	exitOnError(os.Rename(resultDir, s.dir))
 }
 
-// runBoth runs each build in a copy of the folder start, under the same path. It moves the earlier build's copy to left.
+// runBoth runs each build in a copy of startDir, under the same path. It moves the earlier build's copy to resultDir.
 func (s *session) runBoth(args []string, startDir, resultDir string) commandRecord {
 	r := commandRecord{Source: s.kind, Where: s.name, Args: args}
 	r.Live = slices.ContainsFunc(args, func(arg string) bool { return slices.Contains(s.allowedAddresses, flagValue(arg)) })
@@ -130,9 +138,11 @@ func (s *session) runBoth(args []string, startDir, resultDir string) commandReco
 		o.Documents = collectDocuments(s.dir, oldTimes, o.stdout)
 		return o
 	}
+
 	r.Before = runInCopy(s.oldProgram, s.timeLimit)
 	exitOnError(os.RemoveAll(resultDir))
 	exitOnError(os.Rename(s.dir, resultDir))
+
 	switch r.Before.Status {
 	case statusBadInput:
 		r.Skipped = "the earlier build refuses it"
@@ -156,6 +166,7 @@ func (s *session) runProgram(limit time.Duration, program string, args ...string
 	cmd.Stdout = &stdout
 	cmd.Stderr = &stderr
 	cmd.WaitDelay = time.Second
+
 	if err := cmd.Run(); cmd.ProcessState == nil {
 		exitOnError(fmt.Errorf("%s: %w", s.name, err))
 	}

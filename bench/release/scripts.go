@@ -22,7 +22,8 @@ var (
 	setupCommands = []string{"awk", "chmod", "cp", "cut", "grep", "mkdir", "mv", "python3", "rm", "sed", "sh"}
 )
 
-// playScripts plays the test scripts. It does not use testscript, which can neither limit one command's time nor run it twice.
+// playScripts plays the test scripts. It does not use testscript, which can neither limit one command's time nor run it
+// twice.
 func (r *runner) playScripts() {
 	for _, name := range r.glob("cmd/cli/testdata/script/*.txtar") {
 		r.withSession("scripts", name, func(s *session) {
@@ -51,13 +52,14 @@ func (r *runner) glob(patterns ...string) (names []string) {
 	return names
 }
 
-// playLine carries out a script's line. If a preparation fails, the earlier build refuses the command that needs it.
+// playLine carries out a script's line. If a preparation fails, the earlier build rejects the command that needs it.
 func (s *session) playLine(line string) {
 	prefix := scriptPrefix.FindString(line)
 	words := splitScriptLine(line[len(prefix):], s.getenv)
 	if len(words) < 2 && !slices.Equal(words, []string{"reprise"}) {
 		return
 	}
+
 	name, args := words[0], words[1:]
 	isProgram := strings.Contains(prefix, "exec ") || strings.Contains(prefix, "exits ")
 	switch {
@@ -77,7 +79,7 @@ func (s *session) playLine(line string) {
 		_ = os.WriteFile(filepath.Join(s.dir, args[1]), s.stdout, 0o644)
 	case name == "rm":
 		s.runProgram(s.timeLimit, name, append([]string{"-rf"}, args...)...)
-	case name == "grep" && !isProgram: // a check
+	case name == "grep" && !isProgram: // testscript's own grep only checks a result
 	case slices.Contains(setupCommands, name):
 		if _, err := exec.LookPath(name); err == nil {
 			s.stdout = s.runProgram(s.timeLimit, name, args...).stdout

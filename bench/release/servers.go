@@ -29,7 +29,7 @@ func flagValue(arg string) string {
 	return arg
 }
 
-// namesOtherServer reports whether a command could use an address that is not among its own.
+// namesOtherServer reports whether a command could use an address that is not among the allowed ones.
 func namesOtherServer(args, allowed []string) bool {
 	isReplay := slices.Contains(args, "replay")
 	namesAllowed, awaitsAddress := false, false
@@ -43,13 +43,15 @@ func namesOtherServer(args, allowed []string) bool {
 		namesAllowed = namesAllowed || isAddress
 		awaitsAddress = isFlag && value == arg
 	}
+
 	readsSpans := len(args) > 1 && args[0] == "record" && args[1] == "otlp"
 	needsServer := slices.ContainsFunc(args, func(arg string) bool { return slices.Contains(serverCommands, arg) })
 	return needsServer && !readsSpans && !namesAllowed
 }
 
-// startServer starts a mock with the words of a script's line "server NAME WORD...", and returns its URL.
-// A mock with faults is not started, because its faults may strike only the first build. Its URL is nobody's own.
+// startServer starts a mock with the words of a script's line "server NAME WORD...", and returns its URL. A mock with
+// faults is not started, because its faults may strike only the first build. Its URL is then not among the allowed
+// addresses, so the commands that name it are skipped.
 func (s *session) startServer(words ...string) string {
 	var o livetest.Options
 	for _, word := range words {
@@ -66,6 +68,7 @@ func (s *session) startServer(words ...string) string {
 			return "http://not-started.invalid"
 		}
 	}
+
 	url, stop, err := livetest.Start(livetest.New(o))
 	exitOnError(err)
 	s.allowedAddresses = append(s.allowedAddresses, url)

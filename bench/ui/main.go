@@ -54,6 +54,7 @@ var setups = []struct{ name, form string }{
 func main() {
 	flag.Parse()
 	printRow("CPU seconds", stageNames[:])
+
 	var late []string
 	for _, s := range setups {
 		var seconds [numStages][]float64
@@ -62,6 +63,7 @@ func main() {
 				seconds[stage] = append(seconds[stage], used)
 			}
 		}
+
 		var cells []string
 		for stage, samples := range seconds {
 			median := slices.Sorted(slices.Values(samples))[len(samples)/2]
@@ -72,6 +74,7 @@ func main() {
 		}
 		printRow(s.name, cells)
 	}
+
 	if late != nil {
 		log.Fatal(strings.Join(late, "\n"))
 	}
@@ -94,17 +97,20 @@ func timeAnswer(form string) [numStages]float64 {
 	exitOnError(err)
 	defer server.Close()
 	go server.Serve(ctx)
+
 	address, token, _ := strings.Cut(server.Address(), "#")
 	request, err := http.NewRequest(http.MethodPost, address+"answer", strings.NewReader(form))
 	exitOnError(err)
 	request.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	request.Header.Set("X-Token", token)
+
 	w = stopwatch{startCPUS: cpuSeconds(os.Getpid())}
 	response, err := http.DefaultClient.Do(request)
 	exitOnError(err)
 	defer response.Body.Close()
 	_, err = io.Copy(io.Discard, response.Body)
 	exitOnError(err)
+
 	w.cpuSByStage[stageBand] = w.pageCPUS() + w.commandCPU.Seconds()
 	if w.numTrials < 2 || w.cpuSByStage[stageKnee] == 0 {
 		log.Fatalf("%s: the page gave no whole answer", form)
@@ -145,6 +151,7 @@ func (w *stopwatch) Write(p []byte) (int, error) {
 		if json.Unmarshal(line, &e) != nil {
 			continue
 		}
+
 		w.numTrials = e.Trials
 		reached := [...]bool{stageVerdict: e.Trials >= 1, stageFirstPoints: e.Trials >= 2, stageKnee: e.Knee != nil}
 		for stage, isReached := range reached {

@@ -25,6 +25,7 @@ import (
 // after it in the same flag.
 func addSLO(cmd *cobra.Command, sla **metrics.SLA) {
 	defer beginGroup(cmd, resultGroup)()
+
 	targetsByClass := map[string][]string{}
 	cmd.Flags().Func("slo", "latency `SLO` for goodput, such as \"ttft<=800ms,tpot<=40ms\", \"batch:e2e<=10m\" for one class, or \"makespan<=20m\" and \"slowdown<=1.5\" for the time of whole tasks", func(list string) (err error) {
 		class := ""
@@ -36,6 +37,7 @@ func addSLO(cmd *cobra.Command, sla **metrics.SLA) {
 				_ = cmd.Flags().SetAnnotation("slo", itlAnnotation, []string{strings.TrimSpace(target)}) // the flag exists
 			}
 		}
+
 		*sla, err = parseSLOTargets(targetsByClass)
 		return err
 	})
@@ -44,7 +46,7 @@ func addSLO(cmd *cobra.Command, sla **metrics.SLA) {
 // itlAnnotation holds a target of --slo that was written with the name itl.
 const itlAnnotation = "itl"
 
-// sloFindings returns the caution that a target on ITL is one on TPOT.
+// sloFindings returns the warning that a target on ITL is really one on TPOT.
 func sloFindings(flags *pflag.FlagSet) (findings metrics.Findings) {
 	for _, target := range flags.Lookup("slo").Annotations[itlAnnotation] {
 		findings.Add("itl_is_mean", "The SLO %s limits each request's mean gap between tokens, which is its TPOT, so single gaps may be far longer: write tpot for that, and check the gaps of a simulation or a replay with --fail-on 'p99_itl>…'.", target)
@@ -52,9 +54,11 @@ func sloFindings(flags *pflag.FlagSet) (findings metrics.Findings) {
 	return findings
 }
 
-// parseSLOTargets parses the targets of each class, and under "" the common ones.
+// parseSLOTargets parses the targets of each class. The class "" holds the targets of all requests.
 func parseSLOTargets(targetsByClass map[string][]string) (*metrics.SLA, error) {
 	sla := &metrics.SLA{}
+
+	// The class "" sorts first, so its targets are assigned before any other class is appended.
 	for _, class := range slices.Sorted(maps.Keys(targetsByClass)) {
 		targets, err := gate.ParseSLO(strings.Join(targetsByClass[class], ","))
 		if err != nil {
@@ -64,6 +68,7 @@ func parseSLOTargets(targetsByClass map[string][]string) (*metrics.SLA, error) {
 		tpot := targets["itl_ms"]
 		e2e := targets["e2e_ms"]
 		makespan, slowdown := targets["makespan_ms"], targets["slowdown"]
+
 		switch {
 		case class == "":
 			*sla = metrics.SLA{TTFTMs: ttft, ITLMs: tpot, E2EMs: e2e, MakespanMs: makespan, Slowdown: slowdown}
@@ -74,6 +79,7 @@ func parseSLOTargets(targetsByClass map[string][]string) (*metrics.SLA, error) {
 			sla.Classes = new(append(sla.OwnTargets(), metrics.ClassSLA{Name: class, TTFTMs: ttft, TPOTMs: tpot, E2EMs: e2e}))
 		}
 	}
+
 	return sla, sla.Validate()
 }
 
@@ -105,7 +111,7 @@ func (f failOn) validate(sla *metrics.SLA) error {
 	return nil
 }
 
-// missingSLOError refuses a flag that has no meaning without an SLO.
+// missingSLOError is the error for a flag that has no meaning without an SLO.
 func missingSLOError(flag string) error {
 	return usererr.Needs(flag, "an SLO").Remedy(example.AddSLO)
 }

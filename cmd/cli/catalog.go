@@ -32,7 +32,7 @@ type catalogEntry struct {
 	*study.ModelFacts
 
 	cells    []string               // in the columns of its list, in place of About
-	hasAlias func(name string) bool // reports other names of the entry; may be nil
+	hasAlias func(name string) bool // may be nil
 }
 
 // catalog lists the built-in items by kind.
@@ -72,6 +72,7 @@ func newCatalog() *cobra.Command {
 				return asRunFailure(printEntries(cmd.OutOrStdout(), section.columns, entries))
 			},
 		}
+
 		listCmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 		if section.kind == "gpus" {
 			listCmd.Flags().BoolVar(&asCSV, "csv", false, "print a GPU file, which you can edit and give to --gpu")
@@ -79,6 +80,7 @@ func newCatalog() *cobra.Command {
 		}
 		subcommands = append(subcommands, listCmd)
 	}
+
 	return newCommandGroup("catalog", "List the built-in GPUs, models, engines, routers and formats", `  reprise catalog engines
   reprise catalog models llama 70b
   reprise catalog formats --json`, subcommands...)
@@ -104,10 +106,13 @@ func printEntries(w io.Writer, columns []string, entries []catalogEntry) error {
 		if key != "" {
 			fmt.Fprintf(w, "%s:\n", key)
 		}
+
 		var t screen.Table
 		if columns != nil {
 			t.Head = textRow("name", columns...)
 		}
+
+		// Entries with the same key are adjacent, and share a table.
 		for ; len(entries) > 0 && entries[0].Key == key; entries = entries[1:] {
 			t.Rows = append(t.Rows, entries[0].rows()...)
 		}
@@ -122,6 +127,7 @@ func (e *catalogEntry) rows() (rows [][]screen.Cell) {
 	if e.cells != nil {
 		return [][]screen.Cell{textRow(e.Name, e.cells...)}
 	}
+
 	name := e.Name
 	for _, sentence := range e.sentences() {
 		rows = append(rows, textRow(name, sentence))
@@ -195,11 +201,13 @@ func gpuEntries() (list []catalogEntry) {
 			about += fmt.Sprintf(", %.5g fp4", gpu.FP4/1e12)
 		}
 		about += fmt.Sprintf(", %.0f GB/s, %.1f GB, link %.0f GB/s; source %s", gpu.Bandwidth/1e9, gpu.Memory/1e9, gpu.Link/1e9, gpu.Source)
+
 		roundOrDash := func(v float64) string { return cmp.Or(strings.TrimPrefix(fmt.Sprintf("%.0f", v), "0"), "-") }
 		hasAlias := func(name string) bool {
 			match, err := hardware.Find(name)
 			return err == nil && match.Name == gpu.Name
 		}
+
 		facts := &study.GPUFacts{
 			Generation: gpu.Generation, Memory: gpu.Memory, Bandwidth: gpu.Bandwidth, Link: gpu.Link,
 			BF16: gpu.BF16, FP8: gpu.FP8, FP4: gpu.FP4, NodeGPUs: deploy.NodeGPUs(&gpu),

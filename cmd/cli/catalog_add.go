@@ -52,6 +52,8 @@ parameters that are then printed with the model card. The families are:
 				return err
 			}
 			model.Source = table.EscapeFormula(model.Source)
+
+			// A model from Hugging Face keeps its name unless --name replaces it. Any other name must be validated.
 			if name != "" || checkpoint.ID(model) == "" {
 				model.Name = strings.ToLower(cmp.Or(name, model.Name))
 				if !validModelName.MatchString(model.Name) {
@@ -59,6 +61,7 @@ parameters that are then printed with the model card. The families are:
 						Remedy("Choose a name such as --name my-model.")
 				}
 			}
+
 			catalogFile = cmp.Or(catalogFile, predict.ModelsFile())
 			if catalogFile == "" {
 				return usererr.New("there is no configuration folder to keep the model in").
@@ -67,6 +70,7 @@ parameters that are then printed with the model card. The families are:
 			if err := predict.AddModel(catalogFile, model); err != nil {
 				return err
 			}
+
 			text := fmt.Sprintf("added %s to %s: %s\n", model.Name, catalogFile, describeModel(model))
 			if family != "" {
 				text += fmt.Sprintf("Read as %s, it has %.1f B parameters. If its model card says otherwise, the family is wrong: remove the rows again.\n", model.Type, float64(model.Total())/1e9)
@@ -81,6 +85,7 @@ parameters that are then printed with the model card. The families are:
 			return asRunFailure(err)
 		},
 	}
+
 	cmd.Flags().StringVar(&name, "name", "", "model `NAME` (default: its id, folder or file)")
 	cmd.Flags().StringVar(&catalogFile, "to", "", "catalogue `FILE.csv` to extend (default: your own)")
 	cmd.Flags().StringVar(&family, "family", "", "read it as this `FAMILY`, such as llama or mixtral (default: its model_type)")
@@ -91,6 +96,8 @@ parameters that are then printed with the model card. The families are:
 func modelToAdd(ctx context.Context, source, family string) (*arch.Model, error) {
 	id := strings.TrimSuffix(strings.TrimPrefix(source, hub.DefaultEndpoint+"/"), "/")
 	_, err := os.Stat(source)
+
+	// The source is a local path if it exists, or does not look like an id.
 	if err == nil || !hub.IsID(id) || strings.EqualFold(filepath.Ext(id), ".json") {
 		m, err := predict.ModelAs(source, family)
 		if errors.As(err, new(*json.SyntaxError)) && filepath.Ext(source) != ".json" {
@@ -98,10 +105,12 @@ func modelToAdd(ctx context.Context, source, family string) (*arch.Model, error)
 		}
 		return m, err
 	}
+
 	if reason := modelname.NotCovered(id); reason != "" {
 		return nil, usererr.New("%s cannot be added, because %s", id, reason).
 			Remedy("Give the Hugging Face id or the config.json of a model that generates text.")
 	}
+
 	files, err := hub.Download(ctx, id)
 	if err != nil {
 		return nil, err
@@ -132,6 +141,7 @@ func modelEntries() (list []catalogEntry) {
 			return err == nil && match.Name == m.Name
 		}})
 	}
+
 	if err != nil {
 		list = append(list, catalogEntry{Name: "(your own)", About: usererr.Of(err).OneLine()})
 	}
@@ -158,6 +168,7 @@ func modelCells(m *arch.Model) []string {
 		}
 		return human.Short(float64(n)/1e9) + "B"
 	}
+
 	kibPerToken := m.KVBytesPerToken(precision.BF16) / 1024
 	return []string{formatCount(m.Total()), formatCount(m.Active()), fmt.Sprint(m.Depth()), fmt.Sprintf("%.4g", kibPerToken), format}
 }

@@ -39,6 +39,7 @@ func gitDir(dir string) string {
 		}
 		return path
 	}
+
 	linkedDir, ok := strings.CutPrefix(firstLine(path), "gitdir: ")
 	if ok && !filepath.IsAbs(linkedDir) {
 		linkedDir = filepath.Join(dir, linkedDir)
@@ -53,12 +54,16 @@ func resolveGitHead(dir string) string {
 	if !isSymbolic {
 		return head
 	}
-	if common := firstLine(filepath.Join(dir, "commondir")); common != "" { // only a linked worktree has this file
+
+	// Only a linked worktree has the file commondir, which leads to the shared refs.
+	if common := firstLine(filepath.Join(dir, "commondir")); common != "" {
 		dir = filepath.Join(dir, common)
 	}
 	if commit := firstLine(filepath.Join(dir, filepath.FromSlash(ref))); commit != "" {
 		return commit
 	}
+
+	// A ref without a file of its own is a line of packed-refs.
 	packed, err := os.ReadFile(filepath.Join(dir, "packed-refs"))
 	if err != nil {
 		return ""

@@ -9,7 +9,7 @@ import (
 	"github.com/reprise-sim/reprise/trace/sheet"
 )
 
-// columnFlag is the value of --column, which may be given once for each thing that a log says.
+// columnFlag is the value of --column, which may be given once for each kind of column.
 type columnFlag struct{ columns *sheet.Columns }
 
 func (f columnFlag) Type() string { return "columns" }
@@ -36,11 +36,13 @@ func (f columnFlag) Set(text string) error {
 			Remedy("After it, put the name that your log uses, as in --column input=usage.in.")
 	}
 
+	// Going through JSON lets the kind's name select the field of the struct.
 	var fieldByKind map[string]string
-	_ = json.Unmarshal([]byte(f.String()), &fieldByKind) // nothing is given at first
+	_ = json.Unmarshal([]byte(f.String()), &fieldByKind) // fails only while no column is set
 	if earlier := fieldByKind[kind]; earlier != "" && earlier != field {
 		return usererr.New("%s names two fields for %s, %q and %q", usererr.This, kind, earlier, field).Remedy("Remove one of them.")
 	}
+
 	update, _ := json.Marshal(map[string]string{kind: field})
 	return json.Unmarshal(update, f.columns)
 }

@@ -56,6 +56,7 @@ func (f *verdictFlags) compareOptions() (opts compare.Options, err error) {
 	if err != nil || opts.Show < 0.001 {
 		return opts, usererr.Invalid("--show", f.changeToDetect, "a percentage of at least 0.1%, such as 3%")
 	}
+
 	for _, name := range f.primary {
 		key, err := compare.Key(name)
 		if err != nil {
@@ -63,6 +64,7 @@ func (f *verdictFlags) compareOptions() (opts compare.Options, err error) {
 		}
 		opts.Primary = append(opts.Primary, key)
 	}
+
 	if f.groupBy != "" {
 		opts.By, err = compare.ParseGrouping(f.groupBy)
 		if err != nil {
@@ -85,12 +87,13 @@ func (f *compareFlags) addGates(cmd *cobra.Command) {
 	cmd.Flags().StringSliceVar(&f.gates, "fail-on-regression", nil, "exit with 3 on a regression above `FIGURE=PERCENT`, such as p90_ttft=5%, or if the new side does less of the work")
 }
 
-// optionsWithGates returns the options with their gates.
+// optionsWithGates returns the options with the gates of --fail-on-regression.
 func (f *compareFlags) optionsWithGates() (compare.Options, error) {
 	opts, err := f.compareOptions()
 	if err != nil {
 		return opts, err
 	}
+
 	for _, text := range f.gates {
 		gate, err := compare.ParseGate(text)
 		if err != nil {
@@ -129,6 +132,7 @@ Exit codes: 0 success, 2 bad command line or run, 3 regression found.`,
   reprise compare base -- new --md --strict`,
 		RunE: f.run,
 	}
+
 	f.add(cmd)
 	flags := cmd.Flags()
 	f.addGates(cmd)
@@ -138,6 +142,7 @@ Exit codes: 0 success, 2 bad command line or run, 3 regression found.`,
 	flags.BoolVar(&f.json, "json", false, "print JSON")
 	flags.BoolVar(&f.csv, "csv", false, "print CSV, one row per figure")
 	flags.BoolVar(&f.markdown, "md", false, "print Markdown")
+
 	cmd.MarkFlagsMutuallyExclusive("json", "csv", "md")
 	for _, name := range []string{"fail-on-regression", "strict", "primary", "by"} {
 		cmd.MarkFlagsMutuallyExclusive("variation", name)
@@ -158,6 +163,8 @@ func parseRunGroups(cmd *cobra.Command, args []string) ([][]string, error) {
 			groups = append(groups, []string{path})
 		}
 	}
+
+	// The first parse of the flags has stopped at the "--", so the rest is parsed here.
 	if dash >= 0 {
 		base, rest := slices.Clone(args[:dash]), slices.Clone(args[dash:])
 		if slices.Contains(rest, "--") {
@@ -169,11 +176,13 @@ func parseRunGroups(cmd *cobra.Command, args []string) ([][]string, error) {
 		if flags.Changed("help") {
 			return nil, cmd.Help()
 		}
+
 		groups = [][]string{base, flags.Args()}
 		if dash == 0 || len(rest) == 0 || flags.NArg() == 0 {
 			return nil, usererr.New(`one side of "--" has no run`).Remedy(`Name the base runs before "--", and the new runs after it.`)
 		}
 	}
+
 	if len(groups) == 0 {
 		return nil, tooFewArguments(cmd)
 	}
@@ -183,6 +192,7 @@ func parseRunGroups(cmd *cobra.Command, args []string) ([][]string, error) {
 func (f *compareFlags) run(cmd *cobra.Command, args []string) error {
 	_, stop := abortUntilWriting(cmd.Context())
 	defer stop()
+
 	paths, err := parseRunGroups(cmd, args)
 	switch {
 	case err != nil || paths == nil:
@@ -199,6 +209,7 @@ func (f *compareFlags) run(cmd *cobra.Command, args []string) error {
 	case f.variation:
 		return f.compareVariation(cmd.OutOrStdout(), cmd.ErrOrStderr(), paths)
 	}
+
 	opts, err := f.optionsWithGates()
 	if err != nil {
 		return err
@@ -209,6 +220,7 @@ func (f *compareFlags) run(cmd *cobra.Command, args []string) error {
 // compareSides compares two sides and prints the result, with layOut if it is text.
 func (f *compareFlags) compareSides(cmd *cobra.Command, paths [][]string, opts compare.Options, layOut func(c reports.Compared, showAll bool) []page.Table) error {
 	defer debug.SetGCPercent(debug.SetGCPercent(15)) // columns hold no pointers, so collecting often is cheap
+
 	logs := logruns.Set{Tool: toolInfo()}
 	defer logs.Close()
 	sides, err := logs.Open(paths, compare.Columns)
@@ -220,16 +232,20 @@ func (f *compareFlags) compareSides(cmd *cobra.Command, paths [][]string, opts c
 			remarkOnColumns(cmd, r.Name, r.NotRead())
 		}
 	}
+
 	compared, err := reports.Compare(sides[0], sides[1], opts)
 	if err != nil {
 		return err
 	}
+
 	results := compared.Results
 	for _, r := range results {
 		if f.strict && r.Interrupted != nil {
 			return usererr.New("--strict refuses %s, because it was interrupted", human.Printable(r.Interrupted[0])).
 				Remedy("Complete it by repeating its replay with --resume, or remove --strict.")
 		}
+
+		// CSV has no place for warnings, so they go to standard error.
 		differs := "work differs: " + human.Printable(reports.Differences(r.Work...))
 		if !r.SameWork && f.strict {
 			return usererr.New("--strict refuses these runs, because their %s", differs).Remedy("Remove --strict to compare them anyway.")
@@ -240,6 +256,7 @@ func (f *compareFlags) compareSides(cmd *cobra.Command, paths [][]string, opts c
 			printRemark(cmd.ErrOrStderr(), r.Warnings...)
 		}
 	}
+
 	if f.csv {
 		err = reports.WriteComparisonCSV(cmd.OutOrStdout(), results...)
 	} else {
@@ -271,6 +288,7 @@ func (f *compareFlags) gateError(results []*compare.Result) error {
 			unchecked = append(unchecked, "--fail-on-regression: "+pair+strings.Join(r.Unchecked, "; "))
 		}
 	}
+
 	switch {
 	case regressions != nil:
 		return &exitError{exitRegression, errors.New(strings.Join(regressions, "\n"))}
@@ -306,6 +324,7 @@ func (f *compareFlags) compareVariation(w, stderr io.Writer, paths [][]string) e
 			sides[side] = append(sides[side], totals...)
 		}
 	}
+
 	variation, err := compare.Vary(sides[0], sides[1])
 	if err != nil {
 		return err
@@ -313,6 +332,7 @@ func (f *compareFlags) compareVariation(w, stderr io.Writer, paths [][]string) e
 	for _, dir := range variation.Interrupted {
 		printRemark(stderr, dir+" was interrupted, and is left out")
 	}
+
 	if f.csv {
 		return asRunFailure(reports.WriteVariationCSV(w, variation))
 	}
@@ -329,6 +349,8 @@ func readTotals(path string) ([]compare.Totals, error) {
 			return err
 		})
 	}
+
+	// A file that is not a run is read as a recording.
 	if info, statErr := os.Stat(path); statErr != nil || info.IsDir() {
 		return nil, err
 	}

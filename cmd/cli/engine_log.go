@@ -21,7 +21,7 @@ import (
 // isEngineLog reports whether an argument is the log of vLLM or SGLang, without a benchmark's result.
 func isEngineLog(path string) bool { return enginelog.KindOf(path) == enginelog.Alone }
 
-// checkLogIsAlone refuses any other input beside the engine's log that is among the arguments.
+// checkLogIsAlone rejects any other input beside the engine's log that is among the arguments.
 func (f *fitFlags) checkLogIsAlone(args []string) error {
 	if f.passLogs != nil {
 		return usererr.Conflict("--pass-log", "an engine's log").Remedy("Remove one of them.")
@@ -40,8 +40,8 @@ func (f *fitFlags) checkLogIsAlone(args []string) error {
 		Remedy("Give one alone, or join the logs of several servers with kubectl logs --prefix")
 }
 
-// openEngineLog reads the log that the arguments name, and what the flags say of its server. It names the flags
-// that a log has no use for.
+// openEngineLog reads the log that the arguments name, and what the flags say of its server. unused has findings for
+// the flags that have no effect with a log.
 func (f *fitFlags) openEngineLog(cmd *cobra.Command, args []string) (log *enginelog.Log, base *config.Base, unused metrics.Findings, err error) {
 	if err := f.checkLogIsAlone(args); err != nil {
 		return nil, nil, nil, err
@@ -50,6 +50,8 @@ func (f *fitFlags) openEngineLog(cmd *cobra.Command, args []string) (log *engine
 	if err != nil {
 		return nil, nil, nil, err
 	}
+
+	// Besides the keys that no fit reads, those that describe the load have no effect with a log.
 	unused = f.unusedKeyFindings(cmd, base, measurement.Pace{})
 	for _, key := range keys.Diff(new(config.Defaults()), base.Written()) {
 		within := func(section string) bool { return keys.Within(key, section) }
@@ -58,6 +60,7 @@ func (f *fitFlags) openEngineLog(cmd *cobra.Command, args []string) (log *engine
 			unused.Join(metrics.NoEffect(base.NameOf(key), "an engine's log shows the load of each server"))
 		}
 	}
+
 	var version string
 	if fleet := base.Fleet(); fleet != nil {
 		version = fleet.Pools[0].Command().Version
@@ -81,9 +84,12 @@ func (f *explainFlags) explainEngineLog(cmd *cobra.Command, args []string) error
 	if err != nil {
 		return err
 	}
+
+	// A nil base means that no flag describes the server.
 	if !slices.ContainsFunc(f.serverFlagNames, cmd.Flags().Changed) {
 		base = nil
 	}
+
 	ctx, stop := untilInterrupt(cmd)
 	defer stop()
 	verdict, err := health.OfEngineLog(ctx, base, log)
@@ -93,6 +99,7 @@ func (f *explainFlags) explainEngineLog(cmd *cobra.Command, args []string) error
 	if err != nil {
 		return err
 	}
+
 	verdict.Findings.Join(unused...)
 	return f.printExplanation(cmd, verdict)
 }
@@ -107,6 +114,7 @@ func (f *fitFlags) runEngineLog(cmd *cobra.Command, args []string) error {
 			Remedy("Give a log with two more minutes under load.").
 			Remedy("If the server did not start, give this log to reprise explain to learn why.")
 	}
+
 	server, err := fitting.ReadLog(base, log)
 	if err != nil {
 		return err
@@ -116,6 +124,7 @@ func (f *fitFlags) runEngineLog(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
+
 	speed := server.Speed
 	table := page.Table{Head: page.Cells("of "+human.Plural(speed.Samples, "logging interval"), "measured", "predicted before")}
 	table.Add(page.Cells(speed.Name(), human.Duration(speed.TPOTMs), human.Duration(speed.TPOTMs/speed.Factor))...)

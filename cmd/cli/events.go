@@ -36,6 +36,7 @@ func (e *eventStream) emit(event study.Event) {
 	if !e.isEnabled() {
 		return
 	}
+
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if event.Event == study.EventTrial {
@@ -45,7 +46,7 @@ func (e *eventStream) emit(event study.Event) {
 	_ = json.NewEncoder(e.out).Encode(event) // the result does not depend on it
 }
 
-// fleetEmitter returns the function that tells of a fleet.
+// fleetEmitter returns a function that emits an event of this kind for a fleet.
 func (e *eventStream) fleetEmitter(kind string) func(*study.Fleet) {
 	return func(fleet *study.Fleet) { e.emit(study.Event{Event: kind, Fleet: fleet}) }
 }

@@ -28,7 +28,7 @@ type exitError struct {
 func (e *exitError) Error() string { return e.err.Error() }
 func (e *exitError) Unwrap() error { return e.err }
 
-// asRunFailure marks an error as a failure of the run, as opposed to bad input.
+// asRunFailure marks an error as a failure of the run, as opposed to bad input. It returns nil for nil.
 func asRunFailure(err error) error {
 	if err == nil {
 		return nil
@@ -39,7 +39,7 @@ func asRunFailure(err error) error {
 // noFileMessage is the message for a command that was interrupted before it had a result.
 const noFileMessage = "interrupted: no file was written"
 
-// notReplacedError is the error of a command whose result went beside the one that it was to replace.
+// notReplacedError is the error of a command that saved its result beside the one that it was to replace.
 func notReplacedError(oldPath, newPath, reason string) error {
 	return asRunFailure(usererr.New("%s is unchanged, because the new result %s", oldPath, reason).Remedy("Find the new result in %s.", newPath))
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
-// explainSpeed holds a measurement against the described servers. flag is one of those that describe them.
+// explainSpeed compares a measurement with the prediction for its servers. flag is one of the flags that describe them.
 func (f *explainFlags) explainSpeed(cmd *cobra.Command, args []string, flag string) error {
 	if slices.ContainsFunc(args, isSimulation) {
 		return usererr.Conflict("--"+flag, "a simulated run").Because("a simulation describes its own servers").
@@ -34,6 +34,7 @@ func (f *explainFlags) explainSpeed(cmd *cobra.Command, args []string, flag stri
 	if err != nil {
 		return err
 	}
+
 	ctx, stop := untilInterrupt(cmd)
 	defer stop()
 	result, err := health.OfSpeed(ctx, base, paths, pace, f.options)
@@ -43,6 +44,7 @@ func (f *explainFlags) explainSpeed(cmd *cobra.Command, args []string, flag stri
 	if err != nil {
 		return err
 	}
+
 	result.Findings.Join(slices.Concat(f.fitFlags.unusedKeyFindings(cmd, base, pace), sloFindings(cmd.Flags()))...)
 	return f.printExplanation(cmd, result)
 }
@@ -51,6 +53,7 @@ func (f *explainFlags) explainSpeed(cmd *cobra.Command, args []string, flag stri
 func (f *explainFlags) explainLog(ctx context.Context, cmd *cobra.Command, path string) error {
 	logs := logruns.Set{Tool: toolInfo()}
 	defer logs.Close()
+
 	result, err := health.OfLog(&logs, path, f.options, func(dir string, o diagnose.Options) (*diagnose.Diagnosis, error) {
 		d, err := diagnoseRun(ctx, cmd, dir, o, f.quiet)
 		if err == nil {

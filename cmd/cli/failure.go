@@ -33,6 +33,7 @@ func asksForJSON(root *cobra.Command, args []string) (asks bool) {
 	if err != nil || cmd.Flags().Lookup("json") == nil {
 		return false
 	}
+
 	for _, arg := range args {
 		if arg == "--" {
 			break
@@ -44,7 +45,7 @@ func asksForJSON(root *cobra.Command, args []string) (asks bool) {
 	return asks
 }
 
-// watchedWriter tells whether anything has been written.
+// watchedWriter records whether anything has been written.
 type watchedWriter struct {
 	io.Writer
 	written bool
@@ -64,11 +65,14 @@ func describeFailure(err error, code int) study.Failure {
 	if failure.Problems == nil {
 		failure.Problems = make([]study.Problem, 1)
 	}
-	// Only a setting's problem stands without the places that its wrappers have added.
+
+	// A single problem gets the error's full text, with the locations that its wrappers have added, unless the problem
+	// is about a setting.
 	isOfSetting := errors.As(err, new(*keys.Problem)) || errors.As(err, new(*setting.Error))
 	if len(failure.Problems) == 1 && !isOfSetting {
 		failure.Problems[0].Text = err.Error()
 	}
+
 	for i := range failure.Problems {
 		failure.Problems[i].Text = publicText(failure.Problems[i].Text, err)
 		failure.Problems[i].Advice.Text = human.HideKeys(failure.Problems[i].Advice.Text)
@@ -94,7 +98,8 @@ type fleetMemoryError struct {
 
 func (e *fleetMemoryError) Unwrap() error { return e.error }
 
-// withLayout lets the lack of memory of a sweep lead to a layout that starts, if only the load is varied.
+// withLayout adds to a sweep's out-of-memory error what is needed to suggest a layout that starts. It does so only if
+// nothing but the load is varied.
 func withLayout(err error, builder *sweep.TrialBuilder, base *config.Base, grid sweep.Grid) error {
 	variesFleet := slices.ContainsFunc(grid.Names(), func(name string) bool { return !keys.Within(name, "arrival") })
 	shortage, lacksMemory := errors.AsType[*capacity.Shortage](err)
@@ -113,10 +118,13 @@ func addRemedies(s *study.Sweep, builder *sweep.TrialBuilder, base *config.Base,
 	} else if !s.Findings.Has("rejected") {
 		return
 	}
+
 	s.LongestRequest = space.LongestCall(builder, base, grid)
 	if s.LongestRequest == 0 || len(s.Deployments) != 1 {
 		return
 	}
+
+	// Suggest the layout that holds the longest request, unless it is the current one or has fewer GPUs.
 	d := s.Deployments[0]
 	gpus := d.TensorParallel * d.DataParallel * max(1, d.PipelineParallel)
 	if l := mingpus.Layout(base, s.LongestRequest); l != nil && l.Layout != d.Layout && l.GPUs >= gpus {
@@ -132,7 +140,7 @@ func withModelSize(err error) error {
 	return err
 }
 
-// modelSizeIn returns the size of the model whose hardware or checkpoint an error refuses, or nil.
+// modelSizeIn returns the size of the model whose hardware or checkpoint an error rejects, or nil.
 func modelSizeIn(err error) *study.ModelSize {
 	if footprintErr, ok := errors.AsType[*footprint.Refusal](err); ok {
 		return footprintErr.Size()
@@ -161,6 +169,7 @@ func problemsOf(err error) (problems []study.Problem) {
 		return []study.Problem{problem}
 	}
 
+	// Any other error has the problems of its causes, which its own message may extend or replace.
 	for _, cause := range causesOf(err) {
 		problems = append(problems, problemsOf(cause)...)
 	}
@@ -170,7 +179,7 @@ func problemsOf(err error) (problems []study.Problem) {
 	return problems
 }
 
-// problemsOfMessage gives the problems of a message's causes its remedies, unless the message is itself the problem.
+// problemsOfMessage adds a message's remedies to the problems of its causes, unless the message is itself the problem.
 func problemsOfMessage(message *usererr.Error, causes []study.Problem) []study.Problem {
 	flag := message.Flag()
 	cause := message.Unwrap()
@@ -192,7 +201,7 @@ func problemsOfMessage(message *usererr.Error, causes []study.Problem) []study.P
 	return causes
 }
 
-// flagInLocation returns the flag of a place such as "--vary rate=0", or "" for a place in a file.
+// flagInLocation returns the flag of a location such as "--vary rate=0", or "" for a location in a file.
 func flagInLocation(location string) string {
 	if !strings.HasPrefix(location, "--") {
 		return ""
@@ -201,6 +210,7 @@ func flagInLocation(location string) string {
 }
 
 func shortageOf(s *capacity.Shortage) *study.Shortage {
+	// A value of 0 means that the shortage suggests nothing for that key. Such entries are dropped below.
 	fits := []study.Fit{
 		{Key: tunable.TensorParallel, Value: study.Literal(fmt.Sprint(s.TP)), GPUs: s.GPUs},
 		{Key: tunable.Weights, Value: study.Literal(cmp.Or(s.Weights, "0"))},

@@ -80,6 +80,7 @@ the deployment that you described, 130 interrupted.`,
   reprise fit --requests slow fast --gpu h100-sxm --model llama-3.1-8b --out requests.json`,
 		RunE: f.run,
 	}
+
 	flags := cmd.Flags()
 	flags.StringVar(&f.targetURL, "target", "", "measure the server at `URL`")
 	flags.BoolVar(&f.whileBusy, "while-busy", false, "with --target: measure even if the server is serving other requests, or does not report them")
@@ -95,12 +96,14 @@ the deployment that you described, 130 interrupted.`,
 func (f *fitFlags) addServerFlags(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	s := &f.settings
+
 	flags.StringVar(&f.configFile, "config", "", "configuration `FILE` of the servers (default: a simulation's own)")
 	flags.StringVar(&s.GPU, "gpu", "", "`GPU` of the measured server, from the catalogue or a .csv file")
 	flags.StringVar(&s.ModelName, "model", "", "language `MODEL` that it served, from the catalogue or a config.json")
 	flags.StringVar(&s.Weights, "weights", "", "number `FORMATS` of the weights, such as fp8; default: the checkpoint's")
 	flags.StringVar(&s.KVCache, "kv-cache-dtype", "", "number `FORMAT` of the KV cache; default: the checkpoint's or the engine's")
 	flags.StringVar(&s.Engine, "engine", "vllm", "engine `PRESET` for host time and CUDA graphs, as in latency.engine")
+
 	flags.IntVar(&f.deployment.TensorParallel, "tp", 1, "tensor parallel size: GPUs per data-parallel rank")
 	flags.IntVar(&f.deployment.DataParallel, "dp", 1, "attention data-parallel ranks")
 	flags.IntVar(&s.ExpertGPUs, "ep", 0, "expert-parallel ranks")
@@ -114,6 +117,7 @@ func (f *fitFlags) run(cmd *cobra.Command, args []string) error {
 	if err := checkFitOutput(f.outFile); err != nil {
 		return err
 	}
+
 	switch {
 	case cmd.Flags().Changed("target"):
 		return f.runTarget(cmd, args)
@@ -142,6 +146,7 @@ func (f *fitFlags) run(cmd *cobra.Command, args []string) error {
 			return usererr.Of(err).Remedy(measurementRemedy)
 		}
 	}
+
 	if err := f.correction.checkUnset(cmd); err != nil {
 		return err
 	}
@@ -183,6 +188,8 @@ func (f *fitFlags) runPassLogs(ctx context.Context, w io.Writer, runs []string) 
 	if err != nil {
 		return err
 	}
+
+	// With a GPU and a model, the fit adjusts the roofline. Otherwise it is linear in the token counts.
 	f.deployment.Backend = f.settings.Engine
 	base := fit.SumsBase
 	if predict.Hardware(f.settings) {
@@ -192,6 +199,7 @@ func (f *fitFlags) runPassLogs(ctx context.Context, w io.Writer, runs []string) 
 	if err != nil {
 		return err
 	}
+
 	card.Data, card.Digest = strings.Join(paths, ", "), digest
 	if predict.Hardware(f.settings) {
 		card.Settings, card.Deployment = &f.settings, &f.deployment
@@ -202,6 +210,7 @@ func (f *fitFlags) runPassLogs(ctx context.Context, w io.Writer, runs []string) 
 	if err != nil {
 		return err
 	}
+
 	if err := f.saveCard(card); err != nil {
 		return asRunFailure(err)
 	}
@@ -243,6 +252,7 @@ func printCard(out io.Writer, card *fit.Card, frontEndSummary string) error {
 	fmt.Fprintf(w, "%s: %s\n", card.Base, predict.Formula(card))
 	fmt.Fprintf(w, "fitted to %d forward passes; left out: %d of warm-up, %d stalled, %d empty, %d mistimed, %d of frequent kinds\n",
 		card.Passes, card.Dropped.WarmUp, card.Dropped.Stalled, card.Dropped.Empty, card.Dropped.Mistimed, card.Dropped.Crowded)
+
 	for _, e := range []struct {
 		name string
 		fit.Errors
@@ -251,6 +261,7 @@ func printCard(out io.Writer, card *fit.Card, frontEndSummary string) error {
 			fmt.Fprintf(w, "%-10s %6d forward passes: mean error %.1f %%, median %.1f %%, P90 %.1f %%, P99 %.1f %%, bias %+.1f %%\n", e.name, e.Count, e.MAPE, e.Median, e.P90, e.P99, e.Bias)
 		}
 	}
+
 	fmt.Fprintf(w, "all forward passes together: %.3f of the logged time\n%s\n", card.Total, frontEndSummary)
 	_, err := fmt.Fprintf(w, "domain: %d to %d new tokens, %d to %d decodes, %d to %d tokens of context\n",
 		card.Domain.Tokens[0], card.Domain.Tokens[1], card.Domain.Decodes[0], card.Domain.Decodes[1], card.Domain.Context[0], card.Domain.Context[1])

@@ -27,7 +27,7 @@ type correctionFlags struct {
 	requestFitFlags []string // names of the flags that apply only to such files
 }
 
-// add follows the flags that fit has for all kinds of input.
+// add must be called after the flags that fit has for all kinds of input have been added.
 func (f *correctionFlags) add(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	endGroup := beginGroup(cmd, systemGroup)
@@ -37,6 +37,7 @@ func (f *correctionFlags) add(cmd *cobra.Command) {
 	addCompletion(cmd, "router", oneOf(routerNames()...))
 	addCompletion(cmd, "set", keyCompletions(config.Defaults()))
 	endGroup()
+
 	endGroup = beginGroup(cmd, loadGroup)
 	f.keyFlags.defineFlags(flags, []keyFlag{
 		{"rate", "arrival.rate", false, "the benchmark sent `N` requests per second, if its result does not say; inf: all at once"},
@@ -46,10 +47,13 @@ func (f *correctionFlags) add(cmd *cobra.Command) {
 	})
 	endGroup()
 	f.keyFlags.addTraceFlags(cmd)
+
 	f.requestFitFlags = []string{"server-command", "deployment", "workload", "set"}
 	for _, k := range f.keyFlags.shortFlags {
 		f.requestFitFlags = append(f.requestFitFlags, k.name)
 	}
+
+	// The caller has defined the flags of the model, and every kind of fit takes them.
 	f.keyFlags.shortFlags = append(f.keyFlags.shortFlags, modelFlags...)
 }
 
@@ -72,12 +76,14 @@ func (f *fitFlags) runCorrection(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
+
 	correction, err := fitting.PrepareCorrection(base, paths, pace)
 	if err != nil {
 		return err
 	}
 	correction.Findings.Join(f.unusedKeyFindings(cmd, base, pace)...)
 	correction.Findings.Join(f.instanceCountWarning(cmd, base, paths[0])...)
+
 	outcome, err := correction.Solve(cmd.Context())
 	if err != nil {
 		return err
@@ -97,7 +103,8 @@ func (f *fitFlags) usageNote(outcome *fitting.Outcome) page.Table {
 	return page.Table{Note: assumes + "To use it, add --fitted " + f.outFile + " to simulate, sweep or recommend."}
 }
 
-// saveAndPrint writes and prints a correction. It opens with any figure that stays far off, and with what was fitted.
+// saveAndPrint writes and prints a correction. The text opens with any metric that stays far off, and with what was
+// fitted.
 func (f *fitFlags) saveAndPrint(cmd *cobra.Command, outcome *fitting.Outcome, tables ...page.Table) (err error) {
 	opening := outcome.Misfit()
 	if opening != "" && f.json {
@@ -107,6 +114,8 @@ func (f *fitFlags) saveAndPrint(cmd *cobra.Command, outcome *fitting.Outcome, ta
 		err = f.saveCard(outcome.Card)
 		opening = human.Join(" ", opening, strings.Join(cardNotes(outcome.Card), " "))
 	}
+
+	// A rejected fit still prints its tables as text, but has no card to print as JSON.
 	switch w := cmd.OutOrStdout(); {
 	case err != nil:
 	case !f.json:
@@ -114,6 +123,7 @@ func (f *fitFlags) saveAndPrint(cmd *cobra.Command, outcome *fitting.Outcome, ta
 	case outcome.Refusal == nil:
 		err = printJSON(w, outcome.Card)
 	}
+
 	if outcome.Refusal != nil && f.outFile != "" {
 		return errors.Join(outcome.Refusal, usererr.New("%s was not written", f.outFile))
 	}
@@ -128,6 +138,8 @@ func mediansTable(outcome *fitting.Outcome) (table page.Table) {
 	if len(points) > 1 {
 		head[0] = statistic + " of"
 	}
+
+	// A metric gets a column only if some load has measured it.
 	columns := slices.DeleteFunc(slices.Clone(fitting.Figures), func(c fitting.Figure) bool {
 		return !slices.ContainsFunc(points, func(p fit.PointCard) bool { return c.Of(p.Measured) > 0 })
 	})
@@ -135,6 +147,7 @@ func mediansTable(outcome *fitting.Outcome) (table page.Table) {
 		head = append(head, c.Name)
 	}
 	table.Head = page.Cells(head...)
+
 	addRow := func(name string, m fit.Medians) {
 		row := []string{name}
 		for _, c := range columns {
@@ -145,12 +158,15 @@ func mediansTable(outcome *fitting.Outcome) (table page.Table) {
 		}
 		table.Rows = append(table.Rows, page.Cells(row...))
 	}
+
 	byLoad := func(a, b *measurement.Load) int { return a.Pace.Load().Compare(b.Pace.Load()) }
 	for _, load := range slices.SortedStableFunc(slices.Values(outcome.Loads), byLoad) {
 		point := points[slices.Index(outcome.Loads, load)]
 		if table.Rows != nil {
 			table.Rows = append(table.Rows, nil)
 		}
+
+		// The row's name mentions any statistic that differs from the one in the heading.
 		name, loadStatistic := filepath.Base(point.Data)+", measured", load.Statistic()
 		if loadStatistic != statistic {
 			name += " " + loadStatistic
@@ -160,12 +176,14 @@ func mediansTable(outcome *fitting.Outcome) (table page.Table) {
 				name += " (" + other + " " + c.Name + ")"
 			}
 		}
+
 		addRow(name, point.Measured)
 		addRow("predicted before", point.Before)
 		if outcome.Refusal == nil {
 			addRow("predicted now", point.Predicted)
 		}
 	}
+
 	if outcome.Refusal == nil {
 		table.Note = strings.Join(loadNotes(outcome), " ")
 	}
@@ -191,11 +209,13 @@ func cardNotes(c *fit.Card) []string {
 	if t := terms.Of(c); t != terms.None {
 		notes[0] = fmt.Sprintf("On your servers, %s.", t.Times(factor))
 	}
+
 	if !requests.KeptRequestTime() {
 		notes = append(notes, fmt.Sprintf("Each request takes %s outside the engine, with your network and gateway.", human.Duration(requests.RequestUs/1000)))
 	} else {
 		notes = append(notes, fmt.Sprintf("The time outside the engine is not fitted, and stays %s for each request.", human.Duration(requests.RequestUs/1000)))
 	}
+
 	if ms := c.Settings.ImageMs; ms != nil {
 		notes = append(notes, fmt.Sprintf("A megapixel of an image takes %s in the CPU's queue.", human.Duration(*ms)))
 	}
@@ -214,6 +234,7 @@ func loadNotes(outcome *fitting.Outcome) (notes []string) {
 	if effect := outcome.TextEffect(); effect != "" {
 		notes = append(notes, fmt.Sprintf("Later runs assume text (%s at these loads), unless they have --set latency.routing=random.", effect))
 	}
+
 	allRebuilt := len(outcome.Loads) > 1 && !slices.ContainsFunc(outcome.Loads, func(l *measurement.Load) bool { return !l.Rebuilt })
 	if allRebuilt {
 		notes = append(notes, "The loads are rebuilt from the benchmarks' settings.")
@@ -221,6 +242,7 @@ func loadNotes(outcome *fitting.Outcome) (notes []string) {
 	if spreads := measurement.InferredSpreads(outcome.Loads); spreads != nil {
 		notes = append(notes, fmt.Sprintf("The measured times suggest that output lengths vary by about %.0f %%; --set trace.spread overrides that.", 100*spreads[len(spreads)/2]))
 	}
+
 	for i, load := range outcome.Loads {
 		name := filepath.Base(load.Name)
 		if load.Rebuilt && !allRebuilt {
@@ -232,12 +254,14 @@ func loadNotes(outcome *fitting.Outcome) (notes []string) {
 		if length := load.Drafts.AcceptanceLength; length > 0 {
 			notes = append(notes, fmt.Sprintf("The fit uses the acceptance length that %s states, %.2f tokens per forward pass.", name, length))
 		}
+
 		if load.Compared < load.Measured {
 			notes = append(notes, fmt.Sprintf("The fit uses %s of the %s measured requests of %s.", human.Count(float64(load.Compared)), human.Count(float64(load.Measured)), name))
 		}
 		if load.Unstreamed > 0 && !load.Doubt.Coarse {
 			notes = append(notes, fmt.Sprintf("The TTFT of %s of %s is not used, since the whole output came at once.", human.Plural(load.Unstreamed, "request"), name))
 		}
+
 		if load.FromEnds {
 			notes = append(notes, fmt.Sprintf("The fit reads the timestamps of %s as the ends of the requests; other commands read them as arrivals.", name))
 		}
@@ -251,12 +275,14 @@ func loadNotes(outcome *fitting.Outcome) (notes []string) {
 	return notes
 }
 
-// addPathsToFitAdvice gives the advice of a printed summary the paths of this run, which a stored one must not have.
+// addPathsToFitAdvice puts the paths of this run into the advice of a printed summary. A stored summary must not have
+// them.
 func addPathsToFitAdvice(cfg *config.Config, r *config.Result) {
 	logged := r.Summary.Logged
 	if logged == nil || logged.Advice == "" || len(cfg.Trace.Path) != 1 {
 		return
 	}
+
 	fleet := "with this fleet's flags"
 	if r.Dir != "" {
 		fleet = "--config " + r.Dir

@@ -39,6 +39,7 @@ func holdsRequests(path string) bool {
 		isFolder := err == nil && info.IsDir()
 		return path == "-" || traffic.IsURL(path) || isFolder && logruns.IsLog(path)
 	}
+
 	in, err := trace.OpenInput(path)
 	if err != nil {
 		return false
@@ -67,6 +68,8 @@ func measurementPaths(args []string) (paths []string, err error) {
 		if _, err := os.Stat(path); err != nil && path != "-" {
 			return nil, usererr.Of(err).Remedy(measurementRemedy)
 		}
+
+		// Try the path as a run or its repetitions, and then as a live sweep. Anything else stands for itself.
 		runPaths, err := runs.Find(path)
 		if err != nil && runs.Sides(path) != nil {
 			return nil, usererr.New("the folder %s holds two sides, whose servers differ", path).
@@ -116,6 +119,8 @@ func (f *fitFlags) loadServerConfig(cmd *cobra.Command, paths []string) (base *c
 	} else if usesRunConfig {
 		sources.File = filepath.Join(paths[0], rundir.InfoFile)
 	}
+
+	// A preset is the name of a backend with an optional suffix, or "plain", which names no backend.
 	if preset := f.settings.Engine; flags.Changed("engine") {
 		backend, _, _ := strings.Cut(preset, "-")
 		if backend != "plain" {
@@ -125,10 +130,12 @@ func (f *fitFlags) loadServerConfig(cmd *cobra.Command, paths []string) (base *c
 			sources.Short = append(sources.Short, config.Short{Flag: "--engine", Set: fmt.Sprintf("latency.engine=%q", preset)})
 		}
 	}
+
 	if rate := flags.Lookup("rate"); slices.Contains([]string{"inf", "infinity"}, strings.ToLower(rate.Value.String())) {
 		pace.Rate = math.Inf(1)
 		rate.Changed = false // arrival.rate takes only finite numbers
 	}
+
 	if err := f.correction.keyFlags.applyToSources(flags, &sources); err != nil {
 		return nil, pace, err
 	}
@@ -136,17 +143,24 @@ func (f *fitFlags) loadServerConfig(cmd *cobra.Command, paths []string) (base *c
 	if err != nil {
 		return nil, pace, err
 	}
-	if onlyRuns { // a file's settings are for the trace that was replayed, not for the runs' logs
+
+	// A configuration file's settings are for the trace that was replayed, not for the runs' logs.
+	if onlyRuns {
 		base = f.correction.withoutFileKeys(cmd, base, "trace")
 	}
-	if paths == nil { // a file's warm-up is that of other traffic
+
+	// With --target, a configuration file's warm-up is that of other traffic.
+	if paths == nil {
 		base = f.correction.withoutFileKeys(cmd, base, "metrics")
 	}
-	if usesRunConfig && flags.Changed("gpu") && flags.Changed("model") { // they replace the simulation's times
+
+	// --gpu and --model replace the latency settings of the simulation.
+	if usesRunConfig && flags.Changed("gpu") && flags.Changed("model") {
 		for _, key := range []string{"model", "path", "speedup", "decode_speedup", "request_us", "prompt_token_us", "prefill_ms", "decode_ms"} {
 			base = f.correction.withoutFileKeys(cmd, base, "latency."+key)
 		}
 	}
+
 	arrival := &base.Written().Arrival
 	if f.correction.isOnCommandLine(cmd, "arrival.rate") && arrival.Rate != nil {
 		pace.Rate = *arrival.Rate
@@ -161,8 +175,8 @@ func (f *fitFlags) loadServerConfig(cmd *cobra.Command, paths []string) (base *c
 var unusedByFit = []string{"arrival", "limits", "sla", "output", "cluster.faults", "cluster.usd_per_gpu_hour",
 	"trace.path", "trace.input", "trace.output", "trace.cached", "trace.spread", "trace.pause_s"}
 
-// unusedKeyFindings names the keys that a correction does not read. Those of a configuration are expected there, and
-// those of a run were given to that run.
+// unusedKeyFindings reports the keys that a correction does not read. Those of a configuration file are expected there
+// and get only a note. Those of a run were given to that run, and get no finding.
 func (f *fitFlags) unusedKeyFindings(cmd *cobra.Command, base *config.Base, pace measurement.Pace) (findings metrics.Findings) {
 	const reason = "a fit takes its load from the measurements and needs only the servers' settings"
 	var commandLineKeys, fileKeys []string
@@ -177,12 +191,13 @@ func (f *fitFlags) unusedKeyFindings(cmd *cobra.Command, base *config.Base, pace
 			fileKeys = append(fileKeys, key)
 		}
 	}
+
 	findings.Join(noEffectFinding(namesAsTyped(base, commandLineKeys), reason, metrics.Caution)...)
 	findings.Join(noEffectFinding(fileKeys, reason, metrics.Note)...)
 	return findings
 }
 
-// instanceCountWarning questions a configuration of a whole fleet for a replay that had one target, which is
+// instanceCountWarning warns of a configuration of a whole fleet for a replay that had one target, which is
 // more often a trial on one server than a router.
 func (f *fitFlags) instanceCountWarning(cmd *cobra.Command, base *config.Base, path string) (findings metrics.Findings) {
 	n := base.Written().Cluster.NumInstances

@@ -35,6 +35,7 @@ func (f *fitFlags) runTarget(cmd *cobra.Command, args []string) error {
 	var abort aborter
 	ctx, stop := onInterrupt(cmd.Context(), &abort)
 	defer stop()
+
 	key := strings.TrimSpace(os.Getenv(apiKeyVariable))
 	o := livefit.Options{WhileBusy: f.whileBusy, Live: live.Options{Tool: toolInfo(), Key: key, Begun: abort.setCleanup}}
 	if err := f.checkTarget(cmd, args, o.Live.Key); err != nil {
@@ -44,6 +45,7 @@ func (f *fitFlags) runTarget(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
+
 	server, err := livefit.Ask(ctx, f.targetURL, &o.Live)
 	if err != nil {
 		return asRunFailure(err)
@@ -55,6 +57,7 @@ func (f *fitFlags) runTarget(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
+
 	bar := newLiveProgress(cmd.ErrOrStderr(), false)
 	defer bar.stop()
 	o.Live.Progress = func(now live.Progress) {
@@ -62,6 +65,7 @@ func (f *fitFlags) runTarget(cmd *cobra.Command, args []string) error {
 		bar.update(now)
 	}
 	o.Say = func(line string) { printRemark(bar.writerAbove(cmd.ErrOrStderr()), line) }
+
 	abort.runningMessage = "interrupted: the same command goes on with the finished loads in " + f.outFile + runsSuffix + ", if the server's token counter has not moved"
 	abort.isRunning.Store(true)
 	err = asRunFailure(probe.Measure(ctx, o))
@@ -69,6 +73,7 @@ func (f *fitFlags) runTarget(cmd *cobra.Command, args []string) error {
 	if err == nil {
 		err = f.fitProbe(ctx, cmd, probe, base, pace)
 	}
+
 	if err != nil && ctx.Err() != nil {
 		printRemark(cmd.ErrOrStderr(), abort.runningMessage)
 		return errInterrupted
@@ -76,7 +81,7 @@ func (f *fitFlags) runTarget(cmd *cobra.Command, args []string) error {
 	return err
 }
 
-// checkTarget refuses what a measurement cannot use, and settles its --out.
+// checkTarget rejects the inputs that a measurement cannot use, and gives --out its default.
 func (f *fitFlags) checkTarget(cmd *cobra.Command, args []string, key string) error {
 	for _, name := range []string{"pass-log", "requests", "rate", "shared-prefix"} {
 		if cmd.Flags().Changed(name) {
@@ -92,10 +97,12 @@ func (f *fitFlags) checkTarget(cmd *cobra.Command, args []string, key string) er
 		return usererr.New("the default output %s already exists", defaultFitFile).OfFlag("--out").
 			Remedy("Add --out %s to replace it, or choose another --out.", defaultFitFile)
 	}
+
 	f.outFile = cmp.Or(f.outFile, defaultFitFile)
 	if info, err := os.Stat(f.outFile); err == nil && !info.Mode().IsRegular() {
 		return usererr.Invalid("--out", f.outFile, "a regular file, beside which the runs are kept")
 	}
+
 	f.targetURL = dialect.Root(f.targetURL)
 	s := live.Defaults()
 	s.Targets, s.Run = []string{f.targetURL}, "fit"
@@ -115,6 +122,7 @@ func (f *fitFlags) refitSavedRuns(cmd *cobra.Command, dir string) error {
 	if pace != (measurement.Pace{}) {
 		return usererr.New("--rate and --concurrency cannot be used with %s, which states its own loads", dir).Remedy("Remove them.")
 	}
+
 	p, err := livefit.Open(base, dir)
 	if err != nil {
 		return err
@@ -133,6 +141,7 @@ func (f *fitFlags) fitProbe(ctx context.Context, cmd *cobra.Command, probe *live
 	if err != nil {
 		return err
 	}
+
 	if f.json && probe.BatchLimit() != "" {
 		printRemark(cmd.ErrOrStderr(), probe.BatchLimit())
 	}
@@ -143,6 +152,7 @@ func (f *fitFlags) fitProbe(ctx context.Context, cmd *cobra.Command, probe *live
 	if err := f.saveAndPrint(cmd, outcome, curveTable(probe, outcome), page.Table{Findings: outcome.Findings}); err != nil || f.json || f.outFile == "" {
 		return err
 	}
+
 	next := "reprise recommend --fitted " + shell.Quote(f.outFile) + " --input 2000 --output 200 --rate 20 " + example.SLOFlag
 	_, err = fmt.Fprintf(cmd.OutOrStdout(), "\nNext, size a fleet with your own log, or with your lengths, rate and SLO:\n  %s\n", next)
 	return asRunFailure(err)
@@ -164,6 +174,7 @@ func curveTable(probe *livefit.Probe, outcome *fitting.Outcome) page.Table {
 		}
 		table.Add(page.Cells(row...)...)
 	}
+
 	if outcome.Refusal == nil {
 		check := outcome.HeldOut[0]
 		table.Note = fmt.Sprintf("The load \"check\" was held out of the fit: its TPOT is predicted %s off, and its TTFT %s.",

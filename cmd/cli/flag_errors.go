@@ -18,7 +18,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
-// explainFlagError words an error of pflag's parser.
+// explainFlagError rewrites an error of pflag's parser.
 func explainFlagError(cmd *cobra.Command, args []string, err error) error {
 	switch e := err.(type) {
 	case *pflag.NotExistError:
@@ -43,7 +43,8 @@ func explainFlagError(cmd *cobra.Command, args []string, err error) error {
 // letterWithValue matches a flag such as -kKEY, whose rest is no name of a flag and may be a secret.
 var letterWithValue = regexp.MustCompile(`^-[a-zA-Z].*[^a-z_-]...`)
 
-// unknownFlagError names our counterpart of another tool's flag, a flag with a similar name, or else what the command takes.
+// unknownFlagError names our counterpart of another tool's flag, a flag with a similar name, or else what the command
+// takes.
 func unknownFlagError(cmd *cobra.Command, e *pflag.NotExistError) *usererr.Error {
 	dashes := "--"
 	name := e.GetSpecifiedName()
@@ -52,7 +53,7 @@ func unknownFlagError(cmd *cobra.Command, e *pflag.NotExistError) *usererr.Error
 		name, _, _ = strings.Cut(letters, "=")
 	}
 
-	// A value in the same word may be a secret.
+	// A value in the same argument may be a secret.
 	if end := strings.IndexFunc(name, unicode.IsSpace); end >= 0 {
 		return usererr.New("the flag %s has more text in the same argument", dashes+name[:end]).
 			Remedy("Write the flag and its value as two arguments, with quotes only around the value.")
@@ -100,7 +101,7 @@ func closestFlag(cmd *cobra.Command, name string) *pflag.Flag {
 	return cmd.Flags().Lookup(synonyms.Misspelt(strings.ToLower(name), flagNames))
 }
 
-// plainFlag matches a word that can only be a flag's name, and so holds no secret.
+// plainFlag matches an argument that can only be a flag's name, and so holds no secret.
 var plainFlag = regexp.MustCompile(`^(-[a-zA-Z]|--[a-z](e2e|[a-z_-])+)$`)
 
 // unknownFlagsIn lists the flags of a command line that the command lacks, without their values.
@@ -118,7 +119,7 @@ func unknownFlagsIn(flags *pflag.FlagSet, args []string) (unknownFlags []string)
 		if flag == nil {
 			unknownFlags = append(unknownFlags, typedFlag)
 		} else if flag.NoOptDefVal == "" && !hasValue {
-			i++ // the next word is its value
+			i++ // the next argument is its value
 		}
 	}
 	return unknownFlags
@@ -157,12 +158,12 @@ func helpLineOf(flag *pflag.Flag) string {
 	return "\n    " + strings.TrimSpace("--"+flag.Name+" "+placeholder) + "   " + usage
 }
 
-// missingValueError refuses a flag that has no value, or an empty one.
+// missingValueError is the error for a flag that has no value, or an empty one.
 func missingValueError(flag *pflag.Flag) error {
 	return usererr.Needs("--"+flag.Name, "a value").Remedy("Write one after the flag:%s", helpLineOf(flag))
 }
 
-// invalidValueError words the error of a flag's Set.
+// invalidValueError rewrites the error of a flag's Set.
 func invalidValueError(e *pflag.InvalidValueError) error {
 	flag := "--" + e.GetFlag().Name
 	switch cause := e.Unwrap().(type) {
@@ -208,7 +209,7 @@ func validValuesOf(e *strconv.NumError) string {
 // exclusiveAnnotation is where [cobra.Command.MarkFlagsMutuallyExclusive] keeps the groups of a flag.
 const exclusiveAnnotation = "cobra_annotation_mutually_exclusive"
 
-// checkExclusiveFlags refuses two flags that exclude each other, before cobra does so in its own words.
+// checkExclusiveFlags rejects two flags that exclude each other, before cobra does so in its own words.
 func checkExclusiveFlags(flags *pflag.FlagSet) (err error) {
 	flags.Visit(func(flag *pflag.Flag) {
 		for other := range strings.FieldsSeq(strings.Join(flag.Annotations[exclusiveAnnotation], " ")) {

@@ -96,21 +96,25 @@ func foreignFlagRemedy(cmd *cobra.Command, name string) (remedy string) {
 			return row.remedy
 		}
 	}
+
 	for _, row := range foreignFlags {
 		if flags.Lookup(row.ours) != nil && slices.Contains(strings.Fields(row.theirs), name) {
 			return row.remedy
 		}
 	}
+
 	for _, ourName := range synonyms.Flags.Of(name) {
 		if flag := flags.Lookup(ourName); flag != nil {
 			return "Use --" + flag.Name + " instead:" + helpLineOf(flag)
 		}
 	}
+
 	for _, argument := range argumentFlags.Of(name) {
 		if strings.Contains(cmd.Use, argument) {
 			return "Give its value without a flag, as in " + strings.TrimSuffix(cmd.UseLine(), " [flags]")
 		}
 	}
+
 	return keyRemedy(cmd, name)
 }
 

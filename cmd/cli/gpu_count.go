@@ -27,6 +27,7 @@ func takeGPUCount(flags *pflag.FlagSet, gpus []string, maxGPUsFlag *int) (gpuCou
 		gpus[i] = name
 		gpuCount = count
 	}
+
 	switch {
 	case !flags.Changed("max-gpus"):
 		*maxGPUsFlag = cmp.Or(gpuCount, *maxGPUsFlag)
@@ -37,13 +38,13 @@ func takeGPUCount(flags *pflag.FlagSet, gpus []string, maxGPUsFlag *int) (gpuCou
 	return *maxGPUsFlag, nil
 }
 
-// completableError is the refusal of a command that further flags would let run.
+// completableError is the error of a command that would run with further flags.
 type completableError interface {
 	error
 	Completions() []string
 }
 
-// offerCommands adds a command to copy for each completion of a refusal.
+// offerCommands adds a command to copy for each completion of a [completableError].
 func offerCommands(err error, args []string) error {
 	completable, ok := errors.AsType[completableError](err)
 	if !ok {
@@ -53,6 +54,7 @@ func offerCommands(err error, args []string) error {
 		args = emptyGrid.withoutLoad(args)
 	}
 
+	// Repeat the command line, without the values that may hold a secret.
 	secretFlag := regexp.MustCompile(`^--(server-command|policy|header|[\w-]*key)$`)
 	command := "reprise"
 	for i, arg := range args {

@@ -64,8 +64,7 @@ func groupOf(flag *pflag.Flag) string {
 	return cmp.Or(strings.Join(flag.Annotations[groupAnnotation], ""), defaultGroup)
 }
 
-// groupedFlags lists the flags of a command by group. A flag that is alone in its group stands with
-// the command's own.
+// groupedFlags lists the flags of a command by group. A flag that is alone in its group moves to [defaultGroup].
 func groupedFlags(cmd *cobra.Command) string {
 	flagsByGroup := map[string][]*pflag.Flag{}
 	cmd.LocalFlags().VisitAll(func(flag *pflag.Flag) {
@@ -73,6 +72,7 @@ func groupedFlags(cmd *cobra.Command) string {
 			flagsByGroup[groupOf(flag)] = append(flagsByGroup[groupOf(flag)], flag)
 		}
 	})
+
 	for _, heading := range groupOrder[1:] {
 		if len(flagsByGroup[heading]) == 1 {
 			flagsByGroup[defaultGroup] = append(flagsByGroup[defaultGroup], flagsByGroup[heading]...)
@@ -82,6 +82,7 @@ func groupedFlags(cmd *cobra.Command) string {
 	for _, name := range mainFlags[cmd.CommandPath()] {
 		flagsByGroup[mainGroup] = append(flagsByGroup[mainGroup], cmd.Flags().Lookup(name))
 	}
+
 	var sections []string
 	for _, heading := range append([]string{mainGroup}, groupOrder...) {
 		flags := pflag.NewFlagSet(heading, pflag.ContinueOnError)
@@ -118,6 +119,8 @@ func usageSections(cmd *cobra.Command) []string {
 	if cmd.HasExample() {
 		sections = append(sections, "Examples:\n"+cmd.Example)
 	}
+
+	// The added group has an empty ID, so it collects the commands that are in no group.
 	for _, group := range append(cmd.Groups(), &cobra.Group{Title: "Available Commands:"}) {
 		list := ""
 		for _, sub := range cmd.Commands() {
@@ -129,6 +132,7 @@ func usageSections(cmd *cobra.Command) []string {
 			sections = append(sections, group.Title+list)
 		}
 	}
+
 	if cmd.HasAvailableLocalFlags() {
 		sections = append(sections, groupedFlags(cmd))
 	}

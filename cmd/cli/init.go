@@ -38,11 +38,13 @@ Existing files are never replaced, and an existing folder "examples" is left as 
 			yaml := filepath.Join(dir, starterFiles[0])
 			csv := filepath.Join(dir, starterFiles[1])
 			folder := filepath.Join(dir, "examples")
+
 			_, err := os.Lstat(folder)
 			addExamples := err != nil
 			if err := writeStarter(dir, addExamples); err != nil {
 				return err
 			}
+
 			message := fmt.Sprintf("wrote %s, %s and %s/", yaml, csv, folder)
 			if !addExamples {
 				message = fmt.Sprintf("wrote %s and %s, but not the manual's examples, because %s exists", yaml, csv, folder)
@@ -64,6 +66,7 @@ func writeStarter(dir string, addExamples bool) (err error) {
 		}
 		paths = append(paths, path)
 	}
+
 	if err := os.MkdirAll(dir, 0o777); err != nil {
 		return err
 	}
@@ -80,6 +83,7 @@ func writeStarter(dir string, addExamples bool) (err error) {
 	if err == nil {
 		return nil
 	}
+
 	for _, path := range paths {
 		_ = os.RemoveAll(path) // report the write error instead
 	}

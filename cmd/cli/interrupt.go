@@ -26,8 +26,8 @@ func onInterrupt(parent context.Context, a *aborter) (ctx context.Context, stop 
 	return onSignals(parent, a, a.exitNow)
 }
 
-// abortUntilWriting exits on the first stop signal while there is nothing to clean up. Once writing
-// has been called, a signal cancels the context that it returned instead. stop removes the handler.
+// abortUntilWriting exits on the first stop signal while there is nothing to clean up. Once beginWriting has been
+// called, a signal cancels the context that it returned instead. stop removes the handler.
 func abortUntilWriting(parent context.Context) (beginWriting func() context.Context, stop func()) {
 	var a aborter
 	ctx, stop := onSignals(parent, &a, func() {})
@@ -40,6 +40,7 @@ func onSignals(parent context.Context, a *aborter, second func()) (ctx context.C
 	ctx, cancel := context.WithCancel(parent)
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, stopSignals()...)
+
 	done := make(chan struct{})
 	first := func() {
 		if !a.isRunning.Load() {
@@ -48,6 +49,7 @@ func onSignals(parent context.Context, a *aborter, second func()) (ctx context.C
 		cancel()
 	}
 	go watchSignals(signals, done, first, second)
+
 	return ctx, func() {
 		signal.Stop(signals)
 		close(done)
@@ -87,7 +89,7 @@ type aborter struct {
 // setCleanup sets the function that deletes the files.
 func (a *aborter) setCleanup(cleanup func() error) { a.cleanup.Store(&cleanup) }
 
-// deleteFiles deletes the files, or exits if that fails.
+// deleteFiles calls the cleanup function, if one is set, and exits if that fails.
 func (a *aborter) deleteFiles() {
 	if cleanup := a.cleanup.Load(); cleanup != nil {
 		if err := (*cleanup)(); err != nil {

@@ -68,7 +68,7 @@ func takeValue[T any](field *T, value any) {
 	}
 }
 
-// explainShortage words a lack of memory with its remedies, and adds those to the finding that reports it.
+// explainShortage describes a lack of memory with its remedies, and adds those to the finding that reports it.
 func (f *latencyShowFlags) explainShortage(d *deploy.Deployment, startUp metrics.Findings) string {
 	message := usererr.Of(f.withRemedies(d.Shortage))
 	for i, refusal := range d.Refusals() { // the findings begin with them

@@ -59,6 +59,7 @@ requests with CONTEXT tokens each. With several --decodes, or with neither flag,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
 	}
+
 	flags, s := cmd.Flags(), &f.settings
 	flags.StringVar(&s.GPU, "gpu", "", "`GPU` from the catalogue, or a .csv file that describes one")
 	flags.StringVar(&s.ModelName, "model", "", "`MODEL` from the catalogue, or the path of its config.json")
@@ -67,6 +68,7 @@ requests with CONTEXT tokens each. With several --decodes, or with neither flag,
 	flags.StringVar(&s.Routing, "routing", "", "expert popularity, as in latency.routing: `recorded|random|uniform`")
 	flags.StringVar(&s.Engine, "engine", "vllm", "engine `PRESET` for host time and CUDA graphs, such as vllm or sglang, as in latency.engine")
 	flags.StringVar(&s.Calibration, "calibration", "", "corrections from measured runs, as in latency.calibration: `auto|engine|off`")
+
 	flags.IntVar(&f.deployment.TensorParallel, "tp", 1, "tensor parallel size: GPUs per data-parallel rank")
 	flags.IntVar(&f.deployment.DecodeContextParallel, "dcp", 1, "GPUs of a DP rank that divide the cached tokens among them")
 	flags.IntVar(&f.deployment.DataParallel, "dp", 1, "attention data-parallel ranks")
@@ -74,23 +76,26 @@ requests with CONTEXT tokens each. With several --decodes, or with neither flag,
 	flags.IntVar(&s.ExpertGPUs, "ep", 0, "expert-parallel ranks")
 	flags.StringVar(&s.AllToAll, "all2all-backend", "", "`METHOD` by which tokens reach their experts, as in latency.all2all_backend")
 	flags.BoolVar(&s.TwoBatches, "two-batch-overlap", false, "overlap the all-to-all of one half of a step with the other half")
+
 	flags.Float64Var(&f.memory.Utilization, "gpu-memory-utilization", 0, "fraction of the memory that the engine may use")
 	flags.IntVar(&f.memory.BlockSize, "block-size", 0, "tokens in a KV block")
 	flags.IntVar(&f.memory.MaxTokens, "max-num-batched-tokens", 0, "token budget of a forward pass")
 	flags.IntVar(&f.memory.MaxSeqs, "max-num-seqs", 0, "maximum concurrent requests")
+
 	flags.StringArrayVar(&f.prompts, "prefill", nil, "`N@BEFORE` adds N prompt tokens after BEFORE cached ones; repeatable")
 	flags.StringArrayVar(&f.decodes, "decodes", nil, "`N@CONTEXT` adds N decodes of CONTEXT tokens; repeat for more forward passes")
 	flags.StringArrayVar(&f.ranks, "rank", nil, "`WORK` of one DP rank: prefill=N@BEFORE,decodes=N@CONTEXT or idle; repeatable")
 	flags.BoolVar(&f.noPadding, "no-padding", false, "do not pad DP ranks to the largest one, even where the engine does")
 	flags.Uint8Var(&f.draftTokens, "drafts", 0, "speculative decoding: each decode verifies `N` draft tokens")
 	flags.StringVar(&f.deployment.Draft.Method, "draft-method", "ngram", "`METHOD` of --drafts: ngram, or eagle, mtp, dflash or dspark, which run a draft model")
+
 	cmd.MarkFlagsMutuallyExclusive("rank", "prefill")
 	cmd.MarkFlagsMutuallyExclusive("rank", "decodes")
 	flags.BoolVar(&f.json, "json", false, "print JSON")
 	return cmd
 }
 
-// predictedPass is a priced pass with its operators.
+// predictedPass is a forward pass with its predicted time and its operators.
 type predictedPass struct {
 	Name  string          `json:"name"`
 	Ms    float64         `json:"ms"`
@@ -116,7 +121,7 @@ type latencyReport struct {
 // defaultPasses lists the passes shown by default.
 var defaultPasses = struct{ prompts, decodes []string }{[]string{"2048@0"}, []string{"1@2048", "32@2048", "256@2048"}}
 
-// validate validates the flags.
+// validate checks the flags, and removes a count of 1 from --gpu.
 func (f *latencyShowFlags) validate(isSet func(flag string) bool) error {
 	for _, c := range []struct {
 		flag  string
@@ -133,6 +138,7 @@ func (f *latencyShowFlags) validate(isSet func(flag string) bool) error {
 	if u := f.memory.Utilization; !(u > 0 && u <= 1) && isSet("gpu-memory-utilization") {
 		return usererr.Invalid("--gpu-memory-utilization", u, "a fraction above 0 and at most 1, such as 0.9")
 	}
+
 	if dp := f.deployment.DataParallel; len(f.ranks) > dp {
 		return usererr.New("--rank is given %d times, but --dp is only %d", len(f.ranks), dp).
 			Remedy("Use --dp %d, or describe fewer ranks.", len(f.ranks))
@@ -145,6 +151,7 @@ func (f *latencyShowFlags) validate(isSet func(flag string) bool) error {
 		return usererr.Needs("--draft-method "+f.deployment.Draft.Method, "at least one draft token").
 			Remedy("Add their number, such as --drafts 2.")
 	}
+
 	name, gpuCount := deploy.CutCount(f.settings.GPU)
 	if gpuCount > 1 {
 		return usererr.New("--gpu %s has a count, but latency show takes the layout of one instance", f.settings.GPU).
@@ -164,6 +171,7 @@ func (f *latencyShowFlags) run(cmd *cobra.Command) error {
 	if err := f.validate(cmd.Flags().Changed); err != nil {
 		return f.explainError(cmd, err)
 	}
+
 	loader := new(predict.Loader)
 	setup, err := loader.Setup(f.settings, f.deployment)
 	if err != nil {
@@ -177,12 +185,16 @@ func (f *latencyShowFlags) run(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
+
 	report := latencyReport{Model: model.Name(), Predicts: model.Predicts(), Passes: passes}
+
+	// The range to expect on real servers is given for the longest context of any pass.
 	var longestContext int64
 	for _, p := range passes {
 		longestContext = max(longestContext, p.sums.DecodeLongest, (p.sums.PrefillBefore+p.sums.PrefillNew)/max(1, p.sums.PrefillSeqs))
 	}
 	report.Expected = model.Expect(longestContext, 0, 0)
+
 	deployment, err := f.resolve(loader)
 	if settingErr, ok := errors.AsType[*setting.Error](err); ok { // unlike withFlagNames, this leaves the key for JSON
 		settingErr.Wording = settingErr.Message().Named(func(key string) usererr.Name { return nameByFlag(cmd.Flags(), key) })
@@ -190,6 +202,7 @@ func (f *latencyShowFlags) run(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
+
 	report.Memory = deployment.Memory
 	report.blockSize = deployment.Engine.BlockSize
 	report.Findings = deployment.StartUp("")
@@ -199,13 +212,15 @@ func (f *latencyShowFlags) run(cmd *cobra.Command) error {
 	if shortage, ok := errors.AsType[*capacity.Shortage](deployment.Shortage); ok {
 		report.Shortage = shortageOf(shortage)
 	}
+
 	if f.json {
 		return asRunFailure(printJSON(w, report))
 	}
 	return asRunFailure(f.print(w, &report))
 }
 
-// explainError names the flags at fault. If those are the GPU or the model, the error leads to the model's size.
+// explainError names the flags that caused an error. If those are the GPU or the model, the error also carries the
+// model's size.
 func (f *latencyShowFlags) explainError(cmd *cobra.Command, err error) error {
 	named := withFlagNames(cmd.Flags(), err)
 	if !slices.ContainsFunc(setting.All(err), func(e *setting.Error) bool { return e.Field == "gpu" || e.Field == "model_name" }) {
@@ -214,7 +229,7 @@ func (f *latencyShowFlags) explainError(cmd *cobra.Command, err error) error {
 	return &footprint.Refusal{Cause: named, Question: footprint.Question{Latency: f.settings, GPUs: []string{f.settings.GPU}}}
 }
 
-// predictPasses prices all prompts and decodes as one pass, or separately if --decodes is repeated.
+// predictPasses times all prompts and decodes as one pass, or separately if --decodes is repeated.
 func (f *latencyShowFlags) predictPasses(model *roofline.Model) ([]predictedPass, error) {
 	if f.ranks != nil {
 		return f.predictStep(model)
@@ -222,6 +237,7 @@ func (f *latencyShowFlags) predictPasses(model *roofline.Model) ([]predictedPass
 	if len(f.prompts)+len(f.decodes) == 0 {
 		f.prompts, f.decodes = defaultPasses.prompts, defaultPasses.decodes
 	}
+
 	var passes []predictedPass
 	for i, text := range slices.Concat(f.prompts, f.decodes) {
 		kind := "decodes"
@@ -236,6 +252,7 @@ func (f *latencyShowFlags) predictPasses(model *roofline.Model) ([]predictedPass
 		default:
 			passes[0].Name += " and decodes " + text
 		}
+
 		p := &passes[len(passes)-1]
 		if err := f.addChunks(&p.sums, kind, text); err != nil {
 			return nil, err
@@ -264,6 +281,7 @@ func (f *latencyShowFlags) resolve(loader *predict.Loader) (deploy.Deployment, e
 	if d := f.deployment.Draft; d.Tokens > 0 {
 		engineCfg.Speculative = &engine.Speculative{Method: d.Method, NumTokens: d.Tokens}
 	}
+
 	memory := &f.memory
 	engineCfg.GPUMemoryUtilization = cmp.Or(memory.Utilization, engineCfg.GPUMemoryUtilization)
 	engineCfg.BlockSize = cmp.Or(memory.BlockSize, engineCfg.BlockSize)
@@ -273,11 +291,14 @@ func (f *latencyShowFlags) resolve(loader *predict.Loader) (deploy.Deployment, e
 	} else {
 		engineCfg.MaxNumBatchedTokens = cmp.Or(memory.MaxTokens, engineCfg.MaxNumBatchedTokens)
 	}
+
 	isSetByKey := map[string]bool{
 		"engine.gpu_memory_utilization": memory.Utilization > 0, "engine.block_size": memory.BlockSize > 0, "engine.max_num_seqs": memory.MaxSeqs > 0,
 		"engine.max_num_batched_tokens": memory.MaxTokens > 0, "engine.sglang.chunked_prefill_size": memory.MaxTokens > 0,
 	}
 	d, _, err := deploy.Resolve(loader, engineCfg, f.settings, metrics.Aggregated, func(key string) bool { return isSetByKey[key] })
+
+	// A deployment that has a memory plan can be shown despite an error.
 	if d.Memory != nil {
 		return d, nil
 	}
@@ -308,6 +329,7 @@ func (f *latencyShowFlags) print(out io.Writer, report *latencyReport) error {
 	if err := printPasses(w, report.Passes); err != nil {
 		return err
 	}
+
 	lines := append([]string{"", report.Predicts}, report.Expected...)
 	if report.Problem == "" {
 		lines = append(lines, "memory: "+predict.Explain(report.Memory, report.blockSize))
@@ -326,11 +348,13 @@ func printPasses(w io.Writer, passes []predictedPass) error {
 		}
 		return t.Write(w)
 	}
+
 	p := &passes[0]
 	fmt.Fprintf(w, "%s: %.3f ms\n\n", p.Name, p.Ms)
 	if err := printRanks(w, p.Ranks); err != nil {
 		return err
 	}
+
 	t := screen.NewTable("operator", "ms", "share", "GFLOP", "GB", "of full speed", "<from")
 	for _, l := range p.Lines {
 		ofPeak, source := "–", human.Join(": ", l.From.String(), l.Source)

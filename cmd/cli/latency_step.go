@@ -25,11 +25,13 @@ func (f *latencyShowFlags) addChunks(p *latency.Pass, kind, text string) error {
 	if err != nil {
 		return err
 	}
+
 	if kind == "prefill" {
 		p.AddPrefill(n, m)
 		p.Sampled++
 		return nil
 	}
+
 	for range n {
 		p.AddVerify(1+int64(f.draftTokens), m)
 	}
@@ -37,7 +39,7 @@ func (f *latencyShowFlags) addChunks(p *latency.Pass, kind, text string) error {
 	return nil
 }
 
-// predictStep prices the step that --rank describes. Ranks that are not described are idle.
+// predictStep times the step that --rank describes. Ranks that are not described are idle.
 func (f *latencyShowFlags) predictStep(model *roofline.Model) ([]predictedPass, error) {
 	ranks := make([]latency.Pass, f.deployment.DataParallel)
 	step := predictedPass{Name: fmt.Sprintf("step of %d DP ranks", len(ranks)), Ranks: make([]stepRank, len(ranks))}
@@ -48,6 +50,7 @@ func (f *latencyShowFlags) predictStep(model *roofline.Model) ([]predictedPass, 
 		if i >= len(f.ranks) || f.ranks[i] == "idle" {
 			continue
 		}
+
 		for part := range strings.SplitSeq(f.ranks[i], ",") {
 			kind, size, _ := strings.Cut(strings.TrimSpace(part), "=")
 			if kind != "prefill" && kind != "decodes" || f.addChunks(p, kind, size) != nil {
@@ -58,6 +61,7 @@ func (f *latencyShowFlags) predictStep(model *roofline.Model) ([]predictedPass, 
 		r.Work, r.Tokens = f.ranks[i], p.PrefillNew+p.DecodeNew
 		maxTokens = max(maxTokens, r.Tokens)
 	}
+
 	for i := range ranks {
 		if !f.noPadding {
 			ranks[i].Padded = maxTokens
@@ -66,6 +70,7 @@ func (f *latencyShowFlags) predictStep(model *roofline.Model) ([]predictedPass, 
 	for i, tokens := range model.PaddedTokens(ranks) {
 		step.Ranks[i].Padded = tokens
 	}
+
 	duration, err := model.Step(ranks)
 	slowest, lines := model.ExplainStep(ranks)
 	step.Ms = duration.Ms()
@@ -80,6 +85,7 @@ func printRanks(w io.Writer, ranks []stepRank) error {
 	if ranks == nil {
 		return nil
 	}
+
 	t := screen.NewTable("DP rank", "tokens", "with padding", "<work")
 	t.Numbered = true
 	for i, r := range ranks {

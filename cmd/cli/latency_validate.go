@@ -45,6 +45,7 @@ built-in formulas. --recorded simulates a logged run with the tables beside it.`
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
 	}
+
 	flags := cmd.Flags()
 	flags.StringArrayVar(&f.dataFiles, "data", nil, "`FILE.csv` of measured values, plain or gzip; repeatable")
 	flags.StringArrayVar(&f.tableFiles, "tables", nil, "`FILE.csv` of measured kernels, plain or gzip; repeatable")
@@ -57,6 +58,7 @@ built-in formulas. --recorded simulates a logged run with the tables beside it.`
 	flags.BoolVar(&f.listEach, "each", false, "list every value with its prediction and the settings of its run")
 	flags.BoolVar(&f.json, "json", false, "print JSON")
 	flags.BoolVarP(&f.quiet, "quiet", "q", false, "hide progress and remarks")
+
 	cmd.MarkFlagsMutuallyExclusive("data", "tables", "recorded")
 	cmd.MarkFlagsMutuallyExclusive("each", "groups")
 	cmd.MarkFlagsMutuallyExclusive("source", "tables", "recorded")
@@ -85,11 +87,13 @@ func (f *latencyValidateFlags) validateServing(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
+
 	var abort aborter
 	ctx, stop := onInterrupt(cmd.Context(), &abort)
 	defer stop()
 	bar := newProgressBar(cmd.ErrOrStderr(), f.quiet)
 	defer bar.stop()
+
 	options := accuracy.Options{Calibrated: f.calibration == "auto", Progress: bar.update}
 	if f.calibration == "source" {
 		options.Weigh = accuracy.AsKnownSource
@@ -99,6 +103,7 @@ func (f *latencyValidateFlags) validateServing(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
+
 	if f.listEach {
 		return computeAndPrint(cmd.OutOrStdout(), f.json, func() ([]comparedValue, error) { return comparedValues(outcomes), nil }, printCompared)
 	}
@@ -118,6 +123,7 @@ func (f *latencyValidateFlags) loadCases() ([]*accuracy.Case, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if f.source == "" {
 		return cases, nil
 	}
@@ -147,6 +153,7 @@ func (f *latencyValidateFlags) print(w io.Writer, r *accuracy.Report) error {
 		e := &g.Errors
 		table.Addf("%d\t%.1f\t%.1f\t%.1f\t%+.1f\t%s\t%s\t%s\t%s%s", e.Count, e.MAPE, e.Median, e.P90, e.Bias, kind, g.Trust, g.Metric, g.Source, suffix)
 	}
+
 	for i := range r.Totals {
 		addRow(&r.Totals[i], "")
 	}
@@ -157,6 +164,7 @@ func (f *latencyValidateFlags) print(w io.Writer, r *accuracy.Report) error {
 			addRow(g, fmt.Sprintf(" %s %s %s", g.Engine, g.Model, g.GPU))
 		}
 	}
+
 	if err := table.Write(w); err != nil {
 		return err
 	}
@@ -193,6 +201,7 @@ func comparedValues(outcomes []accuracy.Outcome) []comparedValue {
 func printCompared(w io.Writer, list []comparedValue) error {
 	var text strings.Builder
 	for i, v := range list {
+		// The values of a run are adjacent, and share one line with the run's settings.
 		if i == 0 || v.Line != list[i-1].Line {
 			fmt.Fprintf(&text, "line %d: %s\n", v.Line, human.EscapeControls(strings.Join(v.Settings, ", ")))
 		}
@@ -202,6 +211,7 @@ func printCompared(w io.Writer, list []comparedValue) error {
 		}
 		fmt.Fprintln(&text, " ", human.EscapeControls(fmt.Sprintf("%s: measured %.5g %s, %s", v.Metric, v.Measured, v.Unit, result)))
 	}
+
 	_, err := io.WriteString(w, text.String())
 	return err
 }

@@ -34,6 +34,8 @@ func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	root.SetIn(stdin)
 	root.SetOut(stdout)
 	root.SetErr(stderr)
+
+	// With --json, a command that fails before it has printed anything prints its error as JSON too.
 	var jsonOutput *watchedWriter
 	if asksForJSON(root, args) {
 		jsonOutput = &watchedWriter{Writer: stdout}
@@ -41,6 +43,8 @@ func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	}
 
 	cmd, err := root.ExecuteContextC(context.Background())
+
+	// Each of these steps rewords the errors that it recognises, and passes the others on.
 	err = mingpus.WithRemedies(err)
 	err = explainValues(cmd, err)
 	err = explainMisplacedFile(cmd, err)
@@ -52,7 +56,7 @@ func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 
 	code := reportError(withModelSize(err), stderr)
 	if err != nil && jsonOutput != nil && !jsonOutput.written {
-		_ = printJSON(stdout, describeFailure(err, code)) // standard error has told of it
+		_ = printJSON(stdout, describeFailure(err, code)) // the error is already on standard error
 	}
 	return code
 }

@@ -27,7 +27,8 @@ func acceptMax(flags *pflag.FlagSet, meaning string) {
 	}
 }
 
-// parseMax returns the load flag whose value is max and its key, or nil. It refuses max in a command that does not search.
+// parseMax returns the load flag whose value is max and its key, or nil. It rejects max in a command that does not
+// search.
 func parseMax(cmd *cobra.Command) (maxFlag *pflag.Flag, maxKey string, err error) {
 	for _, key := range sweep.Searchable {
 		flag := cmd.Flags().Lookup(loadtest.Flag(key))
@@ -129,7 +130,7 @@ func loadKeyOf(a *workload.Settings) string {
 	return sweep.Rate
 }
 
-// emptyGridError is the [completableError] refusal of a sweep that has an SLO but no axis.
+// emptyGridError is the [completableError] of a sweep that has an SLO but no axis.
 type emptyGridError struct{ loadFlag string }
 
 func (e *emptyGridError) Error() string { return e.Message().Error() }

@@ -10,21 +10,25 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
-// Of the memory that there is, the collector keeps the heap below one share, and live data may take another.
+// The collector keeps the heap below heapFraction of the available memory, and live data may take liveDataFraction of
+// it.
 const (
 	heapFraction     = 0.85
 	liveDataFraction = 0.75
 )
 
-// guardMemory ends the process with a refusal shortly before it would run out of memory. It is for the
+// guardMemory ends the process with an error shortly before it would run out of memory. It is for the
 // loads whose size no check can foresee.
 func guardMemory(a *aborter) (stop func()) {
 	limit := memory.Available()
 	if limit.Bytes == 0 {
 		return func() {}
 	}
+
+	// A negative argument only reads the current limit.
 	previousLimit := debug.SetMemoryLimit(-1)
 	debug.SetMemoryLimit(min(previousLimit, int64(heapFraction*limit.Bytes)))
+
 	done := make(chan struct{})
 	go func() {
 		live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
@@ -34,6 +38,7 @@ func guardMemory(a *aborter) (stop func()) {
 				return
 			case <-time.After(20 * time.Millisecond):
 			}
+
 			metrics.Read(live)
 			if float64(live[0].Value.Uint64()) > liveDataFraction*limit.Bytes {
 				a.deleteFiles()
@@ -44,6 +49,7 @@ func guardMemory(a *aborter) (stop func()) {
 			}
 		}
 	}()
+
 	return func() {
 		close(done)
 		debug.SetMemoryLimit(previousLimit)

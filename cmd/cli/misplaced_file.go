@@ -91,13 +91,14 @@ func hasOnlyKeys(text []byte, knownKeys []keys.Key) bool {
 	return matches != nil
 }
 
-// explainMisplacedFile rewords the refusal of a file that belongs elsewhere on the command line. It only looks at files
-// after a refusal, so that its guesses never keep an input from being read.
+// explainMisplacedFile rewords the error about a file that belongs elsewhere on the command line. It only looks at
+// files after an error, so that its guesses never keep an input from being read.
 func explainMisplacedFile(cmd *cobra.Command, err error) error {
 	if reportError(err, io.Discard) != exitBadInput {
 		return err
 	}
 
+	// The empty name stands for the positional arguments.
 	for _, flag := range []string{"", "trace", "deployment", "server-command", "model", "fitted", "data", "spec", configFlag} {
 		for _, path := range flagValuesOrArgs(cmd, flag) {
 			if flag != "server-command" && !mayHaveCaused(err, path) { // no error quotes a command
@@ -161,6 +162,7 @@ func misplacedInput(cmd *cobra.Command, flag, path string) *usererr.Error {
 			Remedy("Give the trace of that run, or only the times and lengths of its requests: %s", shell.Quote(requests))
 	}
 
+	// Find the flag that takes this kind of file. An empty rightFlag means a positional argument.
 	kind, isKnown := kindOfFile(path)
 	rightFlag := kind.flag
 	if rightFlag == configFlag && (takesSetup || cmd.Flags().Lookup(configFlag) == nil) {

@@ -33,6 +33,8 @@ func inheritPermissions(inputs ...string) {
 		if err != nil || !info.Mode().IsRegular() {
 			continue
 		}
+
+		// The two masks are the permission bits of the group and of others.
 		for _, class := range []fs.FileMode{0o070, 0o007} {
 			if info.Mode()&class&0o444 == 0 {
 				tightenUmask(class)

@@ -44,7 +44,7 @@ func (p *progressBar) update(ended, calls int) {
 	p.bar.SetCurrent(int64(ended))
 }
 
-// updateTrials sets the number of finished trials. all is 0 if their number is not known.
+// updateTrials sets the number of finished trials. total is 0 if their number is not known.
 func (p *progressBar) updateTrials(done, total int) {
 	if p.container == nil {
 		return
@@ -78,8 +78,8 @@ func (p *progressBar) stop() {
 	p.container = nil
 }
 
-// newTrialLogger returns the progress of a search for a log or a pipe. It writes a line when a trial ends after a
-// first silence, and then every few seconds.
+// newTrialLogger returns a function that reports the progress of a search to a log or a pipe. It writes a line when a
+// trial ends after initialDelay, and then every few seconds.
 func newTrialLogger(w io.Writer, initialDelay time.Duration) func(done int) {
 	const interval = 10 * time.Second
 	next := time.Now().Add(initialDelay)
@@ -91,11 +91,13 @@ func newTrialLogger(w io.Writer, initialDelay time.Duration) func(done int) {
 	}
 }
 
-// logPrometheusProgress makes the reading of a period write a line after each day of it, and after some seconds of silence.
+// logPrometheusProgress makes the reading of a period write a line after each day of it, and after some seconds of
+// silence.
 func logPrometheusProgress(cmd *cobra.Command) {
 	const maxSilence = 5 * time.Second
 	quiet, _ := cmd.Flags().GetBool("quiet") // not every command has the flag
 	quiet = quiet || cmd.Flags().Changed("progress")
+
 	last := time.Now()
 	traffic.Progress.Store(new(func(done, hours int) {
 		endsDay := done > 0 && done%24 == 0

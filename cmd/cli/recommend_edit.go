@@ -45,11 +45,12 @@ func (o *deploymentOutput) add(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&o.path, "deployment-out", "", "write the file of --deployment, with the best fleet's values, to `FILE`")
 }
 
-// validate refuses a path that cannot or must not be written, before the search begins.
+// validate rejects a path that cannot or must not be written, before the search begins.
 func (o *deploymentOutput) validate(cmd *cobra.Command, f *runFlags) error {
 	if !cmd.Flags().Changed("deployment-out") {
 		return nil
 	}
+
 	info, err := os.Lstat(o.path)
 	exists := err == nil
 	folder, err := os.Stat(filepath.Dir(o.path))
@@ -79,7 +80,7 @@ func (o *deploymentOutput) validate(cmd *cobra.Command, f *runFlags) error {
 	return nil
 }
 
-// claim refuses a file that the search has read, unless it is edited in place. Otherwise it notes that an
+// claim rejects a file that the search has read, unless it is edited in place. Otherwise it notes that an
 // existing file may be replaced, so that a stopped search can go on without --overwrite.
 func (o *deploymentOutput) claim(cmd *cobra.Command, traces []string) error {
 	if o.path == "" || !pathExists(o.path) {
@@ -93,7 +94,9 @@ func (o *deploymentOutput) claim(cmd *cobra.Command, traces []string) error {
 			return err
 		}
 	}
-	if !cmd.Flags().Changed("out") { // no trials are kept
+
+	// Without --out no trials are kept, so there is no search to resume.
+	if !cmd.Flags().Changed("out") {
 		return nil
 	}
 	return atomicfile.WriteFile(o.checksumPath(), o.checksum())
@@ -117,7 +120,7 @@ func resolvePath(path string) string {
 	return path
 }
 
-// write stores the edited text for its owner alone, and records that in the answer.
+// write saves the edited text so that only its owner can read it, and records that in the answer.
 func (o *deploymentOutput) write(answer *recommend.Answer) error {
 	if o.path == "" || answer.Best == nil {
 		return nil
@@ -130,6 +133,7 @@ func (o *deploymentOutput) write(answer *recommend.Answer) error {
 		return usererr.New("--deployment-out %s was not written, because it has changed during the search", o.path).
 			Remedy("Make the listed changes by hand, or search again.")
 	}
+
 	tempFiles, err := atomicfile.New(o.path)
 	if err != nil {
 		return err
@@ -141,8 +145,11 @@ func (o *deploymentOutput) write(answer *recommend.Answer) error {
 	if err := tempFiles.Publish(o.path); err != nil {
 		return err
 	}
+
 	answer.Deployment.Written = o.path
-	if o.inPlace { // the file is the user's again
+
+	// A file that was edited in place is the user's again, so no later search may replace it unasked.
+	if o.inPlace {
 		_ = os.Remove(o.checksumPath()) // it need not exist
 		return nil
 	}

@@ -38,12 +38,14 @@ func (f *recommendFlags) readBase(cmd *cobra.Command, args []string) (err error)
 	if err != nil {
 		return err
 	}
+
 	// A server's command gives its model only to a configuration with a GPU. Files may be pipes, and are not read again.
 	if f.keyFlags.serverCommand != "" && len(args) == 0 && question.Base.Written().Latency.GPU == "" && !question.Frontier && !mingpus.HasWork(question.Base) {
 		question.GPUs = mingpus.CommonGPUs
 		question.Base, err = f.loadBase(cmd, args, assignGPU(question.GPUs[0])...)
 		return err
 	}
+
 	for _, gpu := range question.GPUs {
 		if _, err := question.Base.Loader().GPU(gpu); err != nil {
 			return &footprint.Refusal{Cause: invalid.FileOfFlag("--gpu", gpu, err), Question: mingpus.SizeOf(question.Base)}
@@ -52,7 +54,8 @@ func (f *recommendFlags) readBase(cmd *cobra.Command, args []string) (err error)
 	return nil
 }
 
-// withRequestedGPUs tells a refusal of all GPUs in the flags, since a configuration has only one type and no count.
+// withRequestedGPUs adds all GPUs in the flags to a [footprint.Refusal], since a configuration has only one type and no
+// count.
 func (f *recommendFlags) withRequestedGPUs(err error) error {
 	if footprintErr, ok := errors.AsType[*footprint.Refusal](err); ok && f.question.GPUs != nil {
 		footprintErr.GPUs = f.question.GPUs
@@ -69,6 +72,7 @@ func (f *recommendFlags) sizeModel(ctx context.Context, cmd *cobra.Command) erro
 				Remedy("Remove --%s, or add both: %s %s", name, example.TrafficFlags, example.SLOFlag)
 		}
 	}
+
 	base := f.question.Base
 	gpus := f.question.GPUs
 	switch configured := base.Written().Latency.GPU; {
@@ -77,18 +81,21 @@ func (f *recommendFlags) sizeModel(ctx context.Context, cmd *cobra.Command) erro
 	case len(gpus) < 2:
 		gpus = []string{configured}
 	}
+
 	result, err := mingpus.Find(ctx, base, gpus, f.gpuLimit)
 	if err != nil {
 		return err
 	}
 	result.Findings.Join(slices.Concat(f.unusedKeyFindings, modelConfigUsage.unusedKeyFindings(base.Without(tunable.Price)))...)
 	remarkOnUnusedFlags(cmd, modelConfigUsage.reason, "price", "max-trials", "thorough", "model-error", "overwrite")
+
 	if out := cmd.OutOrStdout(); f.json {
 		err = printJSON(out, result)
 	} else {
 		_, err = fmt.Fprintln(out, strings.Join(mingpus.Lines(result, cmp.Or(screen.Width(out), screen.Standard)), "\n"))
 		remarkOnFindings(cmd, slices.Concat(result.Findings.Of(metrics.Void), result.Findings.Of(metrics.Caution)))
 	}
+
 	if err == nil && !mingpus.Fits(result) {
 		return &exitError{exitRegression, usererr.New("the server does not start on these GPUs")}
 	}

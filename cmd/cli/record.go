@@ -74,6 +74,7 @@ Exit codes: 0 success, 1 the recording failed or lost calls, 2 bad command line.
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
 	}
+
 	flags := cmd.Flags()
 	flags.StringVar(&f.upstream, "upstream", "", "server `URL`")
 	flags.StringVar(&f.listen, "listen", "127.0.0.1:8080", "`ADDRESS` to listen on; port 0 picks a free one")
@@ -88,6 +89,7 @@ Exit codes: 0 success, 1 the recording failed or lost calls, 2 bad command line.
 	flags.BoolVar(&f.overwrite, "overwrite", false, "replace existing output")
 	flags.BoolVar(&f.keepJournal, "keep-journal", false, "keep the journal after writing the trace")
 	flags.BoolVarP(&f.quiet, "quiet", "q", false, "hide progress and remarks")
+
 	addCompletion(cmd, "return-token-ids", oneOf(record.AskAuto, record.AskAlways, record.AskNever))
 	addCompletion(cmd, "ids", oneOf(record.IDsAuto, record.IDsLocal, record.IDsAnswer))
 	cmd.AddCommand(newRecordFinish(), newRecordOTLP(), newRecordPlay())
@@ -124,6 +126,7 @@ func (f *recordFlags) options(stderr io.Writer) (record.Options, error) {
 	opts := record.Options{Journal: f.outFile + ".journal", Ask: f.returnTokenIDs, IDs: f.idSource, Redact: f.redact,
 		MaxCallBytes: f.maxCallMiB << 20, DescribeServer: true,
 		PauseTool: f.pauseTool, ExpertsPerToken: f.topK}
+
 	if f.maxCallMiB < 1 || f.maxCallMiB > 255 {
 		return opts, usererr.Invalid("--max-call-mib", f.maxCallMiB, "from 1 to 255")
 	}
@@ -133,12 +136,14 @@ func (f *recordFlags) options(stderr io.Writer) (record.Options, error) {
 	if !f.quiet {
 		opts.Log = func(line string) { printRemark(stderr, line) }
 	}
+
 	if f.upstream == "" {
 		return opts, usererr.Missing("server to record").Remedy("Add its URL, such as --upstream http://localhost:8000")
 	}
 	if err := f.addSources(&opts); err != nil {
 		return opts, err
 	}
+
 	if err := f.validateOutput(); err != nil {
 		return opts, err
 	}
@@ -158,6 +163,7 @@ func (f *recordFlags) addSources(opts *record.Options) (err error) {
 			return invalid.FileOfFlag("--tokenizer", f.tokenizer, err)
 		}
 	}
+
 	if f.upstream == "" {
 		opts.IDs = record.IDsLocal
 		return nil
@@ -176,6 +182,7 @@ func (f *recordFlags) run(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
+
 	listener, err := net.Listen("tcp", f.listen)
 	if err != nil {
 		return fmt.Errorf("--listen: %w", err)
@@ -185,22 +192,28 @@ func (f *recordFlags) run(cmd *cobra.Command) error {
 			Remedy("Give the URL of the model's server as --upstream, or choose another port with --listen.")
 		return errors.Join(loop, listener.Close())
 	}
+
+	// A recording holds the agent's messages, so only its owner may read the files.
 	tightenUmask(0o077)
 	lowerGCPercent()
 	recorder, err := record.New(opts)
 	if err != nil {
 		return errors.Join(fmt.Errorf("--out: %w", err), listener.Close())
 	}
+
+	// A second Ctrl-C does not wait for the calls in flight; the journal stays.
 	abort := aborter{runningMessage: "interrupted: " + f.recoveryHint(opts.Journal)}
 	abort.isRunning.Store(true)
 	ctx, stop := onInterrupt(cmd.Context(), &abort)
 	defer stop()
+
+	// The shutdown has shorter timeouts after SIGTERM, so note whether that signal arrives.
 	terminated := make(chan os.Signal, 1)
 	signal.Notify(terminated, syscall.SIGTERM)
-	// A second Ctrl-C does not wait for the calls in flight; the journal stays.
 	if !f.quiet {
 		printRemark(stderr, fmt.Sprintf("recording http://%s, which passes on to %s; Ctrl-C ends it", listener.Addr(), human.URL(f.upstream)))
 	}
+
 	server, serveErr := serveUntil(ctx, listener, recorder)
 	signal.Stop(terminated)
 	result, err := f.shutdown(stderr, server, recorder, &abort, len(terminated) > 0)
@@ -211,6 +224,7 @@ func (f *recordFlags) run(cmd *cobra.Command) error {
 		}
 		return asRunFailure(usererr.Of(err).Remedy("Recover what was recorded: reprise record finish %s --out FILE", opts.Journal))
 	}
+
 	f.printResult(stderr, result)
 	if !f.keepJournal && len(result.Incomplete) == 0 {
 		if err := record.Discard(opts.Journal, result); err != nil {
@@ -226,6 +240,7 @@ func loopsBack(u *url.URL, l net.Listener) bool {
 	if !ok || u.Port() != strconv.Itoa(listenAddr.Port) {
 		return false
 	}
+
 	localAddrs, err := net.InterfaceAddrs()
 	if err != nil {
 		return false
@@ -234,6 +249,7 @@ func loopsBack(u *url.URL, l net.Listener) bool {
 	if err != nil {
 		return false // the first call will report the error
 	}
+
 	return slices.ContainsFunc(ips, func(ip net.IP) bool {
 		isLocal := ip.IsLoopback() || ip.IsUnspecified() || slices.ContainsFunc(localAddrs, func(a net.Addr) bool {
 			n, ok := a.(*net.IPNet)

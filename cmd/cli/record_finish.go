@@ -47,6 +47,7 @@ Exit codes: 0 success, 1 the trace cannot be written or calls are lost, 2 bad co
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error { return f.finish(cmd, args[0]) },
 	}
+
 	flags := cmd.Flags()
 	flags.StringVarP(&f.outFile, "out", "o", "", "`FILE` for the trace; .gz and .zst are compressed")
 	flags.StringVar(&f.upstream, "upstream", "", "server `URL` to ask for missing token ids")
@@ -61,10 +62,12 @@ func (f *recordFlags) finish(cmd *cobra.Command, journal string) error {
 	if err := f.validateOutput(); err != nil {
 		return err
 	}
+
 	lowerGCPercent()
 	var abort aborter
 	ctx, stop := onInterrupt(cmd.Context(), &abort)
 	defer stop()
+
 	stderr := cmd.ErrOrStderr()
 	if err := f.lookUpTokenIDs(ctx, stderr, journal); err != nil {
 		return classifyWriteError(err)
@@ -73,6 +76,7 @@ func (f *recordFlags) finish(cmd *cobra.Command, journal string) error {
 	if err != nil {
 		return classifyWriteError(err)
 	}
+
 	f.printResult(stderr, result)
 	return f.verdictError(stderr, journal, result)
 }
@@ -82,10 +86,12 @@ func (f *recordFlags) lookUpTokenIDs(ctx context.Context, stderr io.Writer, jour
 	if f.upstream == "" && f.tokenizer == "" {
 		return nil
 	}
+
 	opts := record.Options{Journal: journal, Ask: record.AskNever, Log: func(line string) { printRemark(stderr, line) }}
 	if err := f.addSources(&opts); err != nil {
 		return err
 	}
+
 	header := http.Header{}
 	if key := strings.TrimSpace(os.Getenv(apiKeyVariable)); key != "" {
 		header.Set("Authorization", "Bearer "+key)
@@ -93,7 +99,7 @@ func (f *recordFlags) lookUpTokenIDs(ctx context.Context, stderr io.Writer, jour
 	return record.LookUp(ctx, opts, header)
 }
 
-// classifyWriteError tells a failure to write a recording from bad input.
+// classifyWriteError distinguishes a failure to write a recording from bad input.
 func classifyWriteError(err error) error {
 	if errors.Is(err, record.ErrNotWritten) {
 		return asRunFailure(err)
@@ -121,17 +127,22 @@ func (f *recordFlags) shutdown(stderr io.Writer, server *http.Server, recorder *
 	if n := recorder.Counts().InFlight; n > 0 && !f.quiet {
 		printRemark(stderr, fmt.Sprintf("waiting for %s in flight, %v at most; Ctrl-C stops waiting", human.Plural(n, "call"), wait))
 	}
+
 	shutdownCtx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
 	callsCtx, cancelCalls := context.WithTimeout(shutdownCtx, wait)
 	defer cancelCalls()
-	if terminated { // a kill may follow, so this is not hidden by --quiet
+
+	// A kill may follow SIGTERM, so --quiet does not hide this message.
+	if terminated {
 		defer time.AfterFunc(sigtermLimit+time.Second, func() { printRemark(stderr, "the trace is not written yet: "+f.recoveryHint(journal)) }).Stop()
 	}
+
 	if server.Shutdown(callsCtx) != nil {
 		_ = server.Close() // frees calls whose clients have stopped reading
 	}
 	recorder.EndCalls(callsCtx)
+
 	stopProgress := f.startProgressLines(stderr, func() string {
 		return fmt.Sprintf("looking up token ids: %s left", human.Plural(recorder.Counts().Unresolved, "call"))
 	})
@@ -146,11 +157,14 @@ func (f *recordFlags) shutdown(stderr io.Writer, server *http.Server, recorder *
 // writeTrace converts a journal, and shows its progress if that takes long.
 func (f *recordFlags) writeTrace(ctx context.Context, stderr io.Writer, journal string, abort *aborter) (*record.Result, error) {
 	var percent atomic.Int32
+
+	// Only the first line of progress has the hint.
 	hint := "; " + f.recoveryHint(journal) + " if this is stopped"
 	defer f.startProgressLines(stderr, func() (line string) {
 		line, hint = fmt.Sprintf("writing the trace: %d%%%s", percent.Load(), hint), ""
 		return line
 	})()
+
 	out := f.output(abort)
 	out.Progress = func(fraction float64) { percent.Store(int32(100 * fraction)) }
 	return out.Finish(ctx, journal)
@@ -165,6 +179,7 @@ func (f *recordFlags) startProgressLines(w io.Writer, line func() string) (stop 
 	if f.quiet {
 		return func() {}
 	}
+
 	done, ticks := make(chan struct{}), time.Tick(progressInterval)
 	go func() {
 		for {
@@ -198,7 +213,7 @@ func (f *recordFlags) verdictError(stderr io.Writer, journal string, r *record.R
 	return asRunFailure(errors.Join(loss, f.checkReplaced(r)))
 }
 
-// checkReplaced returns an error if a recording went beside --out.
+// checkReplaced returns an error if a recording was saved beside --out instead of replacing it.
 func (f *recordFlags) checkReplaced(r *record.Result) error {
 	switch {
 	case r.Path == f.outFile:
@@ -214,6 +229,7 @@ func (f *recordFlags) printResult(w io.Writer, result *record.Result) {
 	if f.quiet && len(result.Incomplete) == 0 {
 		return
 	}
+
 	line := fmt.Sprintf("%s: %s, %s (%d with token ids", result.Path, human.Plural(result.Tasks, "task"), human.Plural(result.Calls, "call"), result.WithIDs)
 	if result.Experts > 0 {
 		line += fmt.Sprintf(", %d with expert ids", result.Experts)
@@ -223,6 +239,7 @@ func (f *recordFlags) printResult(w io.Writer, result *record.Result) {
 		line += ", and " + human.Plural(result.PlayOnly, "call") + " that can only be played"
 	}
 	printRemark(w, line)
+
 	for _, reason := range sortedKeys(result.LeftOut) {
 		line := fmt.Sprintf("%s left out: %s", human.Plural(result.LeftOut[reason], "call"), reason)
 		switch reason {
@@ -233,6 +250,7 @@ func (f *recordFlags) printResult(w io.Writer, result *record.Result) {
 		}
 		printRemark(w, line)
 	}
+
 	printRemark(w, result.Notes...)
 	for _, reason := range result.Incomplete {
 		printRemark(w, "the recording is incomplete: "+reason)

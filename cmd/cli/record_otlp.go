@@ -29,9 +29,11 @@ the messages.`,
 			if err := f.validateOutput(); err != nil && f.outFile != "-" {
 				return err
 			}
+
 			var abort aborter
 			_, stop := onInterrupt(cmd.Context(), &abort)
 			defer stop()
+
 			result, err := f.fromSpans(cmd.OutOrStdout(), args, &abort)
 			if err != nil {
 				return classifyWriteError(err)
@@ -40,6 +42,7 @@ the messages.`,
 			return f.checkReplaced(result)
 		},
 	}
+
 	flags := cmd.Flags()
 	flags.StringVarP(&f.outFile, "out", "o", "", "trace `FILE`, or - for standard output")
 	flags.BoolVar(&f.redact, "redact", false, "omit messages, tool arguments and tool results")
@@ -53,17 +56,21 @@ func (f *recordFlags) fromSpans(stdout io.Writer, files []string, abort *aborter
 	if f.outFile != "-" {
 		return f.output(abort).FromSpans(files, f.redact)
 	}
+
+	// The converter writes files, so the trace passes through a temporary folder.
 	dir, err := os.MkdirTemp("", "reprise-*")
 	if err != nil {
 		return nil, asRunFailure(err)
 	}
 	defer os.RemoveAll(dir)
 	abort.setCleanup(func() error { return os.RemoveAll(dir) })
+
 	path := filepath.Join(dir, "trace.jsonl")
 	result, err := record.FromSpans(files, path, f.redact)
 	if err != nil {
 		return nil, err
 	}
+
 	text, err := os.ReadFile(path)
 	if err == nil {
 		_, err = stdout.Write(text)

@@ -40,6 +40,7 @@ Exit codes after Ctrl-C: 0 every call was answered, 1 some were not in the recor
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error { return f.run(cmd, args[0]) },
 	}
+
 	flags := cmd.Flags()
 	flags.StringVar(&f.listen, "listen", "127.0.0.1:8080", "`ADDRESS` to listen on; port 0 picks a free one")
 	flags.BoolVar(&f.pauses, "pauses", false, "keep the recorded delays between chunks")
@@ -57,12 +58,14 @@ func (f *playFlags) run(cmd *cobra.Command, path string) error {
 	if err != nil {
 		return fmt.Errorf("--listen: %w", err)
 	}
+
 	remarks := cmd.ErrOrStderr()
 	if f.quiet {
 		remarks = io.Discard
 	}
 	player.Pauses, player.Log = f.pauses, func(line string) { printRemark(cmd.ErrOrStderr(), human.Printable(line)) }
 	player.Tolerant = f.tolerant
+
 	ctx, stop := signal.NotifyContext(cmd.Context(), stopSignals()...)
 	defer stop()
 	printRemark(remarks, fmt.Sprintf("playing http://%s, which answers from %s; Ctrl-C ends it", listener.Addr(), path))
@@ -70,11 +73,13 @@ func (f *playFlags) run(cmd *cobra.Command, path string) error {
 	if player.Rebuilt() {
 		printRemark(remarks, "no responses in "+path+record.CallsSuffix+": they are rebuilt from the text and function calls in the trace")
 	}
+
 	server, err := serveUntil(ctx, listener, player)
 	err = errors.Join(err, server.Close())
 	if err != nil {
 		return asRunFailure(err)
 	}
+
 	answers, played, missed := player.Counts()
 	printRemark(remarks, fmt.Sprintf("%d of %s played", played, human.Plural(answers, "response")))
 	if first := player.FirstUnplayed(); first != "" {

@@ -17,12 +17,13 @@ import (
 // output of its own kind. --overwrite lets it replace other files, but never one that the command reads.
 // Only a trace and a deployment's single file may be edited in place.
 
-// checkNotAnInput refuses the value of an output flag if it is a file that the command reads.
+// checkNotAnInput rejects the value of an output flag if it is a file that the command reads.
 func checkNotAnInput(cmd *cobra.Command, flag, path string) error {
 	out, err := os.Stat(path)
 	if err != nil || !out.Mode().IsRegular() {
 		return nil
 	}
+
 	isOutput := func(other string) bool {
 		info, err := os.Stat(other)
 		return err == nil && os.SameFile(info, out)
@@ -38,12 +39,12 @@ func replacesInputError(flag, path string) error {
 		Remedy("Choose another --%s.", flag)
 }
 
-// fileExistsError refuses the file of an output flag that --overwrite would replace.
+// fileExistsError is the error for an existing output file that only --overwrite would replace.
 func fileExistsError(flag, path string) error {
 	return usererr.New("the file %s already exists", path).Remedy("Choose another %s, or add --overwrite.", flag)
 }
 
-// namedInputs returns the words of a command line that may name files, apart from the values of one flag.
+// namedInputs returns the arguments of a command line that may name files, apart from the values of one flag.
 func namedInputs(cmd *cobra.Command, except string) []string {
 	candidates := slices.Clone(cmd.Flags().Args())
 	cmd.Flags().Visit(func(f *pflag.Flag) {
@@ -56,6 +57,8 @@ func namedInputs(cmd *cobra.Command, except string) []string {
 			candidates = append(candidates, f.Value.String())
 		}
 	})
+
+	// The value in KEY=VALUE may name a file too.
 	for _, candidate := range candidates {
 		if _, value, isAssignment := strings.Cut(candidate, "="); isAssignment {
 			candidates = append(candidates, value)
@@ -79,7 +82,7 @@ func checkOutputs(cmd *cobra.Command) error {
 	return nil
 }
 
-// checkFitOutput refuses an existing file that is not a model from an earlier fit.
+// checkFitOutput rejects an existing file that is not a model from an earlier fit.
 func checkFitOutput(path string) error {
 	info, err := os.Stat(path)
 	if err != nil || !info.Mode().IsRegular() || info.Size() == 0 {

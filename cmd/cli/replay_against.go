@@ -34,7 +34,7 @@ func (f *replayFlags) addAgainst(cmd *cobra.Command) {
 	f.comparison.addPrimary(cmd)
 }
 
-// checkAgainst refuses gates that could not be checked after the run.
+// checkAgainst rejects gates that could not be checked after the run.
 func (f *replayFlags) checkAgainst(cmd *cobra.Command) error {
 	for _, name := range []string{"fail-on-regression", "primary"} {
 		if cmd.Flags().Changed(name) && f.againstTargets == nil {
@@ -45,6 +45,7 @@ func (f *replayFlags) checkAgainst(cmd *cobra.Command) error {
 	if f.againstWorkers != nil && f.againstTargets == nil {
 		return usererr.Needs("--against-worker", "--against").Remedy("Add --against URL, or remove --against-worker.")
 	}
+
 	opts, err := f.comparison.optionsWithGates()
 	if err != nil {
 		return err
@@ -65,7 +66,9 @@ func (f *replayFlags) checkAgainst(cmd *cobra.Command) error {
 func (f *replayFlags) runAgainst(ctx context.Context, cmd *cobra.Command, t trace.Trace, opts live.Options, abort *aborter, bar *liveProgress) (err error) {
 	dir, cleanUp := f.outDir, func() error { return nil }
 	abort.runningMessage = "interrupted: the same command with --resume keeps the complete repetitions"
-	if dir == "" { // the comparison reads run folders
+
+	// The comparison reads run folders, so a replay without --out needs a temporary one.
+	if dir == "" {
 		dir, cleanUp, err = newScratchFolder()
 		if err != nil {
 			return asRunFailure(err)
@@ -73,10 +76,12 @@ func (f *replayFlags) runAgainst(ctx context.Context, cmd *cobra.Command, t trac
 		abort.runningMessage = ""
 	}
 	defer cleanUp()
+
 	run := againstRun{replayFlags: f, cmd: cmd, abort: abort, dirs: [2]string{filepath.Join(dir, "base"), filepath.Join(dir, "new")}}
 	if err := run.prepareSides(ctx, t, opts, cleanUp); err != nil {
 		return err
 	}
+
 	abort.isRunning.Store(true)
 	f.announceStart(cmd, bar, run.sides...)
 	f.announceLength(cmd)
@@ -90,16 +95,19 @@ func (f *replayFlags) runAgainst(ctx context.Context, cmd *cobra.Command, t trac
 }
 
 func (d *againstRun) prepareSides(ctx context.Context, t trace.Trace, opts live.Options, cleanUp func() error) error {
+	// Each side adds its own files to those that an abort deletes.
 	opts.Begun = func(deleteSide func() error) {
 		previousCleanUp := cleanUp
 		cleanUp = func() error { return errors.Join(deleteSide(), previousCleanUp()) }
 		d.abort.setCleanup(cleanUp)
 	}
+
 	settings, options := []live.Settings{d.settings, d.settings}, []live.Options{opts, opts}
 	settings[1].Targets, settings[1].Workers = d.againstTargets, d.againstWorkers
 	for i, dir := range d.dirs {
 		settings[i].Run, options[i].Out = d.settings.Run+"-"+filepath.Base(dir), dir // distinct names give distinct cache salts
 	}
+
 	sides, failedSide, err := live.PrepareSides(ctx, settings, t, options)
 	if err == nil {
 		d.sides = sides
@@ -130,10 +138,12 @@ func (d *againstRun) compareResults(results [2]*live.Result) error {
 	if d.outDir != "" && !d.quiet && results[0].Unchanged == "" && len(results[0].Repetitions) > 0 {
 		printRemark(stderr, fmt.Sprintf("files of the runs: %s (more figures: reprise compare %[1]s)", d.outDir))
 	}
+
 	if results[0].Interrupted {
 		printRemark(stderr, "interrupted: the runs were not compared")
 		return errInterrupted
 	}
+
 	opts, err := d.comparison.optionsWithGates()
 	if err != nil {
 		return err
@@ -144,10 +154,14 @@ func (d *againstRun) compareResults(results [2]*live.Result) error {
 	layOut := func(c reports.Compared, showAll bool) []page.Table {
 		return c.ServerTables(addressOf(results[0]), addressOf(results[1]), showAll)
 	}
+
 	compareErr := d.comparison.compareSides(d.cmd, [][]string{d.dirs[:1], d.dirs[1:]}, opts, layOut)
+
+	// The replay has written these runs itself, so an error in comparing them is not bad input.
 	if _, hasExitCode := errors.AsType[*exitError](compareErr); !hasExitCode {
 		compareErr = asRunFailure(compareErr)
 	}
+
 	both := &live.Result{Repetitions: slices.Concat(results[0].Repetitions, results[1].Repetitions)}
 	var failOnErr error
 	for _, repetition := range both.Repetitions {

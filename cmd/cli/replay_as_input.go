@@ -15,7 +15,8 @@ import (
 	"github.com/reprise-sim/reprise/rundir"
 )
 
-// checkReplayInputs refuses a folder of several replays as an input, and says of a single one that its fleet is not taken.
+// checkReplayInputs rejects a folder of several replays as an input. For a single replay, it remarks that only the
+// workload is used, and not the fleet.
 func checkReplayInputs(cmd *cobra.Command, args []string, quiet bool) error {
 	for _, dir := range args {
 		if filepath.Base(dir) == rundir.InfoFile {
@@ -28,6 +29,7 @@ func checkReplayInputs(cmd *cobra.Command, args []string, quiet bool) error {
 			return sweepFolderError(dir)
 		}
 
+		// The repetitions of a replay share one prediction, which is in their parent folder.
 		prediction := filepath.Join(dir, rundir.PredictionFolder)
 		if strings.HasPrefix(filepath.Base(dir), "repetition-") {
 			prediction = filepath.Join(dir, "..", rundir.PredictionFolder)

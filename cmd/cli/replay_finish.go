@@ -25,14 +25,18 @@ its --out folder. Calls that were open count as unfinished. No server is needed.
 To run the missing repetitions, repeat the replay command with --resume.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			// The recovered files must be as private as the journals, which may also lie in a later run's folder beside
+			// DIR.
 			for _, dir := range []string{args[0], cmp.Or(rundir.Later(args[0]), args[0])} {
 				journals, _ := filepath.Glob(filepath.Join(dir, "*", rundir.JournalFile)) // only a bad pattern fails
 				inheritPermissions(append(journals, filepath.Join(dir, rundir.JournalFile))...)
 			}
+
 			result, err := live.Finish(args[0])
 			if len(result.Repetitions) == 0 {
 				return err
 			}
+
 			err = errors.Join(err, f.printResult(cmd, result))
 			if replaceErr := checkReplayReplaced(result); replaceErr != nil {
 				printRemark(cmd.ErrOrStderr(), replaceErr.Error())
@@ -40,6 +44,7 @@ To run the missing repetitions, repeat the replay command with --resume.`,
 			return asRunFailure(err)
 		},
 	}
+
 	cmd.Flags().BoolVar(&f.json, "json", false, "print JSON")
 	cmd.Flags().BoolVarP(&f.quiet, "quiet", "q", false, "hide progress and remarks")
 	return cmd
@@ -54,6 +59,7 @@ func (f *replayFlags) verdictError(r *live.Result) error {
 		}
 		outage = cmp.Or(outage, repetition.Outage())
 	}
+
 	switch {
 	case r.Faithful() || f.allowUnfaithful:
 		return nil

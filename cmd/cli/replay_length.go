@@ -24,6 +24,7 @@ func (f *replayFlags) announceLength(cmd *cobra.Command) {
 		return
 	}
 
+	// If the workload only bounds its length, the prediction's duration is the better estimate.
 	if f.predictedDir != "" && length.Bound != work.About {
 		predicted := readJSON(f.predictedDir, rundir.SummaryFile)
 		length.Ms = predicted.Get(summarykey.DurationMs).Num
@@ -38,6 +39,7 @@ func (l *liveSweep) announceLength(ctx context.Context) {
 	if l.quiet {
 		return
 	}
+
 	loads := l.grid[0].Values
 	scope := ""
 	if l.grid.Searches() {

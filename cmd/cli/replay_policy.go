@@ -40,12 +40,15 @@ func (f *replayFlags) describePolicy(cmd *cobra.Command) (err error) {
 	if err != nil {
 		return fmt.Errorf("--policy: %w", err)
 	}
-	if !program.Plays(policy.Router) && f.runsPrediction(cmd) { // it serves only the prediction
+
+	// A program that does not route serves only the prediction.
+	if !program.Plays(policy.Router) && f.runsPrediction(cmd) {
 		return nil
 	}
 	f.policyProgram = program
 	f.settings.Router.Mode = routing.Program
 
+	// The program's default keys are overridden by the configuration, and then by --router-set.
 	section := struct {
 		Policy any `yaml:"policy" json:"policy"`
 	}{f.policyProgram.DefaultKeys()}
@@ -55,6 +58,7 @@ func (f *replayFlags) describePolicy(cmd *cobra.Command) (err error) {
 			reader.Set(leaf.Path + "=" + string(leaf.Value))
 		}
 	}
+
 	for _, argument := range f.routerAssignments {
 		if !strings.HasPrefix(argument, policyKeyPrefix) {
 			continue
@@ -65,6 +69,7 @@ func (f *replayFlags) describePolicy(cmd *cobra.Command) (err error) {
 			return usererr.Invalid("--router-set "+key, v.Float(), "a finite number")
 		}
 	}
+
 	f.settings.Policy = section.Policy
 	return reader.Err()
 }

@@ -39,7 +39,7 @@ func (f *replayFlags) trackPredictedDir(predict work.Predictor) work.Predictor {
 	}
 }
 
-// checkTargets refuses several targets that cannot stand for the simulated instances.
+// checkTargets rejects several targets that cannot stand for the simulated instances.
 func (f *replayFlags) checkTargets() error {
 	targets := len(f.settings.Targets)
 	pools := f.config.Plan().Pools
@@ -99,8 +99,8 @@ func (f *replayFlags) predictionRemarks(t trace.Trace) (remarks []string) {
 	return remarks
 }
 
-// differenceFromInput names the first figure in which the prediction differs from the run or the recommendation that
-// it repeats. It returns "" if they agree, or if the input holds no figures.
+// differenceFromInput names the first metric in which the prediction differs from the run or the recommendation that
+// it repeats. It returns "" if they agree, or if the input holds no metrics.
 func (f *replayFlags) differenceFromInput() string {
 	const roundingTolerance = 1e-6
 
@@ -117,7 +117,8 @@ func (f *replayFlags) differenceFromInput() string {
 	return ""
 }
 
-// storedMetrics returns the main figures that lie beside the setup of a run or a recommendation, by their keys in a summary.
+// storedMetrics returns the main metrics that lie beside the setup of a run or a recommendation, by their keys in a
+// summary.
 func storedMetrics(setup string) map[string]gjson.Result {
 	valuesByKey := map[string]gjson.Result{}
 	switch dir := filepath.Dir(setup); filepath.Base(setup) {

@@ -28,6 +28,7 @@ func (p *liveProgress) update(now live.Progress) {
 	if p.container == nil {
 		return
 	}
+
 	p.last.Store(&now)
 	if p.bar == nil {
 		p.bar = p.container.AddBar(int64(now.Calls),

@@ -40,6 +40,7 @@ func (f *telemetryFlags) start(cmd *cobra.Command, s *live.Settings) (observers 
 		}
 		return nil
 	}
+
 	if f.otlp != "" {
 		exporter, err = telemetry.NewExporter(dialect.WithScheme(f.otlp), os.Getenv(telemetry.HeadersVariable))
 		if err != nil {
@@ -47,11 +48,13 @@ func (f *telemetryFlags) start(cmd *cobra.Command, s *live.Settings) (observers 
 		}
 		observers = append(observers, &telemetry.Spans{Exporter: exporter, Speedup: s.Arrival.Speedup, Executes: s.Tools.Kind == live.PaceExecute})
 	}
+
 	if f.listen != "" {
 		listener, err := net.Listen("tcp", f.listen)
 		if err != nil {
 			return nil, stop, fmt.Errorf("--metrics-listen: %w", err)
 		}
+
 		counts := telemetry.NewMetrics()
 		routes.Handle("GET /metrics", counts)
 		go server.Serve(listener)

@@ -62,6 +62,7 @@ The folder of a sweep or a recommendation gets its answer, and plots of cost and
   reprise report run --format benchmark-report`,
 		RunE: f.run,
 	}
+
 	f.add(cmd)
 	flags := cmd.Flags()
 	flags.StringVar(&f.html, "html", "", "write the page to `FILE`")
@@ -72,6 +73,7 @@ The folder of a sweep or a recommendation gets its answer, and plots of cost and
 	flags.StringVar(&f.timeline, "timeline", "", "write a gzipped Perfetto trace to `FILE`")
 	flags.StringVar(&f.timelineWindow, "timeline-window", "", "keep only this part of the timeline: `FROM..TO`, such as 60s..90s")
 	flags.StringVar(&f.parquet, "parquet", "", "write Parquet files to `DIR`")
+
 	flags.Float64Var(&f.reportOptions.GPUs, "gpus", 0, "GPUs of live runs, for the title, the cost and the frontier")
 	flags.Float64Var(&f.reportOptions.USDPerGPUHour, "price", 0, "a GPU-hour costs `USD` US dollars (default: the price of each run)")
 	flags.Float64Var(&f.reportOptions.USDPerGPUHour, "usd-per-gpu-hour", 0, "the same as --price")
@@ -79,6 +81,7 @@ The folder of a sweep or a recommendation gets its answer, and plots of cost and
 		flag := flags.Lookup(name)
 		flag.Value = priceValue{flag.Value}
 	}
+
 	addAttain(cmd, &f.reportOptions.Attain, "the requests that must meet a run's SLO")
 	flags.BoolVar(&f.overwrite, "overwrite", false, "replace existing files; earlier pages and plots are always replaced")
 	addCompletion(cmd, "format", oneOf(reportFormats...))
@@ -105,6 +108,7 @@ func (f *reportFlags) validate(flags *pflag.FlagSet) (err error) {
 		}
 		return usererr.Invalid(priceFlag, f.reportOptions.USDPerGPUHour, "a positive number")
 	}
+
 	f.reportOptions.Compare, err = f.compareOptions()
 	return err
 }
@@ -128,11 +132,13 @@ func (f *reportFlags) exportFlag() string {
 func (f *reportFlags) run(cmd *cobra.Command, args []string) error {
 	beginWriting, stop := abortUntilWriting(cmd.Context())
 	defer stop()
+
 	paths, err := parseRunGroups(cmd, args)
 	err = cmp.Or(err, f.validate(cmd.Flags()))
 	if err != nil || paths == nil {
 		return err
 	}
+
 	defer f.logs.Close()
 	files := &page.Files{Overwrite: f.overwrite}
 	view, benchmark, err := f.open(paths, files)
@@ -142,6 +148,7 @@ func (f *reportFlags) run(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
+
 	if _, isRunReport := view.(*reports.Report); !isRunReport {
 		remarkOnUnusedFlags(cmd, "this folder keeps the prices and the verdicts of its own command", "price", "usd-per-gpu-hour", "gpus", "by", "primary", "show", "failures")
 	} else if len(paths) == 1 {
@@ -150,6 +157,7 @@ func (f *reportFlags) run(cmd *cobra.Command, args []string) error {
 	if f.html == "" && f.svg == "" && len(paths) == 1 {
 		remarkOnUnusedFlags(cmd, "only the page judges the runs", "attain")
 	}
+
 	f.explainMiss(cmd, view)
 	printTables := func(w io.Writer) error {
 		tables := append(view.Tables(), page.Table{NotesIn: "--html"})
@@ -158,11 +166,14 @@ func (f *reportFlags) run(cmd *cobra.Command, args []string) error {
 	if err := cmp.Or(files.Add(f.html, view.WriteHTML), files.Add(f.out, printTables)); err != nil {
 		return err
 	}
+
 	beginWriting()
 	written, err := files.Write()
 	if written != nil {
 		printRemark(cmd.ErrOrStderr(), "wrote "+strings.Join(written, ", "))
 	}
+
+	// Without --out, the tables go to standard output if --format asks for them or no file was written.
 	if err == nil && f.out == "" && (f.format != "" || written == nil) {
 		err = printTables(cmd.OutOrStdout())
 	}
@@ -179,6 +190,8 @@ type reportView interface {
 // open reads the folders and adds their exports to files. benchmark is the benchmark report of the first run.
 func (f *reportFlags) open(paths [][]string, files *page.Files) (view reportView, benchmark any, err error) {
 	allPaths := slices.Concat(paths...)
+
+	// The folder of a sweep or a recommendation has a report of its own, and must be the only argument.
 	for _, path := range allPaths {
 		switch studyView, err := studypage.OpenStudy(path); {
 		case err != nil:
@@ -201,6 +214,7 @@ func (f *reportFlags) open(paths [][]string, files *page.Files) (view reportView
 			return studyView, nil, nil
 		}
 	}
+
 	f.logs.Tool = toolInfo()
 	f.logs.Whole = f.exportsOneRun()
 	groups, err := f.logs.Open(paths, reports.Columns)
@@ -214,6 +228,7 @@ func (f *reportFlags) open(paths [][]string, files *page.Files) (view reportView
 }
 
 func (f *reportFlags) addPlots(files *page.Files, plots []page.Plot) (err error) {
+	// --svg names either the file of one plot, or a folder.
 	isSingleFile := strings.EqualFold(filepath.Ext(f.svg), ".svg")
 	var keys []string
 	for _, p := range plots {
@@ -225,6 +240,7 @@ func (f *reportFlags) addPlots(files *page.Files, plots []page.Plot) (err error)
 			err = cmp.Or(err, files.Add(filepath.Join(f.svg, p.Key+".svg"), p.WriteSVG))
 		}
 	}
+
 	if keys == nil {
 		return usererr.New("--svg has nothing to plot").OfFlag("--svg").
 			Remedy("Repeat the sweep with --slo, or with a load as its last --vary.")
@@ -245,6 +261,7 @@ func (f *reportFlags) addExports(files *page.Files, allRuns []*runs.Run) error {
 		return usererr.New("%s needs the start of each request, which %s lacks", f.exportFlag(), allRuns[0].Name).
 			Remedy("Name a detailed result, such as that of vllm bench serve --save-detailed.")
 	}
+
 	window, err := timeline.ParseWindow(f.timelineWindow)
 	if err != nil {
 		return blameFlag("--timeline-window", err)
@@ -253,6 +270,8 @@ func (f *reportFlags) addExports(files *page.Files, allRuns []*runs.Run) error {
 	if f.parquet == "" {
 		return err
 	}
+
+	// Every run has a file of requests, but that of samples is optional.
 	for _, name := range []string{rundir.RequestsFile, rundir.SamplesFile} {
 		src, fileErr := os.Open(allRuns[0].Path(name))
 		if fileErr == nil {

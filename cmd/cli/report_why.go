@@ -20,6 +20,7 @@ func (f *reportFlags) explainMiss(cmd *cobra.Command, view reportView) {
 	if !isRunReport || f.html == "" || report.Missed() == nil || !report.Missed().Requests.Has("request_id") {
 		return
 	}
+
 	run := report.Missed()
 	diagnosis, err := diagnoseRun(cmd.Context(), cmd, run.Dir, diagnose.Options{Attain: f.reportOptions.Attain, MostCalls: maxCallsToTryChanges}, false)
 	if err != nil {
@@ -29,11 +30,13 @@ func (f *reportFlags) explainMiss(cmd *cobra.Command, view reportView) {
 	if diagnosis.Cause == nil {
 		return
 	}
+
 	if price := f.reportOptions.USDPerGPUHour; price > 0 {
 		for _, c := range slices.Concat(diagnosis.Changes, diagnosis.Pairs) {
 			c.USDPerHour = new(price * c.GPUs)
 		}
 	}
+
 	why := &reports.Why{Cause: diagnosis.Text, Notes: diagnosis.Notes}
 	for _, t := range diagnosis.Tables() {
 		changes := reports.Changes{Head: t.Head}

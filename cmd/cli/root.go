@@ -21,6 +21,7 @@ always give the same simulation.`,
 		SilenceUsage:  true,
 		SilenceErrors: true,
 	}
+
 	root.PersistentPreRunE = func(cmd *cobra.Command, args []string) error {
 		if err := checkExclusiveFlags(cmd.Flags()); err != nil {
 			return err
@@ -36,15 +37,18 @@ always give the same simulation.`,
 		}
 		return readServerCommand(cmd, args)
 	}
+
 	addVersionFlag(root)
 	addCommands(root, "Simulate", newUI(), newInit(), newSimulate(), newSweep(), newRecommend(), newFleet(), newServe())
 	addCommands(root, "Real servers", newRecord(), newReplay(), newFit())
 	addCommands(root, "Traces and results", newTrace(), newReport(), newCompare(), newExplain())
 	addCommands(root, referenceGroup, newLatency(), newCatalog(), newSchema(), newVersion())
+
 	root.SetHelpCommandGroupID(referenceGroup)
 	root.SetCompletionCommandGroupID(referenceGroup)
 	useGroupedHelp(root)
 	addConfigHelp(root)
+
 	root.InitDefaultCompletionCmd()
 	for _, cmd := range root.Commands() {
 		if cmd.Name() == "completion" { // cobra's own command accepts any argument

@@ -61,6 +61,7 @@ func (f *runFlags) addWorkload(cmd *cobra.Command) {
 func setupFilesOf(args []string) []string {
 	args = slices.Clone(args)
 	for i, dir := range args {
+		// The first file of a pair identifies the kind of folder, and the second holds the setup.
 		for _, files := range [][2]string{{study.RecommendationFile, study.ConfigFile}, {rundir.InfoFile, rundir.InfoFile}} {
 			if _, err := os.Stat(filepath.Join(dir, files[0])); err == nil {
 				args[i] = filepath.Join(dir, files[1])
@@ -79,13 +80,16 @@ func (f *runFlags) configSources(cmd *cobra.Command, args []string) (sources con
 	if err := sources.AddFiles(setupFilesOf(args)...); err != nil {
 		return sources, err
 	}
+
 	if f.outDir == "" && cmd.Flags().Changed("out") {
 		return sources, usererr.Invalid("--out", "", "the name of a folder")
 	}
 	if f.onUnroutable == "" && cmd.Flags().Changed("on-unroutable") {
 		return sources, usererr.Invalid("--on-unroutable", "", "refuse or reject")
 	}
-	if cmd.Flags().Changed("input") && len(sources.Trace) == 0 { // it replaces the trace of a configuration
+
+	// --input replaces the trace of a configuration.
+	if cmd.Flags().Changed("input") && len(sources.Trace) == 0 {
 		sources.Short = append(sources.Short, config.Short{Flag: "--input", Set: "trace.path=[]"})
 	}
 	if f.likeServer {

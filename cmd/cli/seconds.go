@@ -10,7 +10,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
-// bareNumberIsSeconds are the flags for which a bare number can only mean seconds. For the
+// bareNumberIsSeconds holds the flags for which a bare number can only mean seconds. For the
 // others, such as --retry-delay 500, it could be another unit.
 var bareNumberIsSeconds = map[string]bool{"max-time": true, "timeout": true, "stall": true, "ramp": true, "for": true, "window": true, "measure": true}
 
@@ -56,6 +56,7 @@ func acceptSeconds(cmd *cobra.Command) {
 			flag.DefValue = "0" // keeps it out of the help
 		}
 	})
+
 	for _, sub := range cmd.Commands() {
 		acceptSeconds(sub)
 	}

@@ -66,6 +66,7 @@ Exit codes: 0 stopped, 1 the server failed, 2 bad command line or configuration.
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error { return f.run(cmd, args) },
 	}
+
 	flags := cmd.Flags()
 	flags.StringVar(&f.listen, "listen", "127.0.0.1:8000", "`ADDRESS` to listen on; port 0 picks a free one")
 	flags.StringVar(&f.model, "model", "simulated", "served model `NAME`; with --gpu, also the model from the catalogue")
@@ -120,6 +121,7 @@ func (f *serveFlags) openTokenizer() (serve.Tokenizer, error) {
 		}
 		return serve.Bytes{}, nil
 	}
+
 	tokenizer, err := tokenize.Open(f.tokenizer)
 	switch {
 	case err != nil:
@@ -133,7 +135,7 @@ func (f *serveFlags) openTokenizer() (serve.Tokenizer, error) {
 	return tokenizer, nil
 }
 
-// loadConfig reads the configuration that the command line describes, and settles the served name.
+// loadConfig reads the configuration that the command line describes, and chooses the served name.
 func (f *serveFlags) loadConfig(cmd *cobra.Command, args []string) (*config.Config, error) {
 	flags, sources := cmd.Flags(), config.Sources{Out: f.outDir, Set: f.set, Served: true}
 	if len(args) == 1 {
@@ -145,6 +147,7 @@ func (f *serveFlags) loadConfig(cmd *cobra.Command, args []string) (*config.Conf
 	if err := f.keyFlags.applyToSources(flags, &sources); err != nil {
 		return nil, err
 	}
+
 	cfg, err := config.Load(sources)
 	if err == nil && !flags.Changed("model") {
 		f.model = cmp.Or(cfg.ServedName(), f.model)
@@ -164,11 +167,14 @@ func (f *serveFlags) run(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
+
 	listener, err := net.Listen("tcp", f.listen)
 	if err != nil {
 		return fmt.Errorf("--listen: %w", err)
 	}
 	defer listener.Close()
+
+	// The callback for block events refers to these two variables, which are set further down.
 	var serving *config.Serving
 	var events *serve.KVEvents
 	options := config.Options{Tool: toolInfo(), Overwrite: f.overwrite}
@@ -181,6 +187,7 @@ func (f *serveFlags) run(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return suggestOverwrite(err)
 	}
+
 	if f.eventsAddress != "" && serving.Changes() {
 		conflict := usererr.Conflict("--kv-events", "cluster.scaling or cluster.faults").Because("each instance has a fixed port").
 			Remedy("Remove those sections, or remove --kv-events.")
@@ -194,10 +201,12 @@ func (f *serveFlags) run(cmd *cobra.Command, args []string) error {
 			return errors.Join(conflict, serving.Abort())
 		}
 	}
+
 	events, err = f.newPublisher(cmd.Context(), serving.Ranks(), serving.Engine().BlockSize)
 	if err != nil {
 		return errors.Join(err, serving.Abort())
 	}
+
 	if !f.quiet {
 		printRemark(cmd.ErrOrStderr(), cfg.Rederived()...)
 		findings := serving.Findings()
@@ -206,6 +215,7 @@ func (f *serveFlags) run(cmd *cobra.Command, args []string) error {
 		}
 		printRemark(cmd.ErrOrStderr(), fmt.Sprintf("serving %s on http://%s (Ctrl-C to end)", f.model, listener.Addr()))
 	}
+
 	end, err := f.serve(cmd, listener, tokenizer, serving, events)
 	if events != nil && events.Dropped() > 0 {
 		printRemark(cmd.ErrOrStderr(), fmt.Sprintf("--kv-events: slow subscribers missed %s; --kv-events-replay lets them catch up", human.Plural(events.Dropped(), "message")))
@@ -213,6 +223,7 @@ func (f *serveFlags) run(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return asRunFailure(errors.Join(err, serving.Abort()))
 	}
+
 	result, err := serving.Finish(end)
 	if err != nil {
 		return asRunFailure(err)
@@ -250,21 +261,24 @@ func (f *serveFlags) serve(
 ) (simulate.End, error) {
 	closing, abort, stop := f.stopContexts(cmd.Context())
 	defer stop()
+
 	cfg, engineCfg := serving.Config(), serving.Engine()
 	speculates := false
 	for _, p := range cfg.Plan().Pools {
 		speculates = speculates || p.Engine.Speculative != nil
 	}
+
 	pools := cfg.Plan().Pools
 	firstPool := &pools[0]
 	var memoryUtilization float64
-	if pools[len(pools)-1].MemoryShare() > 0 { // engineCfg is its engine
+	if pools[len(pools)-1].MemoryShare() > 0 { // engineCfg is that of the last pool
 		memoryUtilization = engineCfg.GPUMemoryUtilization
 	}
 	var imageTokens func(width, height int) int
 	if vision := firstPool.Vision(); vision.Hidden > 0 {
 		imageTokens = vision.ImageTokens
 	}
+
 	backend := serve.NewBackend(f.speed, serving.Stepper)
 	server := serve.NewServer(backend, serve.Options{
 		Model: f.model, Tokenizer: tokenizer, Vocabulary: f.vocabulary, ContextTokens: serving.ContextTokens(), OutputTokens: f.outputTokens,
@@ -275,6 +289,7 @@ func (f *serveFlags) serve(
 		CacheTokens: engineCfg.Layout.Tokens(engineCfg.NumGPUBlocks, engineCfg.BlockSize),
 		Speculates:  speculates, LargestPriorityFirst: engineCfg.Backend == "sglang" && engineCfg.SGLang.Priorities && !engineCfg.SGLang.LowValuesFirst,
 	})
+
 	defer context.AfterFunc(closing, func() {
 		if n := backend.Open(); n > 0 && !f.quiet {
 			printRemark(cmd.ErrOrStderr(), fmt.Sprintf("waiting for %s to finish; a second Ctrl-C ends the server now", human.Plural(n, "open request")))
@@ -288,6 +303,7 @@ func (f *serveFlags) serve(
 func (f *serveFlags) stopContexts(parent context.Context) (closing, abort context.Context, stop func()) {
 	abort, cancelAbort := context.WithCancel(parent)
 	closing, cancelClosing := context.WithCancel(abort)
+
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
 	done := make(chan struct{})
@@ -295,6 +311,7 @@ func (f *serveFlags) stopContexts(parent context.Context) (closing, abort contex
 	if f.stopAfter > 0 {
 		time.AfterFunc(f.stopAfter, cancelClosing)
 	}
+
 	return closing, abort, func() {
 		signal.Stop(signals)
 		close(done)

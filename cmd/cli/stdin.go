@@ -23,6 +23,7 @@ func readServerCommand(cmd *cobra.Command, args []string) error {
 		return usererr.Conflict("--server-command -", "another input named -").Because("standard input can be read only once").
 			Remedy("Give the other input as a file.")
 	}
+
 	text, err := io.ReadAll(io.LimitReader(cmd.InOrStdin(), maxBytes+1))
 	line := strings.TrimSpace(string(textfile.Clean(text)))
 	switch {

@@ -150,8 +150,9 @@ func withExample(cmd *cobra.Command, message *usererr.Error) *usererr.Error {
 	return message
 }
 
-// guessByForm returns the remedy for a stray word whose form tells what it is, or "".
+// guessByForm returns the remedy for a stray argument whose form tells what it is, or "".
 func guessByForm(cmd *cobra.Command, commandLine []string, stray string) string {
+	// The argument may be the start of a path with spaces that was not quoted.
 	args := cmd.Flags().Args()
 	rest := args[max(0, slices.Index(args, stray)):]
 	for numWords := 2; numWords <= len(rest); numWords++ {
@@ -168,6 +169,7 @@ func guessByForm(cmd *cobra.Command, commandLine []string, stray string) string 
 		return ""
 	}
 
+	// The later arguments that are not files may lack their flags too.
 	var flags []string
 	for _, arg := range rest {
 		if _, err := input.Stat(arg); (err != nil || arg == stray) && asFlag(cmd, arg) != "" {
@@ -177,7 +179,8 @@ func guessByForm(cmd *cobra.Command, commandLine []string, stray string) string 
 	return "If you mean a setting, give it with its flag: " + strings.Join(flags, " ")
 }
 
-// flagBefore returns the flag that, with its value, stands directly before a word. It is nil if there is none.
+// flagBefore returns the flag that, with its value, stands directly before a stray argument. It is nil if there is
+// none.
 func flagBefore(cmd *cobra.Command, commandLine []string, stray string) (flag *pflag.Flag, value string) {
 	for i, arg := range commandLine {
 		name, value, hasValue := strings.Cut(strings.TrimPrefix(arg, "--"), "=")
@@ -197,7 +200,7 @@ func flagBefore(cmd *cobra.Command, commandLine []string, stray string) (flag *p
 	return nil, ""
 }
 
-// guessRestOfValue returns the remedy for a word that continues the flag before it, or "".
+// guessRestOfValue returns the remedy for an argument that continues the flag before it, or "".
 func guessRestOfValue(cmd *cobra.Command, commandLine []string, arg string) string {
 	flag, value := flagBefore(cmd, commandLine, arg)
 	if flag == nil {
@@ -225,7 +228,7 @@ func guessRestOfValue(cmd *cobra.Command, commandLine []string, arg string) stri
 	return ""
 }
 
-// isSecondValue reports whether a word is another value for a flag that sweeps commonly vary.
+// isSecondValue reports whether an argument is another value for a flag that sweeps commonly vary.
 func isSecondValue(flag, value, arg string) bool {
 	switch flag {
 	case "gpu":
@@ -238,7 +241,7 @@ func isSecondValue(flag, value, arg string) bool {
 	return false
 }
 
-// asFlag returns a word with the flag that takes its like, or "".
+// asFlag returns an argument preceded by the flag that takes such values, or "".
 func asFlag(cmd *cobra.Command, arg string) string {
 	key, value, isPair := strings.Cut(arg, "=")
 	isPair = isPair && !strings.Contains(key, "/")

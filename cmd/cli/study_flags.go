@@ -41,11 +41,11 @@ type studyFlags struct {
 	vary, prices      []string
 	spaceFile         string
 	attain            float64 // 0 until it is known
-	attainIsExplicit  bool    // attain is not the default
+	attainIsExplicit  bool
 	window            time.Duration
 	jobs              int
 	events            eventStream
-	unusedKeyFindings metrics.Findings // the given keys that have no effect; base finds the first of them
+	unusedKeyFindings metrics.Findings // set by loadBase
 }
 
 func (f *studyFlags) add(cmd *cobra.Command) {
@@ -75,7 +75,7 @@ func addJobs(cmd *cobra.Command, jobs *int) {
 	})
 }
 
-// addAttain adds --attain, which sets *share.
+// addAttain adds --attain, which sets *fraction.
 func addAttain(cmd *cobra.Command, fraction *float64, subject string) {
 	defer beginGroup(cmd, resultGroup)()
 	cmd.Flags().Func("attain", "`share` of "+subject+": 95% or 0.95 (default: sla.attain, or else 99%)", func(text string) (err error) {
@@ -121,6 +121,7 @@ func (f *studyFlags) parseGrid(cmd *cobra.Command) (g sweep.Grid, err error) {
 			return nil, invalid.FileOfFlag("--space", f.spaceFile, err)
 		}
 	}
+
 	for _, argument := range f.vary {
 		axis, err := f.parseAxis("--vary", argument)
 		if err != nil {
@@ -143,6 +144,7 @@ func (f *studyFlags) parseAxis(flag, argument string) (keys.Axis, error) {
 	location := flag + " " + argument
 	name, values, _ := strings.Cut(argument, "=")
 	name = strings.TrimPrefix(name, "--")
+
 	shortFlags := slices.Concat(systemFlags, f.keyFlags.shortFlags, modelFlags, loadFlags, trafficFlags, latencyFlags)
 	if i := slices.IndexFunc(shortFlags, func(k keyFlag) bool { return k.name == name }); i >= 0 {
 		argument = shortFlags[i].key + "=" + values
@@ -152,34 +154,39 @@ func (f *studyFlags) parseAxis(flag, argument string) (keys.Axis, error) {
 	return keys.ParseAxis(location, argument)
 }
 
-// loadBase reads the configuration. It sets first before the flags, and takes a bare --price for all GPUs.
+// loadBase reads the configuration. It applies initial before the flags, and takes a bare --price for all GPUs.
 func (f *studyFlags) loadBase(cmd *cobra.Command, args []string, initial ...config.Short) (*config.Base, error) {
 	sources, err := f.configSources(cmd, args)
 	if err != nil {
 		return nil, err
 	}
+
 	sources.Short = append(initial, sources.Short...)
 	if len(f.prices) == 1 && !strings.Contains(f.prices[0], "=") {
 		sources.Short, f.prices = append(sources.Short, config.Short{Flag: "--price", Set: "cluster.usd_per_gpu_hour=" + f.prices[0]}), nil
 	}
+
 	base, err := config.LoadBase(sources)
 	if err != nil {
 		return nil, err
 	}
 	inheritPermissions(base.Written().Trace.Path...)
+
 	sla := base.Written().SLA
 	if sla != nil && sla.Attain != nil {
 		if err := base.CheckSLA(); err != nil {
 			return nil, err
 		}
 	}
+
+	// The attainment moves out of the configuration, because complete trials do not depend on it.
 	f.attainIsExplicit = f.attain > 0 || sla != nil && sla.Attain != nil
-	f.attain = cmp.Or(f.attain, sla.Share()) // it leaves the configuration, because whole trials do not depend on it
+	f.attain = cmp.Or(f.attain, sla.Share())
 	f.unusedKeyFindings = studyConfigUsage.unusedKeyFindings(base)
 	return base.Without("output", sweep.Attain), f.failOn.validate(sla)
 }
 
-// newTrialBuilder returns the lab of a command and its folder, which is not created yet.
+// newTrialBuilder returns the trial builder of a command and its folder, which is not created yet.
 func (f *studyFlags) newTrialBuilder(cmd *cobra.Command, files, gpus []string) (*sweep.TrialBuilder, *sweep.Folder, error) {
 	target, err := f.parseTarget(cmd)
 	if err != nil {
@@ -189,6 +196,7 @@ func (f *studyFlags) newTrialBuilder(cmd *cobra.Command, files, gpus []string) (
 	if f.events.isEnabled() {
 		builder.Tell = f.events.emit
 	}
+
 	for _, item := range f.prices {
 		name, text, _ := strings.Cut(item, "=")
 		usd, err := strconv.ParseFloat(strings.TrimPrefix(strings.TrimSpace(text), "$"), 64)
@@ -201,6 +209,7 @@ func (f *studyFlags) newTrialBuilder(cmd *cobra.Command, files, gpus []string) (
 		}
 		builder.Prices[gpu] = usd
 	}
+
 	folder, err := sweep.NewFolder(f.outDir, files, f.overwrite)
 	if err == nil && !f.overwrite {
 		err = loadtest.Absent(f.outDir)
@@ -223,7 +232,7 @@ func pricedGPU(name string, gpus []string) (string, error) {
 	return gpu.Name, err
 }
 
-// buildIdentity tells this program from any that may simulate differently: by its commit if it was built
+// buildIdentity distinguishes this program from any that may simulate differently: by its commit if it was built
 // from nothing else, and otherwise by its bytes.
 func buildIdentity() (string, error) {
 	stamp := commit
@@ -233,6 +242,7 @@ func buildIdentity() (string, error) {
 			stamp = ""
 		}
 	}
+
 	if stamp != "" && !strings.HasSuffix(stamp, "-dirty") {
 		return version + " " + stamp, nil
 	}
@@ -261,10 +271,12 @@ func (f *studyFlags) beginTrials(cmd *cobra.Command, builder *sweep.TrialBuilder
 		abort.runningMessage = "interrupted: " + f.resumeHint()
 	}
 	abort.isRunning.Store(true)
+
 	err := folder.Create()
 	if err == nil && folder != nil {
 		err = folder.Keep(builder)
 	}
+
 	// If this command is stopped, the next must not mix its trials with those of the program before an
 	// edit. A shard leaves the trials of the others alone.
 	renewsProgram := f.overwrite && cmd.Flags().Changed("policy") && !cmd.Flags().Changed("shard")
@@ -274,7 +286,7 @@ func (f *studyFlags) beginTrials(cmd *cobra.Command, builder *sweep.TrialBuilder
 	return err
 }
 
-// classifyStartError returns the error of a study that could not begin. A file that has changed is no bad input.
+// classifyStartError returns the error of a study that could not begin. A file that has changed is not bad input.
 func classifyStartError(err error) error {
 	if errors.As(err, new(*input.ChangedError)) {
 		return asRunFailure(err)
@@ -304,7 +316,7 @@ func (f *studyFlags) resumeHint() string {
 	return "the finished trials are in " + f.outDir + "; repeat the command to go on"
 }
 
-// withResumeHint returns the error of a command whose trials ended with one.
+// withResumeHint turns the error that has ended the trials into the command's error. With --out, it says how to resume.
 func (f *studyFlags) withResumeHint(stderr io.Writer, err error) error {
 	switch {
 	case f.outDir == "":

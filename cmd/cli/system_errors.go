@@ -25,6 +25,7 @@ func rewordSystemErrors(text string, err error) string {
 		return text
 	}
 
+	// The plain error brings its remedies only where the quoted error ends a line that has no remedy below it.
 	lines := strings.Split(text, "\n")
 	for i, line := range lines {
 		prefix, endsLine := strings.CutSuffix(strings.TrimSuffix(line, "."), err.Error())
@@ -49,7 +50,7 @@ func causesOf(err error) []error {
 	return nil
 }
 
-// plainSystemError words the failure of a file or a listener. It returns nil for any other error.
+// plainSystemError describes the failure of a file or a listener. It returns nil for any other error.
 func plainSystemError(err error) *usererr.Error {
 	switch e := err.(type) {
 	case *fs.PathError:

@@ -38,11 +38,13 @@ func (f *traceFlags) add(cmd *cobra.Command) {
 		flags.StringVar(&f.settings.IDs, "ids", f.settings.IDs, "scope in which equal block ids mean equal content: global, file, session")
 		addCompletion(cmd, "ids", oneOf(f.settings.IDs, trace.IDsGlobal, trace.IDsFile, trace.IDsSession))
 	}
+
 	flags.StringVar(&f.settings.Prompts, "prompts", "", "what a turn's row holds: its whole prompt, or the added tokens: `whole|added` (default: as the file says)")
 	flags.BoolVar(&f.settings.Sessions, "sessions", false, "infer conversations from the block hashes of a vllm-vcr capture")
 	flags.IntVar(&f.settings.OutputTokens, "output-tokens", 0, "output length of requests that have neither an output nor a token limit")
 	flags.StringVar(&f.settings.IDsCover, "ids-cover", f.settings.IDsCover, "whether a prompt's partial last block has an id (started) or not (full)")
 	flags.StringVar(&f.settings.Tokenizer, "tokenizer", "", "`DIR` with a model's tokenizer.json and chat template, to turn the text of the trace into tokens")
+
 	flags.StringVar(&f.settings.Rows, "rows", "", "auto drops a log's duplicates and warm-ups and fills in what it lacks, logged fills in nothing, and plain takes every row as written: `auto|logged|plain`")
 	flags.StringVar(&f.settings.TimeUnit, "time-unit", "", "unit of the times in a request log or Mooncake trace: `s|ms|us|ns`")
 	flags.StringVar(&f.settings.Sharing, "sharing", "", "whether shared prefixes are inferred from logged cache hits, from sessions, or not at all: `logged|sessions|none` (default: the columns that it has)")
@@ -52,6 +54,7 @@ func (f *traceFlags) add(cmd *cobra.Command) {
 	flags.StringVar(&f.settings.Match, "match", "", "read only the series of a Prometheus with these `LABELS`, such as model_name=chat")
 	flags.StringVar(&f.settings.Period, "period", "", "`PERIOD` to read from a Prometheus or an engine's log: a duration such as 7d, or FROM..TO in RFC 3339 (default: 24h, or all of a file)")
 	flags.Var(columnFlag{&f.settings.Column}, "column", "name a column or nested field of a request log: `THING=FIELD`, such as input=usage.in; THING is "+strings.Join(f.settings.Column.Keys(), ", "))
+
 	addCompletion(cmd, "rows", oneOf(formats.Auto, formats.RowsLogged, formats.RowsPlain))
 	addCompletion(cmd, "time-unit", oneOf(formats.TimeUnits()...))
 	addCompletion(cmd, "sharing", oneOf(sheet.SharingLogged, sheet.SharingSessions, sheet.SharingNone))

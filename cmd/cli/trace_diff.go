@@ -25,6 +25,7 @@ the first node and field that differ in each other task. The exit status is 0 ei
 		RunE: func(cmd *cobra.Command, args []string) error {
 			_, stop := abortUntilWriting(cmd.Context())
 			defer stop()
+
 			traces, err := in.openEach(cmd, args)
 			if err != nil {
 				return err
@@ -33,6 +34,7 @@ the first node and field that differ in each other task. The exit status is 0 ei
 			if err != nil {
 				return asRunFailure(err)
 			}
+
 			if asJSON {
 				return asRunFailure(printJSON(cmd.OutOrStdout(), d))
 			}
@@ -40,6 +42,7 @@ the first node and field that differ in each other task. The exit status is 0 ei
 			return nil
 		},
 	}
+
 	in.add(cmd)
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print all differences as JSON")
 	return cmd
@@ -52,6 +55,7 @@ func printDifference(w io.Writer, d *transform.Difference, a, b string) {
 	printFirstItems(w, d.Changed, func(c transform.Change) string {
 		return fmt.Sprintf("task %s, node %s: %s: %s -> %s", c.Task, c.Node, c.Field, c.A, c.B)
 	})
+
 	if len(d.Header)+len(d.OnlyA)+len(d.OnlyB)+len(d.Changed) == 0 {
 		fmt.Fprintf(w, "no difference in %s\n", human.Plural(d.Same, "task"))
 		return

@@ -17,6 +17,7 @@ func (f *traceOutputFlags) withExperts(cmd *cobra.Command, dst trace.Sink, path 
 	if f.expertRoutes != nil {
 		return f.expertRoutes.Along(dst, experts.Path(path))
 	}
+
 	file, err := experts.Beside(inputFiles)
 	if err != nil {
 		return nil, errors.Join(err, dst.Abort())
@@ -24,6 +25,7 @@ func (f *traceOutputFlags) withExperts(cmd *cobra.Command, dst trace.Sink, path 
 	if file == nil {
 		return dst, nil
 	}
+
 	if f.path == "-" || f.format != trace.Native {
 		printRemark(cmd.ErrOrStderr(), "the experts beside the trace stay behind: only a native trace file can keep expert ids")
 		return dst, file.Close()
@@ -45,6 +47,7 @@ func (f *traceOutputFlags) openExpertsFrom(path string, t trace.Trace) error {
 		return usererr.Needs("--experts-from", "an output file").Because("the expert ids are written beside it").
 			Remedy("Add --out FILE.")
 	}
+
 	recording, err := formats.Open([]string{path}, formats.Options{})
 	if err == nil {
 		f.expertRoutes, err = moe.OpenRoutes(recording, t)

@@ -32,7 +32,7 @@ type generateFlags struct {
 	serveGen       bool
 	cachedFraction string
 	imageSize      string
-	assignments    []config.Short // the short flags that were given
+	assignments    []config.Short // from the short flags that were given
 }
 
 func newTraceGenerate() *cobra.Command {
@@ -69,6 +69,7 @@ The same settings and seed give the same trace on every machine. More tasks exte
 		},
 		RunE: func(cmd *cobra.Command, args []string) error { return f.run(cmd, args) },
 	}
+
 	f.out.add(cmd, trace.Native, "")
 	flags := cmd.Flags()
 	flags.StringVar(&f.spec, "spec", "", "YAML `FILE` that describes the trace")
@@ -77,6 +78,7 @@ The same settings and seed give the same trace on every machine. More tasks exte
 	flags.StringVar(&f.cachedFraction, "cached", "", "generate the traffic that simulate uses without a trace: --input and --output are means, --rate counts requests, and a prefix cache could hit this `SHARE` of the prompt tokens")
 	flags.StringVar(&f.imageSize, "image-size", "", "`SIZE` of an image: tokens, or pixels such as 1280x720, which count as under Qwen3-VL")
 	addCompletion(cmd, "set", keyCompletions(synth.Defaults()))
+
 	for _, short := range []struct{ flag, key, doc string }{
 		{"tasks", "tasks=%s", "`number` of tasks"},
 		{"seed", "seed=%s", "random `seed`"},
@@ -98,6 +100,7 @@ The same settings and seed give the same trace on every machine. More tasks exte
 func (f *generateFlags) run(cmd *cobra.Command, clients []string) error {
 	beginWriting, stop := abortUntilWriting(cmd.Context())
 	defer stop()
+
 	if err := f.applyImageSize(cmd); err != nil {
 		return err
 	}
@@ -108,6 +111,7 @@ func (f *generateFlags) run(cmd *cobra.Command, clients []string) error {
 	if f.serveGen {
 		return f.runServeGen(beginWriting(), cmd, clients, spec)
 	}
+
 	t, err := f.generate(cmd, spec)
 	if err != nil {
 		return err
@@ -127,6 +131,7 @@ func (f *generateFlags) applyImageSize(cmd *cobra.Command) error {
 	if !cmd.Flags().Changed("image-size") || f.serveGen {
 		return nil
 	}
+
 	size, valid := imagesize.Parse(f.imageSize)
 	if !valid {
 		return usererr.Invalid("--image-size", f.imageSize, imagesize.Want)
@@ -135,6 +140,7 @@ func (f *generateFlags) applyImageSize(cmd *cobra.Command) error {
 	if size.Tokens == 0 {
 		printRemark(cmd.ErrOrStderr(), fmt.Sprintf("an image of %s has %d tokens, as under Qwen3-VL and Qwen3.5; for another model give its tokens, which simulate --image-size prints", f.imageSize, tokens))
 	}
+
 	flag := "--image-size " + f.imageSize
 	if !cmd.Flags().Changed("images") && f.spec == "" {
 		f.assignments = append(f.assignments, config.Short{Flag: flag, Set: "images=1"})
@@ -152,11 +158,13 @@ func (f *generateFlags) generate(cmd *cobra.Command, spec synth.Spec) (trace.Tra
 	if err != nil {
 		return nil, err
 	}
+
 	r := t.Report()
 	printRemark(cmd.ErrOrStderr(), r.Notes...)
 	if spec.Arrival == nil && r.Tasks > 1 {
 		printRemark(cmd.ErrOrStderr(), "by default, one task a second arrives at random; --rate changes that, and --set arrival.process=burst makes a batch job")
 	}
+
 	meanInputTokens := float64(r.InputTokens) / float64(r.Calls)
 	hasInput := cmd.Flags().Changed("input") && spec.Input.Value != nil
 	imageTokens := float64(spec.Images * spec.TokensPerImage)
@@ -181,12 +189,15 @@ func (f *generateFlags) generateFromMeans(cmd *cobra.Command, spec synth.Spec) (
 				Remedy("Give both lengths and the rate, such as %s.", example.TrafficFlags)
 		}
 	}
+
+	// --cached takes a percentage or a plain fraction.
 	cachedFraction, isPercent := setting.UnitOf("cached").Parse(f.cachedFraction)
 	if number, err := strconv.ParseFloat(f.cachedFraction, 64); err == nil {
 		cachedFraction = number
 	} else if !isPercent {
 		return nil, usererr.Invalid("--cached", f.cachedFraction, "a share such as 60% or 0.6")
 	}
+
 	traffic := frommeans.Traffic{
 		Input: *spec.Input.Value, Output: *spec.Output.Value, Cached: cachedFraction,
 		Spread: frommeans.DefaultSpread, PauseS: frommeans.DefaultPauseS,
@@ -199,12 +210,16 @@ func (f *generateFlags) generateFromMeans(cmd *cobra.Command, spec synth.Spec) (
 	if err := traffic.Validate(); err != nil {
 		return nil, withFlagNames(flags, err)
 	}
+
 	load := workload.Defaults()
 	load.Rate = spec.Arrival.Rate
 	var window metrics.Window
-	if flags.Changed("tasks") { // long enough for them, since a conversation has 1 ÷ (1 − share) calls
+
+	// Make the window long enough for --tasks conversations, each of which has 1 ÷ (1 − cachedFraction) calls.
+	if flags.Changed("tasks") {
 		window.Seconds = new(1.5 * float64(spec.Tasks) / (1 - cachedFraction) / *load.Rate)
 	}
+
 	t, err := traffic.Load(&load, &window, spec.Seed, flags.Changed("tasks"))
 	if err == nil && !flags.Changed("tasks") {
 		printRemark(cmd.ErrOrStderr(), fmt.Sprintf("to measure the steady part of this trace: --set metrics.warm_up.seconds=%v --set metrics.window_s=%v", *window.WarmUp.Seconds, *window.Seconds))
@@ -219,6 +234,7 @@ func (f *generateFlags) runServeGen(ctx context.Context, cmd *cobra.Command, cli
 				Remedy("Remove --%s.", name)
 		}
 	}
+
 	t, err := servegen.New(clients, uint64(spec.Seed))
 	if err != nil {
 		return err
@@ -230,6 +246,7 @@ func (f *generateFlags) runServeGen(ctx context.Context, cmd *cobra.Command, cli
 	if cmd.Flags().Changed("tasks") {
 		src = trace.Slice(src, 0, spec.Tasks)
 	}
+
 	printRemark(cmd.ErrOrStderr(), t.Report().Notes...)
 	return f.out.writeTrace(ctx, cmd, t, src)
 }

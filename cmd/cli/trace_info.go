@@ -50,6 +50,7 @@ growth, tool times, the critical path and tasks in flight.`,
 			return f.run(cmd, args)
 		},
 	}
+
 	f.in.add(cmd)
 	f.cache.add(cmd)
 	cmd.Flags().IntSliceVar(&f.cacheBlocks, "cache-blocks", stats.DefaultCacheBlocks, "cache sizes to evaluate, in `blocks` of the trace")
@@ -78,12 +79,14 @@ func (f *infoFlags) run(cmd *cobra.Command, args []string) error {
 			return usererr.Invalid("--cache-blocks", n, "at least 1")
 		}
 	}
+
 	_, stop := abortUntilWriting(cmd.Context())
 	defer stop()
 	t, err := f.open(cmd, args)
 	if err != nil {
 		return err
 	}
+
 	if t.Report().InputTokens > largeTraceTokens && os.Getenv("GOGC") == "" {
 		defer debug.SetGCPercent(debug.SetGCPercent(largeTraceGCPercent))
 	}
@@ -98,6 +101,7 @@ func (f *infoFlags) run(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return asRunFailure(err)
 	}
+
 	check, tiers := newTraceCheck(t), f.cache.hitsAtTiers(traceStats.Sharing)
 	if f.json {
 		return asRunFailure(printJSON(cmd.OutOrStdout(), struct {
@@ -107,6 +111,7 @@ func (f *infoFlags) run(cmd *cobra.Command, args []string) error {
 			Store *storeSize `json:"store_pays_up_to,omitempty"`
 		}{check.traceReading, traceStats, tiers, store}))
 	}
+
 	var text strings.Builder
 	w := screen.Writer{Out: &text, Width: screen.Fit(cmd.OutOrStdout()).Width}
 	if len(check.Files) > 2 && check.Altered == nil && !f.verbose {
@@ -115,6 +120,7 @@ func (f *infoFlags) run(cmd *cobra.Command, args []string) error {
 	printCheck(w, check)
 	printAssumptions(w, &check, f.verbose)
 	printStats(w, traceStats, f.verbose)
+
 	asksForSizes := f.verbose || tiers != nil || f.cache.order != "" || cmd.Flags().Changed("cache-blocks")
 	if traceStats.Sharing != nil && asksForSizes {
 		printSharing(w, traceStats.Sharing, tiers, human.Task(traceStats.Agents == nil))
@@ -124,6 +130,7 @@ func (f *infoFlags) run(cmd *cobra.Command, args []string) error {
 	if store != nil {
 		fmt.Fprintln(w, store)
 	}
+
 	_, err = io.WriteString(cmd.OutOrStdout(), text.String())
 	printRemark(cmd.ErrOrStderr(), `next: give this trace to "reprise simulate" with --gpu and --model; -v shows more`)
 	return asRunFailure(err)
@@ -132,7 +139,7 @@ func (f *infoFlags) run(cmd *cobra.Command, args []string) error {
 // barWidth is the width of a histogram's longest bar.
 const barWidth = 40
 
-// barLabelWidth is the room for the edges, the count and the share of a bar.
+// barLabelWidth is the room for the edges, the count and the percentage of a bar.
 const barLabelWidth = 42
 
 // printStats prints a trace's statistics as text.
@@ -143,6 +150,7 @@ func printStats(w screen.Writer, s *stats.Stats, verbose bool) {
 	if onlyRequests {
 		turns = nil
 	}
+
 	if s.Characters > 0 {
 		fmt.Fprintf(w, "%d characters of text; --tokenizer DIR counts its tokens\n", s.Characters)
 	}
@@ -151,11 +159,13 @@ func printStats(w screen.Writer, s *stats.Stats, verbose bool) {
 			fmt.Fprintf(w, "\n%s\n%s", h.name, h.distribution.Bars(max(1, screen.Within(w, barLabelWidth+barWidth)-barLabelWidth)))
 		}
 	}
+
 	if r := s.Rate; r != nil && len(r.PerS) > 1 {
 		fmt.Fprintf(w, "\n%ss per second over the %d windows of %s: mean %.4g, peak %.4g at %s\n",
 			taskNoun, len(r.PerS), human.Bound(r.WindowMs), r.Mean, r.Peak, formatTraceTime(r.PeakAtMs))
 		printSparkline(w, r.Spark())
 	}
+
 	fmt.Fprintln(w)
 	printDistributions(w, []distributionRow{
 		{"prompt tokens", s.Input}, {"output tokens", s.Output}, {"calls of a task", turns}, {"ms between " + taskNoun + "s", s.Gaps},
@@ -174,7 +184,7 @@ func printSparkline(w screen.Writer, spark string) {
 	}
 }
 
-// assumptionTexts words each choice of a reader, by the flag that changes it and its value.
+// assumptionTexts describes each choice of a reader, by the flag that changes it and its value.
 var assumptionTexts = map[[2]string]string{
 	{"prompts", trace.PromptsWhole}:   "each row holds its whole prompt",
 	{"prompts", trace.PromptsAdded}:   "each row holds only the tokens that its turn adds",
@@ -197,12 +207,15 @@ func printAssumptions(w io.Writer, c *traceCheck, verbose bool) {
 	if c.Untimed < c.Tasks {
 		times = append(times, "arrivals span "+human.Duration(c.LastMs-c.FirstMs))
 	}
+
+	// Without -v, only the choice that changes the lengths of the prompts is shown.
 	for _, choice := range [][2]string{{"prompts", c.Prompts}, {"ids", c.IDs}, {"ids-cover", c.IDsCover}} {
 		changesLengths := choice[0] == "prompts" && c.Prompts != trace.PromptsWhole
 		if text := assumptionTexts[choice]; text != "" && (verbose || changesLengths) {
 			content = append(content, text)
 		}
 	}
+
 	for _, parts := range [][]string{times, content} {
 		if parts != nil {
 			fmt.Fprintln(w, strings.Join(parts, "; "))
@@ -227,7 +240,7 @@ func printDistributions(w io.Writer, rows []distributionRow) {
 	t.Write(w)
 }
 
-// tierNames words the tiers of the JSON as a run's summary does.
+// tierNames names the tiers of the JSON as a run's summary does.
 var tierNames = strings.NewReplacer("L0", "GPU memory", "L1", "CPU offload cache")
 
 // printSharing prints the hit rate of each cache size.
@@ -235,6 +248,7 @@ func printSharing(w io.Writer, s *stats.Sharing, tiers []tierHits, taskNoun stri
 	order := map[string]string{stats.ByTask: taskNoun + " by " + taskNoun, stats.ByTime: "in order of time"}[s.Order]
 	fmt.Fprintf(w, "\n%d blocks of %d tokens in all prompts, %d distinct\n", s.Blocks, s.BlockSize, s.Distinct)
 	fmt.Fprintf(w, "%d distinct blocks are shared between sessions; the hit rates below take the prompts %s (--order)\n", s.Shared, order)
+
 	t := screen.NewTable("LRU cache of", "hits", "of all blocks")
 	for _, c := range s.Caches {
 		t.Addf("%d blocks\t%d\t%.2f %%", c.Blocks, c.Hits, 100*c.HitRate)

@@ -9,11 +9,12 @@ import (
 	"github.com/reprise-sim/reprise/trace/stats"
 )
 
-// printAgents prints the figures of a trace with sessions or graphs.
+// printAgents prints the statistics of a trace with sessions or graphs.
 func printAgents(w screen.Writer, s *stats.Stats) {
 	agents, edges := s.Agents, s.Edges
 	fmt.Fprintf(w, "\n%s, %s, %s; %s, %d inferred\n", human.Plural(s.Tools, "tool"), human.Plural(s.Waits, "wait"),
 		human.Plural(agents.SubAgents, "sub-agent"), human.Plural(edges.Completion+edges.Dispatch+edges.Output, "edge"), edges.Inferred)
+
 	rows := []distributionRow{
 		{"turns of a session", agents.Turns}, {"sub-agent depth", agents.Depth}, {"fan-out", agents.FanOut},
 		{"context growth a turn", agents.Growth}, {"new tokens a turn", agents.New}, {"reused tokens a turn", agents.Reused},
@@ -26,6 +27,7 @@ func printAgents(w screen.Writer, s *stats.Stats) {
 	if agents.UntimedCalls > 0 {
 		fmt.Fprintf(w, "%s without a recorded duration, counted as 0 ms\n", human.Plural(agents.UntimedCalls, "call"))
 	}
+
 	if len(agents.ByTurn) > 0 {
 		fmt.Fprintln(w)
 		t := screen.NewTable("turn", "calls", "mean new tokens", "mean reused tokens")
@@ -35,6 +37,7 @@ func printAgents(w screen.Writer, s *stats.Stats) {
 		}
 		t.Write(w)
 	}
+
 	if f := agents.InFlight; f != nil {
 		fmt.Fprintf(w, "\ntasks in flight over %d windows of %s: mean %.4g, peak %d at %s\n",
 			len(f.Windows), human.Bound(f.WindowMs), f.Mean, f.Peak, formatTraceTime(f.PeakAtMs))

@@ -44,12 +44,14 @@ func (f *cacheFlags) loadConfig(cmd *cobra.Command, paths []string) (*config.Tra
 	if f.sources.File == "" && f.sources.Set == nil {
 		return nil, nil
 	}
+
 	f.sources.Trace = paths
 	var readerFlags keyFlags
 	readerFlags.addTraceFlags(cmd)
 	if err := readerFlags.applyToSources(cmd.Flags(), &f.sources); err != nil {
 		return nil, err
 	}
+
 	base, err := config.LoadBase(f.sources)
 	if err != nil {
 		return nil, err
@@ -58,6 +60,7 @@ func (f *cacheFlags) loadConfig(cmd *cobra.Command, paths []string) (*config.Tra
 	if err != nil {
 		return nil, err
 	}
+
 	f.unusedKeyFindings = traceInfoConfigUsage.unusedKeyFindings(base)
 	f.tiers, f.bytesPerToken = c.CacheTiers()
 	return &c.Trace, nil
@@ -88,7 +91,7 @@ type storeSize struct {
 	traffic string // for which the size holds
 }
 
-// storeTolerance is a share of all prompt blocks.
+// storeTolerance is a fraction of all prompt blocks.
 const storeTolerance = 0.01
 
 // storeSize returns that size, or nil if no cache gains so much. A store serves all tasks at once, so it
@@ -97,6 +100,7 @@ func (f *cacheFlags) storeSize(t trace.Trace, s *stats.Stats) (*storeSize, error
 	if s.Sharing == nil || !(s.Sharing.HitRate > storeTolerance) {
 		return nil, nil
 	}
+
 	sharing := s.Sharing
 	if hasSeveralTurns := s.Turns != nil && s.Turns.Max > 1; hasSeveralTurns && f.order == "" && sharing.Order != stats.ByTime {
 		inTimeOrder, err := stats.Of(t, stats.Options{Order: stats.ByTime})
@@ -105,6 +109,7 @@ func (f *cacheFlags) storeSize(t trace.Trace, s *stats.Stats) (*storeSize, error
 		}
 		sharing = inTimeOrder.Sharing
 	}
+
 	size := &storeSize{Cache: sharing.Curve.Knee(storeTolerance), Order: sharing.Order}
 	size.traffic = human.Counted(s.Tasks, "conversation")
 	if s.Agents == nil {
@@ -140,11 +145,13 @@ func (f *cacheFlags) writeCurve(s *stats.Sharing) error {
 				Remedy("Choose another --cache-curve.")
 		}
 	}
+
 	points := s.Curve.Bends(0.0001)
 	for _, t := range f.hitsAtTiers(s) {
 		points = append(points, t.Cache)
 	}
 	slices.SortFunc(points, func(a, b stats.Cache) int { return a.Blocks - b.Blocks })
+
 	text := []byte(firstColumns + "bytes,hit_rate\n")
 	for _, p := range slices.Compact(points) {
 		tokens, size := p.Blocks*s.BlockSize, ""

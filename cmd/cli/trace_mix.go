@@ -34,12 +34,14 @@ tokenizer; --ids file keeps them apart.`,
 			if ids != formats.Auto && ids != trace.IDsFile {
 				return usererr.Invalid("--ids", ids, "auto or file")
 			}
+
 			beginWriting, stop := abortUntilWriting(cmd.Context())
 			defer stop()
 			traces, err := f.in.openEach(cmd, args)
 			if err != nil {
 				return err
 			}
+
 			labels := make([]string, len(args))
 			for i, path := range args {
 				labels[i], _, _ = strings.Cut(filepath.Base(traffic.Public(path)), ".")
@@ -48,6 +50,7 @@ tokenizer; --ids file keeps them apart.`,
 			if err != nil {
 				return err
 			}
+
 			src, err := mixed.Tasks()
 			if err != nil {
 				return asRunFailure(err)
@@ -56,6 +59,7 @@ tokenizer; --ids file keeps them apart.`,
 			return f.out.writeWithReuse(beginWriting(), cmd, mixed, src, traces...)
 		},
 	}
+
 	cmd.Flags().StringVar(&ids, "ids", formats.Auto, "with file, the traces share no blocks: `auto|file`")
 	f.add(cmd)
 	cmd.Flags().StringVar(&origin, "origin", "first", "start each trace at 0, or keep its times: `first|recorded`")
@@ -72,6 +76,8 @@ func (f *traceFlags) openEach(cmd *cobra.Command, paths []string) (traces []trac
 		if err != nil {
 			return nil, err
 		}
+
+		// Retry a trace that rejects a setting, which may be meant for one of the other traces.
 		t, err := s.Open()
 		if len(setting.All(err)) > 0 {
 			settingErrs = append(settingErrs, err)
@@ -83,14 +89,15 @@ func (f *traceFlags) openEach(cmd *cobra.Command, paths []string) (traces []trac
 		if err != nil {
 			return nil, withFlagNames(cmd.Flags(), err)
 		}
+
 		remarkOnColumns(cmd, path, t.Report().NotRead)
 		traces = append(traces, t)
 	}
 	return traces, nil
 }
 
-// openWithFewerSettings opens a trace that has refused some settings: with those for other traces, with those for a server's
-// metrics, or with none.
+// openWithFewerSettings opens a trace that has rejected some settings: with those for other traces, with those for a
+// server's metrics, or with none.
 func openWithFewerSettings(s config.Trace) (t trace.Trace, err error) {
 	defaults := config.Defaults().Trace
 	defaults.Path = s.Path
@@ -100,6 +107,7 @@ func openWithFewerSettings(s config.Trace) (t trace.Trace, err error) {
 	if s.Match+s.Period == "" {
 		return defaults.Open()
 	}
+
 	s.Match = ""
 	s.Period = ""
 	for _, fewer := range []config.Trace{s, forMetrics, defaults} {

@@ -63,13 +63,14 @@ func (f *traceOutputFlags) create(stdout io.Writer, path string, h trace.Header)
 }
 
 // writeTrace writes the tasks of src, which come from t, and closes src. If ctx is cancelled or
-// a task is refused, no file is left. A trace without tasks goes beside an existing file.
+// a task is rejected, no file is left. A trace without tasks goes beside an existing file.
 func (f *traceOutputFlags) writeTrace(ctx context.Context, cmd *cobra.Command, t trace.Trace, src trace.Source) error {
 	peeked := &peekedSource{Source: src}
 	peeked.task, peeked.err = src.Next()
 	if _, err := os.Stat(f.path); err != nil || peeked.err != io.EOF || !f.overwrite || f.path == "-" {
 		return f.save(ctx, cmd, t, peeked)
 	}
+
 	old := f.path
 	f.path = atomicfile.Beside(old)
 	return cmp.Or(f.save(ctx, cmd, t, peeked), notReplacedError(old, f.path, "has no tasks"))
@@ -141,6 +142,7 @@ func (f *traceOutputFlags) remarkOnOutput(w io.Writer, numTasks int, lossy lossy
 	if lossy == nil || len(lossy.LeftOut()) == 0 {
 		return
 	}
+
 	var fields []string
 	for _, l := range lossy.LeftOut() {
 		fields = append(fields, fmt.Sprintf("%s (%d)", l.Reason, l.Rows))
@@ -177,7 +179,7 @@ func (s strictSink) Write(t *trace.Task) error {
 type transformFlags struct {
 	in          traceFlags
 	out         traceOutputFlags
-	printsReuse bool // print the reusable share before and after
+	printsReuse bool // print the reusable fraction of the prompts before and after
 }
 
 func (f *transformFlags) add(cmd *cobra.Command) {
@@ -189,6 +191,7 @@ func (f *transformFlags) add(cmd *cobra.Command) {
 func (f *transformFlags) run(cmd *cobra.Command, files []string, change func(trace.Trace) (trace.Source, error)) error {
 	beginWriting, stop := abortUntilWriting(cmd.Context())
 	defer stop()
+
 	t, err := f.in.open(cmd, files)
 	if err != nil {
 		return err
@@ -197,6 +200,7 @@ func (f *transformFlags) run(cmd *cobra.Command, files []string, change func(tra
 	if err != nil {
 		return err
 	}
+
 	printRemark(cmd.ErrOrStderr(), t.Report().Remarks()...)
 	if f.printsReuse {
 		return f.out.writeWithReuse(beginWriting(), cmd, t, src, t)

@@ -34,6 +34,7 @@ Token frequencies remain visible, so this does not stop a determined reader.`,
 			})
 		},
 	}
+
 	cmd.Flags().BoolVar(&scrambleIDs, "ids", false, "also scramble token and block ids")
 	cmd.Flags().StringVar(&salt, "salt", "", "secret `text` for a repeatable result; implies --ids (default: random)")
 	f.add(cmd)

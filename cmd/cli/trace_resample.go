@@ -22,6 +22,7 @@ Run several seeds to see how much a result depends on the particular recording.`
 				if err != nil {
 					return nil, err
 				}
+
 				src, sampling := pool.Resample(f.seed, blockMs)
 				if sampling.Local {
 					printRemark(cmd.ErrOrStderr(), "the load follows a curve, so each block is sampled from its neighbours in time")
@@ -33,6 +34,7 @@ Run several seeds to see how much a result depends on the particular recording.`
 			})
 		},
 	}
+
 	f.add(cmd)
 	return cmd
 }

@@ -37,6 +37,7 @@ and target tokens of each task; it goes to standard error if the trace goes to s
 		Args:    requireFiles,
 		RunE:    f.run,
 	}
+
 	f.in.add(cmd)
 	f.out.add(cmd, trace.Native, "")
 	flags := cmd.Flags()
@@ -70,17 +71,20 @@ func (f *retokenizeFlags) validate() error {
 
 // convert reads the trace and retokenizes it.
 func (f *retokenizeFlags) convert(cmd *cobra.Command, paths []string) (*retokenize.Result, error) {
+	// Here --tokenizer is that of the target model, so the source is read without it.
 	in := f.in
 	in.settings.Tokenizer = ""
 	source, err := in.open(cmd, paths)
 	if err != nil {
 		return nil, err
 	}
+
 	day := retokenize.Day(f.date, source.Header().Date, time.Now().Format(time.DateOnly))
 	target, err := retokenize.Open(f.in.settings.Tokenizer, f.template, day)
 	if err != nil {
 		return nil, err
 	}
+
 	target.Name, target.Reject = f.model, f.onRefused == live.Reject
 	if cmd.Flags().Changed("context") {
 		target.Context = f.contextTokens
@@ -94,6 +98,7 @@ func (f *retokenizeFlags) run(cmd *cobra.Command, args []string) error {
 	if err := f.validate(); err != nil {
 		return err
 	}
+
 	beginWriting, stop := abortUntilWriting(cmd.Context())
 	defer stop()
 	result, err := f.convert(cmd, args)
@@ -104,10 +109,12 @@ func (f *retokenizeFlags) run(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return asRunFailure(err)
 	}
+
 	// Omitting the source files drops the source model's expert ids.
 	if err := f.out.writeTrace(beginWriting(), cmd, &tasks.Derived{Head: result.Header()}, src); err != nil {
 		return err
 	}
+
 	printRemark(cmd.ErrOrStderr(), result.Report().Remarks()...)
 	switch {
 	case f.json:
@@ -132,6 +139,7 @@ func printTokenCounts(w io.Writer, r *retokenize.Result) error {
 		}
 		t.Add(row...)
 	}
+
 	for i := range r.Accounts {
 		addRow(r.Accounts[i].Task, &r.Accounts[i])
 	}

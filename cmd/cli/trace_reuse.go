@@ -13,12 +13,13 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// writeWithReuse is [traceOutputFlags.writeTrace], and then prints the reusable share of each trace that the
-// result was made from and of the result.
+// writeWithReuse is [traceOutputFlags.writeTrace], and then prints the reusable fraction of the prompts in each input
+// and in the result.
 func (f *traceOutputFlags) writeWithReuse(ctx context.Context, cmd *cobra.Command, t trace.Trace, src trace.Source, inputs ...trace.Trace) error {
 	if !hasContent(t) {
 		return f.writeTrace(ctx, cmd, t, src)
 	}
+
 	var before []string
 	for _, input := range inputs {
 		reuse := transform.NewReuse(input.Header())
@@ -28,6 +29,8 @@ func (f *traceOutputFlags) writeWithReuse(ctx context.Context, cmd *cobra.Comman
 		}
 		before = append(before, formatReuse(reuse))
 	}
+
+	// src can be read only once, so its reuse is counted while it is written.
 	after := transform.NewReuse(t.Header())
 	if err := f.writeTrace(ctx, cmd, t, tasks.Map(src, func(task *trace.Task) bool { after.Add(task); return true })); err != nil {
 		return err

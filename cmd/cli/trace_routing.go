@@ -37,6 +37,7 @@ alone (the default routing curve) and from uniform routing.`,
 		Args:    requireFiles,
 		RunE:    f.run,
 	}
+
 	f.in.add(cmd)
 	flags := cmd.Flags()
 	flags.StringVar(&f.profileFile, "profile", "", "write the routing profile to `FILE`")
@@ -51,6 +52,7 @@ func (f *expertsFlags) run(cmd *cobra.Command, args []string) error {
 	if _, err := os.Stat(f.profileFile); err == nil && !f.overwrite {
 		return fileExistsError("--profile", f.profileFile)
 	}
+
 	t, err := f.in.open(cmd, args)
 	if err != nil {
 		return err
@@ -68,6 +70,7 @@ func (f *expertsFlags) run(cmd *cobra.Command, args []string) error {
 			Remedy("Put that file beside the trace. reprise record writes it if the server returns its routed experts.")
 	}
 	defer recording.Close()
+
 	if f.numExperts != 0 && (f.numExperts < recording.Experts || f.numExperts >= experts.Hole) {
 		return usererr.Invalid("--experts", f.numExperts, fmt.Sprintf("from %d to %s", recording.Experts, human.Count(float64(experts.Hole-1))))
 	}
@@ -75,6 +78,7 @@ func (f *expertsFlags) run(cmd *cobra.Command, args []string) error {
 	if f.numRanks < 1 || f.numRanks > recording.Experts {
 		return usererr.Invalid("--ranks", f.numRanks, fmt.Sprintf("from 1 to %d, the number of experts", recording.Experts))
 	}
+
 	batches, err := recording.Batches(f.numRanks)
 	if err != nil {
 		return err
@@ -85,6 +89,7 @@ func (f *expertsFlags) run(cmd *cobra.Command, args []string) error {
 			return asRunFailure(err)
 		}
 	}
+
 	if f.json {
 		return asRunFailure(printJSON(cmd.OutOrStdout(), batches))
 	}

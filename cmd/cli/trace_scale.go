@@ -60,6 +60,7 @@ without a session form a conversation if their prompts continue each other.
 			if method != "copies" && method != "rate" && method != "prefix" {
 				return usererr.Invalid("--by", method, "copies, rate or prefix")
 			}
+
 			return f.run(cmd, files, func(t trace.Trace) (trace.Source, error) {
 				switch method {
 				case "rate":
@@ -67,6 +68,7 @@ without a session form a conversation if their prompts continue each other.
 				case "prefix":
 					return transform.Deepen(t, factor)
 				}
+
 				pool, blockMs, err := f.loadPool(t)
 				if err != nil {
 					return nil, err
@@ -79,6 +81,7 @@ without a session form a conversation if their prompts continue each other.
 			})
 		},
 	}
+
 	f.add(cmd)
 	cmd.Flags().StringVar(&method, "by", "copies", "how to add load: `copies|rate|prefix`")
 	addCompletion(cmd, "by", oneOf("copies", "rate", "prefix"))

@@ -36,6 +36,7 @@ They keep their times, and stay whole unless --calls cuts the last one.`,
 		Args: requireFiles,
 		RunE: func(cmd *cobra.Command, args []string) error { return f.run(cmd, args) },
 	}
+
 	f.in.add(cmd)
 	f.out.add(cmd, "", " (default: mooncake for Mooncake input, else native)")
 	flags := cmd.Flags()
@@ -46,6 +47,7 @@ They keep their times, and stay whole unless --calls cuts the last one.`,
 	flags.IntVar(&f.maxCalls, "calls", math.MaxInt, "maximum number of calls; may cut the last task short")
 	flags.StringArrayVar(&f.taskIDs, "task", nil, "keep the task with this `name`; repeatable")
 	flags.StringArrayVar(&f.sessions, "session", nil, "keep tasks with this session `name`; repeatable")
+
 	for _, name := range []string{"tasks", "calls", "from-ms", "to-ms"} {
 		flags.Lookup(name).DefValue = "0" // hides the default in the help
 	}
@@ -63,6 +65,7 @@ func (f *sliceFlags) run(cmd *cobra.Command, args []string) error {
 	case !(f.fromMs < f.toMs):
 		return usererr.Invalid("--from-ms", f.fromMs, "less than --to-ms "+strconv.FormatFloat(f.toMs, 'f', -1, 64))
 	}
+
 	beginWriting, stop := abortUntilWriting(cmd.Context())
 	defer stop()
 	t, err := f.in.open(cmd, args)
@@ -70,12 +73,14 @@ func (f *sliceFlags) run(cmd *cobra.Command, args []string) error {
 		return err
 	}
 	remarkOnColumns(cmd, strings.Join(args, ", "), t.Report().NotRead)
+
 	if f.out.format == "" {
 		f.out.format = trace.Native
 		if t.Header().Format == mooncake.Name {
 			f.out.format = mooncake.Name
 		}
 	}
+
 	src, err := transform.Named(t, f.taskIDs, f.sessions)
 	if err != nil {
 		return err
@@ -83,6 +88,8 @@ func (f *sliceFlags) run(cmd *cobra.Command, args []string) error {
 	if cmd.Flags().Changed("from-ms") || cmd.Flags().Changed("to-ms") {
 		src = trace.Between(src, f.fromMs, f.toMs)
 	}
+
+	// --calls may cut the last task short, so the header marks the trace as incomplete.
 	if h, r := t.Header(), t.Report(); f.maxCalls < r.Calls && !r.Independent {
 		h.Incomplete = human.Join("; ", h.Incomplete, "cut after "+human.Plural(f.maxCalls, "call"))
 		t = &tasks.Derived{Head: h, Counts: *r}

@@ -25,10 +25,12 @@ expectation, and exit with 2. Of a request log, list the first few.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			_, stop := abortUntilWriting(cmd.Context())
 			defer stop()
+
 			t, err := in.open(cmd, args)
 			if err != nil {
 				return err
 			}
+
 			if asJSON {
 				return asRunFailure(printJSON(cmd.OutOrStdout(), newTraceCheck(t)))
 			}
@@ -36,6 +38,7 @@ expectation, and exit with 2. Of a request log, list the first few.`,
 			return nil
 		},
 	}
+
 	in.add(cmd)
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	return cmd
@@ -88,6 +91,7 @@ func newTraceCheck(t trace.Trace) traceCheck {
 	if header.TextOnly {
 		check.Depth = depthText
 	}
+
 	for _, f := range report.Files {
 		check.Files = append(check.Files, f.Path)
 		if f.Altered != "" {
@@ -110,11 +114,13 @@ func printCheck(w io.Writer, check traceCheck) {
 		}
 		return f + ": ok"
 	})
+
 	content := map[string]string{"lengths": "only the lengths of the prompts", "tokens": "token ids", depthText: "text"}[check.Depth]
 	if content == "" {
 		content = fmt.Sprintf("ids for blocks of %d tokens", check.BlockSize)
 	}
 	fmt.Fprintf(w, "format %s, with %s\n", check.Format, content)
+
 	taskNoun := human.Task(check.Tasks == check.Calls)
 	fmt.Fprintf(w, "%s: %s", human.Plural(check.Rows, "row"), human.Plural(check.Tasks, taskNoun))
 	if check.Tasks != check.Calls {
@@ -124,6 +130,7 @@ func printCheck(w io.Writer, check traceCheck) {
 		fmt.Fprintf(w, ", %d input and %d output tokens", check.InputTokens, check.Output)
 	}
 	fmt.Fprintln(w)
+
 	if check.Untimed > 0 {
 		fmt.Fprintf(w, "%s without a time\n", human.Plural(check.Untimed, taskNoun))
 	}

@@ -33,18 +33,21 @@ Exit codes: 0 after Ctrl-C, 1 the server failed, 2 bad command line, or the port
 			if err != nil {
 				return asRunFailure(err)
 			}
+
 			ctx, stop := signal.NotifyContext(cmd.Context(), stopSignals()...)
 			defer stop()
 			server, err := ui.Listen(ctx, ui.Options{Program: program, Port: port, Runs: args})
 			if err != nil {
 				return err
 			}
+
 			printRemark(cmd.ErrOrStderr(), "open this address in a browser; Ctrl-C ends the page")
 			fmt.Fprintln(cmd.OutOrStdout(), server.Address())
 			err = server.Serve(ctx)
 			return appendError(asRunFailure(err), asRunFailure(server.Close()))
 		},
 	}
+
 	cmd.Flags().IntVar(&port, "port", 0, "listen on port `N` of 127.0.0.1 (default: a free one)")
 	return cmd
 }

@@ -63,7 +63,7 @@ func tooManyArguments(cmd *cobra.Command, args []string, numAccepted int) *usere
 	return unknownCommand(cmd, args[0])
 }
 
-// unknownCommand refuses a word that is no subcommand of parent.
+// unknownCommand returns the error for an argument that is not a subcommand of parent.
 func unknownCommand(parent *cobra.Command, arg string) *usererr.Error {
 	var names, nestedMatches []string
 	for _, sub := range parent.Commands() {
@@ -108,7 +108,9 @@ func explainUsage(root *cobra.Command, args []string, err error) error {
 	}
 
 	cmd, commandArgs, findErr := root.Find(args)
-	if findErr != nil { // the unknown command ends the shortest line that cobra refuses
+
+	// The unknown command is the last argument of the shortest command line that cobra rejects.
+	if findErr != nil {
 		for i, arg := range args {
 			if _, _, findErr := root.Find(args[:i+1]); findErr != nil {
 				return suggestCommand(unknownCommand(root, arg), arg)

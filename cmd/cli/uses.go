@@ -17,7 +17,7 @@ import (
 // run the configuration as it is, and package config names the keys that such a run does not read.
 type configUsage struct {
 	sections, except []string
-	reason           string // nothing else has an effect
+	reason           string // why the other keys have no effect
 }
 
 var (
@@ -25,7 +25,7 @@ var (
 
 	studyConfigUsage    = configUsage{sections: trialSections, reason: "trials write no files of their own"}
 	frontierConfigUsage = configUsage{
-		sections: append(slices.Clip(trialSections), "output"), // studyConfigUsage names that
+		sections: append(slices.Clip(trialSections), "output"), // studyConfigUsage already reports that section
 		except:   []string{"cluster.num_instances", "cluster.faults", "cluster.scaling", "metrics"},
 		reason:   "--frontier alone measures single instances in a steady state",
 	}
@@ -42,6 +42,7 @@ func (u *configUsage) unusedKeyFindings(base *config.Base) (findings metrics.Fin
 		within := func(section string) bool { return keys.Within(key, section) }
 		return slices.ContainsFunc(u.sections, within) && !slices.ContainsFunc(u.except, within)
 	}
+
 	inArguments, inFile := base.Given()
 	findings.Join(noEffectFinding(namesAsTyped(base, slices.DeleteFunc(inArguments, isUsed)), u.reason, metrics.Caution)...)
 	findings.Join(noEffectFinding(slices.DeleteFunc(inFile, isUsed), u.reason, metrics.Note)...)
@@ -56,7 +57,7 @@ func namesAsTyped(base *config.Base, keyPaths []string) (names []string) {
 	return slices.Compact(names)
 }
 
-// noEffectFinding returns one finding for some keys, or none for none.
+// noEffectFinding returns one finding that names all the keys or flags, or no finding if there are none.
 func noEffectFinding(names []string, reason string, weight metrics.Weight) (findings metrics.Findings) {
 	if len(names) == 1 {
 		findings.Join(metrics.NoEffect(names[0], reason).AtMost(weight))
@@ -66,7 +67,7 @@ func noEffectFinding(names []string, reason string, weight metrics.Weight) (find
 	return findings
 }
 
-// remarkOnUnusedFlags names those of some flags that were given, as having no effect.
+// remarkOnUnusedFlags warns that the named flags have no effect, if the user has set them.
 func remarkOnUnusedFlags(cmd *cobra.Command, reason string, names ...string) {
 	var setFlags []string
 	for _, name := range names {

@@ -32,6 +32,7 @@ func (f *latencyValidateFlags) leaveOneOutErrors() ([]tableErrors, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var list []tableErrors
 	for _, path := range f.tableFiles {
 		file, err := os.Open(path)
@@ -60,7 +61,7 @@ func printTableErrors(w io.Writer, list []tableErrors) error {
 	return t.Write(w)
 }
 
-// recordedMetric pairs a measured figure with its prediction.
+// recordedMetric pairs a measured metric with its prediction.
 type recordedMetric struct {
 	Folder      string  `json:"folder"`
 	Metric      string  `json:"metric"`

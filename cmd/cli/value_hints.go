@@ -26,7 +26,7 @@ var (
 	commaInNumber = regexp.MustCompile(`,0\d|^0,\d+$`)
 )
 
-// explainValues adds remedies for the refused values that ask for another kind of run: an infinite rate, and a list.
+// explainValues adds remedies for the rejected values that ask for another kind of run: an infinite rate, and a list.
 func explainValues(cmd *cobra.Command, err error) error {
 	if cmd.Flags().Lookup("set") == nil {
 		return err
@@ -104,7 +104,7 @@ func withBurstRemedies(message *usererr.Error) *usererr.Error {
 		Remedy("To keep a number of them in flight, replace it with --concurrency 16.")
 }
 
-// withValueRemedies is [explainValues] for unknown flags, whose counterparts would refuse the same values.
+// withValueRemedies is [explainValues] for unknown flags, whose counterparts would reject the same values.
 // It shows no value, because that of an unknown flag may be a secret.
 func withValueRemedies(message *usererr.Error, cmd *cobra.Command, args []string) *usererr.Error {
 	unknownFlags := unknownFlagsIn(cmd.Flags(), args)
@@ -128,7 +128,7 @@ func withValueRemedies(message *usererr.Error, cmd *cobra.Command, args []string
 	return message
 }
 
-// offerVary adds --vary to the refusal of a list that the parser of a sweep's flags has found.
+// offerVary adds --vary to the error about a list that the parser of a sweep's flags has found.
 func offerVary(cmd *cobra.Command, e *pflag.InvalidValueError, err error) error {
 	if cmd.Name() != "sweep" || variedValues(e.GetValue()) == "" {
 		return err

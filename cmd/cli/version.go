@@ -61,6 +61,7 @@ func embeddedCommit(info *debug.BuildInfo) string {
 			}
 		}
 	}
+
 	if revision == "" {
 		return commitOfVersion(info.Main.Version)
 	}

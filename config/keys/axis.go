@@ -89,6 +89,7 @@ func ParseAxis(from, argument string) (Axis, error) {
 			return axis, newProblem(from, axis.Name, usererr.New("the list has an empty value").
 				Remedy("Remove the extra comma, and put no space after a comma."))
 		}
+
 		label := text
 		if plain, err := strconv.Unquote(text); err == nil && text[0] == '"' {
 			label = plain
@@ -100,10 +101,12 @@ func ParseAxis(from, argument string) (Axis, error) {
 	return axis, nil
 }
 
+// splitList splits a list at the commas outside brackets and quotes.
 func splitList(list string) (items []string) {
 	depth := 0
 	quote := rune(0)
 	start := 0
+
 	for i, c := range list {
 		switch {
 		case quote != 0:
@@ -132,12 +135,14 @@ func (a *Axis) add(location, label string, assignment Assignment) error {
 		a.Values = append(a.Values, Value{label, []Assignment{assignment.As(Varied)}})
 		return nil
 	}
+
 	from, err1 := strconv.ParseInt(m[1], 10, 32)
 	to, err2 := strconv.ParseInt(m[2], 10, 32)
 	if err1 != nil || err2 != nil || to < from || int64(len(a.Values))+to-from >= MaxValues {
 		return newProblem(location, a.Name, usererr.New("%s is not a rising range of at most %s whole numbers", excerpt(label), human.Count(MaxValues)).
 			Remedy("Write a range such as 1..8, or list the values of %s with commas.", a.Name))
 	}
+
 	for n := from; n <= to; n++ {
 		text := strconv.FormatInt(n, 10)
 		a.Values = append(a.Values, Value{text, []Assignment{Assign(location, a.Name, text).As(Varied)}})
@@ -152,6 +157,7 @@ func (d *Document) Axes() (axes []Axis, err error) {
 		return nil, newProblem(s.nodeLocation(d.root), "", usererr.New("the file names no setting to vary").
 			Remedy("Add a line for each, such as engine.max_num_seqs: [64, 128]"))
 	}
+
 	for _, e := range mappingEntries(d.root) {
 		axis := Axis{Name: keyText(e), At: s.nodeLocation(e.Key)}
 		n, aliasErr := s.followAliases(e.Value)
@@ -165,6 +171,7 @@ func (d *Document) Axes() (axes []Axis, err error) {
 		case n != nil && n.Type() != ast.NullType:
 			err = axis.addNodes(s, n)
 		}
+
 		if err == nil && axis.Values == nil {
 			err = newProblem(axis.At, axis.Name, usererr.New("%s has no values", axis.Name).
 				Remedy("Give it a list such as [64, 128], or named variants."))
@@ -206,6 +213,7 @@ func (a *Axis) addVariants(s *valueSource, variants ast.Node) error {
 			return newProblem(s.nodeLocation(e.Key), key, typeMismatch(n, "a variant with keys and values").ForSetting(key).
 				Remedy("To vary a key, write its path and its values on one line, as in %s: [A, B]", variedKey))
 		}
+
 		for _, entry := range mappingEntries(n) {
 			v.Set = append(v.Set, Assignment{Key: withoutBrackets(keyText(entry)), source: *s, node: entry.Value})
 		}

@@ -24,6 +24,7 @@ func (r *Reading) bind(s valueSource, n ast.Node, v reflect.Value, path string) 
 		r.addProblem(origin, path, err)
 		return
 	}
+
 	isNull := n == nil || n.Type() == ast.NullType
 	isSection := v.Kind() == reflect.Struct && keywordOf(v.Type()) == ""
 	if isNull && isSection && s.kind != File && r.Mentions(path) {
@@ -31,6 +32,8 @@ func (r *Reading) bind(s valueSource, n ast.Node, v reflect.Value, path string) 
 			Remedy("Set or remove its keys one by one."))
 		return
 	}
+
+	// A list or a null replaces all that is below the key, while a mapping changes only the keys that it names.
 	r.recordOrigin(path, origin, isMapping(n) || !hasParts(v.Type()))
 	switch {
 	case keywordOf(v.Type()) != "":
@@ -123,6 +126,8 @@ func (r *Reading) bindOptional(s valueSource, n ast.Node, v reflect.Value, path 
 	if v.IsNil() || !isSection(v.Type()) {
 		target = reflect.New(v.Type().Elem())
 	}
+
+	// A section keeps its valid keys despite a problem, but any other value stays as it was.
 	problemsBefore := len(r.problems)
 	r.bind(s, n, target.Elem(), path)
 	if len(r.problems) == problemsBefore || isSection(v.Type()) {
@@ -136,6 +141,8 @@ func (r *Reading) bindSection(s valueSource, n ast.Node, v reflect.Value, path s
 		r.addProblem(s.origin(n), path, sectionMismatch(n, v, path))
 		return
 	}
+
+	// Nested sections share this map, so that an alias in another section also counts as a duplicate.
 	if s.seenKeys == nil {
 		s.seenKeys = map[string]keyLocation{}
 	}
@@ -147,6 +154,7 @@ func (r *Reading) bindSection(s valueSource, n ast.Node, v reflect.Value, path s
 			continue
 		}
 		s.seenKeys[canonicalPath] = keyLocation{joinPath(path, key), location}
+
 		field, ok := findField(v, strings.TrimPrefix(canonicalPath, joinPath(path, "")))
 		if !ok && canonicalPath != joinPath(path, key) { // an alias of a key in another section
 			field, ok = r.fieldToSet(s, canonicalPath)
@@ -159,7 +167,7 @@ func (r *Reading) bindSection(s valueSource, n ast.Node, v reflect.Value, path s
 	}
 }
 
-// duplicateKeyError refuses a key that a mapping has had before, perhaps under another name.
+// duplicateKeyError reports a key that a mapping has had before, perhaps under another name.
 func duplicateKeyError(typedKey string, first keyLocation) *usererr.Error {
 	if typedKey == first.key {
 		return usererr.New("%s is given twice", usererr.This).Remedy("Remove it here or at %s.", first.location)
@@ -183,6 +191,8 @@ func sectionMismatch(n ast.Node, section reflect.Value, path string) *usererr.Er
 	}
 
 	message := typeMismatch(n, "a section with keys and values")
+
+	// YAML reads KEY:VALUE and KEY=VALUE as plain text.
 	if text, isText := n.(*ast.StringNode); isText {
 		if end := strings.IndexAny(text.Value, ":="); end > 0 && slices.Contains(keyNames(section), text.Value[:end]) {
 			return message.Remedy(`Put a colon and a space after each key, as in "%s: VALUE".`, text.Value[:end])
@@ -204,6 +214,7 @@ func (r *Reading) bindList(s valueSource, n ast.Node, v reflect.Value, path stri
 	if q, ok := n.(*ast.SequenceNode); ok {
 		items = q.Values
 	}
+
 	list := reflect.MakeSlice(v.Type(), len(items), len(items))
 	problemsBefore := len(r.problems)
 	for i, item := range items {

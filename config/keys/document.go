@@ -35,6 +35,7 @@ func Parse(name string, text []byte) (*Document, error) {
 	if !utf8.Valid(text) {
 		return nil, newProblem(name, "", usererr.New("the configuration is not UTF-8 text").Remedy("Save the file as UTF-8."))
 	}
+
 	text = textfile.YAML(text)
 	file, err := parseYAML(text)
 	if err != nil {
@@ -44,6 +45,7 @@ func Parse(name string, text []byte) (*Document, error) {
 		return nil, newProblem(d.source.tokenLocation(begin), "", usererr.New("a second YAML document begins here, but a configuration has only one").
 			Remedy("Remove the line with ---, or move the second document to a file of its own."))
 	}
+
 	if len(file.Docs) > 0 && file.Docs[0].Body != nil {
 		d.root = file.Docs[0].Body
 		d.source.anchors = collectAnchors(d.root)
@@ -91,6 +93,7 @@ func parseYAML(text []byte) (file *ast.File, err error) {
 	if nestingDepth(text) > maxDepth {
 		return nil, usererr.New("more than %d brackets or lists are open, which is too deep for a configuration", maxDepth)
 	}
+
 	defer func() {
 		if r := recover(); r != nil {
 			err = usererr.New("this is not valid YAML (%v)", r)
@@ -105,6 +108,7 @@ func nestingDepth(text []byte) int {
 	dashes := 0
 	deepest := 0
 	atLineStart := true // nothing but dashes and spaces so far on this line
+
 	for i, c := range text {
 		switch {
 		case c == '[' || c == '{':

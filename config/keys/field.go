@@ -27,6 +27,7 @@ func fieldsOf(t reflect.Type) (fields []structField) {
 	if known, ok := fieldsByType.Load(t); ok {
 		return known.([]structField)
 	}
+
 	for i := range t.NumField() {
 		sf := t.Field(i)
 		key, option, _ := strings.Cut(sf.Tag.Get("yaml"), ",")
@@ -44,6 +45,7 @@ func fieldsOf(t reflect.Type) (fields []structField) {
 			fields = append(fields, f)
 		}
 	}
+
 	fieldsByType.Store(t, fields)
 	return fields
 }
@@ -154,11 +156,13 @@ func walk(v reflect.Value, path string) []Key {
 	if v.Kind() == reflect.Pointer {
 		v = v.Elem()
 	}
+
 	var keys []Key
 	eachField(v, func(f structField, v reflect.Value) {
 		if v.Kind() == reflect.Interface { // it has no keys yet
 			return
 		}
+
 		k := Key{Path: joinPath(path, f.key), Doc: f.doc(), Tag: f.tag, Enum: slices.Clone(f.enum), Type: f.typ, Default: v, Like: f.likePath}
 		switch {
 		case f.likePath != "":

@@ -23,6 +23,7 @@ func (r *Reading) Leaves() (leaves []Leaf) {
 		if path != "" && !r.Mentions(path) {
 			return
 		}
+
 		leavesBefore := len(leaves)
 		if !eachChild(v, func(name string, v reflect.Value) { walk(joinPath(path, name), v) }) {
 			value, _ := json.Marshal(v.Interface()) // a value that JSON cannot hold is invalid, and is reported as such
@@ -47,8 +48,11 @@ func Format(leaves []Leaf) []byte {
 	var prevParts []string
 	for _, leaf := range leaves {
 		parts := strings.Split(leaf.Path, ".")
+
+		// The sections that the previous leaf has opened are not written again.
 		shared := lists.CommonPrefixLen(prevParts, parts)
 		for depth := shared; depth < len(parts); depth++ {
+			// The first key of a list item stands on the line of its dash.
 			if b.Len() > 0 && (depth == shared || !isIndex(parts[depth-1])) {
 				b.WriteString("\n" + strings.Repeat("  ", depth))
 			} else if b.Len() > 0 {
@@ -60,6 +64,7 @@ func Format(leaves []Leaf) []byte {
 				b.WriteString(parts[depth] + ":")
 			}
 		}
+
 		value := string(leaf.Value)
 		if plainText.MatchString(value) && !otherType.MatchString(value) {
 			value = strings.Trim(value, `"`)

@@ -29,6 +29,7 @@ func inherit(key string, target, common reflect.Value, keeps func(key string) bo
 		}
 		return
 	}
+
 	eachField(reflect.Indirect(target), func(f structField, v reflect.Value) {
 		from, _ := findField(reflect.Indirect(common), f.key)
 		inherit(key+"."+f.key, v, from, keeps)

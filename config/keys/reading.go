@@ -103,6 +103,7 @@ func (r *Reading) Give(argument, path string, value any) {
 	if !ok {
 		return
 	}
+
 	v := reflect.ValueOf(value)
 	if target.Kind() == reflect.Pointer {
 		target.Set(reflect.New(target.Type().Elem()))
@@ -112,7 +113,7 @@ func (r *Reading) Give(argument, path string, value any) {
 	r.recordOrigin(path, Origin{At: argument, Kind: Flag}, false)
 }
 
-// recordOrigin records where a key was set. Unless keeps is true, it forgets the origins of the keys below
+// recordOrigin records where a key was set. Unless keepsChildren is true, it forgets the origins of the keys below
 // it.
 func (r *Reading) recordOrigin(path string, o Origin, keepsChildren bool) {
 	if path == "" {
@@ -134,6 +135,7 @@ func (r *Reading) setFromText(src valueSource, path, text string) {
 	if !ok {
 		return
 	}
+
 	file, err := parseYAML([]byte(text))
 	switch {
 	case err != nil:
@@ -153,7 +155,7 @@ func (r *Reading) setFromText(src valueSource, path, text string) {
 func (r *Reading) fieldToSet(src valueSource, path string) (v reflect.Value, ok bool) {
 	v = r.settings
 	walked := ""
-	var firstAllocated reflect.Value // first section allocated, reset on failure
+	var firstAllocated reflect.Value // reset on failure
 	for _, part := range strings.Split(path, ".") {
 		if v.Kind() == reflect.Pointer && hasParts(v.Type()) {
 			if v.IsNil() {
@@ -164,6 +166,7 @@ func (r *Reading) fieldToSet(src valueSource, path string) (v reflect.Value, ok 
 			}
 			v = v.Elem()
 		}
+
 		v, ok = r.childToSet(src, v, walked, part)
 		if !ok {
 			if firstAllocated.IsValid() {
@@ -195,6 +198,7 @@ func (r *Reading) childToSet(src valueSource, v reflect.Value, path, part string
 		r.addProblem(src.origin(nil), joinPath(path, part), undeclaredKeyError(path))
 		return v, false
 	}
+
 	r.addProblem(src.origin(nil), joinPath(path, part), usererr.New("%s is not a key", usererr.This).
 		Because("%s takes a single value", withBrackets(path)).
 		Remedy("Set %s itself.", withBrackets(path)))
@@ -214,6 +218,7 @@ func (r *Reading) itemToSet(src valueSource, list reflect.Value, path, number st
 		r.addProblem(src.origin(nil), joinPath(path, number), message)
 		return v, false
 	}
+
 	grown := reflect.MakeSlice(list.Type(), max(n+1, list.Len()), max(n+1, list.Len()))
 	reflect.Copy(grown, list)
 	list.Set(grown)
@@ -329,7 +334,8 @@ func (r *Reading) keysRemedy(section reflect.Value, path string, hasGuess bool) 
 	return fmt.Sprintf("To list the keys %s, run: %s", where, r.Help(path))
 }
 
-// suggestKey finds the key of a flag of that name, a synonym, a key of the same name in another section, or a similar key.
+// suggestKey finds the key of a flag of that name, a synonym, a key of the same name in another section, or a similar
+// key.
 func (r *Reading) suggestKey(section reflect.Value, path, key string) string {
 	if other := r.aliasBelow(joinPath(path, key)); other != "" {
 		return withBrackets(other)

@@ -23,6 +23,7 @@ func setScalar(n ast.Node, v reflect.Value) bool {
 		v.SetString(n.GetToken().Value)
 		return true
 	}
+
 	switch v.Kind() {
 	case reflect.String:
 		text, ok := textOf(n)
@@ -78,6 +79,7 @@ func setInteger(n ast.Node, v reflect.Value) bool {
 	if !ok {
 		return false
 	}
+
 	switch x := i.Value.(type) {
 	case uint64:
 		switch {
@@ -128,6 +130,8 @@ func floatOf(n ast.Node) (float64, bool) {
 		if t.Value == ".inf" { // JSON has to quote it
 			return math.Inf(1), true
 		}
+
+		// Only unquoted text can be a number such as 1e3.
 		if t.Token.Type != token.StringType || strings.Trim(t.Value, "+-.0123456789eE") != "" {
 			return 0, false
 		}
@@ -151,6 +155,7 @@ func asDecimal(n ast.Node) ast.Node {
 	if m == nil || t.Type == token.SingleQuoteType || t.Type == token.DoubleQuoteType {
 		return n
 	}
+
 	digits := strings.ReplaceAll(strings.TrimPrefix(m[1], "+"), "_", "")
 	if v, err := strconv.ParseUint(digits, 10, 64); err == nil {
 		return &ast.IntegerNode{Token: t, Value: v}

@@ -90,9 +90,12 @@ func Diff(before, after any) (paths []string) {
 		if a.IsValid() && reflect.DeepEqual(a.Interface(), b.Interface()) {
 			return
 		}
+
 		index := len(paths)
 		paths = append(paths, path)
 		nested := eachChild(b, func(name string, v reflect.Value) { walk(joinPath(path, name), child(a, name), v) })
+
+		// A section or list that both sides have is represented by its differing keys alone.
 		if nested && eachChild(a, func(string, reflect.Value) {}) {
 			paths = append(paths[:index], paths[index+1:]...)
 		}

@@ -6,9 +6,10 @@ import (
 	"github.com/reprise-sim/reprise/engine"
 )
 
-// Admission starts waiting requests with the budget and blocks that the running ones have left. Each refusal also sets
-// waiting.blocked, which promises that the refusal will repeat until a running request leaves. Decode passes can then
-// advance in bulk without looking at the queue. If the next pass might admit the request, blocked must be false.
+// Admission starts waiting requests with the budget and blocks that the running ones have left. Each failed attempt
+// also sets waiting.headBlocked, which promises that the attempt will keep failing until a running request leaves.
+// Decode passes can then advance in bulk without looking at the queue. If the next pass might admit the request,
+// headBlocked must be false.
 
 // numAdmissible counts the requests that are ready for admission.
 func (r *Rank) numAdmissible() int {
@@ -28,12 +29,16 @@ func (r *Rank) admitWaiting(st *stepState, fx *engine.Effects) {
 	if r.sortWindow > 0 && !st.deferPrefills { // cache_aware_admission_window
 		r.waiting.sortByCachedPrefix(r.kv)
 	}
+
 	for more := true; more && r.numAdmissible() > 0 && r.running.count < r.maxRunning; {
 		more = r.admitNext(st, fx)
 	}
-	for _, slot := range slices.Backward(st.skippedSlots) { // return the requests that admitNext set aside
+
+	// Return the requests that admitNext has set aside to the queue.
+	for _, slot := range slices.Backward(st.skippedSlots) {
 		r.waiting.restore(slot)
 	}
+
 	// If nothing runs, a received prompt goes out of turn: it holds the blocks for which the head of the queue waits.
 	if r.running.count == 0 && len(r.handoffs.received) > 0 {
 		r.handoffs.hasUnstalled = true
@@ -86,6 +91,8 @@ func (r *Rank) admitHead(st *stepState, fx *engine.Effects) bool {
 	if hasHistory && r.admitWithHistory(slot, st, fx) {
 		return true
 	}
+
+	// Look up the prefix in the pool, and then ask the lower tiers for the blocks that follow.
 	hit, maxHitBlocks := r.kv.lookUp(req)
 	if poolBlocks := hit.tokens / r.blockSize; r.tierLoads.lower != nil && maxHitBlocks > poolBlocks {
 		tierBlocks := r.tierLoads.lower.Find(req.row, req.lease.Words, poolBlocks, min(maxHitBlocks, int32(len(req.lease.Words))))
@@ -94,9 +101,12 @@ func (r *Rank) admitHead(st *stepState, fx *engine.Effects) bool {
 			return r.beginLoad(slot, hit, poolBlocks+tierBlocks, st, fx)
 		}
 	}
-	if r.dropsHitBlock && hit.Blocks > 0 && req.numOutputs < req.maxOutputs { // the draft model needs the last block recomputed
+
+	// The draft model needs the last block of the hit recomputed.
+	if r.dropsHitBlock && hit.Blocks > 0 && req.numOutputs < req.maxOutputs {
 		hit = r.kv.lookUpFull(req, hit.Blocks-1, r.nextPass)
 	}
+
 	chunkLen, ok := r.firstChunkLen(req, hit.tokens, st)
 	if !ok || hit.statePending {
 		// The hit may differ in the next pass: it is Growing if a decoding request is extending that prefix, and
@@ -105,6 +115,7 @@ func (r *Rank) admitHead(st *stepState, fx *engine.Effects) bool {
 		r.waiting.headBlocked = r.sameChunkNextPass(st) && !hitMayChange
 		return false
 	}
+
 	if r.blockShortfall(req, hit, r.kv.blocksToAllocate(req, hit.tokens, chunkLen), r.reserveFullISL) > 0 {
 		// The shortage lasts only if the demand stays the same. With scheduler_reserve_full_isl the demand is for all
 		// known tokens. Otherwise it is for the first chunk, which may be shorter in the next pass.
@@ -112,6 +123,7 @@ func (r *Rank) admitHead(st *stepState, fx *engine.Effects) bool {
 		r.waiting.headBlocked = sameDemand && r.staysShort(req, hit, st)
 		return false
 	}
+
 	r.kv.allocateWithHit(req, hit, chunkLen)
 	r.waiting.removeHead()
 	r.kv.events.emitUsed(req, hit.tokens/r.blockSize, hit.tokens/r.blockSize, fx)
@@ -121,7 +133,7 @@ func (r *Rank) admitHead(st *stepState, fx *engine.Effects) bool {
 }
 
 // admitWithHistory admits a request whose first tokens were cached before the simulation began (Request.History), as if
-// they had been loaded in no time. It returns false if the request does not fit, or the pool's own hit is as long.
+// they had been loaded in no time. It returns false if the request does not fit, or the hit in the pool is as long.
 func (r *Rank) admitWithHistory(slot int32, st *stepState, fx *engine.Effects) bool {
 	req := r.requests[slot]
 	cached := r.kv.usableTokens(min(req.historyLen, req.promptLen-1) / r.blockSize)
@@ -130,6 +142,7 @@ func (r *Rank) admitWithHistory(slot int32, st *stepState, fx *engine.Effects) b
 	if !ok || hit.tokens >= cached || r.blockShortfall(req, hit, r.tierLoads.blocksNeeded(req)-hit.Blocks, true) > 0 {
 		return false
 	}
+
 	r.kv.reserve(req, hit, cached, cached)
 	r.kv.register(req, cached, r.nextPass)
 	r.kv.allocateSlots(req, cached, chunkLen)
@@ -150,9 +163,9 @@ func (r *Rank) sameChunkNextPass(st *stepState) bool {
 	return st.onlyDecodes() && !r.adaptiveChunkCap && r.tierLoads.lower == nil
 }
 
-// blockShortfall returns how many blocks are missing for req to take its hit and newBlocks more; 0 or less means that req fits.
-// The hit's evictable (Idle) blocks count as demand, because available() includes them until req takes them. The blocks
-// that are promised to loading requests are off limits. whole is as in [Rank.requiredBlocks].
+// blockShortfall returns how many blocks are missing for req to take its hit and newBlocks more; 0 or less means that
+// req fits. The hit's evictable (Idle) blocks count as demand, because availableBlocks includes them until req takes
+// them. The blocks that are promised to loading requests are off limits. fullSequence is as in [Rank.requiredBlocks].
 func (r *Rank) blockShortfall(req *request, hit cacheHit, newBlocks int32, fullSequence bool) int32 {
 	return r.requiredBlocks(req, hit.tokens, hit.Blocks, newBlocks, fullSequence) + hit.Idle + r.kv.owedToLoads - r.kv.availableBlocks()
 }
@@ -167,18 +180,20 @@ func (r *Rank) staysShort(req *request, hit cacheHit, st *stepState) bool {
 	case !isHybrid: // running requests only take blocks
 		return true
 	}
+
 	// With sliding windows or Mamba states, running requests also return blocks. How many is bounded only while all of
 	// them decode.
 	return r.reserveFullISL && st.onlyDecodes() && h.staysShort(r.blockShortfall(req, hit, 0, true), hit)
 }
 
 // requiredBlocks returns how many blocks must be available to admit req, which has the given computed tokens
-// and blocks, with newBlocks more. If whole is set, all its known tokens must fit
+// and blocks, with newBlocks more. If fullSequence is set, all its known tokens must fit
 // (full_sequence_must_fit and the watermark in vLLM's allocate_slots).
 func (r *Rank) requiredBlocks(req *request, computed, heldBlocks, newBlocks int32, fullSequence bool) int32 {
 	if r.reservesOutput { // TensorRT-LLM's guaranteed_no_evict: all outputs must fit, the others' too
 		return r.kv.peakBlocks(req.promptLen+req.maxOutputs) + r.handoffs.promisedBlocks(r.nextPass+1) - heldBlocks
 	}
+
 	// A request thrashes if it preempts itself again without a new token. Transfers and loads free their blocks only as
 	// time advances, so it would loop through passes of zero duration. It must therefore have room for its next token.
 	inTransit := r.handoffs.numIncoming()+len(r.handoffs.outgoing)+r.tierLoads.count > 0
@@ -186,6 +201,7 @@ func (r *Rank) requiredBlocks(req *request, computed, heldBlocks, newBlocks int3
 		nextPassTokens := r.peakTokens(req.numTokens(), min(1+r.numDrafts, req.maxOutputs-req.numOutputs))
 		newBlocks = max(newBlocks, r.kv.peakBlocks(int32(nextPassTokens))-heldBlocks)
 	}
+
 	if fullSequence {
 		newBlocks = max(newBlocks, r.kv.fullSequenceDemand(req, computed, heldBlocks))
 	}
@@ -204,12 +220,14 @@ func (r *Rank) startRunning(slot int32, cached, n int32, st *stepState, fx *engi
 	if r.tokensOnCompletion {
 		r.spec.resetSlot(slot) // forget the drafts and passes of its previous admission
 	}
+
 	admitted := engine.Event{Kind: engine.Admitted, Row: req.row, N: cached, Again: req.admittedBefore}
 	req.pastPrefill = req.state == stateIncoming // another pool has computed its prompt
 	if req.pastPrefill {
 		admitted.N = 0 // a transfer is not a cache hit
 	}
 	fx.Add(admitted)
+
 	req.state = statePartial
 	req.numComputed = cached
 	req.admittedBefore = true
@@ -221,15 +239,20 @@ func (r *Rank) startRunning(slot int32, cached, n int32, st *stepState, fx *engi
 // the request cannot be admitted in this step.
 func (r *Rank) firstChunkLen(req *request, cached int32, st *stepState) (n int32, ok bool) {
 	uncached := req.numTokens() - cached
-	if st.deferPrefills && uncached > 1 { // no prefill runs in this pass, but a single token counts as a decode
+
+	// Even a pass without prefills may admit a request with one token left, which counts as a decode.
+	if st.deferPrefills && uncached > 1 {
 		return 0, false
 	}
+
+	// Dummy drafts give such a request the same length as the other decodes.
 	if r.tokensOnCompletion && uncached == 1 {
-		uncached += r.batch.paddingDrafts(cached, st) // dummy drafts, so that it looks like the other decodes
+		uncached += r.batch.paddingDrafts(cached, st)
 		if uncached > st.budgetLeft {
 			return 0, false
 		}
 	}
+
 	n = st.capChunk(uncached)
 	if !r.chunkedPrefill { // without chunked prefill, the request must fit the budget in one piece
 		mustFit := n
@@ -240,6 +263,7 @@ func (r *Rank) firstChunkLen(req *request, cached int32, st *stepState) (n int32
 			return 0, false
 		}
 	}
+
 	n = r.kv.alignChunk(req, cached, min(n, st.budgetLeft)) // a chunk may have to end where a Mamba state is cached
 	return n, n > 0 || uncached == 0
 }
@@ -252,17 +276,19 @@ func (r *Rank) admitReceived(slot int32, st *stepState, fx *engine.Effects) bool
 	if !r.reservesSingly { // AISimulate's rules compute no prompt token here
 		cached--
 	}
+
 	n, ok := r.firstChunkLen(req, cached, st)
 	r.waiting.headBlocked = false
 	if !ok {
 		return false
 	}
+
 	r.removeRow(&r.handoffs.received, req.row)
 	r.startRunning(slot, cached, n, st, fx)
 	return n > 0 || st.budgetLeft > 0
 }
 
-// beginLoad starts to load the blocks after the pool's hit, up to block found, from a lower tier. Under every rule set,
+// beginLoad starts to load the blocks after the pool's hit, up to endBlock, from a lower tier. Under every rule set,
 // it returns false unless all known tokens of the request fit.
 func (r *Rank) beginLoad(slot int32, hit cacheHit, endBlock int32, st *stepState, fx *engine.Effects) bool {
 	req := r.requests[slot]
@@ -275,6 +301,7 @@ func (r *Rank) beginLoad(slot int32, hit cacheHit, endBlock int32, st *stepState
 		r.waiting.headBlocked = r.reserveFullISL && r.staysShort(req, hit, st)
 		return false
 	}
+
 	r.kv.reserve(req, keptHit, endToken, endToken) // it computes nothing while it loads
 	r.handoffs.leaveSharedQueue(req)
 	r.kv.events.emitUsed(req, poolBlocks, endBlock, fx)
@@ -291,12 +318,14 @@ func (r *Rank) admitLoaded(st *stepState, fx *engine.Effects) bool {
 		r.waiting.headBlocked = false
 		return false
 	}
+
 	newBlocks := r.kv.blocksToAllocate(req, req.numComputed, n)
 	if r.requiredBlocks(req, req.numComputed, req.reservedBlocks, newBlocks, r.reserveFullISL) > r.kv.availableBlocks() {
-		// The refusal lasts if the demand is for all known tokens, and running requests return no blocks.
+		// The shortage lasts if the demand is for all known tokens, and running requests return no blocks.
 		r.waiting.headBlocked = r.reserveFullISL && r.kv.onlyGrows()
 		return false
 	}
+
 	r.tierLoads.remove(slot)
 	r.kv.allocateSlots(req, req.numComputed, n)
 	r.startRunning(slot, req.numComputed, n, st, fx)

@@ -6,12 +6,12 @@ import (
 	"github.com/reprise-sim/reprise/engine"
 )
 
-// batch keeps the books of the running requests: what each wants, has computed and has in flight. It carries out and
-// describes the steps that the scheduler decides, and decides nothing itself.
+// batch tracks the running requests: what each wants, has computed and has in flight. It carries out and describes the
+// steps that the scheduler decides, and decides nothing itself.
 //
 // Between steps, a running request with work left is in the decode set or in partials. Members of the decode set all
-// get one token per pass, so a pass updates only sums over them and visits none. join and leave move a request's own
-// counts into those sums and out again. The requests in partials, such as prefills, are scheduled singly.
+// get one token per pass, so a pass updates only sums over them and visits none. joinDecodeSet and leaveDecodeSet move
+// a request's counts into those sums and out again. The requests in partials, such as prefills, are scheduled singly.
 type batch struct {
 	*rules
 	*requestTable
@@ -24,22 +24,25 @@ type batch struct {
 	spec      speculationState
 }
 
-// joinDecodeSet adds a running request to the decode set, starting at pass p+1. By then, all its known tokens except the newest
-// are computed. req.numComputed and req.outputs then stand still, and later values follow from req.joinPass.
+// joinDecodeSet adds a running request to the decode set, starting at pass p+1. By then, all its known tokens except
+// the newest are computed. req.numComputed and req.numOutputs then stand still, and later values follow from
+// req.joinPass.
 func (b *batch) joinDecodeSet(slot int32, p int) {
 	req := b.requests[slot]
 	req.state = stateDecoding
 	req.joinPass = p + 1
 	req.pastPrefill = false
 	req.numComputed = req.numTokens() - 1
+
 	b.decodeSet.count++
-	b.decodeSet.contextTokens += int64(req.numTokens()) // the context that the latency model prices
+	b.decodeSet.contextTokens += int64(req.numTokens()) // an input of the latency model
 	b.kv.joinDecodeSet(slot)                            // the KV manager allocates the set's blocks in bulk
 	b.decodeSet.pushOrigin(slot)                        // to find the longest member
 	if int64(req.numTokens()) < b.latencyWindow {       // it has yet to fill the latency model's sliding window
 		b.decodeSet.belowWindow = append(b.decodeSet.belowWindow, passEntry{req.originPass(), req.runningOrder, slot})
 	}
 	b.decodeSet.byLastPass.push(passEntry{req.lastDecodePass(), req.runningOrder, slot}) // to find the member that finishes first
+
 	// A partial request gets only the budget that the decodes ahead of it leave, so it keeps their count.
 	for _, otherSlot := range b.partials {
 		if other := b.requests[otherSlot]; other.runningOrder > req.runningOrder {
@@ -48,8 +51,8 @@ func (b *batch) joinDecodeSet(slot int32, p int) {
 	}
 }
 
-// leaveDecodeSet undoes join: it removes a request from the decode set and brings the request's own counts up to the start of
-// pass p. The sums must be as of that point too. The caller sets the new state, which voids the entries in the heaps.
+// leaveDecodeSet removes a request from the decode set and brings the request's counts up to the start of pass p. The
+// sums must be as of that point too. The caller sets the new state, which makes the entries in the heaps stale.
 func (b *batch) leaveDecodeSet(slot int32, p int) {
 	req := b.requests[slot]
 	b.kv.leaveDecodeSet(req, p)
@@ -58,9 +61,11 @@ func (b *batch) leaveDecodeSet(slot int32, p int) {
 	req.lastWasDecoded = p > req.joinPass // whether it has decoded at all since it joined
 	req.lastTokenPass = p - 1
 	req.joinPass = p
+
 	b.decodeSet.count--
 	b.decodeSet.contextTokens -= int64(req.numTokens())
 	b.decodeSet.belowWindow = slices.DeleteFunc(b.decodeSet.belowWindow, func(e passEntry) bool { return e.slot == slot })
+
 	for _, otherSlot := range b.partials {
 		if other := b.requests[otherSlot]; other.runningOrder > req.runningOrder {
 			other.decodesAhead--
@@ -74,6 +79,7 @@ func (b *batch) addPartial(slot int32) {
 	if req.inPartials {
 		return
 	}
+
 	req.state = statePartial
 	req.inPartials = true
 	i := len(b.partials)
@@ -81,7 +87,9 @@ func (b *batch) addPartial(slot int32) {
 		i--
 	}
 	b.partials = slices.Insert(b.partials, i, slot)
-	req.decodesAhead = int32(b.decodeSet.count) // start from all members, and subtract those behind it
+
+	// Start from the whole decode set, and subtract the members behind the request.
+	req.decodesAhead = int32(b.decodeSet.count)
 	if b.decodeSet.count == 0 {
 		return
 	}
@@ -143,6 +151,7 @@ func (b *batch) tokensWanted(slot int32, st *stepState) int32 {
 func (b *batch) scheduleChunk(slot int32, n int32, st *stepState) {
 	req := b.requests[slot]
 	b.kv.registerPending(b.nextPass, req.runningOrder) // blocks that earlier requests have decoded enter the cache first
+
 	st.chunks = append(st.chunks, chunk{slot: slot, tokens: n, offset: req.numComputed})
 	req.numComputed += n
 	req.lastWasDecoded = false

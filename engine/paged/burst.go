@@ -7,12 +7,13 @@ import (
 )
 
 // Speculation as AISimulate 0.13 models it (emit_speculative_ready_tokens): drafts use no budget,
-// and a pass's tokens are drawn when it is scheduled. The tokens that a request gets in one pass are its burst.
+// and a pass's tokens are sampled when it is scheduled. The tokens that a request gets in one pass are its burst.
 
 // reserveBursts allocates blocks for the longest possible burst of every request that gets output in this pass. If the
 // blocks do not fit, it preempts, even a request that has just been admitted.
 func (r *Rank) reserveBursts(st *stepState, fx *engine.Effects) {
-	r.numWalks++ // count as a walk over the running requests, so that preempt takes back a victim's chunk
+	// This counts as a walk over the running requests, so that preempt takes back a victim's chunk.
+	r.numWalks++
 	for i := range st.chunks {
 		ch := &st.chunks[i]
 		req := r.requests[ch.slot]
@@ -25,6 +26,7 @@ func (r *Rank) reserveBursts(st *stepState, fx *engine.Effects) {
 			ch.numDrafts = r.numDrafts
 		}
 	}
+
 	for st.spareBlocks = r.batch.burstBlocks(st); st.spareBlocks > r.kv.availableBlocks(); st.spareBlocks = r.batch.burstBlocks(st) {
 		victim := r.pickVictim()
 		if i := slices.IndexFunc(st.chunks, func(ch chunk) bool { return ch.slot == victim }); i >= 0 {
@@ -32,6 +34,7 @@ func (r *Rank) reserveBursts(st *stepState, fx *engine.Effects) {
 		}
 		r.preempt(victim, st, fx)
 	}
+
 	r.kv.pool.Grow(st.spareBlocks)
 }
 
@@ -45,8 +48,8 @@ func (b *batch) burstBlocks(st *stepState) (n int32) {
 	return n
 }
 
-// scheduleBurst gives a request its tokens of pass p. The blocks that they fill are taken out of stepState.spareBlocks, whose remainder is
-// freed after the pass is scheduled.
+// scheduleBurst gives a request its tokens of pass p. The blocks that they fill are taken out of stepState.spareBlocks,
+// whose remainder is freed after the pass is scheduled.
 func (b *batch) scheduleBurst(ch *chunk, p int) {
 	outcome := passOutcome{pass: p, slot: ch.slot, numDrafts: ch.numDrafts}
 	b.step.spareBlocks -= b.sampleBurst(&outcome)
@@ -54,12 +57,13 @@ func (b *batch) scheduleBurst(ch *chunk, p int) {
 	b.inFlight.outcomes = append(b.inFlight.outcomes, outcome)
 }
 
-// sampleBurst draws a request's burst into its outcome, and returns how many more blocks the request then holds. The request
-// keeps a KV slot for the newest token, which the next pass computes.
+// sampleBurst samples a request's burst into its outcome, and returns how many more blocks the request then holds. The
+// request keeps a KV slot for the newest token, which the next pass computes.
 func (b *batch) sampleBurst(outcome *passOutcome) (blocks int32) {
 	req := b.requests[outcome.slot]
 	heldBefore := b.kv.heldBlocks(req, req.numComputed)
 	b.spec.sampleTokens(req, outcome)
+
 	req.numComputed = req.numTokens() - 1
 	req.reservedBlocks = b.kv.heldBlocks(req, req.numTokens())
 	req.lastTokenPass = outcome.pass

@@ -11,14 +11,14 @@ import (
 // sums over them (docs/design/schedulers.md 10).
 type decodeSet struct {
 	table         *requestTable
-	count         int      // members
+	count         int
 	contextTokens int64    // sum of their known tokens at the start of the next pass
 	byLastPass    passHeap // the members by the pass of their last token
-	// byOrigin orders the members by request.originPass. All grow by one token per pass, so the order never changes and the
-	// first is the longest. Entries of former members are removed lazily.
+	// byOrigin orders the members by request.originPass. All grow by one token per pass, so the order never changes and
+	// the first is the longest. Entries of former members are removed lazily.
 	byOrigin passHeap
-	// belowWindow has the starts of the members that were shorter than the latency model's sliding window when last seen. In
-	// the sliding-window layers, only these members get more expensive with each pass.
+	// belowWindow has the origin passes of the members that were shorter than the latency model's sliding window when
+	// last seen. In the sliding-window layers, only these members get more expensive with each pass.
 	belowWindow []passEntry
 }
 
@@ -34,15 +34,16 @@ func (e passEntry) before(b passEntry) bool {
 	return e.pass < b.pass || e.pass == b.pass && e.runningOrder < b.runningOrder
 }
 
-// refersTo reports whether req, the request in the mark's slot, still decodes in the admission that was marked.
+// refersTo reports whether req, the request in the entry's slot, still decodes in the admission for which the entry was
+// made.
 func (e passEntry) refersTo(req *request) bool {
 	return req.state == stateDecoding && req.runningOrder == e.runningOrder
 }
 
-// originPass returns the pass at which a member's length would have been 0. Its length in pass p is p − start.
+// originPass returns the pass at which a member's length would have been 0. Its length in pass p is p − originPass.
 func (q *request) originPass() int { return q.joinPass - int(q.numTokens()) }
 
-// pushOrigin pushes a new member onto starts, and compacts the heap if it is mostly stale.
+// pushOrigin pushes a new member onto byOrigin, and compacts the heap if it is mostly stale.
 func (d *decodeSet) pushOrigin(slot int32) {
 	if len(d.byOrigin) > 2*d.count+16 { // a small heap is not worth compacting
 		old := d.byOrigin
@@ -53,10 +54,11 @@ func (d *decodeSet) pushOrigin(slot int32) {
 			}
 		}
 	}
+
 	d.byOrigin.push(passEntry{d.table.requests[slot].originPass(), d.table.requests[slot].runningOrder, slot})
 }
 
-// isValidOrigin reports whether an entry of starts is still valid.
+// isValidOrigin reports whether an entry of byOrigin is still valid.
 func (d *decodeSet) isValidOrigin(e passEntry) bool {
 	req := d.table.requests[e.slot]
 	return e.refersTo(req) && req.originPass() == e.pass
@@ -74,7 +76,7 @@ func (d *decodeSet) maxLen() int64 {
 }
 
 // sumWindows fills in the tokens that the sliding-window layers read in a pass of all members: a whole window each,
-// less what the short members lack. It returns the passes until the next member fills its window.
+// less what the members in belowWindow lack. It returns the passes until the next member fills its window.
 func (d *decodeSet) sumWindows(cost *latency.Pass) (passes int) {
 	passes = math.MaxInt
 	cost.WindowDecodes = int64(d.count) * cost.Window
@@ -102,7 +104,7 @@ func (d *decodeSet) nextEndPass() (pass int, ok bool) {
 	return 0, false
 }
 
-// passHeap is a binary heap of marks, earliest first.
+// passHeap is a binary heap of entries, earliest first.
 type passHeap []passEntry
 
 func (h *passHeap) push(e passEntry) {
@@ -129,6 +131,8 @@ func (h *passHeap) pop() passEntry {
 	if len(entries) == 0 {
 		return top
 	}
+
+	// Sift the former last entry down from the root.
 	i := 0
 	for {
 		child := 2*i + 1

@@ -8,12 +8,12 @@
 //
 // A [Rank] is vLLM's Scheduler. It decides who runs, waits and is preempted. Its parts keep the state:
 //
-//	roster    the requests by slot, the running list, and the counts of scheduled and completed passes
-//	waitlist  the waiting queue
-//	manager   vLLM's KVCacheManager: hits, allocation and block events, by a unitary or a hybrid coordinator (kv*.go)
-//	batch     what running requests have computed, and the outcomes of the passes in flight
-//	loads     requests whose KV comes from a lower cache tier
-//	handoffs  requests whose KV comes from another pool, or goes to one
+//	requestTable  the requests by slot, the running list, and the counts of scheduled and completed passes
+//	waitlist      the waiting queue
+//	kvManager     vLLM's KVCacheManager: hits, allocation and block events, by a unitary or a hybrid coordinator (kv*.go)
+//	batch         what running requests have computed, and the outcomes of the passes in flight
+//	tierLoads     requests whose KV comes from a lower cache tier
+//	handoffs      requests whose KV comes from another pool, or goes to one
 //
 // A request passes through these states:
 //
@@ -24,13 +24,13 @@
 //	           └──────preempt───────│──┴───────────┘
 //	Reserve ─▶ incoming ────────────┘
 //
-// The code calls a request q and its slot in the roster s; q.order is its place in the running list. Its known tokens
+// A slot is a request's index in the requestTable, and runningOrder is its place in the running list. Its known tokens
 // are its prompt and its output so far. To register blocks is to enter them in the prefix cache. Two rules recur:
 //   - tokensOnCompletion: a pass's output tokens are known only when it completes (vLLM's speculation, pipelines,
 //     and more than two passes in flight).
-//   - tokensOnSchedule: they are drawn when the pass is scheduled (AISimulate's speculation).
+//   - tokensOnSchedule: they are sampled when the pass is scheduled (AISimulate's speculation).
 //
-// Requests in the state decoding, the decode set, all compute one token per pass. The rank keeps sums
+// Requests in stateDecoding, the decode set, all compute one token per pass. The rank keeps sums
 // over them and derives a member's counts when it needs them (computedAt, outputsAt). Any other running
 // request with work left is partial and is scheduled singly, as a chunk. That covers prefills, a decode
 // that has missed a pass, and all requests under speculation or in a pipeline.
@@ -45,7 +45,7 @@
 // # How a request is preempted
 //
 // [Rank.Schedule] first serves the running requests. If budget and blocks suffice for all, serveAtOnce
-// does so from the sums. Otherwise walk serves them in order of admission. When one lacks blocks, makeRoom
+// does so from the sums. Otherwise walkRunning serves them in order of admission. When one lacks blocks, makeRoom
 // preempts victims, by default the last running request, until it fits or is the victim itself. preempt
 // returns the victim's tokens to the budget, frees its blocks and requeues it. The victim keeps its output,
 // unless it is a prefill for a hand-off, which starts over.
@@ -56,9 +56,9 @@
 //
 // If all running requests are in the decode set and the queue cannot move, the next passes differ only in
 // their context lengths. [Rank.Stretch] counts them up to the first end of a request or shortage of blocks,
-// and cluster/plan.go prices them. [Rank.Skip] commits some of them: it adds to the pass number and the sums, and
-// allocates their blocks from the demand by pass number modulo the block size. Passes whose tokens are
-// drawn cannot be planned ahead, and run as steady rounds instead (rounds.go).
+// and cluster/plan.go predicts their times. [Rank.Skip] commits some of them: it adds to the pass number and the sums,
+// and allocates their blocks from the demand by pass number modulo the block size. Passes whose tokens are sampled
+// cannot be planned ahead, and run as steady rounds instead (rounds.go).
 //
 // # How a host hit is loaded
 //
@@ -70,11 +70,11 @@
 //
 // # Where an admission rule goes
 //
-// Add a field to rules, and set it in the functions of the rule sets that have it. Every admission asks
-// firstChunkLen and ends in startRunning, so refuse in the former and count in the latter. A count for one
-// pass belongs in step, and Rank.beginStep resets it. A rule about free blocks goes into required. After
-// firstChunkLen says no, admitHead sets waitlist.headBlocked from sameChunkNextPass, and a blocked queue lets decode
-// passes advance at once. So a rule that depends on the time or the pass number must change sameChunkNextPass too.
+// Add a field to rules, and set it in the functions of the rule sets that have it. Every admission asks firstChunkLen
+// and ends in startRunning, so deny admission in the former and count in the latter. A count for one pass belongs in
+// stepState, and Rank.beginStep resets it. A rule about free blocks goes into requiredBlocks. After firstChunkLen says
+// no, admitHead sets waitlist.headBlocked from sameChunkNextPass, and a blocked queue lets decode passes advance at
+// once. So a rule that depends on the time or the pass number must change sameChunkNextPass too.
 //
 // docs/design/words.md has a table of the code's own words.
 package paged

@@ -7,7 +7,7 @@ import (
 )
 
 // When a request's last pass completes, finish takes the request off the running list, frees its blocks and reports its
-// end. drop then frees its slot. A prefill for another pool (holdsKV) keeps its blocks and its slot until Release.
+// end. freeSlot then frees its slot. A prefill for another pool (holdsKV) keeps its blocks and its slot until Release.
 
 // Complete implements [engine.Rank] (vLLM Scheduler.update_from_output).
 func (r *Rank) Complete(n int, fx *engine.Effects) {
@@ -23,15 +23,19 @@ func (r *Rank) applyOutcome(outcome *passOutcome, fx *engine.Effects) {
 	if outcome.slot == noSlot { // the request was cancelled or has ended; see inFlightResults.discardOutcomes
 		return
 	}
+
 	req := r.requests[outcome.slot]
 	if outcome.isRejected {
 		fx.Add(engine.Event{Kind: engine.Rejected, Row: req.row, Pass: outcome.pass, Reason: r.frontEnd.unservableReason(req.promptLen, req.maxOutputs)})
 		r.freeSlot(outcome.slot)
 		return
 	}
-	if outcome.plannedTokens > 0 { // tokensOnCompletion: the accepted tokens are drawn only now
+
+	// Under tokensOnCompletion, the accepted tokens are sampled only now.
+	if outcome.plannedTokens > 0 {
 		r.batch.completeVerification(outcome)
 	}
+
 	if outcome.hasFirstToken {
 		fx.Add(engine.Event{Kind: engine.First, Row: req.row, Pass: outcome.pass})
 	}
@@ -48,6 +52,7 @@ func (r *Rank) finish(slot int32, pass int, fx *engine.Effects) {
 	req := r.requests[slot]
 	req.flushTokens(fx)
 	r.waiting.headBlocked = false
+
 	switch req.state {
 	case stateWaiting, statePreemptedFinishing: // it was preempted while its last token was in flight
 		r.waiting.withdraw(slot)
@@ -55,9 +60,12 @@ func (r *Rank) finish(slot int32, pass int, fx *engine.Effects) {
 		r.kv.registerPending(r.nextPass-1, afterAllRunning) // cache all decoded blocks before any are released
 		r.removeFinished(slot, pass)
 	}
-	if r.tokensOnCompletion { // passes scheduled beyond its end yield nothing
+
+	// Passes that were scheduled beyond the request's end yield nothing.
+	if r.tokensOnCompletion {
 		r.inFlight.discardOutcomes(slot)
 	}
+
 	if req.holdsKV { // a prefill whose KV another pool will fetch
 		fx.Add(engine.Event{Kind: engine.Held, Row: req.row, Pass: pass})
 		return
@@ -72,12 +80,14 @@ func (r *Rank) removeFinished(slot int32, pass int) {
 	req := r.requests[slot]
 	r.batch.removePartial(slot)
 	r.removeRunning(slot)
+
 	if req.holdsKV {
 		req.state = stateHolding
 		r.kv.removeSkippedBlocks(req)
 		r.handoffs.outgoing = append(r.handoffs.outgoing, slot)
 		return
 	}
+
 	r.releaseBlocks(req, reasonFinished, pass+1, pass)
 	req.state = stateRetired
 }
@@ -105,6 +115,7 @@ func (r *Rank) Cancel(row int32, fx *engine.Effects) bool {
 	if !found {
 		return false
 	}
+
 	req := r.requests[slot]
 	switch req.state {
 	case stateWaiting, statePreemptedFinishing:
@@ -129,6 +140,7 @@ func (r *Rank) Cancel(row int32, fx *engine.Effects) bool {
 		}
 		r.removeRunning(slot)
 	}
+
 	r.waiting.headBlocked = false
 	req.flushTokens(fx)
 	r.inFlight.discardOutcomes(slot)

@@ -8,13 +8,13 @@ import (
 	"github.com/reprise-sim/reprise/engine"
 )
 
-// frontEnd judges a request by its lengths alone, before it is scheduled.
+// frontEnd validates a request by its lengths alone, before it is scheduled.
 type frontEnd struct {
 	*rules
 	kv *kvManager
 }
 
-// Refuse implements [engine.Rank]. It refuses requests that would wait or preempt themselves forever, except those that
+// Refuse implements [engine.Rank]. It rejects requests that would wait or preempt themselves forever, except those that
 // AISimulate's scheduler rejects in a pass (rejectsInPass).
 func (f *frontEnd) Refuse(call *engine.Request) string {
 	if call.InputTokens == 0 {
@@ -23,6 +23,7 @@ func (f *frontEnd) Refuse(call *engine.Request) string {
 	if call.MaxTokens == 0 && !f.allowsEmptyOutput { // only AISimulate's rules run a request without output
 		return "empty_output"
 	}
+
 	reason := f.Hopeless(call)
 	switch {
 	case reason != "" && f.rejectsInPass && reason == f.unservableReason(call.InputTokens, f.maxOutputs(call)):
@@ -40,13 +41,15 @@ func (f *frontEnd) Hopeless(call *engine.Request) string {
 	if peak > math.MaxInt32 { // token counts are int32
 		return fmt.Sprintf("max_model_len: %d of %d", peak, math.MaxInt32)
 	}
+
 	if f.rejectsInPass {
 		return cmp.Or(f.unservableReason(call.InputTokens, maxOutputs), f.oversizedReason(int32(peak)))
 	}
 	return cmp.Or(f.overlongReason(call.InputTokens), f.oversizedReason(int32(peak)))
 }
 
-// unservableReason returns why AISimulate's scheduler rejects a request with the given prompt length and output limit, or "".
+// unservableReason returns why AISimulate's scheduler rejects a request with the given prompt length and output limit,
+// or "".
 func (f *frontEnd) unservableReason(promptLen, maxOutputs int32) string {
 	tokens := promptLen
 	if f.truncatesOutput { // TensorRT-LLM counts the output too
@@ -71,7 +74,7 @@ func (f *frontEnd) oversizedReason(tokens int32) string {
 	return ""
 }
 
-// maxOutputs returns how many tokens a request may generate: its own limit, cut to max_model_len and, under
+// maxOutputs returns how many tokens a request may generate: the requested number, cut to max_model_len and, under
 // TensorRT-LLM (truncatesOutput), to what the whole pool holds beside the prompt.
 func (f *frontEnd) maxOutputs(call *engine.Request) int32 {
 	n := call.MaxTokens

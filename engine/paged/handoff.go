@@ -6,8 +6,8 @@ import (
 	"github.com/reprise-sim/reprise/engine"
 )
 
-// handoffs holds the requests whose KV is in transit between a prefill pool and a decode pool. An outgoing request
-// stays in held until it is released. An incoming one moves from pending to receiving to received, and is in exactly
+// handoffs holds the requests whose KV is in transit between a prefill pool and a decode pool. A computed prompt stays
+// in outgoing until it is released. An incoming request moves from pending to receiving to received, and is in exactly
 // one of the three until it is admitted.
 //
 // The rule reservesSingly selects AISimulate's order: one reservation per event, even if requests are waiting. vLLM
@@ -65,6 +65,7 @@ func (h *handoffs) reservePending(fx *engine.Effects) {
 		if h.headBlocked {
 			return
 		}
+
 		h.pending = h.pending[1:]
 		h.receiving = append(h.receiving, slot)
 		h.waiting.headBlocked = false
@@ -80,23 +81,27 @@ func (h *handoffs) reserve(slot int32, fx *engine.Effects) bool {
 	if h.running.count >= h.maxRunning {
 		return false
 	}
+
 	req := h.requests[slot]
 	h.kv.beginStep()
-	kvSlots := req.promptLen                                      // KV slots to reserve
-	maxHitBlocks := h.kv.hasher.hashableTokens(req) / h.blockSize // the longest possible hit, in blocks
-	if h.tokensOnCompletion {                                     // add room for the drafts
+	kvSlots := req.promptLen
+	maxHitBlocks := h.kv.hasher.hashableTokens(req) / h.blockSize
+	if h.tokensOnCompletion { // add room for the drafts
 		kvSlots = int32(h.peakTokens(req.promptLen, 1))
 	}
+
 	totalBlocks := h.kv.blocksToReceive(req.promptLen-1, kvSlots)
 	if h.reservesOutput { // guaranteed_no_evict: room for the whole output, and no cache hit here
 		totalBlocks = h.kv.peakBlocks(req.promptLen+req.maxOutputs) + h.promisedBlocks(h.nextPass)
 		maxHitBlocks = 0
 	}
+
 	hit := h.kv.lookUpFull(req, maxHitBlocks, h.nextPass-1)
-	neededBlocks := totalBlocks - hit.Blocks + hit.Idle // available() includes the hit's evictable (Idle) blocks
+	neededBlocks := totalBlocks - hit.Blocks + hit.Idle // availableBlocks includes the hit's evictable (Idle) blocks
 	if neededBlocks+h.kv.owedToLoads > h.kv.availableBlocks() {
 		return false
 	}
+
 	h.kv.reserve(req, hit, req.promptLen-1, kvSlots)
 	h.kv.events.emitUsed(req, hit.tokens/h.blockSize, hit.tokens/h.blockSize, fx)
 	fx.Add(engine.Event{Kind: engine.Reserved, Row: req.row, N: h.kv.blocksFor(req.promptLen)*h.blockSize - hit.tokens})
@@ -109,10 +114,13 @@ func (h *handoffs) Activate(row int32, fx *engine.Effects) {
 	if !ok {
 		return
 	}
+
+	// The prompt's KV has arrived, so other requests can now hit its blocks.
 	req := h.requests[slot]
 	h.kv.registerPending(h.nextPass-1, afterAllRunning)
 	h.kv.register(req, h.kv.hasher.hashableTokens(req), h.passesDone-1)
 	h.kv.events.emitStored(fx)
+
 	h.received = h.insertInReserveOrder(h.received, slot)
 	h.sharedQueue = h.insertInReserveOrder(h.sharedQueue, slot)
 	h.waiting.headBlocked = false
@@ -149,19 +157,21 @@ func (h *handoffs) leaveSharedQueue(req *request) {
 	}
 }
 
-// cancel undoes expect.
+// cancel undoes enqueue.
 func (h *handoffs) cancel(req *request) {
 	h.headBlocked = false
 	if _, ok := h.removeRow(&h.pending, req.row); ok {
 		return
 	}
+
+	// The request is past pending, so it has blocks to give back.
 	h.removeRow(&h.receiving, req.row)
 	h.removeRow(&h.received, req.row)
 	h.kv.unreserve(req)
 }
 
-// promisedBlocks returns how many more blocks the running and incoming requests need from pass p on to finish their outputs.
-// guaranteed_no_evict keeps that many free.
+// promisedBlocks returns how many more blocks the running and incoming requests need from pass p on to finish their
+// outputs. guaranteed_no_evict keeps that many free.
 func (h *handoffs) promisedBlocks(p int) (n int32) {
 	add := func(req *request) {
 		n += h.kv.blocksFor(req.promptLen+req.maxOutputs) - h.kv.heldBlocks(req, req.computedAt(p))

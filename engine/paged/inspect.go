@@ -12,6 +12,7 @@ func (b *batch) Shares(dst []engine.Share) []engine.Share {
 	if b.schedulesSingly() { // there is no decode set, so the chunks are the whole pass
 		return b.Chunks(dst)
 	}
+
 	for slot := b.running.head; slot != noSlot; slot = b.requests[slot].next {
 		req := b.requests[slot]
 		i := slices.IndexFunc(b.step.chunks, func(ch chunk) bool { return ch.slot == slot })
@@ -19,7 +20,7 @@ func (b *batch) Shares(dst []engine.Share) []engine.Share {
 		case i >= 0: // it got a chunk
 			dst = append(dst, b.chunkShare(b.step.chunks[i]))
 		case req.state == stateDecoding && req.joinPass <= lastPass, req.state == stateFinishing && req.lastTokenPass == lastPass:
-			// It decoded in pass lastPass as part of the decode set, perhaps for the last time.
+			// It decoded in the last pass as part of the decode set, perhaps for the last time.
 			dst = append(dst, engine.Share{Row: req.row, New: 1, Before: req.computedAt(lastPass+1) - 1, Yields: true})
 		}
 	}

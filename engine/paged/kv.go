@@ -14,8 +14,8 @@ import (
 type kvManager struct {
 	blockCache
 	kvCoordinator
-	// registerStep is how many tokens a request must have beyond q.registered before registerKnown can cache another
-	// block. It lets callers skip that call. It is 0 for a hybrid model, which is always asked.
+	// registerStep is how many tokens a request must have beyond request.registeredTokens before registerKnown can
+	// cache another block. It lets callers skip that call. It is 0 for a hybrid model, which is always asked.
 	registerStep int32
 	// owedToLoads counts the blocks that loading requests still need for their known tokens. Keeping them free
 	// prevents a deadlock between loads (vLLM _inflight_prefill_reserved_blocks).
@@ -37,6 +37,7 @@ func newKVManager(s *engine.Settings, r rules, requests *requestTable) *kvManage
 	m.blockCache = blockCache{rules: r, requestTable: requests, pool: kvcache.NewPool(s.NumGPUBlocks-int(r.nullBlocks), s.EnablePrefixCaching)}
 	m.hasher = blockHasher{blockSize: r.blockSize, hashesNextToken: r.hashesNextToken}
 	m.events = blockEventLog{pool: m.pool, passes: requests, blockSize: r.blockSize, caching: r.prefixCaching}
+
 	if s.Layout.Grouped() {
 		m.kvCoordinator = &hybridCoordinator{blockCache: &m.blockCache, groups: kvcache.NewGroups(m.pool, groupRules(s, &r))}
 	} else {
@@ -72,8 +73,8 @@ func (c *blockCache) blocksFor(n int32) int32 {
 	return int32((uint32(n) + uint32(c.blockSize) - 1) / uint32(c.blockSize))
 }
 
-// heldBlocks returns how many blocks a running request holds when n of its tokens are computed: those that the tokens need,
-// or req.reservedBlocks if it has set more aside for a load, a transfer or drafts.
+// heldBlocks returns how many blocks a running request holds when n of its tokens are computed: those that the tokens
+// need, or req.reservedBlocks if it has set more aside for a load, a transfer or drafts.
 func (c *blockCache) heldBlocks(req *request, n int32) int32 {
 	if int64(n) <= int64(req.reservedBlocks)*int64(c.blockSize) {
 		return req.reservedBlocks
@@ -101,7 +102,7 @@ func (m *kvManager) tokensBeforeShortage(n int) int64 {
 	return int64(int(m.availableBlocks())/(n*groups)-1) * int64(tokens)
 }
 
-// cacheHit is a cache hit. Its blocks are counted over all KV cache groups.
+// cacheHit is a request's cached prefix. Its blocks are counted over all KV cache groups.
 type cacheHit struct {
 	kvcache.Hit
 	tokens       int32

@@ -2,8 +2,8 @@ package paged
 
 import "github.com/reprise-sim/reprise/engine"
 
-// kvCoordinator keeps the blocks of requests (vLLM KVCacheCoordinator). It is a [unitaryCoordinator] if all layers are full
-// attention, and a [hybridCoordinator] for a model with windows or states.
+// kvCoordinator keeps the blocks of requests (vLLM KVCacheCoordinator). It is a [unitaryCoordinator] if all layers are
+// full attention, and a [hybridCoordinator] for a model with windows or states.
 type kvCoordinator interface {
 	blockLookup
 	blockDemand
@@ -47,7 +47,7 @@ type blockDemand interface {
 
 // blockAllocation gives single requests their blocks and takes them back.
 type blockAllocation interface {
-	beginStep()                 // the scheduling of a pass starts
+	beginStep()
 	endStep()                   // the scheduling of a pass ends; steady rounds, which have no prefills, omit it
 	startRequest(req *request)  // the request is admitted
 	forgetRequest(req *request) // the request leaves the rank
@@ -59,7 +59,7 @@ type blockAllocation interface {
 	// compute tokens [from, to). The KV of the earlier tokens will come from a load or a transfer.
 	reserve(req *request, hit cacheHit, from, to int32)
 	unreserve(req *request)
-	shareCachedBlocks(req *request, blocks int32) // swaps a loading request's own blocks for cached ones; see [tierLoads.Share]
+	shareCachedBlocks(req *request, blocks int32) // swaps a loading request's private blocks for cached ones; see [tierLoads.Share]
 	// removeSkippedBlocks releases the blocks that a running request no longer needs, such as those
 	// before its window (vLLM remove_skipped_blocks).
 	removeSkippedBlocks(req *request)
@@ -81,7 +81,7 @@ const (
 
 // decodeAllocation serves the decode set as a whole.
 type decodeAllocation interface {
-	joinDecodeSet(slot int32)           // the request in slot slot decodes from now on
+	joinDecodeSet(slot int32)           // the request decodes from now on
 	leaveDecodeSet(req *request, p int) // it stops decoding at the start of pass p
 	// decodeDemand returns how many blocks the decoding requests take in the next pass.
 	decodeDemand() int32
@@ -108,8 +108,8 @@ type blockCaching interface {
 	registerKnown(req *request, n int32, pass int)
 	// registerScheduled caches the n tokens that a request computes in the next pass.
 	registerScheduled(req *request, n int32)
-	// registerLoaded caches what a load has brought, up to req.computed. That may be less than was reserved, so
-	// req.reserved may fall.
+	// registerLoaded caches what a load has brought, up to req.numComputed. That may be less than was reserved, so
+	// req.reservedBlocks may fall.
 	registerLoaded(req *request)
 	watchEvictions() // reports evictions to the block log from now on
 

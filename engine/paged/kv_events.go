@@ -39,6 +39,7 @@ func (m *kvManager) flushEvents(fx *engine.Effects) {
 	if len(m.events.pendingStores)+len(m.events.evictions) == 0 {
 		return
 	}
+
 	m.events.emitStored(fx)
 	fx.Blocks = append(fx.Blocks, m.events.evictions...)
 	m.events.evictions = m.events.evictions[:0]
@@ -60,6 +61,7 @@ func (l *blockEventLog) dropEvicted(hashes []uint64, lo, hi int32) {
 		e := l.pendingStores[i]
 		from := max(lo, e.From)
 		to := min(hi, e.To)
+
 		// The two sequences have the same blocks only up to their first different hash.
 		for n := int32(0); n < to; n++ {
 			if hashes[n] != e.Words[n] {
@@ -69,6 +71,7 @@ func (l *blockEventLog) dropEvicted(hashes []uint64, lo, hi int32) {
 		if from >= to {
 			continue
 		}
+
 		// Cut [from, to) out of the event, which may leave a part on either side.
 		l.pendingStores[i].To = from
 		e.From = to
@@ -92,7 +95,8 @@ func (l *blockEventLog) emitStored(fx *engine.Effects) {
 	})
 }
 
-// emitUsed emits the Used event of an admission or a load: blocks [0, hits) are in the pool, [hits, found) below it.
+// emitUsed emits the Used event of an admission or a load: blocks [0, poolEnd) are in the pool, and [poolEnd, tierEnd)
+// in lower tiers.
 func (l *blockEventLog) emitUsed(req *request, poolEnd, tierEnd int32, fx *engine.Effects) {
 	if l.enabled && tierEnd > 0 {
 		l.emitStored(fx) // the request may have hit blocks that are not reported yet

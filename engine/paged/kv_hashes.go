@@ -40,6 +40,7 @@ func (h *blockHasher) hashBlocks(req *request, minBlocks int32) {
 			req.lease.Words = h.blockHashes(h.allocHashes(seq.Len()/int(h.blockSize)), seq)
 		}
 	}
+
 	if numHashed := int32(len(req.lease.Words)); numHashed < minBlocks {
 		uniqueHashes := token.Stream(uint64(req.row)*2+1, int(minBlocks*h.blockSize)).Words(nil, int(h.blockSize))
 		req.lease.Words = append(req.lease.Words, uniqueHashes[numHashed:minBlocks]...)
@@ -55,6 +56,7 @@ func (h *blockHasher) hashAllBlocks(req *request, retained bool) (numPublic int)
 	if seq != nil && req.outputSeq != nil {
 		seq = seq.Extend(int(req.promptLen), req.outputSeq)
 	}
+
 	hashes := req.tables.hashes[:0]
 	if retained {
 		hashes = h.allocHashes(max(maxBlocks, seq.Len()/int(h.blockSize)))
@@ -62,10 +64,14 @@ func (h *blockHasher) hashAllBlocks(req *request, retained bool) (numPublic int)
 	if seq != nil {
 		hashes = h.blockHashes(hashes, seq)
 	}
+
 	numPublic = max(len(hashes), int(req.promptLen/h.blockSize))
-	for i := len(hashes); i < maxBlocks; i++ { // unique to req: its row and the block's index, mixed by an odd multiplier
+
+	// Each remaining block gets a unique hash: the request's row and the block's index, mixed by an odd multiplier.
+	for i := len(hashes); i < maxBlocks; i++ {
 		hashes = append(hashes, (uint64(req.row+1)<<32|uint64(i))*0x9E3779B97F4A7C15)
 	}
+
 	req.lease.Words = hashes
 	req.tables.hashes = hashes
 	return numPublic
@@ -78,6 +84,7 @@ func (h *blockHasher) allocHashes(n int) []uint64 {
 	if n > arenaLen/16 {
 		return make([]uint64, 0, n)
 	}
+
 	if n > len(h.arena) {
 		h.arena = make([]uint64, arenaLen)
 	}

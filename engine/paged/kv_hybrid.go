@@ -9,11 +9,11 @@ import (
 	"github.com/reprise-sim/reprise/latency/capacity"
 )
 
-// hybridCoordinator is the [kvCoordinator] for a model with sliding-window or Mamba layers, "windows or states" for short (vLLM
-// HybridKVCacheCoordinator; docs/design/hybrid.md). Each request has a block table for each KV cache group, and
-// [kvcache.Groups] has the rules for these tables. hybrid translates the scheduler's requests into token positions for
-// Groups. It tracks the tokens in flight, because a window or state may be released only behind tokens whose pass has
-// completed. The interfaces in kv_coordinator.go describe the methods.
+// hybridCoordinator is the [kvCoordinator] for a model with sliding-window or Mamba layers, "windows or states" for
+// short (vLLM HybridKVCacheCoordinator; docs/design/hybrid.md). Each request has a block table for each KV cache group,
+// and [kvcache.Groups] has the rules for these tables. The coordinator translates the scheduler's requests into token
+// positions for Groups. It tracks the tokens in flight, because a window or state may be released only behind tokens
+// whose pass has completed. The interfaces in kv_coordinator.go describe the methods.
 type hybridCoordinator struct {
 	*blockCache
 	groups     *kvcache.Groups
@@ -22,7 +22,7 @@ type hybridCoordinator struct {
 	freeTables []*blockTables // of requests that have left, for reuse
 }
 
-// blockTables are the block tables of a request.
+// blockTables holds a request's block table for each KV cache group.
 type blockTables struct {
 	kvcache.Table
 	hashes   []uint64 // storage for the next request, unless the pool retains it
@@ -67,12 +67,14 @@ func (h *hybridCoordinator) tablesOf(req *request) *kvcache.Table {
 	if req.tables != nil {
 		return &req.tables.Table
 	}
+
 	if n := len(h.freeTables); n > 0 {
 		req.tables = h.freeTables[n-1]
 		h.freeTables = h.freeTables[:n-1]
 	} else {
 		req.tables = new(blockTables)
 	}
+
 	numPublic := 0
 	if h.prefixCaching {
 		numPublic = h.hasher.hashAllBlocks(req, h.groups.Retains())
@@ -142,9 +144,9 @@ func (h *hybridCoordinator) blocksToReceive(from, to int32) int32 {
 	return int32(h.groups.Receiving(int(from), int(to)))
 }
 
-// staysShort reports whether a waiting request that lacks short blocks will still lack some until a running request
-// leaves. It assumes the best case: evictions lower the demand by all of hit.loose, and every running request returns
-// all the window and state blocks that it can.
+// staysShort reports whether a waiting request that lacks shortfall blocks will still lack some until a running request
+// leaves. It assumes the best case: evictions lower the demand by all of hit.looseBlocks, and every running request
+// returns all the window and state blocks that it can.
 func (h *hybridCoordinator) staysShort(shortfall int32, hit cacheHit) bool {
 	shortfall -= hit.looseBlocks
 	for slot := h.running.head; slot != noSlot && shortfall > 0; slot = h.requests[slot].next {
@@ -159,6 +161,7 @@ func (h *hybridCoordinator) alignChunk(req *request, computed, n int32) int32 {
 	if n == 0 || req.state == stateDecoding {
 		return n
 	}
+
 	maxChunk := h.tokenBudget // the largest chunk that the settings allow
 	if h.chunkCap > 0 {
 		maxChunk = min(maxChunk, h.chunkCap)
@@ -167,7 +170,7 @@ func (h *hybridCoordinator) alignChunk(req *request, computed, n int32) int32 {
 }
 
 // completedTokens returns how many tokens of a request are computed at the start of pass p and not in flight. Passes
-// from done on are in flight.
+// from passesDone on are in flight.
 func (q *request) completedTokens(p, passesDone int) int {
 	n := int(q.computedAt(p))
 	if q.state == stateDecoding { // one token in each of its decode passes in flight
@@ -220,10 +223,12 @@ func (h *hybridCoordinator) free(req *request, why freeReason, heldAt, storedIn 
 		passesDone = heldAt
 	}
 	completedTokens := req.completedTokens(h.nextPass, passesDone) // computed, and not in flight
+
 	hashable := math.MaxInt
 	if h.tokensOnCompletion { // drafts may lie beyond the known tokens, and must not be cached
 		hashable = int(h.hasher.hashableTokens(req))
 	}
+
 	h.registerGroups(req, completedTokens, storedIn)
 	h.groups.Release(&req.tables.Table, completedTokens, hashable, why == reasonFinished)
 }
@@ -237,6 +242,7 @@ func (h *hybridCoordinator) registerGroups(req *request, n int, pass int) {
 		hashable = int(h.hasher.hashableTokens(req))
 	}
 	h.groups.Register(t, n, hashable)
+
 	for _, change := range h.groups.News() {
 		kind := engine.Stored
 		if change.Resumes {
@@ -275,8 +281,8 @@ func (h *hybridCoordinator) markJunction(req *request, lower engine.Lower) {
 	}
 }
 
-// registerCompleted caches the newest token of each decoding request that has missed a pass, and is therefore partial. That
-// token was still in flight when the request last registered its blocks.
+// registerCompleted caches the newest token of each decoding request that has missed a pass, and is therefore partial.
+// That token was still in flight when the request last registered its blocks.
 func (h *hybridCoordinator) registerCompleted(partials []int32) {
 	if h.tokensOnCompletion {
 		return

@@ -13,7 +13,8 @@ func (h *hybridCoordinator) joinDecodeSet(slot int32) {
 	h.setDuePass(req, req.joinPass)
 }
 
-// leaveDecodeSet notes the tokens that the request may still have in flight. They are not tracked while it is in the decode set.
+// leaveDecodeSet notes the tokens that the request may still have in flight. They are not tracked while it is in the
+// decode set.
 func (h *hybridCoordinator) leaveDecodeSet(req *request, p int) {
 	for pass := max(req.joinPass, p-h.depth); pass < p; pass++ {
 		h.recordInFlight(req, pass, 1)
@@ -28,14 +29,17 @@ func (h *hybridCoordinator) decode(req *request, p int) {
 	h.groups.Trim(&t.Table, req.completedTokens(p, passesDone))
 	h.groups.Grow(&t.Table, req.kvChunk(computed, 1))
 	h.registerGroups(req, int(computed)+1-(p-passesDone), p) // a token in flight is not known yet
+
+	// Skip the passes in which the tables stay unchanged. While the request's last chunk is in flight, it is due in the
+	// next pass.
 	duePass := p + 1
-	if p > req.joinPass || h.depth == 1 { // otherwise its last chunk is in flight, so visit it in the next pass
+	if p > req.joinPass || h.depth == 1 {
 		duePass += h.groups.Unchanged(int(computed)+1, h.depth-1)
 	}
 	h.setDuePass(req, duePass)
 }
 
-// setDuePass makes p the pass in which a request is due. Its earlier mark in the heap becomes stale.
+// setDuePass makes p the pass in which a request is due. Its earlier entry in the heap becomes stale.
 func (h *hybridCoordinator) setDuePass(req *request, p int) {
 	if t := req.tables; t.duePass != p {
 		t.duePass = p
@@ -54,8 +58,8 @@ func (h *hybridCoordinator) nextDue() *request {
 	return nil
 }
 
-// isBelowDepth reports whether fewer passes are in flight than decode assumed when it worked out the due passes. Tokens have
-// then completed sooner, so the tables of any request may change now.
+// isBelowDepth reports whether fewer passes are in flight than decode assumed when it worked out the due passes. Tokens
+// have then completed sooner, so the tables of any request may change now.
 func (h *hybridCoordinator) isBelowDepth() bool { return h.nextPass-h.passesDone < h.depth-1 }
 
 // decodeDemand moves the requests that are due in the next pass to h.dueNow, and returns how many blocks they may take.
@@ -64,6 +68,7 @@ func (h *hybridCoordinator) decodeDemand() (blocks int32) {
 	if h.isBelowDepth() {
 		return h.totalBlocks() + 1 // more than can be available, which forces a walk
 	}
+
 	for req := h.nextDue(); req != nil && req.tables.duePass == h.nextPass; req = h.nextDue() {
 		req.tables.duePass = -1
 		h.dueNow = append(h.dueNow, req)
@@ -103,8 +108,9 @@ func (h *hybridCoordinator) allocateStretch(n, _ int) {
 	h.pool.At(h.nextPass + n - 1)
 }
 
-// passesBeforeShortage returns a lower bound, since it counts no returned blocks. It takes the better of two: the passes for
-// which each member's even share of the available blocks lasts, and the passes until the first request is due.
+// passesBeforeShortage returns a lower bound, since it counts no returned blocks. It takes the better of two: the
+// passes for which each member's even share of the available blocks lasts, and the passes until the first request is
+// due.
 func (h *hybridCoordinator) passesBeforeShortage(limit, members int) int {
 	if h.isBelowDepth() {
 		return 0

@@ -2,10 +2,10 @@ package paged
 
 import "github.com/reprise-sim/reprise/engine"
 
-// unitaryCoordinator is the [kvCoordinator] for a model whose layers are all full attention (vLLM UnitaryKVCacheCoordinator).
-// A running request only takes blocks, and their number follows from its tokens, so it needs no block table.
-// The request's lease covers the blocks that it has registered; its other blocks are only a count in the pool.
-// The interfaces in kv_coordinator.go describe the methods.
+// unitaryCoordinator is the [kvCoordinator] for a model whose layers are all full attention (vLLM
+// UnitaryKVCacheCoordinator). A running request only takes blocks, and their number follows from its tokens, so it
+// needs no block table. The request's lease covers the blocks that it has registered; its other blocks are only a count
+// in the pool. The interfaces in kv_coordinator.go describe the methods.
 type unitaryCoordinator struct {
 	*blockCache
 	demandByPass  []int32 // decoding requests that take a block, by pass number modulo the block size
@@ -104,15 +104,20 @@ func (u *unitaryCoordinator) registerLoaded(req *request) {
 }
 
 func (u *unitaryCoordinator) free(req *request, why freeReason, heldAt, storedIn int) {
-	heldBlocks := u.heldBlocks(req, req.computedAt(heldAt))      // all its blocks
+	heldBlocks := u.heldBlocks(req, req.computedAt(heldAt))
 	cachedBlocks := u.cacheableTokens(req, heldAt) / u.blockSize // those that stay in the cache
-	if why == reasonPreempted && u.prefixCaching {               // cache its private blocks too, so that it can hit them when it resumes
+
+	// A preempted request caches its private blocks too, so that it can hit them when it resumes.
+	if why == reasonPreempted && u.prefixCaching {
 		u.hasher.hashBlocks(req, cachedBlocks)
 		u.pool.Register(&req.lease, cachedBlocks)
 	}
-	if req.outputSeq != nil && u.prefixCaching { // others may hit its output, so report those blocks
+
+	// Other requests may hit the output, so its blocks are reported as stored.
+	if req.outputSeq != nil && u.prefixCaching {
 		u.register(req, cachedBlocks*u.blockSize, storedIn)
 	}
+
 	if req.lease.Grows {
 		u.numGrowing--
 	}
@@ -124,6 +129,7 @@ func (u *unitaryCoordinator) register(req *request, n int32, pass int) {
 	if req.outputSeq == nil { // nobody can look up its output, which therefore has no hashes
 		fullBlocks = min(fullBlocks, int32(len(req.lease.Words)))
 	}
+
 	from := req.lease.Registered()
 	u.pool.Register(&req.lease, fullBlocks)
 	u.events.queueEvent(engine.Stored, req, from, fullBlocks, pass)

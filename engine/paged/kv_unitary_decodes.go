@@ -26,7 +26,9 @@ func (u *unitaryCoordinator) allocateForAll(need int32, partials, wants []int32,
 // only the remaining passes have to be looked up.
 func (u *unitaryCoordinator) allocateStretch(n, members int) {
 	blockSize := len(u.demandByPass)
-	if u.events.enabled { // block events are on, so each eviction must be tied to its own pass
+
+	// Block events must name the pass of each eviction, so allocate pass by pass.
+	if u.events.enabled {
 		for p, index := u.nextPass, u.nextPass%blockSize; p < u.nextPass+n; p, index = p+1, index+1 {
 			if index == blockSize {
 				index = 0
@@ -39,6 +41,7 @@ func (u *unitaryCoordinator) allocateStretch(n, members int) {
 		u.pool.At(u.nextPass + n - 1)
 		return
 	}
+
 	newBlocks := members * (n / blockSize)
 	index := u.nextPass % blockSize
 	for range n % blockSize {
@@ -54,10 +57,11 @@ func (u *unitaryCoordinator) allocateStretch(n, members int) {
 func (u *unitaryCoordinator) passesBeforeShortage(limit, members int) int {
 	blockSize := len(u.demandByPass)
 	free := int(u.pool.Available())
-	maxPerMember := (limit + blockSize - 1) / blockSize // one block in each cycle of bs passes, rounded up
+	maxPerMember := (limit + blockSize - 1) / blockSize // one block in each cycle of blockSize passes, rounded up
 	if members*maxPerMember <= free {
 		return limit
 	}
+
 	index := u.nextPass % blockSize
 	for i := range limit {
 		free -= int(u.demandByPass[index])
@@ -82,8 +86,8 @@ func (u *unitaryCoordinator) passesBeforeGrowth(limit int) (n int) {
 	return n
 }
 
-// demandIndex returns the pass number, modulo the block size, at which a decoding request needs a new block: its computed
-// tokens then fill whole blocks.
+// demandIndex returns the pass number, modulo the block size, at which a decoding request needs a new block: its
+// computed tokens then fill whole blocks.
 func (u *unitaryCoordinator) demandIndex(req *request) int {
 	blockSize := int(u.blockSize)
 	return ((req.joinPass-int(req.numComputed))%blockSize + blockSize) % blockSize

@@ -29,6 +29,7 @@ func (u *unitaryCoordinator) registerPending(pass, order int) {
 	if u.numGrowing == 0 { // no running request has an output that others may look up
 		return
 	}
+
 	pending := u.pendingBlocks[:0]
 	for slot := u.running.head; slot != noSlot; slot = u.requests[slot].next {
 		if req := u.requests[slot]; req.lease.Grows {
@@ -38,6 +39,8 @@ func (u *unitaryCoordinator) registerPending(pass, order int) {
 	slices.SortFunc(pending, func(a, b pendingBlock) int {
 		return cmp.Or(cmp.Compare(a.pass, b.pass), cmp.Compare(a.runningOrder, b.runningOrder))
 	})
+
+	// Register each block as of the pass that cached it, and then return the pool to the current pass.
 	for _, p := range pending {
 		req := u.requests[p.slot]
 		u.pool.At(p.pass)
@@ -48,9 +51,9 @@ func (u *unitaryCoordinator) registerPending(pass, order int) {
 	u.pendingBlocks = pending
 }
 
-// appendPending appends the blocks of the request in slot slot that count as cached by (pass, order). Under asynchronous
-// scheduling, a block's last token is known only one step after the pass that computes it. The block is cached when
-// that step serves the request, or at the end of that step if the request has stopped decoding.
+// appendPending appends a request's blocks that count as cached by (pass, order). Under asynchronous scheduling, a
+// block's last token is known only one step after the pass that computes it. The block is cached when that step serves
+// the request, or at the end of that step if the request has stopped decoding.
 func (u *unitaryCoordinator) appendPending(pending []pendingBlock, slot int32, pass, order int) []pendingBlock {
 	req := u.requests[slot]
 	for block := req.lease.Registered(); int(block) < len(req.lease.Words); block++ {
@@ -58,6 +61,7 @@ func (u *unitaryCoordinator) appendPending(pending []pendingBlock, slot int32, p
 		if req.state != stateDecoding && fillPass >= req.joinPass {               // it stopped decoding before it filled the block
 			break
 		}
+
 		knownPass := fillPass + u.depth - 1                                    // the step that knows the block's last token
 		served := req.state == stateDecoding || knownPass <= req.lastTokenPass // that step schedules the request
 		earlierInStep := knownPass == pass && req.runningOrder < order && served
@@ -89,12 +93,14 @@ func (u *unitaryCoordinator) cacheableTokens(req *request, p int) int32 {
 	if u.tokensOnCompletion { // such requests register as they go, and leave nothing pending
 		return req.registeredTokens
 	}
+
 	wasDecoded := req.lastWasDecoded
 	lastTokenPass := req.lastTokenPass
 	if req.state == stateDecoding {
 		wasDecoded = p > req.joinPass
 		lastTokenPass = p - 1
 	}
+
 	n := req.computedAt(p)
 	newestUnknown := u.depth > 1 && wasDecoded && lastTokenPass >= u.passesDone // the pass that samples it is still in flight
 	if newestUnknown {

@@ -9,8 +9,8 @@ import (
 // A request that hits in a lower cache tier, such as host memory, leaves the queue. Until its load completes,
 // it holds blocks but no running slot (vLLM's WAITING_FOR_REMOTE_KVS).
 
-// tierLoads tracks the requests in the loading and loaded states. For each of them, kvManager.owedToLoads includes the blocks
-// that it needs (blocksNeeded) beyond those that it holds (request.reservedBlocks).
+// tierLoads tracks the requests in the loading and loaded states. For each of them, kvManager.owedToLoads includes the
+// blocks that it needs (blocksNeeded) beyond those that it holds (request.reservedBlocks).
 type tierLoads struct {
 	*rules
 	*requestTable
@@ -30,14 +30,15 @@ func (l *tierLoads) Attach(lower engine.Lower) {
 
 // begin starts the load of the head of the queue, whose blocks are reserved.
 func (l *tierLoads) begin() {
-	req := l.requests[l.waiting.pop()] // unlike take, pop leaves the prompt in waiting.promptTokens
+	req := l.requests[l.waiting.pop()] // unlike removeHead, pop leaves the prompt in waiting.promptTokens
 	req.state = stateLoading
 	l.count++
 	l.kv.owedToLoads += l.blocksNeeded(req) - req.reservedBlocks
 	l.lower.Begin(req.row)
 }
 
-// blocksNeeded returns how many blocks a loading request holds or is owed: enough for its known tokens and first output.
+// blocksNeeded returns how many blocks a loading request holds or is owed: enough for its known tokens and first
+// output.
 func (l *tierLoads) blocksNeeded(req *request) int32 {
 	if l.reservesOutput { // guaranteed_no_evict: for its whole output
 		return l.kv.peakBlocks(req.promptLen + req.maxOutputs)
@@ -45,7 +46,7 @@ func (l *tierLoads) blocksNeeded(req *request) int32 {
 	return l.kv.peakBlocks(int32(l.peakTokens(req.numTokens(), min(1, req.maxOutputs))))
 }
 
-// loadingSlot returns where a loading request is in the roster.
+// loadingSlot returns the slot of a request that is loading.
 func (l *tierLoads) loadingSlot(row int32) int {
 	return slices.IndexFunc(l.requests, func(req *request) bool { return req.state == stateLoading && req.row == row })
 }
@@ -63,9 +64,11 @@ func (l *tierLoads) Loaded(row int32, blocks int32) {
 	req := l.requests[s]
 	req.state = stateLoaded
 	req.numComputed = l.kv.usableTokens(blocks)
+
 	reservedBefore := req.reservedBlocks
 	l.kv.registerLoaded(req)
 	l.kv.owedToLoads += reservedBefore - req.reservedBlocks // a load that ended early may return blocks, which it is owed again
+
 	l.ready = append(l.ready, int32(s))
 	l.waiting.headBlocked = false
 }

@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// A pass is booked when it is scheduled, but its results may be reported only when it completes. So advance updates the
-// requests at once, and leaves an outcome for each result that [Rank.Complete] will have to report.
+// A pass is counted when it is scheduled, but its results may be reported only when it completes. So commitPass updates
+// the requests at once, and leaves an outcome for each result that [Rank.Complete] will have to report.
 
 // inFlightResults holds the reportable results of passes in flight, by pass and then in running order.
 type inFlightResults struct {
@@ -19,9 +19,9 @@ type inFlightResults struct {
 type passOutcome struct {
 	pass          int
 	slot          int32
-	runningOrder  int  // the request's place in the running list
-	hasFirstToken bool // its first token
-	hasLastToken  bool // its last token
+	runningOrder  int
+	hasFirstToken bool
+	hasLastToken  bool
 	isRejected    bool // the scheduler rejects the request in this pass
 
 	// The remaining fields are used only under speculation or in a pipeline, where there is no decode set.
@@ -30,7 +30,7 @@ type passOutcome struct {
 	burstTokens               int32 // actual new tokens
 }
 
-// promptChunk is the n prompt tokens that a request computes in a pass.
+// promptChunk counts the prompt tokens that a request computes in a pass.
 type promptChunk struct {
 	pass   int
 	slot   int32
@@ -44,6 +44,7 @@ func (b *batch) commitPass(st *stepState) (ended bool) {
 	pass := b.nextPass
 	b.nextPass++
 	b.decodeSet.contextTokens += int64(b.decodeSet.count)
+
 	firstNew := len(b.inFlight.outcomes)
 	ended = b.endDecodes(pass)
 	for i := range st.chunks {
@@ -52,9 +53,12 @@ func (b *batch) commitPass(st *stepState) (ended bool) {
 	if st.spareBlocks > 0 { // blocks that were reserved for drafts and not used
 		b.kv.pool.Shrink(st.spareBlocks)
 	}
-	if newOutcomes := b.inFlight.outcomes[firstNew:]; len(newOutcomes) > 1 && !b.schedulesSingly() { // restore the running order
+
+	// The outcomes of the decode set and of the chunks were added separately, so restore the running order.
+	if newOutcomes := b.inFlight.outcomes[firstNew:]; len(newOutcomes) > 1 && !b.schedulesSingly() {
 		slices.SortFunc(newOutcomes, func(a, b passOutcome) int { return cmp.Compare(a.runningOrder, b.runningOrder) })
 	}
+
 	for _, slot := range st.rejectedSlots {
 		b.inFlight.outcomes = append(b.inFlight.outcomes, passOutcome{pass: pass, slot: slot, isRejected: true})
 	}
@@ -69,6 +73,7 @@ func (b *batch) endDecodes(p int) (ended bool) {
 		if !ok || endPass > p {
 			return ended
 		}
+
 		e := b.decodeSet.byLastPass.pop()
 		b.leaveDecodeSet(e.slot, p+1)
 		b.requests[e.slot].state = stateFinishing
@@ -83,8 +88,9 @@ func (b *batch) advanceChunk(ch *chunk, p int) {
 	if n := ch.promptTokens(req); n > 0 {
 		b.inFlight.promptChunks = append(b.inFlight.promptChunks, promptChunk{p, ch.slot, n})
 	}
+
 	switch {
-	case b.tokensOnCompletion: // its tokens are drawn when the pass completes
+	case b.tokensOnCompletion: // its tokens are sampled when the pass completes
 		b.recordVerification(ch, p)
 	case req.numComputed < req.numTokens(): // its prefill goes on
 		b.addPartial(ch.slot)
@@ -94,15 +100,15 @@ func (b *batch) advanceChunk(ch *chunk, p int) {
 			req.state = stateFinishing
 		}
 		b.inFlight.outcomes = append(b.inFlight.outcomes, passOutcome{pass: p, slot: ch.slot, runningOrder: req.runningOrder, hasLastToken: true})
-	case b.tokensOnSchedule: // its tokens are drawn now
+	case b.tokensOnSchedule: // its tokens are sampled now
 		b.scheduleBurst(ch, p)
 	default:
 		b.beginTokenRun(ch.slot, p)
 	}
 }
 
-// beginTokenRun gives a request the token that its chunk samples in pass p. Unless that token is the last, the request joins
-// the decode set. Its tokens from p on form a run, which a single Tokens event will report.
+// beginTokenRun gives a request the token that its chunk samples in pass p. Unless that token is the last, the request
+// joins the decode set. Its tokens from p on form a run, which a single Tokens event will report.
 func (b *batch) beginTokenRun(slot int32, p int) {
 	req := b.requests[slot]
 	b.removePartial(slot)
@@ -110,6 +116,7 @@ func (b *batch) beginTokenRun(slot int32, p int) {
 	req.outputsBeforeRun = req.numOutputs
 	req.numOutputs++
 	req.lastTokenPass = p
+
 	outcome := passOutcome{pass: p, slot: slot, runningOrder: req.runningOrder, hasFirstToken: req.numOutputs == 1, hasLastToken: req.numOutputs == req.maxOutputs}
 	if outcome.hasLastToken {
 		req.state = stateFinishing
@@ -125,7 +132,7 @@ func (b *batch) beginTokenRun(slot int32, p int) {
 func (b *batch) NextEffect(first bool) (pass int, ok bool) {
 	for i := range b.inFlight.outcomes {
 		outcome := &b.inFlight.outcomes[i]
-		mayEnd := outcome.hasLastToken || outcome.isRejected || outcome.plannedTokens > 0 // a pass whose tokens are not drawn yet may be the last
+		mayEnd := outcome.hasLastToken || outcome.isRejected || outcome.plannedTokens > 0 // a pass whose tokens are not sampled yet may be the last
 		if mayEnd || first && outcome.hasFirstToken {
 			return outcome.pass, true
 		}
@@ -133,13 +140,14 @@ func (b *batch) NextEffect(first bool) (pass int, ok bool) {
 	return 0, false
 }
 
-// complete visits and removes the outcomes of the passes before done.
+// complete visits and removes the outcomes of the passes before passesDone.
 func (r *inFlightResults) complete(passesDone int, visit func(*passOutcome)) {
 	i := 0
 	for ; i < len(r.outcomes) && r.outcomes[i].pass < passesDone; i++ {
 		visit(&r.outcomes[i])
 	}
 	r.outcomes = append(r.outcomes[:0], r.outcomes[i:]...)
+
 	i = 0
 	for i < len(r.promptChunks) && r.promptChunks[i].pass < passesDone {
 		i++
@@ -147,7 +155,7 @@ func (r *inFlightResults) complete(passesDone int, visit func(*passOutcome)) {
 	r.promptChunks = append(r.promptChunks[:0], r.promptChunks[i:]...)
 }
 
-// discardOutcomes discards the outcomes of a request.
+// discardOutcomes blanks the outcomes of a request, so that they report nothing.
 func (r *inFlightResults) discardOutcomes(slot int32) {
 	for i := range r.outcomes {
 		if outcome := &r.outcomes[i]; outcome.slot == slot {

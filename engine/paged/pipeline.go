@@ -21,6 +21,7 @@ func (r *rules) addStages(s *engine.Settings) {
 	if s.Stages <= 1 {
 		return
 	}
+
 	r.numStages = s.Stages
 	r.depth = s.Stages
 	r.tokensOnSchedule = false // there is no decode set: a token is known only when it leaves the last stage
@@ -31,8 +32,8 @@ func (r *rules) addStages(s *engine.Settings) {
 	}
 }
 
-// limitToOneStage limits a step to one stage's share of the decoding requests and of the prompt tokens, so that all stages
-// have work. prompts counts the prompt tokens of the waiting requests.
+// limitToOneStage limits a step to one stage's share of the decoding requests and of the prompt tokens, so that all
+// stages have work. promptTokens counts the prompt tokens of the waiting requests.
 func (b *batch) limitToOneStage(st *stepState, promptTokens int64) {
 	numDecoding := 0
 	for _, slot := range b.partials {
@@ -42,6 +43,7 @@ func (b *batch) limitToOneStage(st *stepState, promptTokens int64) {
 			promptTokens += int64(req.numTokens() - req.numComputed)
 		}
 	}
+
 	// The turn goes to the first decoding requests that have no pass in flight, up to a stage's share.
 	st.maxDecodeOrder = math.MaxInt
 	turnsLeft := (numDecoding + b.numStages - 1) / b.numStages
@@ -54,7 +56,9 @@ func (b *batch) limitToOneStage(st *stepState, promptTokens int64) {
 			}
 		}
 	}
-	if b.minChunkTokens > 0 && promptTokens > 0 { // pp_microbatch_min_tokens is on
+
+	// Under pp_microbatch_min_tokens, the budget covers only the decodes and one stage's chunk of the prompt tokens.
+	if b.minChunkTokens > 0 && promptTokens > 0 {
 		chunk := max(int64(b.minChunkTokens), (promptTokens+int64(b.numStages)-1)/int64(b.numStages))
 		decodeTokens := int64(numDecoding) * int64(1+b.numDrafts)
 		st.budgetLeft = int32(min(int64(st.budgetLeft), chunk+decodeTokens))

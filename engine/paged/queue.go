@@ -19,7 +19,7 @@ type requestQueue interface {
 // fcfsQueue is a first-come, first-served ring buffer. A preempted request goes to the front.
 type fcfsQueue struct {
 	ring      []int32 // its length is a power of two
-	headIndex int     // position of the head
+	headIndex int
 	count     int
 }
 
@@ -71,6 +71,7 @@ func (a *fcfsQueue) grow() {
 	if a.count < len(a.ring) {
 		return
 	}
+
 	bigger := make([]int32, max(16, 2*len(a.ring)))
 	for i := range a.count {
 		bigger[i] = *a.entryAt(i)

@@ -13,11 +13,11 @@ import (
 // their own state and never call back into Rank.
 type Rank struct {
 	rules
-	requestTable // requests, running, pass, done
+	requestTable // requests, running, nextPass, passesDone
 	kv           *kvManager
 	waiting      waitlist
 	frontEnd
-	batch // partials, decodes, step, inFlight, spec
+	batch // partials, decodeSet, step, inFlight, spec
 	tierLoads
 	handoffs
 	rounds roundState
@@ -45,15 +45,18 @@ func New(s *engine.Settings) *Rank {
 	r := &Rank{rules: rulesOf(s), prefillInterval: s.PrefillScheduleInterval}
 	r.running = runningList{head: noSlot, tail: noSlot}
 	r.kv = newKVManager(s, r.rules, &r.requestTable)
+
 	r.waiting = waitlist{requestQueue: &fcfsQueue{}, table: &r.requestTable}
 	if r.byPriority {
 		r.waiting.requestQueue = &priorityQueue{less: r.moreUrgent}
 	}
+
 	r.frontEnd = frontEnd{&r.rules, r.kv}
 	r.batch = batch{rules: &r.rules, requestTable: &r.requestTable, kv: r.kv, decodeSet: decodeSet{table: &r.requestTable}}
 	r.computeInStep = func(slot, n int32) { r.batch.scheduleChunk(slot, n, &r.step) }
 	r.tierLoads = tierLoads{rules: &r.rules, requestTable: &r.requestTable, kv: r.kv, waiting: &r.waiting}
 	r.handoffs = handoffs{rules: &r.rules, requestTable: &r.requestTable, kv: r.kv, waiting: &r.waiting}
+
 	if s.Speculative != nil {
 		r.Speculate(s.Speculative.NewAcceptance(0))
 	}
@@ -85,6 +88,7 @@ func (r *Rank) newRequest(call *engine.Request) int32 {
 		promptSeq: call.Prompt, outputSeq: call.Output, holdsKV: call.Hold, mayReturn: call.MayReturn,
 		state: stateWaiting, prev: noSlot, next: noSlot, lastTokenPass: -1,
 	}
+
 	// A lease Grows if others may look up the output and the request will be in the decode set, which registers its
 	// generated blocks lazily. Under speculation or in a pipeline (schedulesSingly) there is no decode set.
 	req.lease.Grows = call.Output != nil && r.prefixCaching && !r.schedulesSingly()
@@ -131,12 +135,14 @@ func (r *Rank) Stuck() (row int32, reason string, ok bool) {
 	if mayProgress || r.waiting.len()+r.tierLoads.count == 0 {
 		return 0, "", false
 	}
+
 	var req *request
 	if r.tierLoads.count > 0 {
 		req = r.requests[r.tierLoads.ready[0]]
 	} else {
 		req = r.requests[r.waiting.head()]
 	}
+
 	if peakBlocks := r.kv.peakBlocks(req.numTokens()); peakBlocks > r.kv.totalBlocks() {
 		return req.row, r.frontEnd.oversizedReason(req.numTokens()), true
 	}
@@ -179,6 +185,7 @@ func (r *Rank) Secure() bool {
 	if r.waiting.len()+r.tierLoads.count+r.handoffs.numIncoming()+len(r.handoffs.outgoing) > 0 {
 		return false
 	}
+
 	blocksLeft := r.kv.totalBlocks()
 	for slot := r.running.head; slot != noSlot && blocksLeft >= 0; slot = r.requests[slot].next {
 		req := r.requests[slot]

@@ -13,7 +13,7 @@ const (
 	stateUnused             requestState = iota
 	stateWaiting                         // in the waiting queue, holds nothing
 	statePartial                         // running outside the decode set: in prefill, unless pastPrefill is set
-	stateDecoding                        // running; one token per pass, part of the sums in decodes
+	stateDecoding                        // running; one token per pass, part of the sums in decodeSet
 	stateFinishing                       // running; its last token is in flight
 	statePreemptedFinishing              // preempted while finishing
 	stateLoading                         // holds blocks that a lower tier is filling
@@ -23,16 +23,15 @@ const (
 	stateRetired                         // finished or rejected in an in-flight pass; holds nothing
 )
 
-// request is a live request of the rank. Requests live in slots that are reused; the code calls a
-// slot s and its request q.
+// request is a live request of the rank. Requests live in slots that are reused.
 //
 // Token counts run ahead of results: an output token counts as soon as its pass is scheduled. For a
-// decoding request, computed and outputs are as of the start of joinPass, and later values are
+// decoding request, numComputed and numOutputs are as of the start of joinPass, and later values are
 // derived from them.
 type request struct {
 	row        int32 // identifies it outside the rank; inside, its slot does
 	promptLen  int32 // tokens
-	historyLen int32 // see [engine.Request]
+	historyLen int32 // see [engine.Request.History]
 	maxOutputs int32
 	priority   int32
 	arrival    float64
@@ -66,7 +65,7 @@ type request struct {
 	lastTokenPass  int
 
 	// The current unbroken run of tokens, one per pass: it began in pass runStartPass with
-	// output outputsBeforeRun + 1. A run is open if outputs > outputsBeforeRun.
+	// output outputsBeforeRun + 1. A run is open if numOutputs > outputsBeforeRun.
 	runStartPass     int
 	outputsBeforeRun int32
 

@@ -7,12 +7,12 @@ import "slices"
 type requestTable struct {
 	requests  []*request          // by slot
 	slabs     []*[slabLen]request // backing storage, so that growth never copies a request
-	freeSlots []int32             // free slots
+	freeSlots []int32
 	running   runningList
-	lastOrder int // running-list positions assigned so far
+	lastOrder int // the latest runningOrder or reserveOrder that was assigned
 
 	nextPass   int // next pass to schedule
-	passesDone int // completed passes
+	passesDone int
 }
 
 // slabLen is how many requests are allocated at once.
@@ -25,6 +25,7 @@ func (r *requestTable) allocSlot() (slot int32) {
 		r.freeSlots = r.freeSlots[:n-1]
 		return slot
 	}
+
 	n := len(r.requests)
 	if n/slabLen == len(r.slabs) {
 		r.slabs = append(r.slabs, new([slabLen]request))
@@ -33,20 +34,21 @@ func (r *requestTable) allocSlot() (slot int32) {
 	return int32(n)
 }
 
-// runningList is the running list, in order of admission.
+// runningList links the running requests in order of admission.
 type runningList struct {
 	head, tail int32
 	count      int
 }
 
-// noSlot is the null slot.
+// noSlot stands for no request, as at the end of a list.
 const noSlot int32 = -1
 
-// appendRunning puts a request at the end of the running list, and unlink takes it out.
+// appendRunning puts a request at the end of the running list, and removeRunning takes it out.
 func (r *requestTable) appendRunning(slot int32) {
 	req := r.requests[slot]
 	r.lastOrder++
 	req.runningOrder = r.lastOrder
+
 	req.prev = r.running.tail
 	req.next = noSlot
 	if r.running.tail == noSlot {
@@ -70,6 +72,7 @@ func (r *requestTable) removeRunning(slot int32) {
 	} else {
 		r.requests[req.next].prev = req.prev
 	}
+
 	req.prev = noSlot
 	req.next = noSlot
 	r.running.count--

@@ -12,8 +12,8 @@ import (
 // round completes the oldest pass and schedules the same requests again, without the scheduler and without token
 // events.
 //
-// inFlight.list has one outcome for each request and pass in flight. During rounds the list serves as a ring: the new
-// pass overwrites the outcomes of the pass that has just completed. EndRounds sorts the list by pass again.
+// inFlight.outcomes has one outcome for each request and pass in flight. During rounds the list serves as a ring: the
+// new pass overwrites the outcomes of the pass that has just completed. EndRounds sorts the list by pass again.
 
 var _ engine.Repeater = (*Rank)(nil)
 
@@ -29,26 +29,29 @@ type roundState struct {
 // all drafts are accepted.
 func (r *Rank) SteadyRounds(work []latency.Pass) int {
 	mayAdmit := r.numAdmissible() > 0 && r.running.count < r.maxRunning
-	if !r.schedulesSingly() || len(r.inFlight.promptChunks) > 0 || mayAdmit || r.queueMayChange() { // schedulesSingly: there is no decode set
+	if !r.schedulesSingly() || len(r.inFlight.promptChunks) > 0 || mayAdmit || r.queueMayChange() {
 		return 0
 	}
 	if r.running.count+len(r.inFlight.outcomes) == 0 {
 		return engine.Resting
 	}
-	tokensPerPass := 1 + r.numDrafts // tokens of one request in one pass
+
+	tokensPerPass := 1 + r.numDrafts // of one request
 	if !r.canRepeatPasses(tokensPerPass) {
 		return 0
 	}
-	tokens, oldestSeqs := r.steadyTokens(tokensPerPass) // first: the requests of the oldest pass
+
+	tokens, oldestSeqs := r.steadyTokens(tokensPerPass)
 	passesEach := int(min(int64(tokens), r.kv.tokensBeforeShortage(r.running.count)) / int64(tokensPerPass))
 	if passesEach <= 0 {
 		return 0
 	}
+
 	work[0] = latency.Pass{
 		DecodeSeqs: int64(oldestSeqs), DecodeNew: int64(oldestSeqs) * int64(tokensPerPass), Sampled: int64(oldestSeqs),
 		PoolTokens: r.kv.poolTokens(), Window: r.latencyWindow,
 	}
-	return passesEach * r.passStride() // passesEach counts the passes of one request
+	return passesEach * r.passStride()
 }
 
 // passStride returns after how many passes a request is scheduled again.
@@ -68,8 +71,8 @@ func (b *batch) passesPerRequest() int {
 }
 
 // canRepeatPasses reports whether the passes in flight can be scheduled again as they are. They must cover all running
-// requests, and the budget and the cap on chunks must leave room for all of them. each is the tokens of one request in
-// one pass.
+// requests, and the budget and the cap on chunks must leave room for all of them. tokensPerPass is the tokens of one
+// request in one pass.
 func (b *batch) canRepeatPasses(tokensPerPass int32) bool {
 	numRunning := b.running.count
 	depthReached := b.numStages > 1 || b.nextPass-b.passesDone == b.depth
@@ -86,8 +89,9 @@ func (b *batch) canRepeatPasses(tokensPerPass int32) bool {
 // the oldest pass. It returns 0 unless each pass in flight only decodes, with all its drafts.
 func (b *batch) steadyTokens(tokensPerPass int32) (tokens int32, oldestSeqs int) {
 	stages := max(1, b.numStages)
-	maxSeqs := (b.running.count + stages - 1) / stages // the most requests that one pass takes
+	maxSeqs := (b.running.count + stages - 1) / stages // in one pass
 	passesEach := int32(b.passesPerRequest())
+
 	pass := b.passesDone
 	numSeqs := 0 // outcomes of that pass so far
 	tokens = math.MaxInt32
@@ -104,6 +108,7 @@ func (b *batch) steadyTokens(tokensPerPass int32) (tokens int32, oldestSeqs int)
 		if pass == b.passesDone {
 			oldestSeqs = numSeqs
 		}
+
 		req := b.requests[outcome.slot]
 		tokens = min(tokens, req.maxOutputs-req.numOutputs-passesEach) // keep back a token for each pass in flight
 		if b.tokensOnCompletion && b.maxModelLen > 0 {
@@ -113,6 +118,7 @@ func (b *batch) steadyTokens(tokensPerPass int32) (tokens int32, oldestSeqs int)
 			return 0, 0
 		}
 	}
+
 	if pass != b.nextPass-1 { // a pass in flight has no outcome
 		return 0, 0
 	}
@@ -125,14 +131,17 @@ func (b *batch) isSteadyDecode(outcome *passOutcome, passes int32) bool {
 	if outcome.slot == noSlot || outcome.isRejected || outcome.hasFirstToken || outcome.numDrafts != b.numDrafts {
 		return false
 	}
+
 	req := b.requests[outcome.slot]
 	draft := &b.spec.bySlot[outcome.slot]
 	if req.state != statePartial || !req.pastPrefill || req.holdsKV || req.numOutputs == 0 {
 		return false
 	}
+
 	if b.tokensOnSchedule {
 		return req.numComputed == req.numTokens()-1
 	}
+
 	allDrafts := outcome.plannedTokens == 1+b.numDrafts && draft.offeredDrafts == b.numDrafts
 	onlyNewestLeft := req.numTokens()+draft.tokensInFlight == req.numComputed+1 // nothing is being recomputed
 	return allDrafts && draft.passesInFlight == passes && onlyNewestLeft
@@ -152,6 +161,7 @@ func (r *Rank) oldestPass() []passOutcome {
 	if r.numStages <= 1 {
 		return outcomes[:r.running.count]
 	}
+
 	size := 1
 	for size < len(outcomes) && outcomes[size].pass == r.passesDone {
 		size++
@@ -167,7 +177,7 @@ func (r *Rank) rotatePast(outcomes []passOutcome) {
 	}
 }
 
-// fullRound runs one round request by request; list has the outcomes of the oldest pass. It describes the new pass in
+// fullRound runs one round request by request; outcomes are those of the oldest pass. It describes the new pass in
 // cost, and reports whether there may be block events for [engine.Tiered.Look].
 func (r *Rank) fullRound(outcomes []passOutcome, cost *latency.Pass, fx *engine.Effects) (mayHaveEvents bool) {
 	r.rotatePast(outcomes)
@@ -175,6 +185,8 @@ func (r *Rank) fullRound(outcomes []passOutcome, cost *latency.Pass, fx *engine.
 	if len(r.kv.events.pendingStores) > 0 {
 		r.kv.events.emitStored(fx)
 	}
+
+	// Clear the sums that the new pass adds up again.
 	cost.DecodeSeqs = 0
 	cost.DecodeNew = 0
 	cost.DecodeContext = 0
@@ -182,6 +194,7 @@ func (r *Rank) fullRound(outcomes []passOutcome, cost *latency.Pass, fx *engine.
 	cost.WindowDecodes = 0
 	cost.WindowOpen = 0
 	cost.Sampled = int64(len(outcomes))
+
 	r.kv.beginStep()
 	if r.tokensOnSchedule {
 		mayHaveEvents = r.burstAgain(outcomes, cost)
@@ -198,6 +211,9 @@ func (b *batch) completeRound(outcomes []passOutcome) {
 		outcome := &outcomes[i]
 		req := b.requests[outcome.slot]
 		draft := &b.spec.bySlot[outcome.slot]
+
+		// Under tokensOnCompletion the tokens are sampled now. Otherwise the outcome has had them since it was
+		// scheduled.
 		if b.tokensOnCompletion {
 			outcome.burstTokens = 1
 			if b.numDrafts > 0 {
@@ -210,6 +226,7 @@ func (b *batch) completeRound(outcomes []passOutcome) {
 				b.kv.registerKnown(req, req.numTokens()-1, b.nextPass-1)
 			}
 		}
+
 		if draft.unreported.passes == 0 {
 			draft.unreported.firstPass = b.passesDone
 		}
@@ -219,12 +236,13 @@ func (b *batch) completeRound(outcomes []passOutcome) {
 	b.passesDone++
 }
 
-// verifyAgain schedules the outcomes' requests for another pass under tokensOnCompletion, and adds their work to cost. It
-// reports whether they may have taken blocks.
+// verifyAgain schedules the outcomes' requests for another pass under tokensOnCompletion, and adds their work to cost.
+// It reports whether they may have taken blocks.
 func (b *batch) verifyAgain(outcomes []passOutcome, cost *latency.Pass) (tookBlocks bool) {
 	tokensPerPass := 1 + b.numDrafts
 	kv := b.kv
 	tookBlocks, allocated := kv.allocateRound(outcomes, tokensPerPass)
+
 	for i := range outcomes {
 		outcome := &outcomes[i]
 		req := b.requests[outcome.slot]
@@ -232,10 +250,12 @@ func (b *batch) verifyAgain(outcomes []passOutcome, cost *latency.Pass) (tookBlo
 			kv.removeSkippedBlocks(req)
 			kv.allocateSlots(req, req.numComputed, tokensPerPass)
 		}
+
 		req.numComputed += tokensPerPass
 		if tookBlocks || req.numTokens()-req.registeredTokens >= kv.registerStep { // otherwise there is nothing to reserve or cache
 			kv.registerScheduled(req, tokensPerPass)
 		}
+
 		outcome.pass = b.nextPass
 		req.lastTokenPass = b.nextPass
 		b.spec.bySlot[outcome.slot].lastPass = b.nextPass
@@ -245,7 +265,7 @@ func (b *batch) verifyAgain(outcomes []passOutcome, cost *latency.Pass) (tookBlo
 }
 
 // burstAgain is verifyAgain for AISimulate's speculation (tokensOnSchedule). It allocates blocks as if all drafts were
-// accepted, draws the tokens, and frees the blocks that stay unused.
+// accepted, samples the tokens, and frees the blocks that stay unused.
 func (b *batch) burstAgain(outcomes []passOutcome, cost *latency.Pass) (tookBlocks bool) {
 	tokensPerPass := 1 + b.numDrafts
 	kv := b.kv
@@ -259,6 +279,7 @@ func (b *batch) burstAgain(outcomes []passOutcome, cost *latency.Pass) (tookBloc
 	}
 	kv.pool.Grow(spareBlocks)
 	tookBlocks = spareBlocks > 0
+
 	for i := range outcomes {
 		outcomes[i].pass = b.nextPass
 		spareBlocks -= b.sampleBurst(&outcomes[i])
@@ -271,16 +292,19 @@ func (b *batch) burstAgain(outcomes []passOutcome, cost *latency.Pass) (tookBloc
 
 // EndRounds implements [engine.Repeater].
 func (r *Rank) EndRounds(n int, dst []engine.Yield) []engine.Yield {
-	if r.running.count == 0 { // it has rested while others of its group computed
+	// A rank without requests has rested while others of its group computed.
+	if r.running.count == 0 {
 		r.nextPass += n
 		r.passesDone += n
 		r.kv.pool.At(r.nextPass - 1)
 		return dst
 	}
+
 	for i := range r.rounds.microBatches {
 		r.catchUpMicroBatch(&r.rounds.microBatches[i])
 	}
 	r.rounds.microBatches = r.rounds.microBatches[:0]
+
 	outcomes := r.inFlight.outcomes
 	oldest := r.rounds.oldestOutcome
 	if oldest > 0 { // three reversals rotate the oldest pass to the front
@@ -289,6 +313,7 @@ func (r *Rank) EndRounds(n int, dst []engine.Yield) []engine.Yield {
 		slices.Reverse(outcomes)
 	}
 	r.rounds.oldestOutcome = 0
+
 	stride := int32(r.passStride())
 	for _, slot := range r.partials {
 		if u := &r.spec.bySlot[slot].unreported; u.passes > 0 {

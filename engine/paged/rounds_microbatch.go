@@ -17,7 +17,7 @@ type microBatch struct {
 	lag                       int32 // rounds that the sums include, but the requests' counts do not
 }
 
-// sumMicroBatch returns the sums of the outcomes that have just been scheduled as the pass cost.
+// sumMicroBatch returns the sums of a pass that has just been scheduled, given its outcomes and its cost.
 func (b *batch) sumMicroBatch(outcomes []passOutcome, cost *latency.Pass) microBatch {
 	kv := b.kv
 	maxLag := int64(math.MaxInt32)
@@ -49,6 +49,7 @@ func (r *Rank) microBatchRound(cost *latency.Pass, fx *engine.Effects) (tookBloc
 	}
 	mb := &rounds.microBatches[rounds.oldestMicroBatch]
 	rounds.oldestMicroBatch++
+
 	// A round that may take, fill or report a block needs the requests themselves.
 	if mb.lag >= mb.maxLag || len(r.kv.events.pendingStores) > 0 {
 		r.catchUpMicroBatch(mb)
@@ -57,6 +58,7 @@ func (r *Rank) microBatchRound(cost *latency.Pass, fx *engine.Effects) (tookBloc
 		*mb = r.sumMicroBatch(outcomes, cost)
 		return tookBlocks
 	}
+
 	mb.advance(cost)
 	r.rotatePast(mb.outcomes)
 	r.passesDone++
@@ -71,6 +73,7 @@ func (mb *microBatch) advance(cost *latency.Pass) {
 	mb.lag++
 	mb.contextTokens += n
 	mb.maxContext++
+
 	cost.DecodeSeqs = n
 	cost.DecodeNew = n
 	cost.Sampled = n
@@ -83,14 +86,17 @@ func (b *batch) catchUpMicroBatch(mb *microBatch) {
 	if mb.lag == 0 {
 		return
 	}
+
 	for i := range mb.outcomes {
 		outcome := &mb.outcomes[i]
 		outcome.pass += int(mb.lag) * b.passStride()
+
 		req := b.requests[outcome.slot]
 		req.numOutputs += mb.lag
 		req.outputsBeforeRun = req.numOutputs
 		req.numComputed += mb.lag
 		req.lastTokenPass = outcome.pass
+
 		draft := &b.spec.bySlot[outcome.slot]
 		draft.lastPass = outcome.pass
 		draft.unreported.passes += mb.lag

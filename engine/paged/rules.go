@@ -16,10 +16,10 @@ type rules struct {
 	chunkedPrefill bool  // enable_chunked_prefill
 	prefixCaching  bool  // enable_prefix_caching
 
-	latencyWindow int64 // as in [engine.Settings]
+	latencyWindow int64 // see [engine.Settings.PricedWindow]
 
 	maxRunning  int   // requests
-	tokenBudget int32 // tokens per pass
+	tokenBudget int32 // per pass
 	depth       int   // maximum passes in flight
 	nullBlocks  int32 // blocks that are never allocated
 
@@ -49,11 +49,12 @@ type rules struct {
 	// minSortUsage; 0 disables sorting.
 	sortWindow   int
 	minSortUsage float64
-	// chunkCap is long_prefill_token_threshold, the most tokens of one request in a pass; 0: no cap. If adaptive is
-	// set, the cap is at least fairShareBudget divided by the number of requests.
+	// chunkCap is long_prefill_token_threshold, the most tokens of one request in a pass; 0: no cap. If
+	// adaptiveChunkCap is set, the cap is at least fairShareBudget divided by the number of requests.
 	chunkCap, fairShareBudget int32
 	adaptiveChunkCap          bool
-	// perRankCadence: the rank counts the steps of prefill_schedule_interval itself, because it is in no [engine.Group].
+	// perRankCadence: the rank counts the steps of prefill_schedule_interval itself, because it is in no
+	// [engine.Group].
 	perRankCadence bool
 	// detachedCheckpoints: a request does not hold the Mamba state that is saved inside its chunk.
 	detachedCheckpoints bool
@@ -75,7 +76,7 @@ type rules struct {
 // speculationRules are all zero for plain decoding at a depth of 1 or 2.
 type speculationRules struct {
 	numDrafts int32 // num_speculative_tokens
-	// tokensOnSchedule: a pass's tokens are drawn when it is scheduled, as in AISimulate (burst.go).
+	// tokensOnSchedule: a pass's tokens are sampled when it is scheduled, as in AISimulate (burst.go).
 	tokensOnSchedule bool
 	// tokensOnCompletion: a pass's tokens are known only when it completes (verify.go). This holds for vLLM's
 	// speculation, and even without drafts for pipelines and for depths above 2.
@@ -133,6 +134,7 @@ func aisimulateRules(s *engine.Settings) rules {
 		maxRunning: s.MaxNumSeqs, tokenBudget: int32(s.MaxNumBatchedTokens), depth: 1,
 		rejectsInPass: true, allowsEmptyOutput: true, admitsAtZeroBudget: true, reserveFullISL: true, reservesSingly: true,
 	}
+
 	if s.AISimulate.PreemptionMode == "fifo" {
 		r.victimPolicy = firstRunning
 	}
@@ -151,6 +153,7 @@ func trtllmRules(s *engine.Settings) rules {
 	r.truncatesOutput = true
 	r.usesFullHit = true
 	r.dropsHitBlock = false
+
 	if s.TRTLLM.CapacityPolicy == maxUtilization {
 		r.reserveFullISL = false
 		r.selfPreemptEndsWalk = true
@@ -175,6 +178,7 @@ func vllm032Rules(s *engine.Settings) rules {
 		fairShareBudget:  int32(s.MaxNumBatchedTokens),
 		adaptiveChunkCap: vllm.LongPrefillAdaptive && vllm.LongPrefillTokenThreshold > 0,
 	}
+
 	if vllm.AsyncScheduling {
 		r.depth = 2
 	}
@@ -182,6 +186,7 @@ func vllm032Rules(s *engine.Settings) rules {
 		r.victimPolicy = leastUrgentRunning
 		r.byPriority = true
 	}
+
 	if spec := s.Speculative; spec != nil {
 		r.numDrafts = int32(spec.NumTokens)
 		r.tokensOnCompletion = true
@@ -204,18 +209,23 @@ func vllm035Rules(s *engine.Settings) rules {
 	r.perRankCadence = s.DPSize == 1 && s.PrefillScheduleInterval > 1
 	r.hashesNextToken = r.dropsHitBlock // with a draft model, hashing the next token replaces dropping a block
 	r.dropsHitBlock = false
+
 	if vllm.AsyncScheduling {
 		r.depth = optional.Or(vllm.AsyncDepth, 2)
 	}
+
 	// The sums over decoding requests allow for one token in flight, not for several.
 	r.tokensOnCompletion = r.tokensOnCompletion || r.depth > 2
 	r.registersOnUpdate = r.tokensOnCompletion
+
 	if !s.EnableChunkedPrefill {
 		r.chunkCap = 0
 		r.adaptiveChunkCap = false
 	} else if !s.Layout.Has(capacity.State) || !s.EnablePrefixCaching {
 		r.minChunkTokens = int32(optional.Or(vllm.MicrobatchMinTokens, 4096))
 	}
+
+	// Cache-aware admission needs the prefix cache, and does not reorder a priority queue.
 	if s.EnablePrefixCaching && !r.byPriority {
 		r.sortWindow = vllm.CacheAwareWindow
 		r.minSortUsage = optional.Or(vllm.CacheAwareThreshold, 0.5)

@@ -8,23 +8,23 @@ type stepState struct {
 	chunkCap         int32 // token cap per request; 0: none
 	deferPrefills    bool  // no prefill runs in this pass
 	hasPreempted     bool
-	numDecodes       int // scheduled decoding requests
+	numDecodes       int // scheduled members of the decode set
 	numToSkip        int // running requests that the walk must skip after a preemption; see [Rank.skipAfterPreemption]
-	maxDecodeOrder   int // in a pipeline, decoding requests of a later order wait for the next pass
+	maxDecodeOrder   int // in a pipeline, decoding requests of a later runningOrder wait for the next pass
 	chunks           []chunk
 	numRunningChunks int     // leading chunks that belong to already running requests
 	wastedChunks     []chunk // computed, but then preempted to make room for drafts
 	spareBlocks      int32   // unused draft blocks
-	rejectedSlots    []int32 // slots of the requests that this pass rejects
+	rejectedSlots    []int32 // of the requests that this pass rejects
 	skippedSlots     []int32 // taken off the queue for this step
 	chunkLens        []int32 // scratch space for serveAtOnce
 }
 
-// chunk is the work of a request outside the decode set: tokens [before, before+n).
+// chunk is the work of a request outside the decode set: tokens [offset, offset+tokens).
 type chunk struct {
 	slot           int32
 	tokens, offset int32
-	numDrafts      int32 // included in n under tokensOnCompletion, additional under tokensOnSchedule
+	numDrafts      int32 // included in tokens under tokensOnCompletion, additional under tokensOnSchedule
 }
 
 // promptTokens returns the part of the chunk that lies in the prompt.
@@ -38,15 +38,19 @@ func (r *Rank) Schedule(p *engine.Pass, fx *engine.Effects) engine.Decision {
 	offCadence := r.perRankCadence && r.nextPass%r.prefillInterval != 0 // prefill_schedule_interval, outside a group
 	st := r.beginStep(p.Throttled || offCadence)
 	st.deferPrefills = st.deferPrefills || p.HoldsPrompts
-	if !r.serveAtOnce(st) { // budget or blocks may be short, so the order of the requests matters
+
+	// If budget or blocks may be short, the order of the running requests matters.
+	if !r.serveAtOnce(st) {
 		r.walkRunning(st, fx)
 	}
+
 	if !st.hasPreempted && r.numAdmissible() > 0 {
 		r.admitWaiting(st, fx)
-		// The group holds prompts for this pass only, so that is no lasting refusal.
+		// The group holds prompts for this pass only, so the queue does not stay blocked.
 		r.waiting.headBlocked = r.waiting.headBlocked && !p.HoldsPrompts
 	}
 	r.kv.endStep()
+
 	if !st.deferPrefills && !st.hasPreempted {
 		// Requests left waiting suspend the prefill cadence. Those that wait only for a pass in flight do not count.
 		r.capacityBound = r.waiting.len()+len(r.handoffs.received) > r.spec.numSkipped
@@ -54,6 +58,7 @@ func (r *Rank) Schedule(p *engine.Pass, fx *engine.Effects) engine.Decision {
 	if r.tokensOnSchedule {
 		r.reserveBursts(st, fx)
 	}
+
 	nothingToRun := st.numDecodes+len(st.chunks)+len(st.wastedChunks)+len(st.rejectedSlots) == 0
 	if nothingToRun {
 		if st.hasPreempted {
@@ -62,6 +67,7 @@ func (r *Rank) Schedule(p *engine.Pass, fx *engine.Effects) engine.Decision {
 		}
 		return engine.Idle
 	}
+
 	r.batch.describePass(st, p)
 	if r.batch.commitPass(st) { // a request has got its last token, which frees a slot and blocks
 		r.waiting.headBlocked = false
@@ -82,7 +88,9 @@ func (r *Rank) beginStep(throttled bool) *stepState {
 	st.rejectedSlots = st.rejectedSlots[:0]
 	st.skippedSlots = st.skippedSlots[:0]
 	st.chunkLens = st.chunkLens[:0]
-	if r.chunkCap > 0 && r.running.count+r.waiting.len() > 1 { // long_prefill_token_threshold spares a lone request
+
+	// long_prefill_token_threshold does not apply to a request that is alone.
+	if r.chunkCap > 0 && r.running.count+r.waiting.len() > 1 {
 		st.chunkCap = r.chunkCap
 		if r.adaptiveChunkCap {
 			st.chunkCap = max(st.chunkCap, r.fairShareBudget/int32(r.running.count+r.waiting.len()))
@@ -91,6 +99,7 @@ func (r *Rank) beginStep(throttled bool) *stepState {
 	if r.numStages > 1 {
 		r.batch.limitToOneStage(st, r.waiting.promptTokens)
 	}
+
 	// Prefills wait only if something decodes and no backlog has suspended the cadence (vLLM defer_prefills).
 	st.deferPrefills = throttled && !r.capacityBound && r.running.count > r.batch.numPrefilling()
 	return st
@@ -119,10 +128,11 @@ func (st *stepState) capChunk(n int32) int32 {
 // returns false.
 func (r *Rank) serveAtOnce(st *stepState) bool {
 	numDecodes := int32(r.decodeSet.count)
-	var neededBlocks, partialTokens int32 // blocks for all requests; tokens for the partial ones
+	var neededBlocks, partialTokens int32
 	if numDecodes > 0 {
 		neededBlocks = r.kv.decodeDemand()
 	}
+
 	for _, slot := range r.partials {
 		req := r.requests[slot]
 		budgetAtTurn := st.budgetLeft - req.decodesAhead - partialTokens // the decodes and chunks ahead of it are served first
@@ -131,9 +141,11 @@ func (r *Rank) serveAtOnce(st *stepState) bool {
 		partialTokens += chunkLen
 		neededBlocks += r.kv.blocksToAllocate(req, req.numComputed, chunkLen)
 	}
+
 	if numDecodes+partialTokens > st.budgetLeft || neededBlocks > r.kv.availableBlocks() {
 		return false
 	}
+
 	st.budgetLeft -= numDecodes + partialTokens
 	st.numDecodes = int(numDecodes)
 	r.kv.allocateForAll(neededBlocks, r.partials, st.chunkLens, r.computeInStep)

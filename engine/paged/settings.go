@@ -90,6 +90,7 @@ func checkTRTLLM(problems *setting.Problems, s *engine.Settings) {
 	problems.Check(s.BlockSize != 1, "block_size", s.BlockSize, "at least 2 for TensorRT-LLM")
 	policy := s.TRTLLM.CapacityPolicy
 	problems.Check(policy == "guaranteed_no_evict" || policy == maxUtilization, "trtllm.capacity_scheduler_policy", policy, "guaranteed_no_evict or max_utilization")
+
 	timeout := optional.Or(s.TRTLLM.AttentionDP.TimeoutIters, 0)
 	batching := optional.Or(s.TRTLLM.AttentionDP.BatchingWaitIters, 0)
 	invalid.CheckRange(problems, "trtllm.attention_dp_config.timeout_iters", timeout, 0, math.MaxInt32)
@@ -138,6 +139,7 @@ const maxDepth = 64
 
 func checkVLLM035(problems *setting.Problems, s *engine.Settings) {
 	checkVLLM(problems, s)
+
 	vllm := &s.VLLM
 	depth := optional.Or(vllm.AsyncDepth, 2)
 	usage := optional.Or(vllm.CacheAwareThreshold, 0)
@@ -190,6 +192,7 @@ func checkVLLM(problems *setting.Problems, s *engine.Settings) {
 		problems.Check(s.Speculative.NumTokens < budget, "speculative.num_speculative_tokens", s.Speculative.NumTokens,
 			fmt.Sprintf("less than a forward pass's budget of %d tokens", budget))
 	}
+
 	if s.MaxModelLen == nil || *s.MaxModelLen < 1 { // an invalid length has its own problem
 		return
 	}
@@ -208,7 +211,7 @@ func checkVLLM(problems *setting.Problems, s *engine.Settings) {
 	}
 }
 
-// outsideLimitError refuses a count that another setting limits.
+// outsideLimitError returns the error for a count outside the range that another setting allows.
 func outsideLimitError(field string, count int, limitKey usererr.Sibling, limit int) error {
 	valid := usererr.Words("from 1 to %s, the value of %s", human.Count(float64(limit)), limitKey)
 	return invalid.Setting(field, count, usererr.Invalid(usererr.This, count, valid))

@@ -8,15 +8,15 @@ import "github.com/reprise-sim/reprise/engine"
 type speculationState struct {
 	acceptance engine.Acceptance
 	drafter    engine.Drafter // nil: every pass gets all drafts
-	bySlot     []draftState   // parallel to roster.requests
+	bySlot     []draftState   // parallel to requestTable.requests
 	numSkipped int            // waiting requests with draftState.wasSkipped
 }
 
 // draftState is a request's speculation state. AISimulate's speculation uses only call and unreported.
 type draftState struct {
-	offeredDrafts  int32          // drafts for its next pass
-	tokensInFlight int32          // maximum tokens that its in-flight passes can yield
-	passesInFlight int32          // in-flight passes
+	offeredDrafts  int32 // for its next pass
+	tokensInFlight int32 // maximum tokens that its in-flight passes can yield
+	passesInFlight int32
 	lastPass       int            // last pass that scheduled it
 	wasSkipped     bool           // admission has skipped it since it last ran, because of a pass in flight
 	call           engine.Request // the copy that acceptance and drafter always get
@@ -26,7 +26,7 @@ type draftState struct {
 
 // unreportedTokens counts a request's tokens in the steady rounds that are running.
 type unreportedTokens struct {
-	firstPass      int // the first pass
+	firstPass      int
 	passes, tokens int32
 }
 
@@ -36,7 +36,7 @@ func (b *batch) Speculate(a engine.Acceptance) {
 	b.spec.drafter, _ = a.(engine.Drafter)
 }
 
-// initSlot initializes the state of the request in slot slot.
+// initSlot initializes the state of a new request.
 func (sp *speculationState) initSlot(slot int32, call *engine.Request) {
 	if int(slot) == len(sp.bySlot) {
 		sp.bySlot = append(sp.bySlot, draftState{})
@@ -50,6 +50,7 @@ func (sp *speculationState) sampleTokens(req *request, outcome *passOutcome) {
 	if outcome.numDrafts > 0 {
 		outcome.acceptedDrafts = sp.acceptance.Tokens(&sp.bySlot[outcome.slot].call, req.numOutputs, outcome.numDrafts) - 1
 	}
+
 	outcome.burstTokens = min(1+outcome.acceptedDrafts, req.maxOutputs-req.numOutputs)
 	outcome.hasFirstToken = req.numOutputs == 0 && outcome.burstTokens > 0
 	req.numOutputs += outcome.burstTokens

@@ -11,9 +11,12 @@ func (r *Rank) Stretch(limit int, s *engine.Stretch) bool {
 	if !allDecode || r.queueMayChange() {
 		return false
 	}
+
 	endPass, _ := r.decodeSet.nextEndPass()
 	limit = min(limit, endPass-r.nextPass+1)
-	if len(r.inFlight.outcomes) > 0 { // a request whose last token is in flight frees its slot depth passes later
+
+	// A request whose last token is in flight frees its slot depth passes later, which ends the stretch.
+	if len(r.inFlight.outcomes) > 0 {
 		for i := range r.inFlight.outcomes {
 			if outcome := &r.inFlight.outcomes[i]; outcome.hasLastToken {
 				limit = min(limit, outcome.pass+r.depth-r.nextPass)
@@ -21,10 +24,12 @@ func (r *Rank) Stretch(limit int, s *engine.Stretch) bool {
 			}
 		}
 	}
+
 	limit = r.kv.passesBeforeShortage(limit, r.decodeSet.count)
 	if limit <= 0 {
 		return false
 	}
+
 	limit = min(limit, r.batch.describeDecodePass(r.decodeSet.count, &s.First)) // also stop where a sliding window fills
 	s.Passes = limit
 	s.Continued = r.decodeSet.count
@@ -33,8 +38,8 @@ func (r *Rank) Stretch(limit int, s *engine.Stretch) bool {
 	return true
 }
 
-// queueMayChange reports whether the next pass may change anything about waiting requests: admit one, reserve blocks for
-// one, reorder them, or change whether they suspend the prefill cadence.
+// queueMayChange reports whether the next pass may change anything about waiting requests: admit one, reserve blocks
+// for one, reorder them, or change whether they suspend the prefill cadence.
 func (r *Rank) queueMayChange() bool {
 	n := r.numAdmissible()
 	mayAdmit := n > 0 && !r.waiting.headBlocked && r.running.count < r.maxRunning

@@ -7,17 +7,22 @@ import "slices"
 // Passes after it are planned as if all drafts were accepted.
 
 // tokensToVerify returns how many tokens a running request asks for: its known tokens, those that its passes in flight
-// may yield and its next drafts, less what is computed. draft is the request's [draftState] state throughout this file.
+// may yield and its next drafts, less what is computed.
 func (b *batch) tokensToVerify(slot int32, st *stepState) int32 {
 	req := b.requests[slot]
 	draft := &b.spec.bySlot[slot]
-	if draft.passesInFlight > 0 && req.numOutputs+draft.passesInFlight >= draft.call.MaxTokens { // the passes in flight end it even if all drafts fail
+
+	// The passes in flight end the request even if all their drafts are rejected.
+	if draft.passesInFlight > 0 && req.numOutputs+draft.passesInFlight >= draft.call.MaxTokens {
 		return 0
 	}
+
+	// In a pipeline, a request does not decode while its token is in flight, or before its turn.
 	decodesInPipeline := b.numStages > 1 && req.pastPrefill
-	if decodesInPipeline && (draft.passesInFlight > 0 || req.runningOrder > st.maxDecodeOrder) { // its token is in flight, or it is not its turn
+	if decodesInPipeline && (draft.passesInFlight > 0 || req.runningOrder > st.maxDecodeOrder) {
 		return 0
 	}
+
 	want := st.capChunk(req.numTokens() + draft.tokensInFlight + draft.offeredDrafts - req.numComputed)
 	if b.maxModelLen > 0 {
 		want = min(want, b.maxModelLen-1-req.numComputed)
@@ -25,8 +30,8 @@ func (b *batch) tokensToVerify(slot int32, st *stepState) int32 {
 	return max(0, want)
 }
 
-// paddingDrafts returns the number of dummy drafts for a request admitted with one token left to compute. They give it the
-// same length as the other decodes, and are never accepted (vLLM pad_spec_decode). A pass with a prefill gets none.
+// paddingDrafts returns the number of dummy drafts for a request admitted with one token left to compute. They give it
+// the same length as the other decodes, and are never accepted (vLLM pad_spec_decode). A pass with a prefill gets none.
 func (b *batch) paddingDrafts(cached int32, st *stepState) int32 {
 	running := st.chunks[:st.numRunningChunks]
 	hasPrefill := slices.ContainsFunc(running, func(ch chunk) bool { return !b.requests[ch.slot].pastPrefill })
@@ -46,10 +51,12 @@ func (b *batch) recordVerification(ch *chunk, p int) {
 	verified := min(ch.numDrafts, draft.offeredDrafts) // excludes padding
 	draft.offeredDrafts = 0
 	draft.lastPass = p
+
 	req.pastPrefill = req.numComputed >= req.numTokens()+draft.tokensInFlight
 	if !req.pastPrefill { // the prefill goes on, so the pass yields no token
 		return
 	}
+
 	req.lastTokenPass = p
 	draft.tokensInFlight += 1 + ch.numDrafts
 	draft.passesInFlight++
@@ -66,20 +73,22 @@ func (b *batch) completeVerification(outcome *passOutcome) {
 	if req.state != statePartial { // preempted, which has reset the counts below
 		return
 	}
+
 	req.numComputed -= outcome.plannedTokens - outcome.burstTokens // the rejected drafts
 	draft.tokensInFlight -= outcome.plannedTokens
 	draft.passesInFlight--
 	if b.registersOnUpdate { // cache the accepted tokens now, not when the next pass is scheduled
 		b.kv.registerKnown(req, req.numTokens()-1, b.nextPass-1)
 	}
+
 	// A drafter can size its offer only if the request's next pass is not scheduled yet.
 	if b.spec.drafter != nil && b.depth <= max(1, b.numStages) {
 		draft.offeredDrafts = b.spec.drafter.Drafts(&draft.call, b.numDrafts)
 	}
 }
 
-// skipIfInFlight reports whether admission must skip a waiting request in this step, because it was preempted and one of
-// its passes is still in flight. done counts the completed passes.
+// skipIfInFlight reports whether admission must skip a waiting request in this step, because it was preempted and one
+// of its passes is still in flight.
 func (sp *speculationState) skipIfInFlight(slot int32, passesDone int) bool {
 	draft := &sp.bySlot[slot]
 	if draft.lastPass < passesDone {

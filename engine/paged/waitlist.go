@@ -10,10 +10,9 @@ type waitlist struct {
 	requestQueue
 	table        *requestTable
 	promptTokens int64 // prompt tokens of waiting and loading requests
-	// headBlocked: the head of the queue was refused for a reason that lasts until a running request ends or
-	// loses its blocks. While it is set, a stretch ignores the queue. False is always safe and only costs
-	// time. A wrong true lets a stretch run past an admission, so a refusal that holds for just one pass
-	// must leave it false.
+	// headBlocked: the head of the queue was not admitted, for a reason that lasts until a running request ends or
+	// loses its blocks. While it is set, a stretch ignores the queue. False is always safe and only costs time. A wrong
+	// true lets a stretch run past an admission, so a reason that holds for just one pass must leave it false.
 	headBlocked bool
 	candidates  []sortCandidate // scratch space for sortByCachedPrefix
 }
@@ -43,12 +42,13 @@ func (w *waitlist) withdraw(slot int32) {
 type sortCandidate struct{ slot, hitTokens int32 }
 
 // sortByCachedPrefix orders the first kv.sortWindow waiting requests by cached prefix, longest first, once KV usage
-// reaches kv.sortUsage. Preempted requests keep their places (vLLM 0.35 _reorder_waiting_by_cached_prefix).
+// reaches kv.minSortUsage. Preempted requests keep their places (vLLM 0.35 _reorder_waiting_by_cached_prefix).
 func (w *waitlist) sortByCachedPrefix(kv *kvManager) {
 	usage := 1 - float64(kv.availableBlocks())/float64(kv.totalBlocks())
 	if w.len() < 2 || usage < kv.minSortUsage {
 		return
 	}
+
 	queue := w.requestQueue.(*fcfsQueue) // the priority policy has no window
 	n := min(kv.sortWindow, queue.len())
 	sorted := w.candidates[:0]
@@ -60,6 +60,8 @@ func (w *waitlist) sortByCachedPrefix(kv *kvManager) {
 	}
 	slices.SortStableFunc(sorted, func(a, b sortCandidate) int { return cmp.Compare(b.hitTokens, a.hitTokens) })
 	w.candidates = sorted
+
+	// Write the sorted requests back into the queue, around the preempted ones.
 	for i := range n {
 		if slot := queue.entryAt(i); !w.table.requests[*slot].admittedBefore {
 			*slot = sorted[0].slot

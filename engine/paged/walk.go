@@ -13,12 +13,13 @@ func (r *Rank) walkRunning(st *stepState, fx *engine.Effects) {
 	slot := r.running.head
 	for slot != noSlot && st.budgetLeft > 0 {
 		req := r.requests[slot]
-		// align shortens a chunk only for a model with Mamba layers.
+		// alignChunk shortens a chunk only for a model with Mamba layers.
 		want := r.kv.alignChunk(req, req.computedAt(r.nextPass), min(r.batch.tokensWanted(slot, st), st.budgetLeft))
 		if want == 0 {
 			slot = req.next
 			continue
 		}
+
 		if next, ok := r.makeRoom(slot, want, st, fx); !ok { // the request has preempted itself
 			slot = r.skipAfterPreemption(next, st, fx)
 			if r.selfPreemptEndsWalk { // vLLM then serves no further running request
@@ -28,6 +29,7 @@ func (r *Rank) walkRunning(st *stepState, fx *engine.Effects) {
 		}
 		slot = r.skipAfterPreemption(r.serveRequest(slot, want, st), st, fx)
 	}
+
 	// The walk has not reached these requests, so they miss this pass.
 	for ; slot != noSlot; slot = r.requests[slot].next {
 		if r.requests[slot].state == stateDecoding {
@@ -50,8 +52,8 @@ func (r *Rank) serveRequest(slot int32, want int32, st *stepState) int32 {
 	return req.next
 }
 
-// makeRoom preempts until slot has blocks for want more tokens. If slot itself is preempted, it returns
-// false and the request that followed slot.
+// makeRoom preempts until the request in slot has blocks for want more tokens. If that request itself is preempted,
+// makeRoom returns false and the request that followed it.
 func (r *Rank) makeRoom(slot int32, want int32, st *stepState, fx *engine.Effects) (next int32, ok bool) {
 	req := r.requests[slot]
 	r.kv.removeSkippedBlocks(req)
@@ -71,9 +73,9 @@ func (r *Rank) makeRoom(slot int32, want int32, st *stepState, fx *engine.Effect
 	return noSlot, true
 }
 
-// skipAfterPreemption reproduces a quirk of AISimulate's fifo preemption, which iterates by index and does not adjust the index
-// when it removes an earlier request. Each such victim makes the walk skip one running request, starting at slot. skipAfterPreemption
-// returns the next request to serve.
+// skipAfterPreemption reproduces a quirk of AISimulate's fifo preemption, which iterates by index and does not adjust
+// the index when it removes an earlier request. Each such victim makes the walk skip one running request, starting at
+// slot. skipAfterPreemption returns the next request to serve.
 func (r *Rank) skipAfterPreemption(slot int32, st *stepState, fx *engine.Effects) int32 {
 	for ; st.numToSkip > 0; st.numToSkip-- {
 		if slot == noSlot {
@@ -96,6 +98,7 @@ func (r *Rank) pickVictim() int32 {
 	case firstRunning:
 		return r.running.head
 	}
+
 	worst := r.running.head
 	for slot := r.requests[worst].next; slot != noSlot; slot = r.requests[slot].next {
 		worstReq := r.requests[worst]
@@ -114,6 +117,7 @@ func (r *Rank) pickVictim() int32 {
 func (r *Rank) preempt(slot int32, st *stepState, fx *engine.Effects) {
 	req := r.requests[slot]
 	st.hasPreempted = true
+
 	served := req.servedInWalk == r.numWalks // the current walk has already scheduled it
 	heldAt := r.nextPass
 	if served && req.state == stateDecoding {
@@ -122,6 +126,8 @@ func (r *Rank) preempt(slot int32, st *stepState, fx *engine.Effects) {
 		heldAt++ // release the block of this pass too: it is allocated, although the token is undone
 	}
 	r.releaseBlocks(req, reasonPreempted, heldAt, r.passesDone-1)
+
+	// Take the request out of the batch, and return the tokens of its chunk to the budget.
 	switch req.state {
 	case stateDecoding:
 		r.batch.leaveDecodeSet(slot, r.nextPass)
@@ -134,12 +140,16 @@ func (r *Rank) preempt(slot int32, st *stepState, fx *engine.Effects) {
 		}
 	}
 	r.removeRunning(slot)
-	if req.holdsKV { // a token in flight is useless without the KV (vLLM 0.35 drop_stale_output)
+
+	// A prefill for another pool starts over, since its token in flight is useless without the KV (vLLM 0.35
+	// drop_stale_output).
+	if req.holdsKV {
 		r.inFlight.discardOutcomes(slot)
 		req.state = stateWaiting
 		req.numOutputs = 0
 		req.outputsBeforeRun = 0
 	}
+
 	req.flushTokens(fx)
 	if req.state == stateFinishing {
 		req.state = statePreemptedFinishing
@@ -150,13 +160,14 @@ func (r *Rank) preempt(slot int32, st *stepState, fx *engine.Effects) {
 	req.reservedBlocks = 0
 	req.thrashes = r.running.count == 0 && req.lenAtPreemption == req.numTokens() // alone, and no token since the last time
 	req.lenAtPreemption = req.numTokens()
+
 	r.waiting.requeue(slot)
 	r.handoffs.requeue(slot)
 	fx.Add(engine.Event{Kind: engine.Preempted, Row: req.row})
 }
 
-// starveDecode handles a decoding request that gets no token in this pass. The sums of the decode set assume a token in every
-// pass, so the request moves to partials. It joins the set again with its next token.
+// starveDecode handles a decoding request that gets no token in this pass. The sums of the decode set assume a token in
+// every pass, so the request moves to partials. It joins the set again with its next token.
 func (r *Rank) starveDecode(slot int32, fx *engine.Effects) {
 	req := r.requests[slot]
 	r.batch.leaveDecodeSet(slot, r.nextPass)

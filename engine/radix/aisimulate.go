@@ -10,12 +10,12 @@ import (
 
 // aisimulatePlanner plans as the SGLang core of AISimulate 0.13 does (docs/design/sglang.md 12). Every
 // output token takes its KV slot at once, and full pages enter the tree in the pass that fills them. A partially
-// prefilled request has the state running, but stays in the queue. The [planner] interface describes the methods.
+// prefilled request is in stateRunning, but stays in the queue. The [planner] interface describes the methods.
 type aisimulatePlanner struct {
 	*Rank
 	usesLPM          bool // schedule_policy is lpm
 	prefillsDeferred bool // prefill_decode_interval held prefills back in the last plan
-	numEmptyPlans    int  // consecutive empty plans
+	numEmptyPlans    int  // in a row
 	inBatch          inBatchPrefixes
 	toInsert         []*request // scratch space for afterPasses
 }
@@ -29,7 +29,7 @@ func newAISimulatePlanner(r *Rank, s *engine.Settings) *aisimulatePlanner {
 	return &aisimulatePlanner{Rank: r, usesLPM: s.SGLang.SchedulePolicy == "lpm", inBatch: inBatchPrefixes{}}
 }
 
-// rejectReason rejects requests that exceed the pool. AISimulate would stop with an error.
+// rejectReason returns a reason for requests that exceed the pool. AISimulate would stop with an error.
 func (p *aisimulatePlanner) rejectReason(call *engine.Request) string {
 	tokens := int(call.InputTokens)
 	if out := min(int(call.MaxTokens), p.contextLen-tokens); out > 1 { // a single output token takes no KV slot
@@ -61,7 +61,8 @@ func (p *aisimulatePlanner) defersAbort() bool      { return false }
 func (p *aisimulatePlanner) wake()                  {}
 func (p *aisimulatePlanner) decodeDemand(n int) int { return p.decodeGrowth(n) }
 
-// afterPrefill announces the pages of a prefill for another pool. They enter the tree only when that pool releases them.
+// afterPrefill reports the pages of a prefill for another pool as stored. They enter the tree only when that pool
+// releases them.
 func (p *aisimulatePlanner) afterPrefill(req *request, tokens, pass int) {
 	if req.Hold {
 		p.cache.recordStored(req, req.claim.Shared(), tokens, pass)
@@ -83,6 +84,7 @@ func (p *aisimulatePlanner) cacheRequest(req *request, tokens, pass int) {
 func (p *aisimulatePlanner) plan(b *batch, fx *engine.Effects) (retry bool) {
 	p.running = slices.DeleteFunc(p.running, hasStopped)
 	p.admitPrebuilt(p.maxRunning-len(p.running), fx)
+
 	p.prefillsDeferred = p.intervalLeft > 0 // prefill_decode_interval
 	if p.prefillsDeferred {
 		p.intervalLeft--
@@ -90,6 +92,7 @@ func (p *aisimulatePlanner) plan(b *batch, fx *engine.Effects) (retry bool) {
 	if len(p.waiting)+len(p.running)+len(p.rejections.Events) == 0 {
 		return p.prefillsDeferred
 	}
+
 	p.sortQueue()
 	if !p.prefillsDeferred && len(p.handoffs.prebuilt)+len(p.handoffs.reserving) == 0 {
 		p.planPrefill(b, fx)
@@ -98,6 +101,7 @@ func (p *aisimulatePlanner) plan(b *batch, fx *engine.Effects) (retry bool) {
 		p.sampleFirstTokens(b, fx)
 		return false
 	}
+
 	ratioBefore := p.newTokenRatio.current
 	retracted := p.planDecode(b, fx)
 	onlyWaited := p.prefillsDeferred && len(b.entries) == 0
@@ -110,18 +114,22 @@ func (p *aisimulatePlanner) plan(b *batch, fx *engine.Effects) (retry bool) {
 // maxRetries exceeds the number of steps from the initial to the lowest ratio.
 const maxRetries = 1024
 
-// retryAfterEmptyPlan reports whether to plan again after an empty plan; ratio is the new-token ratio before that plan. Each retry
-// lowers the ratio, which may let a request in. Once the ratio stops falling, AISimulate gives up. Reprise instead
-// retracts the partially prefilled requests, to free pages for the last running request or else the head of the queue.
+// retryAfterEmptyPlan reports whether to plan again after an empty plan; ratioBefore is the new-token ratio before that
+// plan. Each retry lowers the ratio, which may let a request in. Once the ratio stops falling, AISimulate gives up.
+// Reprise instead retracts the partially prefilled requests, to free pages for the last running request or else the
+// head of the queue.
 func (p *aisimulatePlanner) retryAfterEmptyPlan(ratioBefore float64, fx *engine.Effects) (changed bool) {
-	if p.handoffs.reservationDue() && !p.inGroup { // reserve as after any pass; in a group, the step may not be over yet
+	// Reserve pages for hand-offs as after any pass. In a group, the step may not be over yet.
+	if p.handoffs.reservationDue() && !p.inGroup {
 		p.reserveHandoffs(fx)
 		return true
 	}
+
 	p.numEmptyPlans++
 	if p.newTokenRatio.current != ratioBefore && p.numEmptyPlans < maxRetries {
 		return true
 	}
+
 	stuck := p.stuckRequest()
 	for _, req := range p.waiting {
 		if stuck != nil && req != stuck && req.state == stateRunning {
@@ -152,6 +160,8 @@ func (p *aisimulatePlanner) planDecode(b *batch, fx *engine.Effects) (retracted 
 		}
 		return req.outputsLeft() == 0
 	})
+
+	// Retract the requests with the fewest outputs until the others fit, or only one is left.
 	need := p.burstDemand()
 	for ; need > p.pool.Available() && len(p.running) > 1; need = p.burstDemand() {
 		victim := slices.MinFunc(p.running, func(a, b *request) int { return a.outputsDone - b.outputsDone })
@@ -164,6 +174,7 @@ func (p *aisimulatePlanner) planDecode(b *batch, fx *engine.Effects) (retracted 
 	if !p.pool.MakeRoom(need) {
 		return retracted
 	}
+
 	for _, req := range p.running {
 		p.allocateOutputs(req, p.sampler.addDecode(b, req, p.sampler.numDrafts, fx))
 	}
@@ -196,6 +207,7 @@ func (p *aisimulatePlanner) stretchLimit(limit int) int {
 	if len(p.waiting) > 0 && readsQueue {
 		return 0
 	}
+
 	for _, req := range p.running {
 		pageEnd := req.claim.Shared() + p.pageSize                      // where the request's next page is full
 		knownContent := !p.pool.Disabled && pageEnd <= req.Prompt.Len() // the trace identifies that page's tokens
@@ -211,7 +223,8 @@ func (p *aisimulatePlanner) stretchLimit(limit int) int {
 func (p *aisimulatePlanner) afterPasses(n int) {
 	p.intervalLeft = max(0, p.intervalLeft-n)
 	p.numEmptyPlans = 0
-	// cached is the end of a request's full pages. Its last output token never enters the tree.
+
+	// fullPagesEnd returns the end of a request's full pages. Its last output token never enters the tree.
 	fullPagesEnd := func(req *request) int { return p.pool.Down(min(req.kvLen, req.promptLen+req.outputLen-1)) }
 	p.toInsert = p.toInsert[:0]
 	for _, req := range p.running {
@@ -219,6 +232,7 @@ func (p *aisimulatePlanner) afterPasses(n int) {
 			p.toInsert = append(p.toInsert, req)
 		}
 	}
+
 	// The more tokens a request has beyond its last full page, the earlier it filled that page.
 	slices.SortStableFunc(p.toInsert, func(a, b *request) int { return b.kvLen - fullPagesEnd(b) - (a.kvLen - fullPagesEnd(a)) })
 	for _, req := range p.toInsert {

@@ -15,6 +15,7 @@ func (p *aisimulatePlanner) sortQueue() {
 	if !p.sortsQueue() || len(p.waiting) < 2 {
 		return
 	}
+
 	clear(p.inBatch)
 	for _, req := range p.waiting {
 		req.hitLen = p.pool.Peek(req.claim.Content, req.seqLen())
@@ -23,18 +24,20 @@ func (p *aisimulatePlanner) sortQueue() {
 	slices.SortStableFunc(p.waiting, func(a, b *request) int { return cmp.Or(deprioritizedLast(a, b), b.hitLen-a.hitLen) })
 }
 
-// planPrefill admits waiting requests in order until one does not fit. A request needs room for its chunk and, if that is
-// its last, for its output, beyond what the running requests are expected to generate.
+// planPrefill admits waiting requests in order until one does not fit. A request needs room for its chunk and, if that
+// is its last, for its output, beyond what the running requests are expected to generate.
 func (p *aisimulatePlanner) planPrefill(b *batch, fx *engine.Effects) {
 	if len(p.waiting) == 0 {
 		return
 	}
+
 	expectedOutput := 0.0 // output that running requests will still generate, scaled by the new-token ratio
 	for _, req := range p.running {
 		expectedOutput += float64(float64(min(req.outputsLeft(), p.outputClip)) * p.newTokenRatio.current)
 	}
 	room := float64(p.pool.Available()) - expectedOutput
-	budgetSpent := 0 // tokens of the chunk budget
+
+	budgetSpent := 0 // of the chunk budget
 	numSeen := 0     // requests at the front of the queue that have been handled
 	for ; numSeen < len(p.waiting) && len(p.running)+len(b.entries) < p.maxRunning && budgetSpent < p.chunkSize; numSeen++ {
 		req := p.waiting[numSeen]
@@ -48,19 +51,23 @@ func (p *aisimulatePlanner) planPrefill(b *batch, fx *engine.Effects) {
 				break
 			}
 		}
+
 		charge := p.pool.Up(chunkLen)
 		fits := float64(charge+output) < room && budgetSpent+charge <= min(p.maxPrefillTokens, p.chunkSize)
 		if !fits || !p.allocateChunk(req, start, chunkLen, fx) {
 			break
 		}
+
 		if req.state == stateLoading { // it has taken pages for a load from a lower tier, and computes nothing yet
 			room -= float64(req.claim.Held() - start)
 			continue
 		}
+
 		b.addChunk(req, chunkLen)
 		room -= float64(charge + output)
 		budgetSpent += charge
 	}
+
 	// Of the requests that were seen, only the partly prefilled ones stay in the queue.
 	p.waiting = dequeue(p.waiting, numSeen, func(req *request) bool { return req.state == stateRunning && req.kvLen < req.seqLen() })
 }
@@ -74,19 +81,23 @@ func (p *aisimulatePlanner) chunkStart(req *request) int {
 	return p.pool.Peek(req.claim.Content, req.seqLen()-min(1, req.maxNewTokens))
 }
 
-// allocateChunk gives req the pages for n tokens from start, or starts a load instead. It returns false if neither fits.
+// allocateChunk gives req the pages for n tokens from start, or starts a load instead. It returns false if neither
+// fits.
 func (p *aisimulatePlanner) allocateChunk(req *request, start, n int, fx *engine.Effects) bool {
 	if req.state == stateRunning {
 		return p.pool.Allocate(&req.claim, start+n)
 	}
+
 	p.pool.Lock(&req.claim, p.pool.Match(req.claim.Content, start))
 	if p.loadAndWait(req, fx) {
 		return true
 	}
+
 	if !p.pool.Allocate(&req.claim, start+n) {
 		p.pool.Release(&req.claim)
 		return false
 	}
+
 	req.kvLen = start
 	p.admit(req, start, fx)
 	return true
@@ -117,9 +128,11 @@ func (p *aisimulatePlanner) sampleFirstTokens(b *batch, fx *engine.Effects) {
 			p.running = append(p.running, entry.request)
 		}
 	}
+
 	if !p.pool.MakeRoom(need) {
 		return
 	}
+
 	for i := range b.entries {
 		if entry := &b.entries[i]; !entry.isPartial && entry.outputsLeft() > 1 {
 			p.sampler.sample(b, entry, fx)

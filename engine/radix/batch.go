@@ -9,7 +9,7 @@ import (
 
 // batch is a pass in flight, or consecutive decode passes with the same requests.
 type batch struct {
-	startPass, endPass int // passes [from, to) are not complete
+	startPass, endPass int // passes [startPass, endPass) are not complete
 	entries            []batchEntry
 	numPrefills        int // leading entries that are prefill chunks
 	cost               latency.Pass
@@ -19,11 +19,11 @@ type batch struct {
 // batchEntry is the share of one request in a pass.
 type batchEntry struct {
 	*request
-	offset, tokens int32 // computes tokens [before, before+tokens)
+	offset, tokens int32 // computes tokens [offset, offset+tokens)
 	numOutputs     int32 // output tokens
-	acceptedDrafts int32 // accepted drafts
-	verifiesDrafts bool  // the pass verifies drafts for it
-	isPartial      bool  // a prefill chunk that is not the prompt's last
+	acceptedDrafts int32
+	verifiesDrafts bool
+	isPartial      bool // a prefill chunk that is not the prompt's last
 }
 
 // addChunk adds the next n tokens of a sequence to the batch.
@@ -31,11 +31,13 @@ func (b *batch) addChunk(req *request, n int) {
 	moreFollow := req.kvLen+n < req.seqLen()
 	b.entries = append(b.entries, batchEntry{request: req, offset: int32(req.kvLen), tokens: int32(n), isPartial: moreFollow})
 	b.numPrefills++
+
 	b.cost.AddPrefill(int64(n), int64(req.kvLen))
 	b.cost.AddImages(int64(n), int64(req.kvLen), req.Images, req.ImageTokens, req.InputTokens)
 	if req.lastPass < 0 { // its first chunk ever
 		b.cost.ImageUnpacked += int64(req.ImageTokens)
 	}
+
 	req.kvLen += n
 	req.lastPass = b.startPass
 }
@@ -71,9 +73,9 @@ func (q *request) validIn(b *batch) bool {
 // passQueue numbers a rank's passes and holds the batches of those in flight. A pass in which the rank
 // rests while its group computes has a number and no batch.
 type passQueue struct {
-	numScheduled, numDone int      // passes [done, scheduled) are in flight
+	numScheduled, numDone int      // passes [numDone, numScheduled) are in flight
 	batches               []*batch // oldest first
-	freeBatches           []*batch // for reuse
+	freeBatches           []*batch
 }
 
 func (p *passQueue) inFlight() int { return p.numScheduled - p.numDone }
@@ -83,6 +85,7 @@ func (p *passQueue) newBatch(passes int) *batch {
 	if len(p.freeBatches) == 0 {
 		p.freeBatches = append(p.freeBatches, new(batch))
 	}
+
 	b := p.freeBatches[len(p.freeBatches)-1]
 	p.freeBatches = p.freeBatches[:len(p.freeBatches)-1]
 	*b = batch{startPass: p.numScheduled, endPass: p.numScheduled + passes, entries: b.entries[:0]}
@@ -130,6 +133,7 @@ func (s *tokenSampler) addDecode(b *batch, req *request, drafts int, fx *engine.
 	b.cost.AddDecode(int64(length))
 	b.cost.DecodeNew += int64(drafts)
 	req.lastPass = b.startPass
+
 	entry := &b.entries[len(b.entries)-1]
 	entry.verifiesDrafts = drafts > 0 && req.outputsPlanned < req.outputLen
 	if entry.verifiesDrafts {

@@ -5,12 +5,12 @@
 // 0.5 and 1.0 do, aisimulate*.go as NVIDIA AISimulate 0.13 does. The parts of a rank are:
 //   - requestTable: all requests, counted by state
 //   - passQueue: the numbers of the passes, and the batches in flight
-//   - sampler: how many tokens a request gets in a pass
+//   - tokenSampler: how many tokens a request gets in a pass
 //   - prefixCache: insertion into the tree, block hashes and KV events
 //   - slidingWindows, recurrentStates: the second pool of a hybrid model ([kvcache.Side])
-//   - handoff: the requests whose KV goes to another pool or comes from one
+//   - handoffQueues: the requests whose KV goes to another pool or comes from one
 //
-// The code calls a request q. It holds pages through q.claim: Shared is the length of its locked prefix in the tree,
+// A request holds pages through its claim: Shared is the length of its locked prefix in the tree,
 // and Held adds its private pages. The pool counts in tokens, and its Up and Down round to whole pages. A KV slot is
 // room for one token; any other slot is a place among the running requests.
 //
@@ -41,7 +41,7 @@
 //
 // # Preemption
 //
-// SGLang calls it retraction. Admission reserves only a share of the outputs that running requests may
+// SGLang calls it retraction. Admission reserves only a fraction of the outputs that running requests may
 // still generate, the new-token ratio, so the decode batch can run out of pages. Cached pages are evicted
 // first. Then the requests with the least progress lose their pages and their tokens in flight, keep their
 // outputs, and go to the back of the queue (sglang_decode.go).

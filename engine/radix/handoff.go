@@ -7,9 +7,10 @@ import (
 	"github.com/reprise-sim/reprise/kvcache"
 )
 
-// handoffQueues holds the requests whose KV goes to another pool or comes from one (SGLang's prefill/decode disaggregation).
-// Each list has the requests in the state of its name. An outgoing request is held until its pages are released. An
-// incoming one waits for pages (reserving), for its KV (reserved), and for a running slot (prebuilt).
+// handoffQueues holds the requests whose KV goes to another pool or comes from one (SGLang's prefill/decode
+// disaggregation). An outgoing request is in stateHeld until its pages are released. An incoming one waits for pages
+// (reserving), for its KV (reserved), and for a running slot (prebuilt); each of these lists has the requests in the
+// state of its name.
 type handoffQueues struct {
 	outgoing   []*request
 	reserving  []*request // first come, first served
@@ -29,7 +30,6 @@ func (h *handoffQueues) enqueue(req *request) {
 	h.reserving = append(h.reserving, req)
 }
 
-// moveHeadToReserved moves the first request of reserving on to reserved.
 func (h *handoffQueues) moveHeadToReserved() {
 	h.reserved = append(h.reserved, h.reserving[0])
 	h.reserving[0] = nil
@@ -72,6 +72,7 @@ func (r *Rank) Release(row int32, fx *engine.Effects) {
 	if req == nil {
 		return
 	}
+
 	req.Hold = false
 	if req.state == stateHeld {
 		r.planner.cacheRequest(req, min(req.kvLen, req.seqLen()), r.passes.numDone-1)
@@ -118,6 +119,7 @@ func (r *Rank) reserveHead(headroom int, fx *engine.Effects) {
 		r.pool.Release(&req.claim)
 		return
 	}
+
 	h.moveHeadToReserved()
 	r.requests.setState(req, stateReserved)
 	hit := r.pool.Up(req.promptLen) - missing
@@ -142,11 +144,14 @@ func (r *Rank) Activate(row int32, fx *engine.Effects) {
 	req := findIn(r.handoffs.reserved, row)
 	freeBefore := r.pool.Free()
 	r.handoffs.reserved = slices.DeleteFunc(r.handoffs.reserved, func(other *request) bool { return other == req })
+
 	req.kvLen = req.promptLen
 	r.planner.cacheRequest(req, req.promptLen, r.passes.numDone-1)
 	r.requests.setState(req, statePrebuilt)
 	r.handoffs.prebuilt = append(r.handoffs.prebuilt, req)
-	r.handoffs.headMayFit = r.handoffs.headMayFit || r.pool.Free() > freeBefore // caching frees duplicate pages, so a reservation may fit
+
+	// Caching frees duplicate pages, so the next reservation may fit now.
+	r.handoffs.headMayFit = r.handoffs.headMayFit || r.pool.Free() > freeBefore
 	r.cache.emitStored(fx)
 	r.reserveIfIdle(fx)
 }

@@ -43,10 +43,12 @@ func (r *Rank) State() State {
 		Running: requestIDs(r.running), Waiting: requestIDs(r.waiting), Ratio: r.newTokenRatio.current,
 		Free: r.pool.Free(), Evictable: r.pool.Evictable(), Locked: r.pool.Locked(),
 	}
+
 	if side := r.pool.Side(); side != nil {
 		s.SideFree = side.Free()
 		s.SideEvictable = side.Available() - side.Free()
 	}
+
 	if p, ok := r.planner.(*sglangPlanner); ok {
 		s.Full = p.batchIsFull
 		if p.chunkedReq != nil {

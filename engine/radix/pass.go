@@ -19,11 +19,13 @@ func (r *Rank) Schedule(p *engine.Pass, fx *engine.Effects) engine.Decision {
 	if planner, isSGLang := r.planner.(*sglangPlanner); isSGLang && r.inGroup && planner.isEmpty() {
 		return planner.scheduleEmpty() // a shortcut, since most ranks of a large group are empty
 	}
+
 	b := r.newBatch(1)
 	retry := r.planner.plan(b, fx)
 	if r.crashReason != "" {
 		return engine.Died
 	}
+
 	tokens := int(b.cost.PrefillNew + b.cost.DecodeNew)
 	decision := engine.Idle
 	rejectionsNeedPass := len(r.rejections.Events) > 0 && r.passes.inFlight() == 0
@@ -40,6 +42,7 @@ func (r *Rank) Schedule(p *engine.Pass, fx *engine.Effects) engine.Decision {
 			decision = engine.Changed
 		}
 	}
+
 	r.inStep = true
 	if !r.inGroup { // otherwise the group calls Stepped, once all its ranks have planned
 		r.Stepped(b.cost.PrefillNew > 0, tokens > 0)
@@ -91,19 +94,21 @@ func (r *Rank) Complete(n int, fx *engine.Effects) {
 			r.passes.dropOldest()
 		}
 	}
+
 	for _, e := range r.rejections.Events {
 		e.Pass = oldestPass
 		fx.Add(e)
 	}
 	r.rejections.Reset()
+
 	r.cache.emitStored(fx)
 	if r.handoffs.reservationDue() {
 		r.planner.reserveHandoffs(fx)
 	}
 }
 
-// processResult applies the results of passes [b.startPass, end) (Scheduler.process_batch_result). A batch from a stretch
-// stands for many passes, and may be completed in parts.
+// processResult applies the results of passes [b.startPass, end) (Scheduler.process_batch_result). A batch from a
+// stretch stands for many passes, and may be completed in parts.
 func (r *Rank) processResult(b *batch, end int, fx *engine.Effects) {
 	pass := end - 1
 	for i := range b.entries {
@@ -112,17 +117,21 @@ func (r *Rank) processResult(b *batch, end int, fx *engine.Effects) {
 		if !req.validIn(b) {
 			continue
 		}
+
 		if req.outputsDone == 0 && entry.numOutputs > 0 {
 			req.emit(fx, engine.Event{Kind: engine.First, Pass: pass})
 		}
 		if r.sampler.numDrafts > 0 && entry.numOutputs > 0 {
 			req.emit(fx, entry.burstEvent(pass))
 		}
+
 		req.outputsDone += int(entry.numOutputs) * (end - b.startPass)
 		ends := !entry.isPartial && (req.outputsDone >= req.outputLen || req.cancelled)
 		if r.recurrentStates.hasBuffer() && b.numPrefills == 0 { // a decoding request saves Mamba states at intervals
 			r.recurrentStates.trackDecodes(req, int(entry.numOutputs)*(end-b.startPass))
 		}
+
+		// A completed prefill chunk shrinks the backlog. After the last chunk, the planner may cache the prompt.
 		if i < b.numPrefills {
 			r.requests.setComputed(req, int(entry.offset+entry.tokens))
 			keepsPages := !ends || req.Hold // Hold: another pool will fetch the KV
@@ -130,6 +139,7 @@ func (r *Rank) processResult(b *batch, end int, fx *engine.Effects) {
 				r.planner.afterPrefill(req, int(entry.offset+entry.tokens), pass)
 			}
 		}
+
 		if ends {
 			r.finish(req, pass, fx)
 		}
@@ -152,6 +162,7 @@ func (r *Rank) finish(req *request, pass int, fx *engine.Effects) {
 	default:
 		req.emit(fx, engine.Event{Kind: engine.Finished, Pass: pass})
 	}
+
 	r.planner.cacheRequest(req, min(req.kvLen, req.seqLen()), pass)
 	r.removeRequest(req)
 }
@@ -163,12 +174,14 @@ func (r *Rank) NextEffect(first bool) (pass int, ok bool) {
 	if len(r.rejections.Events) > 0 || r.handoffs.reservationDue() { // Complete handles both at the end of the oldest pass
 		return r.passes.numDone, r.passes.inFlight() > 0
 	}
+
 	for _, b := range r.passes.batches {
 		for i := range b.entries {
 			entry := &b.entries[i]
 			if !entry.validIn(b) || entry.isPartial {
 				continue
 			}
+
 			// outputsPlanned covers all batches in flight, so the last token may belong to a later batch. Returning too
 			// early a pass is safe, and only costs an extra call.
 			ends := entry.outputsPlanned >= entry.outputLen || entry.cancelled

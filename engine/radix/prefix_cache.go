@@ -91,7 +91,7 @@ func (c *prefixCache) lockLoaded(req *request, tokens int) {
 	req.hasLoaded = true
 }
 
-// emitUsed emits a Used event: tokens [0, hit) are in the tree, and [hit, found) in lower tiers.
+// emitUsed emits a Used event: tokens [0, hit) are in the tree, and [hit, tierEnd) in lower tiers.
 func (c *prefixCache) emitUsed(req *request, hit, tierEnd int, fx *engine.Effects) {
 	if c.reportsEvents && tierEnd > 0 {
 		e := c.blockEvent(engine.Used, c.blockHashes(req), 0, hit, c.passes.numScheduled)
@@ -119,8 +119,10 @@ func (c *prefixCache) flush(fx *engine.Effects) {
 	if len(c.evictions)+len(c.pendingStores) == 0 {
 		return
 	}
+
 	fx.Blocks = append(fx.Blocks, c.evictions...)
 	c.evictions = c.evictions[:0]
+
 	c.pendingStores = slices.DeleteFunc(c.pendingStores, func(s pendingStore) bool {
 		if s.Pass >= c.passes.numDone {
 			return false

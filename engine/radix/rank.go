@@ -29,7 +29,7 @@ type Rank struct {
 	depth            int   // passes that may be in flight
 	inGroup          bool  // one of several data-parallel ranks
 	missingPriority  int   // of a request that has none
-	latencyWindow    int64 // as in [engine.Settings]
+	latencyWindow    int64 // see [engine.Settings.PricedWindow]
 
 	requests requestTable
 	waiting  []*request
@@ -48,7 +48,7 @@ type Rank struct {
 	intervalLeft  int            // passes for which prefills still have to wait
 	inStep        bool           // between Schedule and Stepped
 	rejections    engine.Effects // emitted when a pass completes
-	crashReason   string         // reason, if the engine has crashed
+	crashReason   string         // empty unless the engine has crashed
 }
 
 // planner is the part of a rank in which SGLang and AISimulate differ. Both implementations embed
@@ -56,7 +56,7 @@ type Rank struct {
 type planner interface {
 	// rejectReason returns why a non-empty prompt can never be served, or "".
 	rejectReason(call *engine.Request) string
-	// setLengths sets a new request's output limit and length, and its refusal if it is too long.
+	// setLengths sets a new request's output limit and length, and its rejectReason if it is too long.
 	setLengths(req *request)
 	enqueue(req *request)
 	// defersAbort reports whether a cancelled running request keeps its pages until its next result.
@@ -105,12 +105,14 @@ func New(s *engine.Settings) *Rank {
 		chunkSize: unlimited, maxPrefillTokens: sglang.MaxPrefillTokens, outputClip: sglang.ClipMaxNewTokens,
 		prefillInterval: sglang.PrefillDecodeInterval, depth: 1, inGroup: s.DPSize > 1, latencyWindow: s.PricedWindow,
 	}
+
 	if chunksPrefill(s) {
 		r.chunkSize = sglang.ChunkedPrefillSize / s.DPSize
 	}
 	if s.Speculative != nil {
 		r.sampler = tokenSampler{numDrafts: s.Speculative.NumTokens, acceptance: s.Speculative.NewAcceptance(0)}
 	}
+
 	if v, isSGLang := versionByName[s.Rules]; isSGLang {
 		r.planner = newSGLangPlanner(r, s, v)
 	} else {
@@ -160,7 +162,9 @@ func (r *Rank) Submit(call *engine.Request) {
 // pages until its next result, and is cached then.
 func (r *Rank) Cancel(row int32, fx *engine.Effects) bool {
 	req := r.requests.find(row)
-	if req == nil { // it may have been rejected, with the event still to come
+
+	// The request may have been rejected, with its event still to come.
+	if req == nil {
 		n := len(r.rejections.Events)
 		r.rejections.Events = slices.DeleteFunc(r.rejections.Events, func(e engine.Event) bool { return e.Row == row })
 		return len(r.rejections.Events) < n
@@ -169,12 +173,14 @@ func (r *Rank) Cancel(row int32, fx *engine.Effects) bool {
 		r.Release(row, fx)
 		return true
 	}
+
 	req.flushTokens(fx)
 	req.cancelled = true
 	req.Hold = false
 	if req.state == stateRunning && r.planner.defersAbort() {
 		return true
 	}
+
 	if req.state == stateLoading {
 		r.lowerTiers.Forget(row)
 	}
@@ -184,6 +190,7 @@ func (r *Rank) Cancel(row int32, fx *engine.Effects) bool {
 	if req.state == stateRunning {
 		r.running = slices.DeleteFunc(r.running, func(other *request) bool { return other == req })
 	}
+
 	r.removeRequest(req)
 	r.waiting = slices.DeleteFunc(r.waiting, isGone)
 	r.handoffs.dropGone()
@@ -208,6 +215,7 @@ func (r *Rank) Stuck() (row int32, reason string, ok bool) {
 	if req == nil {
 		return 0, "", false
 	}
+
 	need := r.pool.Up(req.seqLen()) + min(req.outputsLeft(), r.outputClip) + 1 // tokens that admission asks for
 	fitsPool := need+r.pageSize < r.pool.Size()
 	if n := min(r.pool.Up(req.seqLen()), r.chunkSize); fitsPool && n > r.maxPrefillTokens {
@@ -249,8 +257,8 @@ func (r *Rank) Load() engine.Load {
 // Resident implements [engine.Rank].
 func (r *Rank) Resident(prompt *token.Seq) int { return r.cache.hitLen(prompt) }
 
-// tokenCapacity returns the total and the available tokens of the pool. With sliding windows every token needs room in the
-// window pool too, so the smaller figures of the two pools count.
+// tokenCapacity returns the total and the available tokens of the pool. With sliding windows every token needs room in
+// the window pool too, so the smaller values of the two pools count.
 func (r *Rank) tokenCapacity() (size, available int) {
 	size = r.pool.Size()
 	available = r.pool.Available()

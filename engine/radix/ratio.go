@@ -10,12 +10,11 @@ const (
 	retractSteps   = 20   // SGLANG_RETRACT_DECODE_STEPS
 )
 
-// newTokenRatio is the new-token ratio: the share of their remaining outputs that admission
-// expects running requests to generate.
-// It starts at initial and falls by step with each decode pass, down to lowest. A retraction sets it anew.
+// newTokenRatio is the fraction of their remaining outputs that admission expects running requests to generate. It
+// starts at initial and falls by step with each decode pass, down to minimum. A retraction sets it anew.
 type newTokenRatio struct{ current, initial, minimum, step float64 }
 
-// newRatio returns the ratio of a new rank, which starts no higher than most.
+// newRatio returns the ratio of a new rank, which starts no higher than maxInitial.
 func newRatio(s *engine.Settings, maxInitial float64) newTokenRatio {
 	scale := s.SGLang.Conservativeness
 	if s.DPSize > 1 {

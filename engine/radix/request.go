@@ -12,15 +12,15 @@ import (
 type requestState uint8
 
 const (
-	stateGone        requestState = iota
-	stateWaiting                  // in the queue
-	stateReserving                // waits for the pages of a hand-off
-	stateLoading                  // has pages that a lower tier is filling
-	stateReserved                 // has pages that a hand-off is filling
-	statePrebuilt                 // its hand-off is complete; waits for a slot
-	stateRunning                  // admitted, from its first chunk to its last result
-	stateHeld                     // done; keeps its pages for a hand-off
-	numRequestStates              // their number
+	stateGone      requestState = iota
+	stateWaiting                // in the queue
+	stateReserving              // waits for the pages of a hand-off
+	stateLoading                // has pages that a lower tier is filling
+	stateReserved               // has pages that a hand-off is filling
+	statePrebuilt               // its hand-off is complete; waits for a slot
+	stateRunning                // admitted, from its first chunk to its last result
+	stateHeld                   // done; keeps its pages for a hand-off
+	numRequestStates
 )
 
 // request is a call from its submission to its end. All lengths are in tokens.
@@ -47,7 +47,7 @@ type request struct {
 	wasAdmitted  bool
 	hasLoaded    bool   // has loaded from a lower tier since it entered the queue
 	cancelled    bool   // the client is gone and gets no more events
-	tableIndex   int    // index in requestTable.live
+	tableIndex   int    // in requestTable.live
 	rejectReason string // why it will be rejected, if it will
 
 	hybrid hybridProgress
@@ -57,7 +57,7 @@ type request struct {
 
 // unreportedTokens counts a request's tokens in the steady rounds that are running.
 type unreportedTokens struct {
-	firstPass      int // the first pass
+	firstPass      int
 	passes, tokens int32
 }
 
@@ -77,6 +77,7 @@ func (r *Rank) newRequest(call *engine.Request, s requestState) *request {
 	}
 	r.requests.add(req)
 	r.planner.setLengths(req)
+
 	owner := uint64(call.Row)*2 + 1 // seeds the tokens that are unique to it
 	switch {
 	case req.Prompt == nil:
@@ -84,6 +85,7 @@ func (r *Rank) newRequest(call *engine.Request, s requestState) *request {
 	case req.Output != nil || req.promptLen < req.Prompt.Len():
 		req.Prompt = req.Prompt.Extend(req.promptLen, req.Output) // from here on, Prompt includes the output tokens
 	}
+
 	req.claim = kvcache.Claim{Content: new(kvcache.Content), Priority: req.priority}
 	req.claim.Content.Set(req.Prompt, owner)
 	return req
@@ -96,6 +98,7 @@ func (r *Rank) admit(req *request, cached int, fx *engine.Effects) {
 	if !req.hasLoaded { // a load has already reported its hit
 		r.cache.emitUsed(req, cached, cached, fx)
 	}
+
 	req.emit(fx, engine.Event{Kind: engine.Admitted, N: int32(cached), Again: req.wasAdmitted})
 	req.admitPass = r.passes.numScheduled
 	req.wasAdmitted = true
@@ -114,8 +117,10 @@ func (r *Rank) retract(req *request, fx *engine.Effects) {
 			req.emit(fx, engine.Event{Kind: engine.Discarded, Pass: req.runEndPass})
 		}
 	}
+
 	req.flushTokens(fx)
 	req.emit(fx, engine.Event{Kind: engine.Preempted})
+
 	r.freePages(req)
 	r.requests.setState(req, stateWaiting)
 	r.requests.setComputed(req, 0)
@@ -171,6 +176,7 @@ func dequeue(queue []*request, n int, stays func(*request) bool) []*request {
 			queue[first] = req
 		}
 	}
+
 	clear(queue[:first])
 	if first == len(queue) {
 		return queue[:0]

@@ -5,9 +5,9 @@ import "slices"
 // requestTable holds every request of a rank, whichever list it is in. All changes of a request's state
 // go through it, which keeps the sums right.
 type requestTable struct {
-	live          []*request            // in no particular order
-	countByState  [numRequestStates]int // requests by state
-	backlogTokens int                   // prompt tokens that are not computed yet
+	live          []*request // in no particular order
+	countByState  [numRequestStates]int
+	backlogTokens int // prompt tokens that are not computed yet
 }
 
 func (t *requestTable) add(req *request) {

@@ -18,20 +18,25 @@ func (r *Rank) SteadyRounds(work []latency.Pass) int {
 	if !isSGLang {
 		return 0
 	}
+
 	usesStretches := r.sampler.numDrafts == 0 && p.microBatches.numStages <= 1 && len(r.running) > 0 // plain decoding has a faster path
 	if usesStretches || !p.batchIsStable() {
 		return 0
 	}
+
 	if len(r.running) == 0 { // only a rank with nothing at all to do can rest
 		if len(r.passes.batches)+len(r.waiting) > 0 || p.batchIsFull {
 			return 0
 		}
 		return engine.Resting
 	}
-	retriesAdmission := p.batchIsFull && (p.priorityPreemption || p.slidingWindows.enabled()) // these retry admission in every pass
+
+	retriesAdmission := p.batchIsFull && (p.priorityPreemption || p.slidingWindows.enabled())
 	if p.prefillOnly || !p.admissionClosed() || retriesAdmission {
 		return 0
 	}
+
+	// Each request may grow by an even part of the available tokens.
 	_, available := r.tokenCapacity()
 	tokensPerPass := 1 + r.sampler.numDrafts
 	margin := 2 * r.pageSize // tokens per request: a page of rounding, and the spare page that each pass frees
@@ -39,12 +44,13 @@ func (r *Rank) SteadyRounds(work []latency.Pass) int {
 	if passesEach <= 0 {
 		return 0
 	}
+
 	seqs := int64(len(r.passes.batches[0].entries))
 	work[0] = latency.Pass{
 		DecodeSeqs: seqs, DecodeNew: seqs * int64(tokensPerPass), Sampled: seqs,
 		PoolTokens: int64(r.pool.Size()), Window: r.latencyWindow,
 	}
-	return passesEach * p.passStride() // passesEach counts the passes of one request
+	return passesEach * p.passStride()
 }
 
 // passStride returns after how many passes a request is scheduled again.
@@ -76,6 +82,7 @@ func (p *sglangPlanner) steadyTokens() (tokens int) {
 	if !batchPerPass || !atDepth {
 		return 0
 	}
+
 	maxSeqs := (len(p.running) + stages - 1) / stages
 	expected := p.running // the requests that the remaining batches must have, in this order
 	tokens = unlimited
@@ -83,16 +90,19 @@ func (p *sglangPlanner) steadyTokens() (tokens int) {
 		if stages == 1 {
 			expected = p.running
 		}
+
 		n := len(b.entries)
 		withinMax := n > 0 && n <= min(maxSeqs, len(expected))
 		hasSteadySize := withinMax && (stages > 1 || n == maxSeqs) // without a pipeline, a pass has the whole batch
 		if b.numPrefills > 0 || !hasSteadySize {
 			return 0
 		}
+
 		for i := range b.entries {
 			entry := &b.entries[i]
 			req := expected[i]
-			// Stop before the last token of maxNewTokens, at which [sglangPlanner.isFinishing] takes the request out of the batch.
+			// Stop before the last token of maxNewTokens, at which [sglangPlanner.isFinishing] takes the request out of
+			// the batch.
 			tokens = min(tokens, min(req.outputLen, req.maxNewTokens-1)-req.outputsPlanned)
 			repeats := entry.request == req && entry.tokens == tokensPerPass && req.validIn(b)
 			mayHaveEvent := req.cancelled || req.outputsDone == 0 || tokens < int(tokensPerPass)
@@ -102,6 +112,7 @@ func (p *sglangPlanner) steadyTokens() (tokens int) {
 		}
 		expected = expected[n:]
 	}
+
 	if len(expected) > 0 {
 		return 0
 	}
@@ -130,11 +141,13 @@ func (p *sglangPlanner) completeRound(b *batch) (need int) {
 		if tracksStates {
 			p.recurrentStates.trackDecodes(req, int(entry.numOutputs))
 		}
+
 		if req.unreported.passes == 0 {
 			req.unreported.firstPass = p.passes.numDone
 		}
 		req.unreported.passes++
 		req.unreported.tokens += entry.numOutputs
+
 		if target := p.allocTarget(req); target > req.claim.Held() {
 			need += p.pool.Missing(&req.claim, target)
 		}
@@ -150,6 +163,7 @@ func (p *sglangPlanner) makeRoomAgain(b *batch, need int) {
 	if !p.slidingWindows.enabled() && p.pool.Free() >= max(need, spare) {
 		return
 	}
+
 	p.pool.MakeRoom(need)
 	if p.slidingWindows.enabled() {
 		for i := range b.entries {
@@ -164,18 +178,22 @@ func (p *sglangPlanner) decodeAgain(b *batch, grows bool, cost *latency.Pass, fx
 	b.startPass = p.passes.numScheduled
 	b.endPass = p.passes.numScheduled + 1
 	b.continuedTokens = 0
+
+	// Clear the sums that the new pass adds up again.
 	cost.DecodeSeqs = 0
 	cost.DecodeNew = 0
 	cost.DecodeContext = 0
 	cost.DecodeLongest = 0
 	cost.WindowDecodes = 0
 	cost.WindowOpen = 0
+
 	for i := range b.entries {
 		entry := &b.entries[i]
 		req := entry.request
 		if grows {
 			p.pool.Grow(&req.claim, p.allocTarget(req))
 		}
+
 		length := req.promptLen + req.outputsPlanned
 		cost.AddDecode(int64(length))
 		entry.offset = int32(length - 1)
@@ -189,10 +207,12 @@ func (p *sglangPlanner) decodeAgain(b *batch, grows bool, cost *latency.Pass, fx
 			req.runStartPass = b.startPass
 			req.runEndPass = b.endPass
 		}
+
 		req.outputsPlanned += int(entry.numOutputs)
 		req.kvLen += int(entry.numOutputs)
 		req.lastPass = p.passes.numScheduled
 	}
+
 	drafts := int64(p.sampler.numDrafts)
 	// AddDecode has counted one token for each request. The drafts come on top.
 	cost.Sampled = cost.DecodeSeqs
@@ -204,15 +224,20 @@ func (p *sglangPlanner) decodeAgain(b *batch, grows bool, cost *latency.Pass, fx
 // EndRounds implements [engine.Repeater].
 func (r *Rank) EndRounds(n int, dst []engine.Yield) []engine.Yield {
 	p := r.planner.(*sglangPlanner)
+
+	// A rank without requests has rested while others of its group computed.
 	if len(r.running) == 0 {
 		r.passes.numScheduled += n
 		r.passes.numDone += n
 		p.countDownInterval(n, 0)
 		return dst
 	}
+
 	p.afterPasses(n)
 	r.newTokenRatio.decay(n)
-	if p.microBatches.numStages > 1 { // the micro-batches have taken turns, so restore the running list from their order
+
+	// The micro-batches have taken turns, so restore the running list from their order.
+	if p.microBatches.numStages > 1 {
 		r.running = r.running[:0]
 		for _, b := range r.passes.batches {
 			for i := range b.entries {
@@ -220,6 +245,7 @@ func (r *Rank) EndRounds(n int, dst []engine.Yield) []engine.Yield {
 			}
 		}
 	}
+
 	stride := int32(p.passStride())
 	yields := r.sampler.numDrafts > 0 || stride > 1 // otherwise the open runs hold the tokens
 	for _, req := range r.running {

@@ -55,12 +55,15 @@ func Resolve(s *engine.Settings) error {
 	var engineProblems, sglangProblems setting.Problems // problems with keys directly under engine, and under engine.sglang
 	commonErr := s.ResolveCommon()
 	checkValues(&sglangProblems, &s.SGLang)
+
+	// Combinations of settings are checked only if each value is valid by itself.
 	if commonErr == nil && sglangProblems.Err() == nil {
 		if name := s.SGLang.SchedulePolicy; policyByName[name].needsCache && !s.EnablePrefixCaching {
 			needs := usererr.Needs(usererr.Words("%s %s", usererr.This, name), "prefix caching").Because("that policy looks at the cache").
 				Remedy("Turn on %s, or use the policy fcfs.", usererr.Key("engine.enable_prefix_caching"))
 			sglangProblems.Add(invalid.Setting("schedule_policy", name, needs))
 		}
+
 		checkChunk(&sglangProblems, s)
 		if v, isSGLang := versionByName[s.Rules]; isSGLang {
 			checkSGLang(&sglangProblems, s, v)
@@ -70,6 +73,7 @@ func Resolve(s *engine.Settings) error {
 			checkAISimulate(&sglangProblems, s)
 		}
 	}
+
 	engineProblems.Under("sglang", sglangProblems.Err())
 	return errors.Join(commonErr, engineProblems.Err())
 }

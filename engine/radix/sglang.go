@@ -9,9 +9,9 @@ import (
 )
 
 // sglangPlanner is the [planner] that decides as SGLang's Scheduler.get_next_batch_to_run does. Its fields are what that
-// scheduler remembers from one iteration of its event loop to the next, and the embedded [versionRules] has the differences
-// between releases. A prefilled request joins the decode batch (Rank.running) only at the start of the next plan, by
-// way of lastBatch. The planner interface describes the methods that have no comment here.
+// scheduler remembers from one iteration of its event loop to the next, and the embedded [versionRules] has the
+// differences between releases. A prefilled request joins the decode batch (Rank.running) only at the start of the next
+// plan, by way of lastBatch. The planner interface describes the methods that have no comment here.
 type sglangPlanner struct {
 	*Rank
 	versionRules
@@ -46,12 +46,14 @@ func newSGLangPlanner(r *Rank, s *engine.Settings, v versionRules) *sglangPlanne
 	r.newTokenRatio = newRatio(s, 1)
 	r.maxRunning = max(1, min(r.maxRunning, r.pool.Size()/2, optional.Or(sglang.MaxRunningCap, unlimited)/s.DPSize))
 	addSecondPool(r, s)
+
 	if !sglang.DisableOverlap {
 		r.depth = 2
 	}
 	if s.Stages > 1 { // a pipeline has no overlap scheduler
 		r.depth = s.Stages
 	}
+
 	if v.raisesMaxPrefill && chunksPrefill(s) { // since SGLang 1.0
 		r.maxPrefillTokens = max(r.maxPrefillTokens, r.chunkSize)
 	}
@@ -59,6 +61,7 @@ func newSGLangPlanner(r *Rank, s *engine.Settings, v versionRules) *sglangPlanne
 	if minFree == r.maxRunning && v.ignoresFullDelay { // SGLang 1.0 ignores a delay until all slots are free
 		minFree = 0
 	}
+
 	r.missingPriority = missingPriority(&sglang)
 	p := &sglangPlanner{
 		Rank: r, versionRules: v, settings: sglang,
@@ -80,11 +83,15 @@ func (p *sglangPlanner) plan(b *batch, fx *engine.Effects) (retry bool) {
 	if p.awaitsResult {
 		return false
 	}
+
 	p.mergeLastBatch()
-	for _, req := range p.admitPrebuilt(p.maxRunning-p.requests.countByState[stateRunning], fx) { // prompts from a prefill pool
+
+	// Prompts from a prefill pool go straight into the decode batch.
+	for _, req := range p.admitPrebuilt(p.maxRunning-p.requests.countByState[stateRunning], fx) {
 		req.kvLen-- // its first pass computes the last token of the prompt again
 		p.prefillOnly = false
 	}
+
 	runningBefore := p.requests.countByState[stateRunning]
 	deferred := p.countDownInterval(1, len(p.running)) // prefill_decode_interval
 	if !deferred && p.mayPrefill() {
@@ -92,14 +99,15 @@ func (p *sglangPlanner) plan(b *batch, fx *engine.Effects) (retry bool) {
 	}
 	if len(b.entries) == 0 && len(p.running) > 0 && !p.prefillOnly {
 		p.planDecode(b, fx)
-		p.running = p.microBatches.putBack(p.running) // in a pipeline, decode has taken only one stage's share
+		p.running = p.microBatches.putBack(p.running) // in a pipeline, planDecode has taken only one stage's micro-batch
 	}
+
 	freedMemory := p.requests.countByState[stateRunning] < runningBefore // by a retraction or a rejection
 	return waited || deferred || freedMemory
 }
 
-// isEmpty reports whether the rank has nothing to plan: it has no requests, except ones that wait for a KV transfer. Most
-// ranks of a large group are empty in most steps.
+// isEmpty reports whether the rank has nothing to plan: it has no requests, except ones that wait for a KV transfer.
+// Most ranks of a large group are empty in most steps.
 func (p *sglangPlanner) isEmpty() bool {
 	inHandoff := p.requests.countByState[stateReserved] + p.requests.countByState[stateHeld]
 	numListed := len(p.requests.live) - inHandoff + len(p.running) + len(p.lastBatch) + len(p.rejections.Events)
@@ -134,12 +142,14 @@ func (p *sglangPlanner) mergeLastBatch() {
 		p.cacheTokens(req, req.kvLen, req.lastPass, false)
 	}
 	p.chunkUncached = false
+
 	wantsOutput := slices.ContainsFunc(p.lastBatch, func(req *request) bool { return req.maxNewTokens > 0 })
 	for _, req := range p.lastBatch {
 		if hasStopped(req) || req == p.chunkedReq { // it does not join, so a slot may be free
 			p.batchIsFull = false
 			continue
 		}
+
 		if len(p.running) == 0 { // the prefill batch becomes the decode batch
 			p.batchIsFull = false
 			p.decodeAgingTokens = p.lastBatchTokens
@@ -148,6 +158,7 @@ func (p *sglangPlanner) mergeLastBatch() {
 		p.prefillOnly = p.prefillOnly && !wantsOutput
 		p.running = append(p.running, req)
 	}
+
 	p.lastBatch = p.lastBatch[:0]
 	p.filterBatch(hasStopped)
 }
@@ -164,13 +175,14 @@ func (p *sglangPlanner) filterBatch(leaves func(*request) bool) bool {
 }
 
 // countDownInterval advances prefill_decode_interval by n passes, and reports whether the first of them defers prefills
-// (Scheduler._should_defer_prefill). decoding is the size of the decode batch.
+// (Scheduler._should_defer_prefill). numDecoding is the size of the decode batch.
 func (p *sglangPlanner) countDownInterval(n, numDecoding int) bool {
 	nothingDecodes := numDecoding == 0 || p.prefillOnly
 	endsEarly := nothingDecodes && p.idleEndsInterval && !p.inGroup // in SGLang 1.0, the interval ends with the decodes
 	if endsEarly || numDecoding < p.settings.IntervalMinBatch {
 		p.intervalLeft = 0
 	}
+
 	deferred := p.intervalLeft > 0
 	p.intervalLeft = max(0, p.intervalLeft-n)
 	return deferred
@@ -183,12 +195,14 @@ func (p *sglangPlanner) mayPrefill() bool {
 	if p.priorityPreemption || p.slidingWindows.enabled() || len(p.running) == 0 {
 		p.batchIsFull = false
 	}
+
 	if p.chunkedReq != nil {
 		return true
 	}
 	if p.admissionClosed() {
 		return false
 	}
+
 	p.batchIsFull = len(p.running) >= p.maxRunning && !p.priorityPreemption
 	return !p.batchIsFull
 }
@@ -256,12 +270,13 @@ func (p *sglangPlanner) afterPasses(n int) {
 	p.countDownInterval(n, len(p.running))
 }
 
-// reserveHandoffs gives incoming prompts their pages, as long as num_reserved_decode_tokens stay free for each request. It
-// waits until the queue is empty, so that retracted requests go first (SGLang 1.0 DecodePreallocQueue).
+// reserveHandoffs gives incoming prompts their pages, as long as num_reserved_decode_tokens stay free for each request.
+// It waits until the queue is empty, so that retracted requests go first (SGLang 1.0 DecodePreallocQueue).
 func (p *sglangPlanner) reserveHandoffs(fx *engine.Effects) {
 	if len(p.waiting) > 0 || p.chunkedReq != nil {
 		return
 	}
+
 	for p.handoffs.reservationDue() {
 		headroom := 0
 		if numOthers := len(p.requests.live) - p.requests.countByState[stateReserving]; numOthers > 0 {

@@ -7,15 +7,16 @@ import (
 	"github.com/reprise-sim/reprise/engine"
 )
 
-// planDecode fills a decode batch (Scheduler.update_running_batch). If its pages do not fit, it waits for requests that are
-// about to end, or else retracts some.
+// planDecode fills a decode batch (Scheduler.update_running_batch). If its pages do not fit, it waits for requests that
+// are about to end, or else retracts some.
 func (p *sglangPlanner) planDecode(b *batch, fx *engine.Effects) {
 	anyFinishing := p.filterBatch(p.isFinishing)
 	p.running = p.microBatches.take(p.running, p.passes.numDone) // in a pipeline, only one stage's share decodes
+
 	switch {
 	case len(p.running) == 0:
 	case p.decodesFit():
-		p.newTokenRatio.decay(1) // each pass that fits lowers the share of outputs that admission reserves
+		p.newTokenRatio.decay(1) // each pass that fits lowers the fraction of outputs that admission reserves
 	case anyFinishing: // the next result frees their pages
 		return
 	default:
@@ -24,6 +25,7 @@ func (p *sglangPlanner) planDecode(b *batch, fx *engine.Effects) {
 	if len(p.running) == 0 {
 		return
 	}
+
 	p.addDecodes(b, p.sampler.numDrafts, fx)
 	if p.decodesAgeQueue { // SGLang 0.5: the pass counts as waiting time for the queue's policy
 		p.sorter.tokenClock += p.decodeAgingTokens
@@ -63,6 +65,8 @@ func (p *sglangPlanner) addDecodes(b *batch, drafts int, fx *engine.Effects) {
 		p.pool.Grow(&req.claim, p.allocTarget(req))
 		req.kvLen += max(1, p.sampler.addDecode(b, req, drafts, fx))
 	}
+
+	// The drafts lengthen each request's context.
 	b.cost.DecodeContext += int64(drafts * len(p.running))
 	b.cost.DecodeLongest += int64(drafts)
 }
@@ -75,6 +79,7 @@ func (p *sglangPlanner) mixWithRunning(b *batch, fx *engine.Effects) {
 	if len(p.running) == 0 || !p.decodesFit() {
 		return
 	}
+
 	p.addDecodes(b, 0, fx)
 	for _, req := range p.running {
 		req.matchedLen = req.seqLen()
@@ -98,11 +103,13 @@ func (p *sglangPlanner) retractUntilFit(fx *engine.Effects) {
 	if p.settings.RetractionPolicy == "priority" {
 		slices.SortStableFunc(p.running, func(a, b *request) int { return p.sorter.priority(a) - p.sorter.priority(b) })
 	}
+
 	for fits := false; !fits; fits = p.decodesFit() {
 		numLeft := len(p.running) - 1
 		req := p.running[numLeft]
 		p.running = p.running[:numLeft]
 		p.retractAndMakeRoom(req, numLeft, fx)
+
 		othersRun := p.microBatches.numStages > 1 && p.requests.countByState[stateRunning] > 0 // in other micro-batches
 		isAlone := numLeft == 0 && !othersRun && !slices.ContainsFunc(p.requests.live, holdsPagesWithoutRunning)
 		if isAlone {
@@ -111,6 +118,7 @@ func (p *sglangPlanner) retractUntilFit(fx *engine.Effects) {
 		}
 		p.enqueue(req)
 	}
+
 	p.newTokenRatio.estimate(p.running)
 	p.batchIsFull = false
 }

@@ -63,8 +63,8 @@ func Holds(s *engine.Settings, tokens int) int {
 	return maxRequests
 }
 
-// checkSecondPool refuses settings with which SGLang does not start: a second pool that is too small for one request,
-// or a page size that does not suit the Mamba states. top takes problems of engine's keys, own those of engine.sglang.
+// checkSecondPool rejects settings with which SGLang does not start: a second pool that is too small for one request,
+// or a page size that does not suit the Mamba states.
 func checkSecondPool(engineProblems, sglangProblems *setting.Problems, s *engine.Settings) {
 	switch window, states := secondPool(s); {
 	case window > 0:
@@ -82,6 +82,7 @@ func checkSecondPool(engineProblems, sglangProblems *setting.Problems, s *engine
 				Remedy("Add %s, or leave it unset and raise %s.", usererr.This.To(minStates), usererr.Sibling("mamba_full_memory_ratio"))
 			sglangProblems.Add(invalid.Setting("max_mamba_cache_size", states*s.DPSize, tooSmall))
 		}
+
 		chunk := s.Layout.StateChunk
 		fitsGrid := !newStateRules(s).hasBuffer() || max(chunk, s.BlockSize)%min(chunk, s.BlockSize) == 0
 		engineProblems.Check(fitsGrid, "block_size", s.BlockSize,

@@ -21,6 +21,7 @@ func (p *sglangPlanner) rejectReason(call *engine.Request) string {
 	if p.settings.AutoTruncate {
 		prompt = min(prompt, p.truncatedLen())
 	}
+
 	switch {
 	case prompt >= p.contextLen:
 		return tooLongReason(prompt, p.contextLen)
@@ -34,20 +35,24 @@ func (p *sglangPlanner) truncatedLen() int {
 	return max(1, min(p.contextLen, p.pool.Size())-promptMargin)
 }
 
-// setLengths sets the output limit that the scheduler sees (maxNewTokens) and the true output length (outputLen). It cuts
-// both to fit the context and the pool (Scheduler.init_req_max_new_tokens), and handles overlong prompts.
+// setLengths sets the output limit that the scheduler sees (maxNewTokens) and the true output length (outputLen). It
+// cuts both to fit the context and the pool (Scheduler.init_req_max_new_tokens), and handles overlong prompts.
 func (p *sglangPlanner) setLengths(req *request) {
 	poolSize := p.pool.Size()
 	requested := int(req.MaxTokens)
 	maxSeqLen := min(p.contextLen, poolSize)
 	req.IgnoreEOS = req.IgnoreEOS || p.settings.IgnoreEOS
-	if !req.IgnoreEOS && !req.Hold { // the client may ask for more tokens than a stop token lets it get
+
+	// The scheduler sees the client's limit, which may lie beyond the stop token that ends the output.
+	if !req.IgnoreEOS && !req.Hold {
 		requested = max(requested, int(req.ClientLimit), optional.Or(p.settings.MaxNewTokens, 0))
 	}
+
 	roomInContext := maxSeqLen - req.promptLen - p.outputMargin        // the margins depend on the version of SGLang
 	roomInPool := poolSize - p.pool.Up(req.promptLen) - p.pageSize - 1 // a page and a token stay free
 	req.maxNewTokens = max(0, min(requested, roomInContext, roomInPool))
 	req.outputLen = max(1, min(req.maxNewTokens, int(req.MaxTokens)))
+
 	switch maxPromptLen := maxSeqLen - p.inputMargin; {
 	case req.promptLen <= maxPromptLen:
 	case p.settings.AutoTruncate:
@@ -76,6 +81,7 @@ func (p *sglangPlanner) enqueue(req *request) {
 		p.reject(worst, "queue_full")
 		p.waiting = slices.DeleteFunc(p.waiting, isGone)
 	}
+
 	p.waiting = append(p.waiting, req)
 	p.sorter.recordEnqueue(req)
 }

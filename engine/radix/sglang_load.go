@@ -22,10 +22,12 @@ func (a *prefillAdder) loadBack(req *request) loadResult {
 	if a.restoreHistory(req) {
 		return loadedInPass
 	}
+
 	loadEnd := a.reserveLoad(req, a.fx)
 	if loadEnd == 0 {
 		return nothingToLoad
 	}
+
 	if host, ok := a.lowerTiers.(inPassLoader); ok && host.LoadInPass() {
 		a.cache.lockLoaded(req, loadEnd)
 		return loadedInPass
@@ -35,17 +37,19 @@ func (a *prefillAdder) loadBack(req *request) loadResult {
 }
 
 // restoreHistory puts the prefix that a request had cached before the run (Request.History) into the tree, and reports
-// whether it did. That happens only before the first admission, and only if the tree's own hit is shorter.
+// whether it did. That happens only before the first admission, and only if the hit in the tree is shorter.
 func (a *prefillAdder) restoreHistory(req *request) bool {
 	hit := req.claim.Shared()
 	tokens := min(int(req.History), req.promptLen-1) / a.pageSize * a.pageSize
 	if tokens <= hit || req.hasLoaded || req.wasAdmitted || a.pool.Disabled {
 		return false
 	}
+
 	if !a.allocateReceived(req, tokens, statesPerLoad) {
 		a.pool.Shrink(&req.claim) // give back whatever was allocated
 		return false
 	}
+
 	a.cache.lockLoaded(req, tokens)
 	a.cache.recordStored(req, hit, tokens, a.passes.numScheduled)
 	return true

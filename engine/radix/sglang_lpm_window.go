@@ -14,11 +14,13 @@ const (
 // 1.5 times the pool before they are reused, SGLang 1.0 opens a window over the first requests. Only those are then
 // ranked and admitted, until none of them is left.
 func (s *queueSorter) lpmWindow(queue []*request) (n int) {
-	if s.hasOpenWindow { // count what is left of the open window; requests return from a load to the front
+	// Count what is left of the open window. Requests that have returned from a load are at its front.
+	if s.hasOpenWindow {
 		for n < len(queue) && (queue[n].inWindow || queue[n].hasLoaded) {
 			n++
 		}
 	}
+
 	if n == 0 && s.version.windowsLongQueue && len(queue) > maxSortedQueue {
 		window := queue[:lpmWindowSize]
 		s.numLongSorts++
@@ -29,12 +31,13 @@ func (s *queueSorter) lpmWindow(queue []*request) (n int) {
 			n = lpmWindowSize
 		}
 	}
+
 	s.hasOpenWindow = n > 0
 	return n
 }
 
-// tokensAtRisk adds up the long shared prefixes that would be evicted if the list ran in its order. A prefix is at risk if
-// the pool cannot hold it together with all requests that come between one use of it and the next.
+// tokensAtRisk adds up the long shared prefixes that would be evicted if the list ran in its order. A prefix is at risk
+// if the pool cannot hold it together with all requests that come between one use of it and the next.
 func (s *queueSorter) tokensAtRisk(list []*request) (tokens int) {
 	for i, req := range list {
 		behind := list[i+1:]
@@ -42,9 +45,11 @@ func (s *queueSorter) tokensAtRisk(list []*request) (tokens int) {
 		if nextUse < 0 {
 			continue
 		}
+
+		// Count the tokens that the pool must keep until the next use of the prefix. Shared tokens count once.
 		prefixLen := commonPrefixLen(req, behind[nextUse])
 		between := behind[:nextUse]
-		distinctTokens := prefixLen - longestCommonPrefix(req, between) // tokens to keep meanwhile, shared ones counted once
+		distinctTokens := prefixLen - longestCommonPrefix(req, between)
 		for j, other := range between {
 			distinctTokens += other.seqLen() - longestCommonPrefix(other, between[:j])
 		}

@@ -19,9 +19,10 @@ func (a *prefillAdder) fitsMemory(req *request) bool {
 	case req.IgnoreEOS && a.projectsDecodes: // SGLang 1.0
 		return a.fitsProjected(req)
 	}
+
 	input := req.seqLen() - req.hitLen
 	output := min(max(req.outputsLeft(), 0), a.outputClip)
-	return float64(input+output+a.pageSize) < a.availableAfterOutputs() // remaining: available, less the expected outputs
+	return float64(input+output+a.pageSize) < a.availableAfterOutputs()
 }
 
 // fitsProjected reports whether the peak memory fits if req is admitted (SGLang 1.0 DecodeProjection). Requests with
@@ -41,11 +42,14 @@ func (a *prefillAdder) fitsProjected(req *request) bool {
 			reservedOutputs += a.reservedOutput(entry.request)
 		}
 	}
+
 	fits := func(peak int) bool {
 		return float64(input)+(expectedOutputs+float64(reservedOutputs)+float64(peak)) < float64(a.availableAfterPass())
 	}
+
+	// Try an upper bound of the peak first, because the bound is much cheaper to compute.
 	requests := append(a.activeRequests(), req)
-	upperBound := 0 // no less than the peak, and much cheaper to find
+	upperBound := 0
 	for _, other := range requests {
 		upperBound += other.outputsLeft() + 1
 	}
@@ -61,8 +65,8 @@ func (a *prefillAdder) activeRequests() []*request {
 	return requests
 }
 
-// peakTokens returns the most additional tokens that the requests of known length hold at any time, if all decode in step. A
-// finishing request frees its private tokens and any tree nodes that it is the last to hold.
+// peakTokens returns the most additional tokens that the requests of known length hold at any time, if all decode in
+// step. A finishing request frees its private tokens and any tree nodes that it is the last to hold.
 func (a *prefillAdder) peakTokens(requests []*request) (tokens int) {
 	stepsLeft := func(req *request) int {
 		if req.IgnoreEOS && req.outputsLeft() > 0 {
@@ -71,6 +75,7 @@ func (a *prefillAdder) peakTokens(requests []*request) (tokens int) {
 		return unlimited
 	}
 	slices.SortStableFunc(requests, func(x, y *request) int { return stepsLeft(x) - stepsLeft(y) })
+
 	claims := make([]*kvcache.Claim, len(requests))
 	numKnownLen := 0 // requests of known length, which the sort has put first
 	for i, req := range requests {
@@ -79,6 +84,7 @@ func (a *prefillAdder) peakTokens(requests []*request) (tokens int) {
 			numKnownLen++
 		}
 	}
+
 	shared := a.pool.LastUse(claims)
 	freed := 0
 	// Memory peaks just before a request ends. By then, it and all that end later have each grown by its outputs left.
@@ -94,7 +100,7 @@ func (a *prefillAdder) ignoresEOSUncached(req *request) bool {
 	return req.IgnoreEOS && a.pool.Disabled && !a.projectsDecodes
 }
 
-// completion is a request's expected completion: the steps until then and the tokens it frees.
+// completion is the expected end of a request: the steps until then and the tokens it frees.
 type completion struct {
 	steps       float64
 	freedTokens int
@@ -115,6 +121,7 @@ func (a *prefillAdder) fitsUncached(req *request) bool {
 	if need > a.availableAfterPass() || float64(need) > a.availableAfterOutputs() {
 		return false
 	}
+
 	a.addCompletion(req)
 	free := a.availableAfterPass() - need
 	for i, e := range a.completions {
@@ -127,7 +134,7 @@ func (a *prefillAdder) fitsUncached(req *request) bool {
 	return true
 }
 
-// addCompletion adds req to the sorted endings, which the first call builds. As in SGLang, a later
+// addCompletion adds req to the sorted completions, which the first call builds. As in SGLang, a later
 // request is never inserted after the last entry.
 func (a *prefillAdder) addCompletion(req *request) {
 	e := a.expectedCompletion(req)

@@ -7,12 +7,13 @@ type microBatches struct {
 	otherRequests []*request // the rest of the decode batch, between take and putBack
 }
 
-// take reduces the decode batch to one stage's share: the first requests that have no pass in flight. done counts the
-// completed passes. putBack moves the share to the end, so the requests take turns.
+// take reduces the decode batch to one stage's micro-batch: the first requests that have no pass in flight. putBack
+// moves that micro-batch to the end, so the requests take turns.
 func (m *microBatches) take(running []*request, passesDone int) []*request {
 	if m.numStages <= 1 {
 		return running
 	}
+
 	maxSeqs := (len(running) + m.numStages - 1) / m.numStages
 	taken := running[:0]
 	for _, req := range running {
@@ -25,7 +26,7 @@ func (m *microBatches) take(running []*request, passesDone int) []*request {
 	return taken
 }
 
-// putBack returns the whole decode batch, with what is left of the share at its end.
+// putBack returns the whole decode batch, with what is left of the micro-batch at its end.
 func (m *microBatches) putBack(taken []*request) []*request {
 	if len(m.otherRequests) == 0 {
 		return taken

@@ -38,7 +38,7 @@ type queueSorter struct {
 	tokenClock    int  // prompt tokens computed so far; waiting requests age by it
 	numEnqueued   int  // requests that have entered the queue
 	isSorted      bool // no request has entered since sortOnce last sorted
-	numRefreshes  int  // calls of refresh that were not skipped; every recheckInterval-th takes effect
+	numRefreshes  int  // calls of refreshPrefixes that were not skipped; every recheckInterval-th takes effect
 	numLongSorts  int  // sorts of a long queue under lpm without a window; see lpmWindow
 	hasOpenWindow bool // lpm ranks only a window at the front of the queue
 	inBatch       inBatchPrefixes
@@ -104,9 +104,9 @@ func (s *queueSorter) sortOnce(queue []*request, order func(a, b *request) int) 
 	}
 }
 
-// refreshPrefixes keeps the cached prefixes of waiting requests from being evicted, where the policy does not look them up. At
-// every recheckInterval-th call it marks those prefixes as used, from back to front, so that the head's prefix is evicted
-// last. It returns len(list), for the policies to pass on.
+// refreshPrefixes keeps the cached prefixes of waiting requests from being evicted, where the policy does not look them
+// up. At every recheckInterval-th call it marks those prefixes as used, from back to front, so that the head's prefix
+// is evicted last. It returns len(list), for the policies to pass on.
 func (s *queueSorter) refreshPrefixes(list []*request) int {
 	if len(list) > 0 && s.refreshesPrefixes() {
 		s.numRefreshes++
@@ -153,10 +153,12 @@ func (s *queueSorter) sortLongestPrefix(queue []*request) int {
 	} else if numRanked > maxSortedQueue {
 		numRanked = 0
 	}
+
 	ranked := queue[:numRanked]
 	s.refreshPrefixes(queue[numRanked:])
 	s.matchPrefixes(ranked)
 	s.deprioritizeDuplicates(ranked)
+
 	slices.SortStableFunc(ranked, func(a, b *request) int {
 		if a.deprioritized && b.deprioritized && !s.settings.Priorities { // duplicates keep their order
 			return 0
@@ -175,6 +177,7 @@ func (s *queueSorter) sortDFSWeight(queue []*request) int {
 	for i, req := range unsorted {
 		tips[i] = s.pool.Match(req.claim.Content, req.seqLen())
 	}
+
 	for i, from := range s.pool.HeaviestFirst(tips) {
 		queue[i] = unsorted[from]
 	}
@@ -186,8 +189,10 @@ func (s *queueSorter) sortResponseRatio(queue []*request) int {
 	if len(queue) > maxSortedQueue {
 		return s.refreshPrefixes(queue)
 	}
+
 	s.matchPrefixes(queue)
 	s.deprioritizeDuplicates(queue)
+
 	ratio := func(req *request) float64 {
 		uncached := req.uncachedLen() - req.outputsDone // of the prompt alone
 		switch {
@@ -198,6 +203,7 @@ func (s *queueSorter) sortResponseRatio(queue []*request) int {
 		}
 		return float64(s.tokenClock-req.enqueueClock) / float64(uncached)
 	}
+
 	slices.SortStableFunc(queue, func(a, b *request) int { return cmp.Or(cmp.Compare(ratio(b), ratio(a)), cmp.Compare(a.ID, b.ID)) })
 	return len(queue)
 }
@@ -210,6 +216,7 @@ func (s *queueSorter) sortShortestPrefill(queue []*request) int {
 			return cmp.Or(s.priority(a)-s.priority(b), a.uncachedLen()-b.uncachedLen())
 		})
 	}
+
 	s.deprioritizeDuplicates(queue)
 	slices.SortFunc(queue, func(a, b *request) int {
 		byWork := cmp.Compare(s.agedWork(a, a.uncachedLen()), s.agedWork(b, b.uncachedLen()))

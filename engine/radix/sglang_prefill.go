@@ -13,10 +13,10 @@ import (
 // allocated only when the batch is complete, so until then the budgets stand in for them. Through the embedded planner
 // it also reaches the [Rank] and the rules of SGLang's [versionRules].
 //
-// Every waiting request is admitted by addOne, and a new rule of admission goes into room. Only requests
-// from a prefill pool bypass both ([Rank.admitPrebuilt]). A refusal that holds until a running request
-// leaves sets batchIsFull, which lets stretches ignore the queue. A refusal for one pass must leave it
-// unset, so that the next pass tries again.
+// Every waiting request is admitted by addOne, and a new rule of admission goes into checkRoom. Only requests from a
+// prefill pool bypass both ([Rank.admitPrebuilt]). A failed admission whose cause lasts until a running request leaves
+// sets batchIsFull, which lets stretches ignore the queue. A failure for one pass must leave it unset, so that the next
+// pass tries again.
 type prefillAdder struct {
 	*sglangPlanner
 	batch *batch
@@ -38,6 +38,7 @@ func (p *sglangPlanner) planPrefill(b *batch, fx *engine.Effects) {
 	if p.mixedChunk { // enable_mixed_chunk: each running request takes a token of the budgets
 		numDecodes = len(p.running)
 	}
+
 	adder := &p.adder
 	*adder = prefillAdder{
 		sglangPlanner: p, batch: b, fx: fx,
@@ -47,17 +48,22 @@ func (p *sglangPlanner) planPrefill(b *batch, fx *engine.Effects) {
 		adder.reservedTokens += p.expectedOutput(req)
 	}
 	adder.reservedTokens += float64(numDecodes)
+
 	if p.chunkedReq != nil && !adder.addChunked() {
 		return
 	}
+
 	numSeen := 0
 	for more := true; more && numSeen < numCandidates; numSeen++ {
 		more = adder.addOne(p.waiting[numSeen])
 	}
+
+	// Requests that were admitted or began to load leave the queue, and the victims of priority preemption enter it.
 	p.waiting = dequeue(p.waiting, numSeen, func(req *request) bool { return req.state == stateWaiting })
 	for _, req := range adder.victims {
 		p.enqueue(req)
 	}
+
 	if len(b.entries) > 0 {
 		p.allocatePrefill(b, fx)
 	}
@@ -90,8 +96,8 @@ func (a *prefillAdder) outOfMemory() bool {
 
 func (a *prefillAdder) outOfBudget() bool { return a.inputLeft <= 0 || a.chunkLeft <= 0 }
 
-// addChunk puts n tokens of req into the batch and charges them to the budgets, with one spare page. cut says that the chunk
-// was shortened although the budget allows more. Memory is then reserved for the rest of the request too.
+// addChunk puts n tokens of req into the batch and charges them to the budgets, with one spare page. cut says that the
+// chunk was shortened although the budget allows more. Memory is then reserved for the rest of the request too.
 func (a *prefillAdder) addChunk(req *request, n int, cut bool) {
 	a.batch.addChunk(req, n)
 	n = a.pool.Up(n)
@@ -101,12 +107,14 @@ func (a *prefillAdder) addChunk(req *request, n int, cut bool) {
 		a.chunkUncached = true
 		output = 0
 	}
+
 	a.reservedTokens += float64(n + a.pageSize + output)
 	a.reservedWindows += a.slidingWindows.tokensNeeded(n, output, a.chunkLeft)
 	if rest := req.seqLen() - req.kvLen; cut && rest > 0 {
 		a.reservedTokens += float64(a.pool.Up(rest) + a.reservedOutput(req))
 		a.reservedWindows += a.slidingWindows.tokensNeeded(rest, a.reservedOutput(req), a.chunkLeft)
 	}
+
 	a.passTokens += n + a.pageSize
 	a.inputLeft -= n
 	a.chunkLeft -= n
@@ -123,10 +131,12 @@ func (a *prefillAdder) addChunked() bool {
 		}
 		limit = a.chunkLeft // SGLang 0.5 goes on without the memory, and may crash; see allocatePrefill
 	}
+
 	forShorter := a.budgetForShorter()
 	if forShorter > 0 {
 		limit = min(limit, a.pool.Down(a.chunkLeft-forShorter))
 	}
+
 	a.chunkedReq = nil
 	cut := a.recurrentStates.branchCut(req, req.kvLen, limit) // above 0: end there, to save a Mamba state for others
 	overtaken := forShorter > 0 && a.reservesRest             // SGLang 1.0 then reserves the rest of the prompt
@@ -140,6 +150,7 @@ func (a *prefillAdder) budgetForShorter() (tokens int) {
 	if !a.sorter.policy.favorsShortPrefills {
 		return 0
 	}
+
 	chunked := a.chunkedReq
 	chunkedWork := a.sorter.agedWork(chunked, chunked.seqLen()-chunked.kvLen)
 	for _, req := range a.waiting {
@@ -156,18 +167,22 @@ func (a *prefillAdder) budgetForShorter() (tokens int) {
 
 // addOne tries to admit a waiting request and reports whether to try the next one (PrefillAdder.add_one_req).
 func (a *prefillAdder) addOne(req *request) bool {
-	if a.outOfBudget() && !a.outOfMemory() { // if memory is out too, go on: a refusal for memory sets batchIsFull
+	// If memory has run out as well as the budget, go on, so that the failed admission sets batchIsFull.
+	if a.outOfBudget() && !a.outOfMemory() {
 		return false
 	}
 	a.batchIsFull = a.batchIsFull || len(a.running)+len(a.batch.entries) >= a.maxRunning
 	if a.batchIsFull && !(a.priorityPreemption && a.preemptFor(req)) {
 		return false
 	}
+
+	// The match leaves out the last token, which is always computed.
 	prefix := a.pool.Match(req.claim.Content, req.seqLen()-1)
 	req.hitLen = prefix.Len()
 	req.matchedLen = req.seqLen()
 	pinned := req.claim.Held() > 0 // an earlier load from a lower tier has locked its prefix
 	a.pool.Lock(&req.claim, prefix)
+
 	chunkLen := 0
 	cut := false
 	if limit, fits := a.checkRoom(req); fits {
@@ -179,9 +194,10 @@ func (a *prefillAdder) addOne(req *request) bool {
 		}
 		chunkLen, cut = a.firstChunkLen(req, limit)
 	}
+
 	if chunkLen <= 0 {
-		// The request is refused. A loaded prefix stays locked, unless the new, longer lock takes memory that this
-		// batch needs. current() has charged a spare page per entry, which the batch can do without.
+		// The request is not admitted. A loaded prefix stays locked, unless the new, longer lock takes memory that this
+		// batch needs. availableAfterPass has charged a spare page per entry, which the batch can do without.
 		batchFits := a.availableAfterPass()+a.pageSize*len(a.batch.entries) >= 0 && a.windowTokensLeft() >= 0
 		if pinned && batchFits {
 			a.pool.Shrink(&req.claim)
@@ -190,6 +206,7 @@ func (a *prefillAdder) addOne(req *request) bool {
 		}
 		return false
 	}
+
 	req.kvLen = req.hitLen
 	a.admit(req, req.hitLen, a.fx)
 	a.addChunk(req, chunkLen, cut)
@@ -205,13 +222,16 @@ func (a *prefillAdder) checkRoom(req *request) (limit int, fits bool) {
 	if len(a.batch.entries) >= optional.Or(a.settings.PrefillMaxRequests, unlimited) {
 		return 0, false
 	}
-	if a.pool.Side() != nil { // a hybrid model: note where the tree has pages but no window or state
+
+	// For a hybrid model, record where the tree has pages but no window or state.
+	if a.pool.Side() != nil {
 		a.recordBranch(req)
 	}
 	if a.slidingWindows.enabled() {
 		limit = a.windowLimit(req)
 		fits = limit > 0
 	}
+
 	if !fits || !a.fitsMemory(req) {
 		a.batchIsFull = len(a.batch.entries)+len(a.running) > 0 // full only if some request can leave and free memory
 		return 0, false
@@ -219,12 +239,12 @@ func (a *prefillAdder) checkRoom(req *request) (limit int, fits bool) {
 	return limit, true
 }
 
-// firstChunkLen returns the length of a waiting request's first chunk, at most limit; 0 or less refuses the request. cut
-// says that the chunk ends early, at the branching point, where a Mamba state is saved for later requests.
+// firstChunkLen returns the length of a waiting request's first chunk, at most limit; 0 or less leaves the request
+// waiting. cut says that the chunk ends early, at the branching point, where a Mamba state is saved for later requests.
 func (a *prefillAdder) firstChunkLen(req *request, limit int) (n int, cut bool) {
 	uncached := req.seqLen() - req.hitLen
 	toBranch := a.recurrentStates.branchCut(req, req.hitLen, limit)
-	// Without chunking, max_prefill_tokens closes the batch, but never refuses its first request.
+	// Without chunking, max_prefill_tokens closes the batch, but never excludes its first request.
 	exceedsMaxPrefill := a.chunkSize == unlimited && len(a.batch.entries) > 0 && a.pool.Up(uncached) >= a.inputLeft
 	switch {
 	case a.ignoresEOSUncached(req): // SGLang 0.5 does not round such a chunk to pages
@@ -251,12 +271,14 @@ func (a *prefillAdder) preemptFor(req *request) bool {
 		}
 	}
 	slices.SortFunc(victims, func(x, y *request) int { return a.sorter.byPriority(y, x) })
+
 	need := float64(req.matchedLen-req.hitLen+a.reservedOutput(req)) - a.availableAfterOutputs()
-	// enough is the index of the last victim needed. It is -1 if all together are too few, and none is retracted.
+	// lastVictim is the index of the last victim needed. It is -1 if all together are too few, and none is retracted.
 	lastVictim := slices.IndexFunc(victims, func(v *request) bool {
 		need -= a.expectedOutput(v)
 		return need <= 0
 	})
+
 	numLeft := len(a.running)
 	for _, v := range a.running {
 		if slices.Contains(victims[:lastVictim+1], v) {
@@ -279,11 +301,13 @@ func (p *sglangPlanner) allocatePrefill(b *batch, fx *engine.Effects) {
 	if p.recurrentStates.enabled() {
 		p.recurrentStates.startChunks(b)
 	}
+
 	room := int(b.cost.PrefillNew)
 	if p.pageSize > 1 {
 		room += p.pageSize * len(b.entries)
 	}
 	p.pool.MakeRoom(room)
+
 	for i := range b.entries {
 		entry := &b.entries[i]
 		if !p.pool.Allocate(&entry.claim, entry.kvLen) {
@@ -296,10 +320,13 @@ func (p *sglangPlanner) allocatePrefill(b *batch, fx *engine.Effects) {
 			p.sampler.sample(b, entry, fx)
 		}
 	}
+
 	if p.mixedChunk {
 		p.mixWithRunning(b, fx)
 		p.running = p.microBatches.putBack(p.running)
 	}
+
+	// The next plan merges these requests into the decode batch.
 	for i := range b.entries {
 		p.lastBatch = append(p.lastBatch, b.entries[i].request)
 	}

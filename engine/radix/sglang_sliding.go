@@ -75,9 +75,9 @@ func (w *slidingWindows) retireUncached(b *batch, depth, chunkSize int) {
 	}
 }
 
-// cacheTokens inserts the first tokens of req into the tree; final says that req has ended. If req has a branching point, up
-// to which the tree had pages but no window, the tokens before that point are inserted first. Their window is then
-// cached for later requests with the same prefix (SWAComponent.prepare_for_caching_req).
+// cacheTokens inserts the first tokens of req into the tree; final says that req has ended. If req has a branching
+// point, up to which the tree had pages but no window, the tokens before that point are inserted first. Their window is
+// then cached for later requests with the same prefix (SWAComponent.prepare_for_caching_req).
 func (w *slidingWindows) cacheTokens(req *request, tokens, pass int, final bool) {
 	if branch := req.hybrid.branchPoint; branch > req.claim.Shared() && branch <= tokens {
 		req.hybrid.branchPoint = 0
@@ -90,6 +90,7 @@ func (w *slidingWindows) cacheTokens(req *request, tokens, pass int, final bool)
 			return
 		}
 	}
+
 	if !final {
 		w.retire(req, tokens-1, 1)
 	}
@@ -113,6 +114,7 @@ func (w *slidingWindows) retireThrough(req *request, first, last int) {
 		return
 	}
 	w.retire(req, first, retireInterval)
+
 	gap := max(retireInterval+w.window, w.pageSize+w.keptTokens) // from the retired position to the next retirement
 	period := w.pool.Down(gap - w.keptTokens)                    // tokens that each later retirement frees
 	if next := req.claim.Retired() + gap; next <= last {

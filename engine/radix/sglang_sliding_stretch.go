@@ -4,7 +4,7 @@ import "sort"
 
 // slidingStretchLimit returns how many of the next passes, at most limit, only decode in a model with sliding windows,
 // so that they can advance at once as a stretch. SGLang tries admission in every pass for such a model, so a stretch
-// lasts only while the first waiting request is sure to be refused.
+// lasts only while the first waiting request is sure not to fit.
 func (p *sglangPlanner) slidingStretchLimit(limit int) int {
 	switch {
 	case p.passes.inFlight() != p.depth-1: // windows are freed as results arrive, so their delay must be the usual one
@@ -16,6 +16,7 @@ func (p *sglangPlanner) slidingStretchLimit(limit int) int {
 	case !p.retriesAdmission(): // no slot is free until a request ends
 		return limit
 	}
+
 	// passesBlocked and failAdmissions assume that every pass tries the same request, with the whole chunk budget
 	// and no prefix that a load has locked.
 	byArrival := !p.settings.Priorities && p.settings.SchedulePolicy == "fcfs"
@@ -32,16 +33,16 @@ func (p *sglangPlanner) retriesAdmission() bool {
 	return p.batchIsFull && len(p.running) < p.maxRunning
 }
 
-// passesBlocked returns for how many of the next decode passes, at most limit, the waiting request req is sure not to fit.
-// During those passes its hit can only shrink, and memory is freed only when running requests retire old windows.
+// passesBlocked returns for how many of the next decode passes, at most limit, the waiting request req is sure not to
+// fit. During those passes its hit can only shrink, and memory is freed only when running requests retire old windows.
 //
 // Each of the three tests assumes the best case for req, so it may end a stretch too early but never too late.
 func (p *sglangPlanner) passesBlocked(req *request, limit int) int {
 	hit, locked := p.pool.ResumableLocked(req.claim.Content, req.seqLen()-1)
 	output := min(max(req.outputsLeft(), 0), p.outputClip)
 
-	// First, the window pool, as in [prefillAdder.windowLimit]. At best req keeps its hit, and the running requests retire
-	// all the windows that they may.
+	// First, the window pool, as in [prefillAdder.windowLimit]. At best req keeps its hit, and the running requests
+	// retire all the windows that they may.
 	side := p.pool.Side()
 	windowTokens := side.Available()
 	for _, other := range p.running {
@@ -53,15 +54,16 @@ func (p *sglangPlanner) passesBlocked(req *request, limit int) int {
 		return limit
 	}
 
-	// Second, the pages, as in [prefillAdder.fitsMemory] but without any output. Only the part of the hit that is already locked
-	// is free of cost: the rest counts as available until req locks it. Decoding never adds to the available tokens.
+	// Second, the pages, as in [prefillAdder.fitsMemory] but without any output. Only the part of the hit that is
+	// already locked is free of cost: the rest counts as available until req locks it. Decoding never adds to the
+	// available tokens.
 	spare := p.pool.Available() - (req.seqLen() - locked + p.pageSize)
 	if spare <= 0 {
 		return limit
 	}
 
-	// Third, the pages with the running requests' expected outputs. That expectation falls with each pass, so if req is
-	// refused in the last pass, it is refused in all. Otherwise try a stretch of half the length. The extra token
+	// Third, the pages with the running requests' expected outputs. That expectation falls with each pass, so if req
+	// does not fit in the last pass, it fits in none. Otherwise try a stretch of half the length. The extra token
 	// covers rounding, since admission sums in another order. A request with ignore_eos may face a different test.
 	for ; limit > 0 && !req.IgnoreEOS; limit /= 2 {
 		expected := 0
@@ -76,8 +78,8 @@ func (p *sglangPlanner) passesBlocked(req *request, limit int) int {
 }
 
 // failAdmissions has the side effects of n failed admissions between which nothing is evicted. They matter for the
-// eviction order: each attempt looks up the first waiting request, and every recheckInterval-th marks the prefixes of the
-// whole queue as used (a refresh). Refreshes after the second change nothing, so they are only counted.
+// eviction order: each attempt looks up the first waiting request, and every recheckInterval-th marks the prefixes of
+// the whole queue as used (a refresh). Refreshes after the second change nothing, so they are only counted.
 func (p *sglangPlanner) failAdmissions(n int) {
 	req := p.waiting[0]
 	for refreshed := 0; n > 0; {
@@ -87,6 +89,7 @@ func (p *sglangPlanner) failAdmissions(n int) {
 		p.sorter.sort(p.waiting)
 		req.hitLen = p.pool.Match(req.claim.Content, req.seqLen()-1).Len()
 		req.matchedLen = req.seqLen()
+
 		repeats := n - 1 // the attempts that only repeat this one: all, or those before the next refresh
 		if refreshed < 2 && p.sorter.refreshesPrefixes() {
 			repeats = min(repeats, (recheckInterval-p.sorter.numRefreshes%recheckInterval)%recheckInterval)
@@ -103,12 +106,16 @@ func (p *sglangPlanner) evictAhead(n int) {
 		p.Rank.evictAhead(n)
 		return
 	}
+
 	for done := 0; done < n; {
 		withoutEviction := p.passesWithoutEviction(done, n-done)
 		passes := max(1, withoutEviction)
 		if p.retriesAdmission() {
 			p.failAdmissions(passes)
 		}
+
+		// Follow the order of a planned pass: evict for the growth, retire old windows, free a page per request, and
+		// allocate.
 		p.cache.passesAhead = done // block events name the pass that evicts
 		if withoutEviction == 0 {
 			p.pool.MakeRoom(p.decodeGrowth(done + 1))
@@ -118,6 +125,7 @@ func (p *sglangPlanner) evictAhead(n int) {
 			p.slidingWindows.retireThrough(req, position, position+passes-1)
 		}
 		p.pool.MakeRoom(p.pageSize * len(p.running))
+
 		done += passes
 		for _, req := range p.running {
 			p.pool.Grow(&req.claim, req.kvLen+done)

@@ -18,8 +18,8 @@ type recurrentStates struct {
 // stateRules says how many states a request holds, and when it saves one.
 type stateRules struct {
 	statesPerRequest int // states of a running request: its current one, and buffers for saved ones
-	// A request with buffers saves a state at multiples of grid tokens in a prefill, and at multiples of interval
-	// tokens while it decodes.
+	// A request with buffers saves a state at multiples of prefillGrid tokens in a prefill, and at multiples of
+	// decodeInterval tokens while it decodes.
 	prefillGrid, decodeInterval int
 }
 
@@ -42,6 +42,7 @@ func newStateRules(s *engine.Settings) stateRules {
 	for rules.decodeInterval%rules.prefillGrid != 0 { // up to the least common multiple
 		rules.decodeInterval += s.SGLang.TrackInterval
 	}
+
 	switch {
 	case !s.EnablePrefixCaching:
 	case !s.SGLang.DisableOverlap: // two buffers under overlap
@@ -69,15 +70,16 @@ func (a *prefillAdder) recordBranch(req *request) {
 	if a.recurrentStates.enabled() {
 		branch -= branch % a.recurrentStates.prefillGrid
 	}
+
 	req.hybrid.branchPoint = 0
 	if branch > req.hitLen {
 		req.hybrid.branchPoint = branch
 	}
 }
 
-// statesFit reports whether the state pool has room for req beside the requests of this batch. If req has a hit, it takes
-// one state at once, for its copy of the cached one. The cap on running requests guarantees the room, unless hand-offs
-// or loads hold states.
+// statesFit reports whether the state pool has room for req beside the requests of this batch. If req has a hit, it
+// takes one state at once, for its copy of the cached one. The cap on running requests guarantees the room, unless
+// hand-offs or loads hold states.
 func (a *prefillAdder) statesFit(req *request) bool {
 	need := a.recurrentStates.statesPerRequest
 	for _, entry := range a.batch.entries {
@@ -93,6 +95,7 @@ func (s *recurrentStates) branchCut(req *request, from, limit int) int {
 	if !s.hasBuffer() {
 		return 0
 	}
+
 	cut := req.hybrid.branchPoint - from
 	onGrid := cut > 0 && cut%s.prefillGrid == 0
 	savesAfterBranch := req.seqLen()-req.hybrid.branchPoint >= s.prefillGrid
@@ -112,6 +115,7 @@ func (s *recurrentStates) startChunks(b *batch) {
 		if !s.hasBuffer() || int(entry.tokens) < grid {
 			continue
 		}
+
 		entry.hybrid.savedPosition = entry.kvLen - int(entry.tokens)%grid
 		cut := entry.hybrid.branchPoint - int(entry.offset)
 		branchesInChunk := cut > 0 && cut < int(entry.tokens) && cut%grid == 0
@@ -125,7 +129,7 @@ func (s *recurrentStates) startChunks(b *batch) {
 // trackDecodes notes the last state that req has saved while it decoded its latest n tokens.
 func (s *recurrentStates) trackDecodes(req *request, n int) {
 	computed := req.seqLen() - 1
-	if past := computed % s.decodeInterval; past < n { // these n tokens have crossed a multiple of interval
+	if past := computed % s.decodeInterval; past < n { // these n tokens have crossed a multiple of decodeInterval
 		req.hybrid.savedPosition = computed - past
 	}
 }
@@ -137,6 +141,7 @@ func (s *recurrentStates) cacheTokens(req *request, tokens, pass int, final bool
 	if !s.hasBuffer() {
 		saved = tokens
 	}
+
 	beforeHandoff := req.Hold && tokens >= req.promptLen
 	switch {
 	case final:

@@ -17,6 +17,7 @@ func (r *Rank) Stretch(limit int, s *engine.Stretch) bool {
 	if r.handoffs.reservationDue() || r.handoffs.canJoinBatch(r.maxRunning-numRunning) {
 		return false
 	}
+
 	*s = engine.Stretch{Continued: numRunning, Peers: s.Peers[:0]}
 	s.First.Window = r.latencyWindow
 	passesToEnd := unlimited // passes until the first request ends
@@ -31,11 +32,13 @@ func (r *Rank) Stretch(limit int, s *engine.Stretch) bool {
 			limit = min(limit, missing)
 		}
 	}
+
 	limit = r.planner.stretchLimit(min(limit, passesToEnd))
 	// End the stretch where pages run out. The search is needed only if the greatest possible growth does not fit.
 	if _, room := r.tokenCapacity(); numRunning*r.pool.Up(limit) > room {
 		limit = sort.Search(limit, func(i int) bool { return r.decodeGrowth(i+1) > room })
 	}
+
 	s.First.Sampled = int64(numRunning)
 	s.First.PoolTokens = int64(r.pool.Size())
 	s.Passes = limit
@@ -68,13 +71,15 @@ func (r *Rank) Skip(n int) {
 		sampled := req.promptLen + req.outputsPlanned - 1
 		b.entries = append(b.entries, batchEntry{request: req, offset: int32(sampled - 1), tokens: 1, numOutputs: 1})
 	}
+
 	r.passes.push(b)
 	r.newTokenRatio.decay(n)
 	r.planner.afterPasses(n)
 }
 
 // evictAhead performs the evictions of the next n decode passes. The eviction order is fixed during a stretch, so one
-// call of MakeRoom suffices. Only block events need the pass of each eviction, which the loop puts in cache.ahead.
+// call of MakeRoom suffices. Only block events need the pass of each eviction, which the loop puts in
+// cache.passesAhead.
 func (r *Rank) evictAhead(n int) {
 	totalDemand := r.planner.decodeDemand(n)
 	for r.cache.reportsEvents && r.pool.Free() < totalDemand && r.pool.Evictable() > 0 {

@@ -42,9 +42,12 @@ func (r *Rank) reserveLoad(req *request, fx *engine.Effects) (loadEnd int) {
 	if !hasTiers || req.hasLoaded {
 		return 0
 	}
-	if req.cancelled { // it was retracted before its abort, and nobody would deliver its load
+
+	// A cancelled request was retracted before its abort, and nobody would deliver its load.
+	if req.cancelled {
 		return 0
 	}
+
 	hit := req.claim.Shared()
 	hashes := r.cache.blockHashes(req)
 	maxPages := min((req.seqLen()-1)/r.pageSize, r.cache.hashCount(hashes)) // the last token is always computed
@@ -55,6 +58,7 @@ func (r *Rank) reserveLoad(req *request, fx *engine.Effects) (loadEnd int) {
 	if loadEnd == hit {
 		return 0
 	}
+
 	if !r.allocateReceived(req, loadEnd, statesPerLoad) {
 		r.pool.Shrink(&req.claim) // give back whatever was allocated
 		return 0
@@ -79,6 +83,7 @@ func (r *Rank) Loaded(row int32, blocks int32) {
 	}
 	r.cache.lockLoaded(req, int(blocks)*r.pageSize)
 	r.requests.setState(req, stateWaiting)
+
 	// The request goes behind those that have loaded before it, which are the ones that hold pages.
 	index := 0
 	for index < len(r.waiting) && r.waiting[index].claim.Held() > 0 {
@@ -105,6 +110,7 @@ func (r *Rank) Secure() bool {
 	if r.requests.countByState[stateRunning] < len(r.requests.live) {
 		return false
 	}
+
 	room, _ := r.tokenCapacity()
 	for _, req := range r.requests.live {
 		room -= r.pool.Up(req.promptLen + req.outputLen + r.sampler.lookahead())

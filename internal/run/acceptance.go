@@ -8,17 +8,19 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// assumedAcceptanceFindings names the default rates of every pool that speculates without stated ones. They are a
-// caution where nothing was measured.
+// assumedAcceptanceFindings reports the default rates of every pool that speculates without configured ones. The
+// finding is only a note if those rates were measured.
 func assumedAcceptanceFindings(p *Plan, findings *metrics.Findings) {
 	const code = "assumed_acceptance"
 	remedy := advice.On("engine.speculative.acceptance", "set engine.speculative.acceptance to your server's rates.")
+
 	for i := range p.Pools {
 		pool := &p.Pools[i]
 		rates, measured := pool.AssumedAcceptance()
 		if rates == nil {
 			continue
 		}
+
 		spec := pool.Engine.Speculative
 		if pool.MayLackDrafts() {
 			findings.Add(code, "%s is not known to have MTP layers, so a server may not load a draft model, and the acceptance rate is a guess: check your checkpoint, and %s", pool.ModelName(), remedy)
@@ -31,7 +33,7 @@ func assumedAcceptanceFindings(p *Plan, findings *metrics.Findings) {
 	}
 }
 
-// AssumedAcceptance returns the default rates of a pool that speculates without stated ones, or nil, and
+// AssumedAcceptance returns the default rates of a pool that speculates without configured ones, or nil, and
 // whether they were measured.
 func (p *Pool) AssumedAcceptance() (rates []float64, measured bool) {
 	s := p.Engine.Speculative

@@ -16,6 +16,7 @@ func (s *Simulation) measureAlone(ctx context.Context) error {
 	if s.plan.SLA == nil || s.plan.SLA.Slowdown == nil {
 		return nil
 	}
+
 	p := *s.plan
 	options := Options{Workers: 1, PolicyLog: s.options.PolicyLog}
 	p.Arrival, options.aloneOption = workload.Alone(p.Arrival, s.unloadedMakespans)
@@ -27,11 +28,14 @@ func (s *Simulation) measureAlone(ctx context.Context) error {
 	if s.driver.Independent() { // then the limit admits the same calls
 		p.Limits.Requests = s.plan.Limits.Requests
 	}
+
+	// Without scaling, a pool that starts empty would never serve, so each gets at least one configured instance.
 	p.Pools = slices.Clone(p.Pools)
 	for i := range p.Pools {
 		p.Pools[i].Scaling.Policy = fleet.None
 		p.Pools[i].Instances = max(p.Pools[i].Instances, p.Pools[i].replicasPerInstance, 1)
 	}
+
 	if _, err := Rows(ctx, &p, s.trace, options); err != nil {
 		return usererr.New("sla.slowdown needs a run of each task alone, which failed: %w", err)
 	}

@@ -27,10 +27,12 @@ func evenArrivalFindings(t trace.Trace) (findings metrics.Findings) {
 	if !isLog || r.Tasks < minArrivals {
 		return nil
 	}
+
 	times := firstArrivals(t)
 	if len(times) < minArrivals {
 		return nil
 	}
+
 	variation := localVariation(times)
 	if fixedVariation < variation && variation < evenVariation {
 		findings.Add("trace_reading", "The requests arrive far more evenly than those of independent users, as from a timer or a log thinned to every nth row, so real queues may be longer: %s.",
@@ -47,6 +49,7 @@ func firstArrivals(t trace.Trace) (times []float64) {
 		return nil
 	}
 	defer source.Close()
+
 	seen := map[string]bool{}
 	for range maxArrivals {
 		task, err := source.Next()

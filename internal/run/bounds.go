@@ -6,7 +6,8 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// plannerPolicy is the policy that sizes a prefill and a decode pool together. The configuration gives both the same one.
+// plannerPolicy is the policy that sizes a prefill and a decode pool together. The configuration gives both the same
+// one.
 const plannerPolicy = "planner"
 
 // boundedPolicy keeps the targets of a pool's scaling policy between cluster.scaling.min and max.
@@ -16,7 +17,7 @@ type boundedPolicy struct {
 	minInstances, maxInstances int
 
 	ticks       int
-	cappedTicks int // ticks that wanted to grow the pool beyond most
+	cappedTicks int // ticks that wanted to grow the pool beyond maxInstances
 }
 
 // withBounds returns the policy of a pool within that pool's bounds. A schedule has none, because it refuses
@@ -32,6 +33,7 @@ func withBounds(policy fleet.Policy, p *Pool) fleet.Policy {
 func (b *boundedPolicy) Tick(s *fleet.Snapshot, targets []int) (nextMs float64) {
 	currentSize := targets[0]
 	nextMs = b.Policy.Tick(s, targets)
+
 	b.ticks++
 	if targets[0] > max(b.maxInstances, currentSize) {
 		b.cappedTicks++

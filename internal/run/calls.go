@@ -12,7 +12,7 @@ import (
 type callStats struct {
 	numCalls        int64
 	promptHistogram []int64 // in bins of promptBinTokens tokens
-	hasSessions     bool    // some call belongs to a session
+	hasSessions     bool
 	buckets         []bucketCalls
 	ranges          []routing.Bucket
 }
@@ -24,9 +24,9 @@ type bucketCalls struct {
 	contextTokens int32 // math.MaxInt32 if unknown
 
 	numBeyondContext int64
-	longestTokens    int32
+	longestTokens    int32 // the prompt and output of the longest call beyond the context
 
-	numInRange, numRoutedHere int64 // numRoutedHere: they went to this bucket
+	numInRange, numRoutedHere int64 // numRoutedHere counts only calls in the range
 
 	images ImageCalls
 }
@@ -54,6 +54,7 @@ func (c *callStats) add(r *metrics.Row) {
 	c.promptHistogram[bin]++
 	c.numCalls++
 	c.hasSessions = c.hasSessions || r.Session != ""
+
 	for i := range c.ranges {
 		if b := &c.buckets[i]; c.ranges[i].Holds(r.InputTokens) {
 			b.numInRange++
@@ -62,9 +63,11 @@ func (c *callStats) add(r *metrics.Row) {
 			}
 		}
 	}
+
 	if r.Bucket >= 0 {
 		c.buckets[r.Bucket].images.Add(r)
 	}
+
 	if r.Bucket < 0 || r.Status == metrics.Rejected {
 		return
 	}
@@ -88,10 +91,11 @@ func (c *callStats) p90Prompt() int64 {
 // coldBucketFindings finds buckets that bucket_score passes over because other buckets hold a shared prefix.
 // Such a bucket gets no request from which it could learn the prefix.
 func (c *callStats) coldBucketFindings(s *routing.GlobalSettings, findings *metrics.Findings) {
-	const minRequests = 10 // requests to tell
+	const minRequests = 10 // fewer requests show nothing
 	if s.Mode != "bucket_score" || s.CacheWeight == 0 || s.LengthPenaltyWeight == 0 {
 		return
 	}
+
 	for i, b := range c.buckets {
 		if b.numInRange >= minRequests && 10*b.numRoutedHere < b.numInRange {
 			findings.Add("cold_bucket", "Bucket %s got %d of the %d requests in its range, because bucket_score prefers the other buckets, which have cached their prefixes: %s.",

@@ -15,14 +15,14 @@ import (
 // This file tells whether a fleet can keep a rate up. A queue that grows by a few percent of the arrivals looks like
 // chance, and takes hours to reach a loose TTFT limit. The throughput of a full fleet shows it at once.
 const (
-	// maxUtilization is the share of that throughput which a steady rate may take.
+	// maxUtilization is the fraction of that throughput which a steady rate may take.
 	maxUtilization = 0.98
 	// fillFactor is the multiple of the rate that fills the fleet. One burst of all calls would do so too, but
 	// routers and prefix caches would then work as under no steady load.
 	fillFactor = 1.1
 
-	// The full fleet runs for so many times the service of a call, within these numbers of calls. Assumed traffic
-	// needs more, because its lengths do not repeat.
+	// The full fleet runs for fillServiceTimes times the service time of a call, within these numbers of calls. Assumed
+	// traffic needs more, because its lengths do not repeat.
 	fillServiceTimes    = 40
 	minFillCalls        = 1000
 	minAssumedFillCalls = 20_000
@@ -72,18 +72,20 @@ func (s *Simulation) checkCapacity(ctx context.Context, r *Result) error {
 	if !mayBeFull || summary.Overloaded() {
 		return nil
 	}
+
 	capacity, calls, err := s.measureCapacity(ctx, summary)
 	if err != nil || maxUtilization*capacity >= 1 {
 		return err
 	}
+
 	reason := fmt.Sprintf("the load is %.1f %% of the fleet's maximum throughput, and at most %.0f %% is sustainable", 100/capacity, 100*maxUtilization)
 	summary.SetSaturated(reason, max(0, 1-capacity))
 	r.FullPool = fullPool(calls)
 	return nil
 }
 
-// measureCapacity returns the throughput of the full fleet as a multiple of the run's load, up to about [fillFactor], and
-// the calls that have filled it.
+// measureCapacity returns the throughput of the full fleet as a multiple of the run's load, up to about [fillFactor],
+// and the calls that have filled it.
 func (s *Simulation) measureCapacity(ctx context.Context, summary *metrics.Summary) (float64, []requestSpan, error) {
 	p := *s.original.plan
 	p.Limits = workload.Limits{}
@@ -91,6 +93,8 @@ func (s *Simulation) measureCapacity(ctx context.Context, summary *metrics.Summa
 	p.Faults = nil
 	p.Seed = fillSeed
 	p.SLA = withoutTaskBounds(p.SLA)
+
+	// Raise the load by fillFactor, and shorten its duration to match.
 	variation := s.options.Variation
 	if a := &p.Arrival; a.Rate != nil { // even arrivals leave less to chance
 		a.Rate = new(fillFactor * *a.Rate)
@@ -104,14 +108,18 @@ func (s *Simulation) measureCapacity(ctx context.Context, summary *metrics.Summa
 	if profile := p.Arrival.Profile; profile != nil {
 		p.Arrival.Profile = &workload.Profile{DurationS: new(*profile.DurationS / fillFactor)}
 	}
+
 	inService := s.observer.pressure.serviceMs / s.ArrivalSpanMs() // calls, by Little's law
 	wantedCalls := max(minFillCalls, min(fillServiceTimes*inService, maxFillCalls))
+
+	// A trace is repeated until it has enough calls, and the first third of the copies warms the fleet up.
 	if p.Assumed == nil {
 		variation.Copies = max(3, int(math.Ceil(wantedCalls*float64(max(1, variation.Copies))/float64(s.Calls()))))
 		calls, err := s.requestSpans(ctx, &p, variation)
 		if err != nil {
 			return 0, nil, err
 		}
+
 		// Whole copies are measured, so that both ends have the same place in the log's peaks.
 		warmUpCalls := len(calls) * (variation.Copies / 3) / variation.Copies
 		fromMs := calls[max(0, warmUpCalls-1)].arrivalMs
@@ -122,12 +130,15 @@ func (s *Simulation) measureCapacity(ctx context.Context, summary *metrics.Summa
 		}
 		return fillFactor * served, calls, nil
 	}
+
+	// Assumed traffic is generated for as long as it takes to send enough calls.
 	p.Arrival.Profile = nil
 	rate := *summary.Load.Rate
 	totalS := max(wantedCalls, minAssumedFillCalls) / (fillFactor * rate)
 	warmUpS := max(totalS/4, summary.Measured.StartMs/1000)
 	windowS := 3 * totalS / 4
 	p.Window = metrics.Window{WarmUp: &metrics.WarmUp{Seconds: &warmUpS}, Seconds: &windowS}
+
 	calls, err := s.requestSpans(ctx, &p, variation)
 	served, arrived := servedFraction(calls, len(p.Buckets), 1000*warmUpS, 1000*(warmUpS+windowS))
 	return served * float64(arrived) / (rate * windowS), calls, err // conversations that wait send fewer calls
@@ -138,7 +149,7 @@ type requestSpan struct {
 	arrivalMs, endMs          float64
 	bucket                    int32
 	inputTokens, outputTokens int32
-	// These are its waits for the pools of a split. Both are NaN unless it has passed through those.
+	// These are the call's waits under P/D disaggregation. Both are NaN unless it has passed through both pools.
 	prefillWaitMs, decodeWaitMs float32
 }
 
@@ -151,8 +162,9 @@ func (s *Simulation) requestSpans(ctx context.Context, p *Plan, v Variation) (ca
 	return calls, cmp.Or(ctx.Err(), err)
 }
 
-// servedFraction returns the work that ends in a period as a share of the work that arrives in it, and the calls that
-// arrive. It is the lowest share of any bucket's input or output tokens, since a scheduler may put off the large calls.
+// servedFraction returns the work that ends in a period as a fraction of the work that arrives in it, and the calls
+// that arrive. It is the lowest fraction of any bucket's input or output tokens, since a scheduler may put off the
+// large calls.
 func servedFraction(calls []requestSpan, numBuckets int, fromMs, toMs float64) (fraction float64, arrivals int) {
 	const minCalls = 200 // in a bucket with fewer, single calls would decide
 	type work struct{ calls, input, output float64 }
@@ -166,6 +178,7 @@ func servedFraction(calls []requestSpan, numBuckets int, fromMs, toMs float64) (
 			w.output += float64(c.outputTokens)
 		}
 	}
+
 	for i := range calls {
 		c := &calls[i]
 		count(arrived, c, c.arrivalMs)
@@ -174,6 +187,7 @@ func servedFraction(calls []requestSpan, numBuckets int, fromMs, toMs float64) (
 			arrivals++
 		}
 	}
+
 	fraction = 1
 	for i, in := range arrived {
 		if in.calls >= minCalls && in.input > 0 && in.output > 0 {

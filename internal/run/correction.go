@@ -20,17 +20,19 @@ import (
 var fitWarningCodes = []string{"description_in_doubt", "times_in_doubt", "reuse_differs", "ttft_unexplained", "thin_evidence", "rows_left_out"}
 
 // CorrectionFindings says where a pool's correction does not apply or is only assumed, and repeats the
-// doubts of its fit.
+// warnings of its fit.
 func (p *Pool) CorrectionFindings() (findings metrics.Findings) {
 	c := p.Correction()
 	if c == nil {
 		return p.fixedTimesFindings()
 	}
+
 	if !c.Applies {
 		findings.Add("fit_not_applied", "%s corrects only %s, so the times of %s on %s under %s are not corrected: measure that too, or allow for the wider error.",
 			c.File, c.For, p.ModelName(), p.GPUName(), cmp.Or(p.Latency.Engine, p.Engine.Backend))
 		return findings
 	}
+
 	if c.Assumed {
 		findings.Add("fit_assumed", "%s measured %s. Other GPUs and engines are assumed to be as much %s than predicted, and keep their wider error range: measure the one that you choose.",
 			c.File, c.For, fasterOrSlower(c))
@@ -38,7 +40,7 @@ func (p *Pool) CorrectionFindings() (findings metrics.Findings) {
 	return append(findings, fitWarnings(c)...)
 }
 
-// fitWarnings returns the doubts of a fit under one opening sentence. Those of one code share a finding, because
+// fitWarnings returns the warnings of a fit under one opening sentence. Those of one code share a finding, because
 // summaries of many runs keep one finding of each code.
 func fitWarnings(c *predict.Correction) (findings metrics.Findings) {
 	opening := fmt.Sprintf("The fit of %s, with its factor of %.2f, is in doubt.", c.File, c.Card.Weights[0])
@@ -51,6 +53,7 @@ func fitWarnings(c *predict.Correction) (findings metrics.Findings) {
 				firstAdvice = cmp.Or(firstAdvice, f.Advice)
 			}
 		}
+
 		if texts != nil {
 			findings.Join(metrics.Finding{Code: code, Text: opening + " " + strings.Join(texts, " "), Advice: firstAdvice})
 			opening = "Also for " + c.File + ":"
@@ -73,6 +76,7 @@ func (p *Pool) fixedTimesFindings() (findings metrics.Findings) {
 	if p.Latency.Model != "fitted" || p.Hardware() == "" {
 		return nil
 	}
+
 	text, _ := textfile.ReadFile(p.Latency.Path) // building the model reports a bad file
 	card, err := fit.ReadCard(p.Latency.Path, text)
 	if err == nil && card.Settings == nil && card.Hardware != p.Hardware() {
@@ -117,6 +121,7 @@ func TextEffect(c *fit.Card) string {
 	if ratios == nil {
 		return ""
 	}
+
 	ends := []string{human.Change(slices.Min(ratios)), human.Change(slices.Max(ratios))}
 	return "TPOT " + strings.Join(slices.Compact(ends), " to ")
 }

@@ -25,11 +25,13 @@ func (p *Plan) Deployments() (list []metrics.Deployment) {
 			CacheTokens: pool.cacheTokens(), CalibratedAs: pool.calibratedAs(), LinkStated: pool.StatesLink(),
 			Engine: pool.Engine.Backend, Weights: pool.WeightFormats(), Memory: pool.MemoryUse(), ContextThatFits: pool.ContextThatFits(),
 		})
+
 		pool.DescribeLimits(&list[i])
 		if pool.HasTerms() {
 			list[i].CorrectionTerms = pool.Correction().Terms()
 		}
 	}
+
 	if len(list) == 1 { // as with a single bucket
 		list[0].Name = ""
 	}
@@ -58,6 +60,8 @@ func DescribeSystem(plan *Plan) string {
 		instances, gpus = instances+p.Instances, gpus+int64(p.Instances)*p.GPUs()
 		hasScaling = hasScaling || p.Scaling.Policy != fleet.None
 	}
+
+	// Pools of one kind of instance share a description, which their sizes follow.
 	text := describeInstances(instances, instanceKinds[0])
 	if len(slices.Compact(instanceKinds)) > 1 {
 		text = strings.Join(poolTexts, "; ")
@@ -70,6 +74,7 @@ func DescribeSystem(plan *Plan) string {
 	if hasScaling {
 		text += " at the start"
 	}
+
 	text += "; " + describePools(plan, func(p *Pool) string { return p.Engine.Rules })
 	if len(plan.Buckets) > 1 {
 		text += ", buckets by " + plan.GlobalRouter.Mode
@@ -77,6 +82,7 @@ func DescribeSystem(plan *Plan) string {
 	if hasScaling || plan.anyPool(func(p *Pool) bool { return p.Instances*p.Engine.DPSize > 1 }) {
 		text += ", router " + strings.Join(slices.Compact(plan.localPolicies()), " and ")
 	}
+
 	text = human.Join("; ", text, describePools(plan, (*Pool).DescribeDrafts))
 	if plan.Cache.Host() {
 		text += "; CPU offload"
@@ -99,7 +105,7 @@ func (p *Pool) DescribeDrafts() string {
 	return human.Plural(s.NumTokens, strings.ToUpper(s.Method)+" draft token")
 }
 
-// describeInstances counts instances of a kind, which is "" if they stand for no GPU.
+// describeInstances formats a number of instances of a kind, which is "" if they stand for no GPU.
 func describeInstances(n int, kind string) string {
 	if kind == "" {
 		return human.Plural(n, "instance")
@@ -118,6 +124,7 @@ func describePools(plan *Plan, text func(*Pool) string) string {
 			named = append(named, p.Name+": "+t)
 		}
 	}
+
 	if len(slices.Compact(texts)) == 1 {
 		return texts[0]
 	}
@@ -132,7 +139,10 @@ func (p *Pool) describeEngine(plan *Plan) string {
 	if err != nil {
 		return text
 	}
+
 	text += "; checked against " + rules.Checked
+
+	// Collect the features of this pool that the checks of the rule set do not cover.
 	var except []string
 	if rules.Unchecked != nil && rules.Unchecked(e) != "" {
 		except = append(except, rules.Unchecked(e))
@@ -146,6 +156,7 @@ func (p *Pool) describeEngine(plan *Plan) string {
 	if cache := p.uncheckedCache(plan); cache != "" {
 		except = append(except, cache)
 	}
+
 	if except != nil {
 		text += ", except for " + strings.Join(except, " and ")
 	}

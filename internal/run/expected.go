@@ -16,11 +16,13 @@ func (s *Simulation) addExpectedRanges(ctx context.Context, result *Result) {
 	if result.Info.Expected == nil || summary.Accounting.Completed == 0 {
 		return
 	}
+
 	summary.Expected = &metrics.Expected{
 		TTFT:   scaledInterval(summary.Latencies.TTFT.Mean, result.ttftError.Low, result.ttftError.High),
 		TPOT:   scaledInterval(summary.Latencies.TPOT.Mean, result.passError.Low, result.passError.High),
 		Output: outputRange(summary, result.passError),
 	}
+
 	if summary.Expected.Output != nil && isClosedLoop(summary.Load) {
 		line := describeOutput(summary.Expected.Output, summary.Scaling.PerMillionOutputTokens)
 		result.Info.Expected = append(result.Info.Expected, "throughput: expect "+line+", by the range of TPOT")
@@ -30,6 +32,8 @@ func (s *Simulation) addExpectedRanges(ctx context.Context, result *Result) {
 		result.Info.Expected = append(result.Info.Expected, "end of the job: expect "+end+", by the range of TPOT")
 		result.Info.ExpectedInBrief += "; the job may take " + end
 	}
+
+	// The ranges do not apply if an error within them could change whether the fleet is overloaded.
 	if result.Info.Interrupted || !s.verdictMayFlip(summary, result.passError) {
 		return
 	}
@@ -44,7 +48,7 @@ func (s *Simulation) addExpectedRanges(ctx context.Context, result *Result) {
 	}
 }
 
-// scaledInterval returns the range of a figure, or nil if a run lacks that figure.
+// scaledInterval returns the range from low to high times a predicted metric, or nil if a run lacks that metric.
 func scaledInterval(predicted, low, high float64) *metrics.Interval {
 	if !(predicted > 0) || math.IsInf(predicted, 0) {
 		return nil
@@ -52,7 +56,7 @@ func scaledInterval(predicted, low, high float64) *metrics.Interval {
 	return &metrics.Interval{Predicted: predicted, Low: low * predicted, High: high * predicted}
 }
 
-// describeOutput words the range of a throughput, and that of the cost of a million tokens, which may be nil.
+// describeOutput formats the range of a throughput, and that of the cost of a million tokens, which may be nil.
 func describeOutput(rate *metrics.Interval, perMillion *metrics.Cost) string {
 	text := formatRangeEnd(rate.Low) + " to " + formatRangeEnd(rate.High) + " output tok/s"
 	minFactor, maxFactor := rate.Predicted/rate.High, rate.Predicted/rate.Low
@@ -84,6 +88,7 @@ func outputRange(s *metrics.Summary, passes calibration.Range) *metrics.Interval
 	case t != nil && t.Makespan.Mean > 0:
 		inModelFraction = t.InModel.Mean / t.Makespan.Mean
 	}
+
 	rate := func(factor float64) float64 { return 1 / (1 + float64(inModelFraction*(factor-1))) }
 	return scaledInterval(s.OutputRate, rate(passes.High), rate(passes.Low))
 }
@@ -98,11 +103,13 @@ func describeCaches(p *Plan, s *metrics.Summary) {
 		if pool.Memory == nil || b.Completed == 0 {
 			continue
 		}
+
 		mean := func(tokens int64) int { return int(math.Round(float64(tokens) / float64(b.Completed))) }
 		prompt, output := mean(b.InputTokens), mean(b.OutputTokens)
 		if pool.Role == metrics.PrefillPool {
 			output = 0
 		}
+
 		perRank := pool.Holds(prompt, output)
 		s.Deployments[i].Holds = &metrics.Holds{Tokens: prompt + output, PerRank: perRank, Requests: perRank * pool.Engine.DPSize * pool.Instances}
 	}

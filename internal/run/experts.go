@@ -19,7 +19,7 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// countExperts makes pools price passes by the trace's recorded expert ids, if enabled and the ids
+// countExperts makes pools predict pass times from the trace's recorded expert ids, if enabled and the ids
 // fit the model.
 func (s *service) countExperts(t trace.Trace) error {
 	open := sync.OnceValues(func() (*moe.Recording, error) {
@@ -29,6 +29,7 @@ func (s *service) countExperts(t trace.Trace) error {
 		}
 		return r, err
 	})
+
 	for i := range s.plan.Pools {
 		p := &s.plan.Pools[i]
 		ids, err := p.countExperts(open, &s.findings)
@@ -40,13 +41,17 @@ func (s *service) countExperts(t trace.Trace) error {
 	return nil
 }
 
-// countExperts returns the ids by which the pool's passes are priced, or nil, and adapts its model.
+// countExperts returns the ids from which the pool's pass times are predicted, or nil, and adapts its model.
 func (p *Pool) countExperts(open func() (*moe.Recording, error), findings *metrics.Findings) (*moe.Recording, error) {
 	l := p.Latency
 	experts := cmp.Or(l.Experts, &latency.Experts{})
+
+	// By default, the ids are used on named hardware, unless the user has chosen a profile or a kind of routing.
 	if !*cmp.Or(experts.IDs, new(predict.Hardware(l) && experts.Profile == "" && l.Routing == "")) {
 		return nil, nil
 	}
+
+	// Missing or unusable ids are an error only if the user has asked for ids.
 	recording, err := open()
 	if err != nil || recording == nil && experts.IDs == nil {
 		return nil, err
@@ -61,17 +66,19 @@ func (p *Pool) countExperts(open func() (*moe.Recording, error), findings *metri
 			Remedy("Remove the setting to accept typical routing.")
 		return nil, invalid.Setting("experts.ids", true, unusable)
 	}
+
 	if 10*recording.Holes > recording.Known+recording.Holes {
 		findings.Add("expert_ids", "%d of %d token positions have no expert ids and follow the profile of the others: record again to get them all.", recording.Holes, recording.Known+recording.Holes)
 	}
+
 	deployment := p.Deployment
 	deployment.Latency.Experts = experts.WithRecorded(ids.Shares())
 	p.Model, err = deployment.NewModel()
 	return ids, err
 }
 
-// usableRecording returns the recording adapted to the configured model, or an error if it cannot price
-// that model's passes.
+// usableRecording returns the recording adapted to the configured model, or an error if that model's pass times cannot
+// be predicted from it.
 func (p *Pool) usableRecording(r *moe.Recording) (*moe.Recording, error) {
 	switch l := &p.Latency; {
 	case r == nil:
@@ -89,6 +96,7 @@ func newCountingInstance(bucket, id int32, e cluster.Equipment, ids *moe.Recordi
 	if ids == nil {
 		return cluster.NewInstance(bucket, id, e)
 	}
+
 	m := &expertCountingModel{Model: e.Model, counter: ids.Counter(), ledger: e.Ledger}
 	e.Model, e.Singly = m, true
 	m.instance = cluster.NewInstance(bucket, id, e)
@@ -124,7 +132,7 @@ func (m *expertCountingModel) Step(ranks []latency.Pass) (latency.Duration, erro
 	return latency.Step(m.Model, ranks)
 }
 
-// withExpertIDs attaches expert ids to the passes of a step. An instance also prices partial steps; these
+// withExpertIDs attaches expert ids to the passes of a step. An instance also times partial steps; these
 // get no ids and use the profile.
 func (m *expertCountingModel) withExpertIDs(ranks ...latency.Pass) ([]latency.Pass, error) {
 	m.shares = m.instance.Shares(m.shares[:0])
@@ -138,12 +146,14 @@ func (m *expertCountingModel) withExpertIDs(ranks ...latency.Pass) ([]latency.Pa
 	if missingTokens > 0 {
 		return ranks, nil
 	}
+
 	m.counter.Reset()
 	for _, s := range m.shares {
 		if err := m.counter.Add(m.ledger.Row(s.Row).Request, s.Before, s.New); err != nil {
 			return nil, err
 		}
 	}
+
 	ranks = slices.Clone(ranks)
 	ranks[0].Routed = &m.counter.Routed
 	return ranks, nil

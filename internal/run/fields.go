@@ -30,6 +30,7 @@ func missingFieldFindings(p *Plan, t trace.Trace, findings *metrics.Findings) er
 				priorityPool = &p.Pools[i]
 			}
 		}
+
 		order := e.SGLang.SchedulePolicy
 		ordersByPrefix := sglang && (order == "lpm" || order == "dfs-weight")
 		if ordersByPrefix && LengthsOnly(t) {
@@ -39,6 +40,8 @@ func missingFieldFindings(p *Plan, t trace.Trace, findings *metrics.Findings) er
 	if priorityKeys == nil {
 		return nil
 	}
+
+	// Two different priorities are enough for the policies to have an effect.
 	levels := map[int32]bool{}
 	err := trace.Each(t, func(task *trace.Task) error {
 		for i := range task.Nodes {
@@ -48,6 +51,7 @@ func missingFieldFindings(p *Plan, t trace.Trace, findings *metrics.Findings) er
 		}
 		return nil
 	})
+
 	for _, key := range priorityKeys {
 		if len(levels) < 2 {
 			findings.Add("no_effect", "%s has no effect, because all requests of the trace have the same priority: a log needs a column of whole numbers, %s.", key,

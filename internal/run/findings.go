@@ -33,6 +33,7 @@ func planFindings(plan *Plan) (findings metrics.Findings) {
 		findings.Join(pool.CorrectionFindings()...)
 		findings.Join(pool.StartUp(pool.Name)...)
 		findings.Join(pool.DCPFindings()...)
+
 		sharded := pool.Sharded
 		if sharded == nil {
 			continue
@@ -49,12 +50,14 @@ func planFindings(plan *Plan) (findings metrics.Findings) {
 			findings.Add("assumed_all2all", "Tokens reach the experts on %d GPUs by DeepEP, as is usual at that size, but %s needs a flag for it: %s.",
 				sharded.Layout.ExpertEP, pool.Engine.Backend, advice.On("latency.all2all_backend", "set latency.all2all_backend to deepep, or to auto for a server without the flag"))
 		}
+
 		missingPeakFindings(pool, &findings)
 		awqFindings(pool, &findings)
 		transferFindings(pool, &plan.Transfer, &findings)
 		rankFindings(pool, &findings)
 		layoutFindings(plan, pool, &findings)
 	}
+
 	findings.Join(plan.Findings...)
 	return findings
 }
@@ -89,19 +92,24 @@ func traceFindings(p *Plan, t trace.Trace, findings *metrics.Findings) error {
 	if LengthsOnly(t) && p.routesByPrefix() {
 		findings.Add("trace_reading", "No prompts share a prefix, because this trace has only lengths. If your real prompts do, this router finds cache hits that the run does not show.")
 	}
+
 	findings.Join(rundir.TraceFindings(t, usesTraceTimes)...)
 	if usesTraceTimes {
 		findings.Join(evenArrivalFindings(t)...)
 	}
+
 	imageSettingFindings(p, t.Report(), findings)
 	workFindings, err := work.Findings(t, *a)
 	findings.Join(workFindings...)
 	if err := cmp.Or(err, missingFieldFindings(p, t, findings)); err != nil {
 		return err
 	}
+
 	if LengthsOnly(t) && p.Cache.Remote() {
 		findings.Join(metrics.NoEffect("cluster.cache.remote_gbps", "this trace has lengths only, so no prompts share a prefix"))
 	}
+
+	// Report the KV router's policy classes that no request of the trace has.
 	var unusedClasses []string
 	for i := range p.Pools {
 		for _, c := range p.Pools[i].Router.Classes() {
@@ -113,6 +121,7 @@ func traceFindings(p *Plan, t trace.Trace, findings *metrics.Findings) error {
 	if len(unusedClasses) == 0 {
 		return nil
 	}
+
 	err = eachDetails(t, func(d *trace.Details) {
 		unusedClasses = slices.DeleteFunc(unusedClasses, func(name string) bool { return name == d.Class })
 	})
@@ -130,6 +139,7 @@ func (s *service) runFindings(summary *metrics.Summary, t trace.Trace) {
 	contextFindings(calls, findings)
 	calls.coldBucketFindings(&plan.GlobalRouter, findings)
 	findings.Join(s.fleet.findings()...)
+
 	for i := range plan.Pools {
 		pool := &plan.Pools[i]
 		started := summary.Scaling.Pools[i].Started
@@ -138,6 +148,8 @@ func (s *service) runFindings(summary *metrics.Summary, t trace.Trace) {
 			findings.Add("instant_startup", "Scaling started %s in no time, while real ones load for a minute or more: %s.", human.Plural(started, "instance"),
 				advice.On("cluster.scaling.startup_ms", "set cluster.scaling.startup_ms"))
 		}
+
+		// Clamped time is that of passes outside the range that the latency model has measured.
 		if clamped := sourceFractions(pool.Model, s.sourceCounters)[latency.Clamped.String()]; clamped >= 0.05 {
 			weight := metrics.Caution
 			if clamped < 0.2 {
@@ -148,11 +160,13 @@ func (s *service) runFindings(summary *metrics.Summary, t trace.Trace) {
 		if names := operatorsWithoutTable(pool.Model, s.sourceCounters); names != nil {
 			findings.Add("without_table", "The operator tables do not cover %s in some forward passes, so an uncalibrated formula estimated that time: measure it too, or set latency.outside=error to stop at the first of them.", strings.Join(names, ", "))
 		}
+
 		s.separatePoolFindings(pool, summary)
 		if pool.Router.Mode == "session_affinity" && calls.numCalls > 0 && !calls.hasSessions {
 			findings.Join(metrics.NoEffect("The router session_affinity", "no request belongs to a session"))
 		}
 	}
+
 	if t != nil && LengthsOnly(t) && plan.Cache.Host() && summary.Preemptions == 0 {
 		findings.Join(metrics.NoEffect("The CPU offload cache in cluster.cache", "this trace has lengths only and no request was preempted, so nothing is loaded again"))
 	}
@@ -170,6 +184,7 @@ func contextFindings(c *callStats, findings *metrics.Findings) {
 		if b.numBeyondContext == 0 {
 			continue
 		}
+
 		remedy := advice.On("engine.max_model_len", "set engine.max_model_len=%d to refuse them as a real server does", b.contextTokens).To(b.contextTokens)
 		if n := b.pool.Engine.MaxModelLen; n != nil {
 			remedy = advice.On("latency.max_position_embeddings", "a real server takes engine.max_model_len=%d only with RoPE scaling, so give --model that config.json, or set latency.max_position_embeddings", *n)

@@ -29,16 +29,20 @@ func newFleet(plan *Plan, newPolicy func(string, fleet.Setup) (fleet.Policy, err
 	f = &fleetRun{plan: plan, pools: plan.PoolInfos()}
 	for i := range plan.Pools {
 		scaling := &plan.Pools[i].Scaling
-		if scaling.Policy == plannerPolicy && plan.Pools[i].Role == metrics.DecodePool { // it shares that of the prefill pool
+
+		// A decode pool shares the Planner of its prefill pool, which comes just before it.
+		if scaling.Policy == plannerPolicy && plan.Pools[i].Role == metrics.DecodePool {
 			shared := &f.scalers[len(f.scalers)-1]
 			shared.Pools = append(shared.Pools, i)
 			continue
 		}
+
 		setup := fleet.Setup{Settings: scaling.Settings, Pool: f.pools[i], All: f.pools, SLA: plan.SLA}
 		if router := &plan.Pools[i].Router; router.Mode == "llm_d" { // one detector serves its filter and its gauge, and sees each DP rank
 			setup.SaturatedQueue = float64(router.QueueDepthThreshold) * float64(plan.Pools[i].Engine.DPSize)
 			setup.SaturatedKVUsage = router.KVCacheUtilThreshold
 		}
+
 		policy, err := newPolicy(scaling.Policy, setup)
 		if err != nil {
 			return nil, inPool(i, "cluster.scaling", err)
@@ -51,12 +55,16 @@ func newFleet(plan *Plan, newPolicy func(string, fleet.Setup) (fleet.Policy, err
 	if err := f.checkSchedules(); err != nil {
 		return nil, err
 	}
+
 	f.faults, err = fleet.Plan(plan.Faults, f.pools)
 	if err != nil {
 		return nil, invalid.In("cluster.faults", err)
 	}
 	f.faults = faultsOnReplicas(f.faults, plan.Pools, f.pools)
+
 	f.bill, f.faultImpact = fleet.NewBill(f.pools), fleet.NewImpact(f.faults)
+
+	// A pool without a scaling policy keeps paying for its failed instances.
 	for i := range plan.Pools {
 		if plan.Pools[i].Scaling.Policy == fleet.None {
 			f.bill.Keep(i)
@@ -72,11 +80,13 @@ func (f *fleetRun) checkSchedules() error {
 		p := &f.plan.Pools[i]
 		ranks += int64(p.Instances) * int64(p.Engine.DPSize)
 	}
+
 	for _, s := range f.scalers {
 		schedule, ok := s.Policy.(*fleet.Schedule)
 		if !ok {
 			continue
 		}
+
 		p := &f.plan.Pools[s.Pools[0]]
 		ranks += int64(max(0, schedule.Peak()-p.Instances)) * int64(p.Engine.DPSize)
 		if ranks > cluster.MaxRanks {
@@ -99,6 +109,7 @@ func (f *fleetRun) attachController(s *service) (err error) {
 		f.faultImpact.Order(o)
 		return files.Order(o)
 	}}
+
 	for i := range f.plan.Pools {
 		p := &f.plan.Pools[i]
 		pool := cluster.FleetPool{
@@ -113,6 +124,7 @@ func (f *fleetRun) attachController(s *service) (err error) {
 		}
 		setup.Pools = append(setup.Pools, pool)
 	}
+
 	f.controller, err = cluster.NewFleet(s.buckets, setup)
 	if err != nil || !f.hasScalingOrFaults() {
 		return err
@@ -147,14 +159,19 @@ func (f *fleetRun) addGPUTime(run *metrics.Run, clockMs float64) {
 		if u.Pool == metrics.PrefillPool {
 			usage = &prefill
 		}
+
 		pool := f.poolOf(u)
 		gpus, absentMs := f.plan.Pools[pool].GPUs(), u.AbsentMs(clockMs)
-		if i == 0 || pool != f.poolOf(&run.Uses[i-1]) { // only sums are used, so a pool's first instance bears this time
+
+		// Only sums are used, so a pool's first instance bears the time of all its failed instances.
+		if i == 0 || pool != f.poolOf(&run.Uses[i-1]) {
 			absentMs -= f.bill.FailedMs(pool, clockMs)
 		}
+
 		u.GPUSeconds = float64(gpus) * (clockMs - absentMs) / 1000
 		*usage = roleUsage{usage.workers + 1, usage.gpus + gpus, usage.absentGPUMs + float64(float64(gpus)*absentMs)}
 	}
+
 	run.DecodeFleet, run.PrefillFleet = decode.fleet(clockMs), prefill.fleet(clockMs)
 }
 
@@ -170,6 +187,7 @@ func (r roleUsage) fleet(clockMs float64) metrics.Fleet {
 	if r.workers == 0 {
 		return metrics.Fleet{}
 	}
+
 	if r.gpus%r.workers != 0 {
 		r.workers = r.gpus
 	}
@@ -187,6 +205,8 @@ func priceSteadyLoad(s *metrics.Summary, clockMs float64) {
 		s.Scaling.PerMillionOutputTokens = nil
 		s.Scaling.PerMillionTokens = nil
 	}
+
+	// The cost was spread over the mean token rate of the whole run. Spread it over the measured rate instead.
 	rescale := func(c *metrics.Cost, tokens int64, perSecond float64) {
 		if c == nil || !(perSecond > 0) {
 			return
@@ -197,6 +217,7 @@ func priceSteadyLoad(s *metrics.Summary, clockMs float64) {
 			*c.USD *= factor
 		}
 	}
+
 	rescale(s.Scaling.PerMillionOutputTokens, s.OutputTokens, s.OutputRate)
 	rescale(s.Scaling.PerMillionTokens, s.InputTokens+s.OutputTokens, s.TotalRate)
 }

@@ -13,6 +13,7 @@ func poolWaitsMs(r *metrics.Row) (prefill, decode float64) {
 	if h == nil || math.IsNaN(h.DecodeAdmitMs) {
 		return math.NaN(), math.NaN()
 	}
+
 	blockWaitMs := max(0, h.ReservedMs-h.HeldMs)
 	if h.ReservedMs <= r.SubmitMs { // SGLang reserves the decode rank's blocks before it computes the prompt
 		blockWaitMs = h.ReservedMs - r.ArrivalMs
@@ -20,7 +21,7 @@ func poolWaitsMs(r *metrics.Row) (prefill, decode float64) {
 	return r.AdmitMs - r.SubmitMs, blockWaitMs + h.DecodeAdmitMs - h.ActivatedMs
 }
 
-// fullPool returns the pool that has limited a split at full load, or [metrics.Aggregated] if there was no split.
+// fullPool returns the pool that has limited a P/D split at full load, or [metrics.Aggregated] if there was no split.
 // A full decode pool also holds up the prefill pool, which keeps each prompt's blocks until they are fetched, and it
 // may only slow down as its batches grow. So the prefill pool is full only if calls wait for it alone.
 func fullPool(calls []requestSpan) metrics.Pool {
@@ -33,6 +34,7 @@ func fullPool(calls []requestSpan) metrics.Pool {
 			decodeMs += float64(c.decodeWaitMs)
 		}
 	}
+
 	switch {
 	case handedOff == 0:
 		return metrics.Aggregated

@@ -28,14 +28,17 @@ func (s *Simulation) measureHistories(ctx context.Context) error {
 	if !p.StartsWarm(s.original.trace) || s.options.isHistoryCached != nil {
 		return nil
 	}
+
 	spanMs := s.original.trace.Report().OpeningMs
 	opening, err := Variation{SpanMs: spanMs}.selectTasks(s.original.trace, 1)
 	if err != nil {
 		return err
 	}
+
 	p.SLA = nil
 	p.Window = metrics.Window{}
 	p.Faults = nil
+
 	var lookups []historyLookup
 	histories := map[string]*trace.History{}
 	options := Options{Workers: 1}
@@ -48,6 +51,7 @@ func (s *Simulation) measureHistories(ctx context.Context) error {
 			lookups = append(lookups, historyLookup{h, r.CachedTokens})
 		}
 	}
+
 	// The opening may not run alone, as when a small scale keeps none of its sessions. Then nothing shows that
 	// histories would hit, and the run itself reports any error that is also its own.
 	if _, err := Rows(ctx, &p, opening, options); err == nil {
@@ -72,10 +76,12 @@ func reusesOf(lookups []historyLookup, spanMs float64) (reuses []historyReuse) {
 			shownMs = max(shownMs, l.AgeMs)
 		}
 	}
+
 	for _, l := range lookups {
 		lookupTokens := float64(l.Tokens - l.Common)
 		switch {
 		case !l.BeforeLog && l.AgeMs <= shownMs:
+			// A turn can show a think time only if it arrives at least that long after the opening begins.
 			seenMs := spanMs - l.AgeMs
 			hitTokens := max(0, min(l.cachedTokens, l.Tokens)-l.Common)
 			reuses = append(reuses, historyReuse{l.AgeMs, lookupTokens / seenMs, float64(hitTokens) / seenMs})
@@ -88,11 +94,14 @@ func reusesOf(lookups []historyLookup, spanMs float64) (reuses []historyReuse) {
 
 // historyHitRule lets histories from before the log hit as often as the reuses that were at least as old.
 func historyHitRule(reuses []historyReuse) func(*trace.Node) bool {
+	// Make each entry the sum of all reuses that are at least as old.
 	slices.SortStableFunc(reuses, func(a, b historyReuse) int { return cmp.Compare(a.ageMs, b.ageMs) })
 	for i := len(reuses) - 2; i >= 0; i-- {
 		reuses[i].lookupRate += reuses[i+1].lookupRate
 		reuses[i].hitRate += reuses[i+1].hitRate
 	}
+
+	// The hit probabilities accumulate and are rounded to whole hits, so no random numbers are needed.
 	owedHits := 0.0
 	return func(n *trace.Node) bool {
 		h := n.Details.History
@@ -100,6 +109,7 @@ func historyHitRule(reuses []historyReuse) func(*trace.Node) bool {
 		if !h.BeforeLog || i == len(reuses) {
 			return false
 		}
+
 		owedHits += reuses[i].hitRate / reuses[i].lookupRate
 		if owedHits < 0.5 {
 			return false

@@ -22,7 +22,7 @@ func HostBlocks(d *deploy.Deployment, cache *cluster.CacheSettings, ranks int) i
 		blocks = cache.L1Ratio * float64(deviceBlocks(e))
 	case cache.L1GiB > 0:
 		blocks = cache.L1GiB * (1 << 30) / float64(ranks) / (tokenBytes * d.HostCopies(cache.L1PerGPU) * float64(e.BlockSize))
-	case resumeBytes > 0: // the given blocks have all attention layers
+	case resumeBytes > 0: // the configured blocks have all attention layers
 		blocks *= d.TokenBytes() / tokenBytes
 	}
 	return int(min(blocks, math.MaxInt32))
@@ -48,6 +48,7 @@ func (p *Pool) cacheSettings(plan *Plan) cluster.CacheSettings {
 	if plan.DerivesHostGBps {
 		cache.L1GBps = cmp.Or(setting.Rate(p.HostGBps()), cluster.CacheDefaults().L1GBps)
 	}
+
 	if p.Role == metrics.DecodePool {
 		cache.Store = nil
 	}
@@ -65,11 +66,13 @@ func (p *Pool) tierSettings(plan *Plan) *cluster.TierSettings {
 	cache := p.cacheSettings(plan)
 	cache.L1Blocks = HostBlocks(&p.Deployment, &cache, max(p.Engine.DPSize, p.replicasPerInstance))
 	tokenBytes, resumeBytes := p.StoredBytes()
+
 	t := cluster.Tiers(&cache, &plan.MetaStore, p.Engine.BlockSize, tokenBytes)
 	t.Wires.SeparateLoads = plan.SeparateLoads
 	t.Store = p.storeSetup(&cache)
 	t.KeepsOutputs = p.underSGLang()
 	t.KeepsHits = p.UnderVLLM()
+
 	if cache.Host() && cache.WritesBack() { // the host drops what the GPU has first, so the two add up
 		t.DeviceBlocks = deviceBlocks(&p.Engine)
 		t.HostBlocks = min(t.HostBlocks+t.DeviceBlocks, math.MaxInt32)
@@ -93,6 +96,7 @@ func (p *Pool) storeMs(plan *Plan) float64 {
 	if gbps == 0 && p.Latency.GPU != "" && resumeBytes == 0 {
 		gbps = cache.L1GBps
 	}
+
 	if !cache.Host() || gbps == 0 {
 		return 0
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// imageModel returns the prices of images in the pool, or nil if it encodes none.
+// imageModel returns the latency model for images in the pool, or nil if it encodes none.
 func (p *Pool) imageModel() *latency.Images {
 	m := p.Images()
 	if m == nil || p.Role == metrics.DecodePool {
@@ -27,7 +27,7 @@ func (p *Pool) imageModel() *latency.Images {
 type ImageCalls struct {
 	calls, unsizedCalls int64
 	images, tokens      int64             // of those with a size
-	hostMsByInstance    map[int32]float64 // the work in the queues, by instance
+	hostMsByInstance    map[int32]float64 // the work in the preprocessing queues
 }
 
 // Add counts a request, if it has images.
@@ -35,16 +35,19 @@ func (c *ImageCalls) Add(r *metrics.Row) {
 	if r.Images == nil {
 		return
 	}
+
 	c.calls++
 	if r.Images.Tokens == 0 {
 		c.unsizedCalls++
 		return
 	}
+
 	c.images += int64(r.Images.Count)
 	c.tokens += int64(r.Images.Tokens)
 	if r.Images.HostMs == 0 {
 		return
 	}
+
 	instance := r.Instance
 	if r.Handoff != nil {
 		instance = r.Handoff.PrefillInstance
@@ -58,14 +61,15 @@ func (c *ImageCalls) Add(r *metrics.Row) {
 // Priced reports whether some images took time on a host.
 func (c *ImageCalls) Priced() bool { return c.hostMsByInstance != nil }
 
-// hostBoundUtilization is the share of the time from which a queue of images limits its instance.
+// hostBoundUtilization is the busy fraction above which a queue of images limits its instance.
 const hostBoundUtilization = 0.7
 
-// Findings says how a pool priced the images of a run of so many calls and ms.
+// Findings says how a pool timed the images of a run that had totalCalls calls and lasted clockMs.
 func (c *ImageCalls) Findings(p *Pool, totalCalls int64, clockMs float64, findings *metrics.Findings) {
 	if c.calls == 0 || p.Role == metrics.DecodePool {
 		return
 	}
+
 	model := p.imageModel()
 	if model == nil {
 		reason, remedy := p.whyNoImages()
@@ -73,6 +77,7 @@ func (c *ImageCalls) Findings(p *Pool, totalCalls int64, clockMs float64, findin
 			human.Percent(float64(c.calls)/float64(totalCalls)), reason, remedy)
 		return
 	}
+
 	if c.unsizedCalls > 0 {
 		findings.AddAtMost(metrics.WeightOfShare(c.unsizedCalls, totalCalls), "images", "The images in %s of the requests count as text, which can double the throughput, because their tokens are not known: %s.",
 			human.Percent(float64(c.unsizedCalls)/float64(totalCalls)), advice.On("trace.image_size", "give --image-size"))
@@ -80,10 +85,12 @@ func (c *ImageCalls) Findings(p *Pool, totalCalls int64, clockMs float64, findin
 	if c.tokens == 0 {
 		return
 	}
+
 	if p.Vision().Family == "" {
 		findings.Add("images", "It is not known how %s cuts images into patches, so Qwen3-VL's way is assumed: %s.", p.ModelName(),
 			advice.On("trace.image_size", "give --image-size in tokens, and check the TTFT of one request"))
 	}
+
 	tokensPerImage := float64(c.tokens) / float64(c.images)
 	utilization := min(1, slices.Max(slices.AppendSeq([]float64{0}, maps.Values(c.hostMsByInstance)))/clockMs/float64(model.Queues))
 	cost := fmt.Sprintf("An image of %s tokens takes %s of host time%s", human.Short(tokensPerImage), human.Duration(tokensPerImage*(model.QueueMs+model.UnpackMs)), p.imageBasis())
@@ -100,6 +107,7 @@ func imageSettingFindings(plan *Plan, r *trace.Report, findings *metrics.Finding
 		findings.Add("unmodelled_flag", "This run does not model %s of the server command: %s.", strings.Join(c.OfImages, ", "),
 			advice.On("trace.image_size", "give --image-size in tokens if the pixels are limited, and divide latency.image_ms by the added processes"))
 	}
+
 	for i := range plan.Pools {
 		p := &plan.Pools[i]
 		if p.Latency.FeatureTransport != "" && p.Engine.Backend != "sglang" {
@@ -127,7 +135,7 @@ func (p *Pool) imageBasis() string {
 	return ", as on servers of up to June 2026 (" + key + ")"
 }
 
-// whyNoImages says why the pool does not price images, and what to do.
+// whyNoImages says why the pool predicts no time for images, and what to do.
 func (p *Pool) whyNoImages() (reason string, remedy advice.Advice) {
 	switch {
 	case p.Sharded == nil || p.GPU == nil:

@@ -12,14 +12,18 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// missingPeakFindings names a peak that the weights need and a GPU file lacks, although its generation has it.
+// missingPeakFindings names a peak FLOPS value that the weights need and a GPU file lacks, although its generation has
+// it.
 func missingPeakFindings(p *Pool, findings *metrics.Findings) {
 	if p.GPU == nil || !p.UsesRoofline() {
 		return
 	}
+
+	// An unchanged GPU of the catalogue needs no check.
 	if listed, _ := hardware.Find(p.GPU.Name); reflect.DeepEqual(listed, *p.GPU) {
 		return
 	}
+
 	peaks := map[precision.Unit]float64{precision.FP8Unit: p.GPU.FP8, precision.FP4Unit: p.GPU.FP4, precision.INT8Unit: p.GPU.INT8}
 	columns := map[precision.Unit]string{precision.FP8Unit: "fp8_tflops", precision.FP4Unit: "fp4_tflops", precision.INT8Unit: "int8_tops"}
 	for _, format := range p.Sharded.Weights {
@@ -36,6 +40,7 @@ func awqFindings(p *Pool, findings *metrics.Findings) {
 	if p.Latency.LinearBackend != "awq" || !p.UsesRoofline() {
 		return
 	}
+
 	const remedy = "leave the flag out, or write awq_marlin"
 	if preset := (calibration.Scope{Engine: cmp.Or(p.Latency.Engine, p.Engine.Backend)}); preset.Family() == "vllm" && preset.Version() == 0 {
 		findings.Add("slow_kernel", "These times are those of Marlin, but older versions of vLLM answer --quantization awq with a kernel that is several times slower on large batches: %s, %s.", remedy,

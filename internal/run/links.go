@@ -15,6 +15,7 @@ func (s *service) pairPools(prefill, decode *cluster.Cluster, source, destinatio
 	if err != nil {
 		return err
 	}
+
 	t := &s.plan.Transfer
 	s.pairs[source], err = cluster.NewPair(prefill, decode, cluster.PairSetup{
 		Transfer: *t, TokenBytes: source.TokenBytes(), DestinationFirst: backend.DestinationFirst,
@@ -72,6 +73,7 @@ func (s *service) linkFindings(p *Pool, clockMs float64, findings *metrics.Findi
 	if pair == nil {
 		return
 	}
+
 	for side, name := range [...]string{"prefill", "decode"} {
 		if utilization := pair.LinkBusyMs(side) / clockMs; utilization > 0.7 {
 			findings.Add("link_bound", "A link of the %s pool carried KV for %.0f %% of the run, so transfers queue: %s.", name, 100*min(utilization, 1),

@@ -16,22 +16,22 @@ import (
 // This file tells whether the verdict "overloaded" holds within the error of the latency model. Near the
 // capacity, a small error in the passes is a large one in the waits, so no range of factors applies.
 
-// A second simulation decides it. The signs in [loadPressure] spare most runs that, and so does their size.
+// A second simulation decides it. Most runs skip that, because of the signs in [loadPressure] or because of their size.
 const (
 	minCallsToFlip  = metrics.LeastDelayed // fewer make no period of overload
 	maxCallsToRerun = 250_000
 )
 
-// flipTexts says how real servers may differ from a run with each strain, in full and in brief. A batch has no capacity to
-// be near.
+// flipTexts says how real servers may differ from a run with each strain, in full and in brief. A batch has no capacity
+// to be near.
 var flipTexts = map[metrics.Strain]struct{ outcome, brief string }{
 	metrics.KeptUp:     {"would be overloaded", "may be overloaded at the busiest times, if slower than predicted"},
 	metrics.Peaked:     {"would avoid the queue at its peak", "may avoid the queue at the peak, if faster than predicted"},
 	metrics.FellBehind: {"would keep up", "may keep up, but only if they are faster than predicted"},
 }
 
-// verdictMayFlip reports whether the signs of the finished run leave open that its verdict flips within the range passError
-// of its passes.
+// verdictMayFlip reports whether the signs of the finished run leave open that its verdict flips within the range
+// passError of its passes.
 func (s *Simulation) verdictMayFlip(summary *metrics.Summary, passError calibration.Range) bool {
 	pressure := s.observer.pressure
 	switch strain := summary.Strain(); {
@@ -45,17 +45,21 @@ func (s *Simulation) verdictMayFlip(summary *metrics.Summary, passError calibrat
 	return !pressure.isLight(passError.High)
 }
 
-// nearCapacityLine returns the line that replaces the ranges if that verdict does flip, and otherwise "".
+// nearCapacityLine returns the line that replaces the ranges if the verdict flips within passError, and otherwise "".
 func (s *Simulation) nearCapacityLine(ctx context.Context, summary *metrics.Summary, passError calibration.Range) string {
 	if repeatable := s.plan.Program == nil && s.observer.pressure.numCalls <= maxCallsToRerun; !repeatable {
 		return ""
 	}
+
+	// Try the end of the range that works against the verdict: faster passes if the run had a queue, and otherwise
+	// slower ones.
 	strain := summary.Strain()
 	queued := strain != metrics.KeptUp
 	factor := passError.High
 	if queued {
 		factor = passError.Low
 	}
+
 	if !queued && s.peaksKeepUp(ctx, summary, factor) {
 		return ""
 	}
@@ -66,9 +70,9 @@ func (s *Simulation) nearCapacityLine(ctx context.Context, summary *metrics.Summ
 	return fmt.Sprintf("mean TPOT and TTFT: no range, because the load is near the capacity: the fleet %s if forward passes took %.2f times as long, which is within the model's error", flipTexts[strain].outcome, factor)
 }
 
-// peaksKeepUp reports whether the busiest stretches show that the whole run would keep up with passes that take
-// factor times as long. A stretch that keeps up vouches for all calmer ones. If the busiest one delays too few
-// requests to count in the whole run, the next one decides.
+// peaksKeepUp reports whether the busiest periods show that the whole run would keep up with passes that take factor
+// times as long. A period that keeps up vouches for all calmer ones. If the busiest one delays too few requests to
+// count in the whole run, the next one decides.
 func (s *Simulation) peaksKeepUp(ctx context.Context, fullRun *metrics.Summary, factor float64) bool {
 	for _, period := range s.busiestPeriods() {
 		switch outcome, err := s.rerun(ctx, fullRun, factor, period); {
@@ -81,9 +85,9 @@ func (s *Simulation) peaksKeepUp(ctx context.Context, fullRun *metrics.Summary, 
 	return false
 }
 
-// busiestPeriods returns the two parts of a long run that would be overloaded first. Alone a part is so sooner
-// than in the whole run, because its caches start cold and fewer delayed requests make 1 % of its own. A run has
-// no such parts if its calls wait for earlier ones, or if its fleet changes.
+// busiestPeriods returns the two parts of a long run that would be overloaded first. A part that runs alone is
+// overloaded sooner than in the whole run, because its caches start cold and fewer delayed requests make 1 % of its
+// own. A run has no such parts if its calls wait for earlier ones, or if its fleet changes.
 func (s *Simulation) busiestPeriods() (periods []Variation) {
 	const parts, minWindows = 6, 6
 	p, utilizations := s.plan, s.observer.pressure.utilizationByWindow
@@ -93,6 +97,8 @@ func (s *Simulation) busiestPeriods() (periods []Variation) {
 	if length < minWindows || len(utilizations) > maxWindows || !isFixed || !s.trace.Report().Independent || p.Arrival.Profile != nil || p.Window != (metrics.Window{}) {
 		return nil
 	}
+
+	// Clearing the busiest period lets the second round find the next busiest.
 	remaining := slices.Clone(utilizations)
 	for range 2 {
 		first := busiestStart(remaining, length)
@@ -102,7 +108,7 @@ func (s *Simulation) busiestPeriods() (periods []Variation) {
 	return periods
 }
 
-// busiestStart returns where the busiest run of so many windows begins.
+// busiestStart returns the index at which the busiest sequence of length windows begins.
 func busiestStart(utilizations []float64, length int) (first int) {
 	maxSum := 0.0
 	for from := range len(utilizations) - length + 1 {
@@ -134,13 +140,17 @@ func (s *Simulation) rerun(ctx context.Context, fullRun *metrics.Summary, factor
 	p.Pools = slices.Clone(p.Pools)
 	for i := range p.Pools {
 		pool := &p.Pools[i]
+
+		// Dropping the model makes the new run build one with the changed speedup.
 		pool.Model = nil
 		pool.Latency.Speedup = cmp.Or(pool.Latency.Speedup, 1) / factor
 	}
+
 	sim, err := New(&p, s.original.trace, Options{Workers: s.options.Workers, Variation: part, NoSources: true, NoGaps: true, NoPartialSummary: true, CapacityCheck: Never})
 	if err != nil {
 		return 0, err
 	}
+
 	runCtx, stop := context.WithCancel(ctx)
 	defer stop()
 	tally := sim.observer.tally
@@ -149,6 +159,7 @@ func (s *Simulation) rerun(ctx context.Context, fullRun *metrics.Summary, factor
 			stop()
 		}
 	}
+
 	r, err := sim.Run(runCtx)
 	switch err := cmp.Or(err, ctx.Err()); {
 	case err != nil:
@@ -169,11 +180,11 @@ type loadPressure struct {
 	numCalls        int
 	peakUtilization float64 // see [bucketPressure.windowUtilization]
 
-	utilizationByWindow []float64 // the like, in even windows from the first arrival and summed over the buckets
+	utilizationByWindow []float64 // in even windows from the first arrival, summed over the buckets
 
 	serviceMs float64 // from admission to end, summed over the calls
 
-	firstArrivalMs float64 // the first arrival
+	firstArrivalMs float64
 	lateHistogram  [lateSteps]int
 
 	tracksBacklogs bool // [loadPressure.hasSlack] needs them
@@ -181,13 +192,13 @@ type loadPressure struct {
 
 // bucketPressure sums what the requests that arrived in one window took of a bucket.
 type bucketPressure struct {
-	prefillRanks, maxSeqs, cacheTokens float64 // what the bucket has
+	prefillRanks, maxSeqs, cacheTokens float64 // the bucket's capacity
 
 	windowStartMs, lastArrivalMs float64
 	windowBusyMs                 float64 // the time for which the requests would occupy the whole bucket
 
-	totalBusyMs float64 // the like, of all windows
-	occupancyMs float64 // the part of it that is due to sequences and KV cache
+	totalBusyMs float64 // windowBusyMs, summed over all windows
+	occupancyMs float64 // the part of totalBusyMs that is due to sequences and KV cache
 	waitMs      float64 // from arrival to admission, summed over the calls
 	prefillMs   float64 // from admission to the first token, likewise
 
@@ -199,7 +210,7 @@ type promptBacklog struct{ totalMs, untilMs float64 }
 
 const pressureWindowMs, maxWindows = 30_000, 7 * 24 * 120
 
-// late counts the requests by the time of their admission over that of their arrival, in steps of lateStep.
+// lateHistogram counts the requests by the time of their admission over that of their arrival, in steps of lateStep.
 // The arrival counts as lateWaitMs later, which is well above the wait that means overload.
 const lateSteps, lateStep, lateWaitMs = 40, 0.1, 10_000
 
@@ -226,9 +237,11 @@ func (p *loadPressure) add(r *metrics.Row) {
 	if p.numCalls == 1 {
 		p.firstArrivalMs = r.ArrivalMs
 	}
+
 	if r.Bucket < 0 || !(r.FirstMs >= r.AdmitMs) {
 		return
 	}
+
 	ratio := (r.AdmitMs - p.firstArrivalMs) / (r.ArrivalMs - p.firstArrivalMs + lateWaitMs)
 	p.lateHistogram[int(min(max(ratio/lateStep, 0), lateSteps-1))]++
 
@@ -239,8 +252,11 @@ func (p *loadPressure) add(r *metrics.Row) {
 		b.windowBusyMs = 0
 	}
 	b.lastArrivalMs = r.ArrivalMs
+
+	// A request takes a prefill rank until its first token, and a sequence slot and KV cache until its end.
 	occupancy := 1/b.maxSeqs + float64(r.InputTokens+r.OutputTokens)/b.cacheTokens
 	busyMs := (r.FirstMs-r.AdmitMs)/b.prefillRanks + float64(occupancy*(r.EndMs-r.AdmitMs))
+
 	b.windowBusyMs += busyMs
 	b.totalBusyMs += busyMs
 	b.occupancyMs += float64(occupancy * (r.EndMs - r.AdmitMs))
@@ -249,6 +265,7 @@ func (p *loadPressure) add(r *metrics.Row) {
 	if p.tracksBacklogs {
 		b.addBacklog(r)
 	}
+
 	p.serviceMs += r.EndMs - r.AdmitMs
 	window := int(min((r.ArrivalMs-p.firstArrivalMs)/pressureWindowMs, maxWindows))
 	p.utilizationByWindow = append(p.utilizationByWindow, make([]float64, max(0, window+1-len(p.utilizationByWindow)))...)
@@ -263,14 +280,15 @@ func (b *bucketPressure) addBacklog(r *metrics.Row) {
 	if b.backlogs == nil {
 		b.backlogs = map[int32]promptBacklog{}
 	}
+
 	backlog := b.backlogs[instance]
 	backlog.totalMs += max(0, r.FirstMs-max(r.ArrivalMs, backlog.untilMs))
 	backlog.untilMs = max(backlog.untilMs, r.FirstMs)
 	b.backlogs[instance] = backlog
 }
 
-// windowUtilization returns the sum of the shares of its prefill time, sequences and KV cache that the requests of the
-// open window took. A short window counts as one stretch of the rule for overload.
+// windowUtilization returns the sum of the fractions of the bucket's prefill time, sequences and KV cache that the
+// requests of the open window took. A short window counts as one period of the rule for overload.
 func (b *bucketPressure) windowUtilization() float64 {
 	return b.windowBusyMs / max(b.lastArrivalMs-b.windowStartMs, pressureWindowMs/3)
 }

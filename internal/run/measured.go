@@ -27,7 +27,7 @@ func IsInMeasuredRegion(plan *Plan, p90Prompt int64) bool {
 	return measurementGaps(pools) == nil && !isDisaggregated(pools)
 }
 
-// RangeOf returns the range to expect of real servers for a figure of a plan. ok is false unless all pools use
+// RangeOf returns the range to expect of real servers for a metric of a plan. ok is false unless all pools use
 // the calibrated roofline.
 func RangeOf(plan *Plan, metric string, p90Prompt int64, images bool) (r calibration.Range, ok bool) {
 	pools := calibratedPools(plan, p90Prompt)
@@ -37,13 +37,13 @@ func RangeOf(plan *Plan, metric string, p90Prompt int64, images bool) (r calibra
 	return widestRange(pools, metric), len(pools) == len(plan.Pools)
 }
 
-// calibratedPool is a pool, as far as that decides how well its times are known.
+// calibratedPool holds the properties of a pool that decide how well its times are known.
 type calibratedPool struct {
 	calibration.Deployment
-	// hasCorrection is set if the user has measured the TPOT of its GPU, model and engine, and carried if
+	// hasCorrection is set if the user has measured the TPOT of the pool's GPU, model and engine, and isCarriedOver if
 	// that was in another layout or format.
 	hasCorrection, isCarriedOver bool
-	measuredWithImages           bool   // those measurements had images
+	measuredWithImages           bool
 	linkAssumption               string // see [deploy.Deployment.AssumedLink]
 	linkRemedy                   advice.Advice
 }
@@ -51,7 +51,7 @@ type calibratedPool struct {
 // measuredByUser reports whether the user's own measurements cover the pool.
 func (c *calibratedPool) measuredByUser() bool { return c.hasCorrection && !c.isCarriedOver }
 
-// rangeOf returns the range of a figure.
+// rangeOf returns the error range of a metric.
 func (c *calibratedPool) rangeOf(metric string) calibration.Range {
 	correctionHolds := c.measuredByUser() || c.hasCorrection && c.Unmeasured() == ""
 	if metric == calibration.TPOT && correctionHolds {
@@ -116,9 +116,12 @@ func calibratedPools(plan *Plan, p90Prompt int64) (pools []calibratedPool) {
 		if err != nil || !roofline.Ranged { // building the model reports the error
 			continue
 		}
+
 		calibrated := calibratedPool{Deployment: roofline.Describe(min(p90Prompt, int64(plan.Buckets[p.Bucket].Max)))}
 		calibrated.linkAssumption, calibrated.linkRemedy = p.AssumedLink()
 		calibrated.Traits |= plan.Traits(p)
+
+		// A correction counts only if it has measured decodes on this GPU and engine.
 		if c := p.Correction(); c != nil && c.Applies && !c.Assumed && c.MeasuresDecodes() {
 			calibrated.hasCorrection = true
 			calibrated.isCarriedOver = c.Carried || p.Role != metrics.Aggregated
@@ -148,7 +151,7 @@ func (p *Plan) Traits(pool *Pool) (traits calibration.Traits) {
 	return traits
 }
 
-// widestRange returns the widest range of a figure among some pools.
+// widestRange returns the widest range of a metric among some pools.
 func widestRange(pools []calibratedPool, metric string) (widest calibration.Range) {
 	for i := range pools {
 		if r := pools[i].rangeOf(metric); i == 0 || r.High/r.Low > widest.High/widest.Low {

@@ -17,11 +17,12 @@ import (
 // These lie below the heap that runs were measured to need, so that no load which fits is refused.
 const (
 	slotBytes        = 1500 // for a user or a slot with its task
-	waitingCallBytes = 600  // for a call that waits
-	promptTokenBytes = 0.5  // for the hashes of a prompt that may share a prefix
+	waitingCallBytes = 600
+	promptTokenBytes = 0.5 // for the hashes of a prompt that may share a prefix
 )
 
-// maxSlots is the limit of package workload, whose refusal is the same on every machine.
+// maxSlots is the limit of package workload. A load above it is left to that package's error, which is the same on
+// every machine.
 const maxSlots = 1_000_000
 
 // fastestPassMs is less than any pass takes on a GPU.
@@ -33,22 +34,28 @@ func checkMemory(p *Plan, t trace.Trace, limit memory.Limit) error {
 	if limit.Bytes == 0 || r.Calls == 0 || p.Limits != (workload.Limits{}) {
 		return nil
 	}
+
 	callBytes := float64(waitingCallBytes)
 	if !LengthsOnly(t) {
 		callBytes += promptTokenBytes * float64(r.InputTokens) / float64(r.Calls)
 	}
+
 	a := &p.Arrival
 	waitingCalls := minBacklog(p, r)
 	neededBytes := waitingCalls * callBytes
 	cause := fmt.Sprintf("at least %s requests would wait at once", human.Count(math.Floor(waitingCalls)))
+
 	slots := cmp.Or(a.Users, a.Concurrency)
 	if slots != nil && *slots > maxSlots {
 		return nil
 	}
+
+	// A closed loop of users, or one with a profile, keeps all its slots filled.
 	if slots != nil && !a.Capped() && (a.Users != nil || a.Profile != nil) {
 		neededBytes = float64(*slots) * (slotBytes + callBytes)
 		cause = fmt.Sprintf("each of %s users or clients holds a request", human.Count(float64(*slots)))
 	}
+
 	if neededBytes <= limit.Bytes {
 		return nil
 	}
@@ -62,6 +69,7 @@ func minBacklog(p *Plan, r *trace.Report) float64 {
 	if p.Arrival.Mode != workload.ModeTrace || p.Arrival.Capped() || p.Arrival.Speedup != 1 || r.Untimed > 0 {
 		return 0
 	}
+
 	var slots float64
 	for i := range p.Pools {
 		pool := &p.Pools[i]
@@ -72,6 +80,7 @@ func minBacklog(p *Plan, r *trace.Report) float64 {
 		}
 		slots += float64(pool.Instances * pool.Engine.DPSize * pool.Engine.MaxNumSeqs)
 	}
+
 	maxServedTokens := slots * (r.LastMs - r.FirstMs) / fastestPassMs
 	return float64(r.Tasks) * max(0, 1-maxServedTokens/float64(max(r.OutputTokens, 1)))
 }
@@ -83,6 +92,7 @@ func (p *Plan) LikelyBytes(t trace.Trace, v Variation) float64 {
 	if limit := p.Limits.Requests; limit != nil && (float64(*limit) < calls || isJob && p.Assumed != nil) {
 		calls = float64(*limit)
 	}
+
 	if isJob {
 		return calls * (slotBytes + waitingCallBytes)
 	}

@@ -45,6 +45,7 @@ func (o *observer) Row(n int32, r *metrics.Row) error {
 	if o.options.Row != nil {
 		o.options.Row(r)
 	}
+
 	ended := int(n) + 1
 	reportsProgress := o.options.Progress != nil && o.expectedCalls > 0
 	if reportsProgress && (ended%reportEvery == 0 || ended == o.expectedCalls) {
@@ -78,9 +79,9 @@ func (observers passObservers) Passes(in *cluster.Instance, first *latency.Pass,
 	}
 }
 
-// sourceCounter sums the time of one instance's passes by the origin of their prices.
+// sourceCounter sums the time of one instance's passes by the origin of their predicted times.
 type sourceCounter struct {
-	modelName string // the model's name
+	modelName string
 	model     latency.Sourced
 	shares    latency.Shares
 	// operatorsWithoutTable lists the operators that the model's tables have left to a formula.
@@ -110,7 +111,7 @@ func operatorsWithoutTable(m latency.Model, counters []*sourceCounter) (names []
 	return slices.Compact(names)
 }
 
-// sourceFractions returns the share of each origin in a model's prices.
+// sourceFractions returns the fraction of a model's predicted time that comes from each origin.
 func sourceFractions(m latency.Model, counters []*sourceCounter) map[string]float64 {
 	var sum latency.Shares
 	name := m.Name()

@@ -22,13 +22,14 @@ func (p *Plan) assumedSlots() float64 {
 
 // measureTurn returns the seconds from one call of a slot to its next, from a short pilot run. It returns 0 unless the
 // load is a closed loop of assumed traffic whose duration is open. The run itself reports any error of the pilot.
-// rejected is the share of the pilot's calls that the fleet has rejected.
+// rejected is the fraction of the pilot's calls that the fleet has rejected.
 func (s *Simulation) measureTurn(ctx context.Context) (turnS, rejected float64) {
 	const (
 		rounds   = 3
 		minCalls = 100
 		endlessS = 1e8
 	)
+
 	p := *s.original.plan
 	slots := p.assumedSlots()
 	hasDuration := p.Arrival.Profile != nil && p.Arrival.Profile.DurationS != nil
@@ -39,6 +40,8 @@ func (s *Simulation) measureTurn(ctx context.Context) (turnS, rejected float64) 
 	if slots == 0 || hasDuration || hasWindow || hasFixedTimes {
 		return 0, 0
 	}
+
+	// The pilot starts all slots at once, and ends after a number of calls instead of a duration.
 	p.Window = metrics.Window{WarmUp: &metrics.WarmUp{Seconds: new(0.0)}}
 	p.Arrival.Profile = &workload.Profile{DurationS: new(endlessS)}
 	p.Arrival.RampS = 0
@@ -47,6 +50,7 @@ func (s *Simulation) measureTurn(ctx context.Context) (turnS, rejected float64) 
 	if workload.CheckCopies(s.original.trace.Report(), p.Arrival, workload.Limits{}) != nil {
 		return 0, 0
 	}
+
 	var arrivalsMs []float64
 	options := Options{Workers: s.options.Workers, Memory: s.options.Memory, Variation: s.options.Variation, Draws: s.options.Draws}
 	options.Row = func(r *metrics.Row) {
@@ -58,6 +62,7 @@ func (s *Simulation) measureTurn(ctx context.Context) (turnS, rejected float64) 
 	if _, err := Rows(ctx, &p, s.original.trace, options); err != nil || len(arrivalsMs) == 0 {
 		return 0, 0
 	}
+
 	secondHalf := arrivalsMs[len(arrivalsMs)/2:]
 	return slots * (secondHalf[len(secondHalf)-1] - secondHalf[0]) / 1000 / float64(len(secondHalf)), rejected / float64(len(arrivalsMs)) // Little's law
 }
@@ -86,7 +91,8 @@ func TurnS(ctx context.Context, p *Plan, sample trace.Trace) (float64, error) {
 	return s.plan.Assumed.TurnS, s.Close()
 }
 
-// withoutTaskBounds returns an SLA, which may be nil, for a run that is not judged. Policies may read its other bounds.
+// withoutTaskBounds returns an SLA, which may be nil, for a run that gets no verdict. Policies may read its other
+// bounds.
 func withoutTaskBounds(sla *metrics.SLA) *metrics.SLA {
 	if sla == nil {
 		return nil
@@ -107,6 +113,8 @@ func (s *Simulation) measureInStep(ctx context.Context, summary *metrics.Summary
 	if wait := summary.RankWait; !isSteady || wait == nil || wait.Share <= 0.5 {
 		return
 	}
+
+	// The benchmark sends a fixed number of equal requests, and starts all slots at once.
 	p.Assumed = new(*p.Assumed)
 	p.Assumed.Spread = 0
 	p.Arrival.Profile = nil
@@ -115,6 +123,7 @@ func (s *Simulation) measureInStep(ctx context.Context, summary *metrics.Summary
 	p.Limits = workload.Limits{Requests: new(int(rounds * slots))}
 	p.SLA = withoutTaskBounds(p.SLA)
 	p.Faults = nil
+
 	var tokens, endMs float64
 	_, err := Rows(ctx, &p, s.original.trace, Options{Workers: s.options.Workers, Row: func(r *metrics.Row) {
 		tokens += float64(r.OutputTokens)

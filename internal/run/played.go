@@ -22,6 +22,7 @@ func Play(ctx context.Context, p *Plan, t trace.Trace) (played Playing, err erro
 	if err != nil {
 		return played, err
 	}
+
 	if p.SLA != nil && p.SLA.Slowdown != nil {
 		err = s.measureAlone(ctx)
 		played.Alone = s.driver.Unloaded(s.unloadedMakespans)
@@ -31,6 +32,7 @@ func Play(ctx context.Context, p *Plan, t trace.Trace) (played Playing, err erro
 		_, err = s.newLoop().Run(ctx)
 		played.Runs++
 	}
+
 	played.Trace = s.driver.Trace()
 	if played.Runs > 0 {
 		err = cmp.Or(ctx.Err(), err)

@@ -20,11 +20,13 @@ func (p *Plan) withReplicas(t trace.Trace) (*Plan, error) {
 	if !p.anyPool(splits) {
 		return p, nil
 	}
+
 	traceNamesRanks := false
 	err := eachDetails(t, func(d *trace.Details) { traceNamesRanks = traceNamesRanks || d.DPRank != nil })
 	if traceNamesRanks || err != nil {
 		return p, err
 	}
+
 	split := new(*p)
 	split.Pools = slices.Clone(p.Pools)
 	for i := range split.Pools {
@@ -44,10 +46,12 @@ func (p *Pool) splitRanks() (err error) {
 	if p.Router.Mode == routing.VLLMDP {
 		p.Router.InstancesPerServer = max(1, p.Router.InstancesPerServer) * n
 	}
+
 	p.Scaling.Min *= n
 	if maxInstances := p.Scaling.Max; maxInstances != nil {
 		p.Scaling.Max = new(*maxInstances * n)
 	}
+
 	if p.modelFromSettings {
 		p.Model = nil
 	}
@@ -63,6 +67,7 @@ func faultsOnReplicas(faults []fleet.Fault, pools []Pool, infos []fleet.PoolInfo
 			expanded = append(expanded, f)
 			continue
 		}
+
 		first := *f.Instance * pools[i].replicasPerInstance
 		for rank := range pools[i].replicasPerInstance {
 			f.Instance = new(first + rank)
@@ -72,7 +77,7 @@ func faultsOnReplicas(faults []fleet.Fault, pools []Pool, infos []fleet.PoolInfo
 	return expanded
 }
 
-// smallChunkTokens is the share of SGLang's default chunk that each of a node's eight ranks gets on Hopper.
+// smallChunkTokens is the part of SGLang's default chunk that each of a node's eight ranks gets on Hopper.
 const smallChunkTokens = 1024
 
 // rankFindings says where the ranks or stages of a pool are slower than they need be.
@@ -85,6 +90,7 @@ func rankFindings(p *Pool, findings *metrics.Findings) {
 	if p.Latency.Pipeline > 1 && e.Backend == "sglang" && e.Rules == engine.Reference.Name {
 		findings.Add("lock_step", "This version of the scheduler runs one batch at a time, so all but one of the %d pipeline stages idle: %s.", p.Latency.Pipeline, advice.On("engine.rules", "use engine.rules=sglang"))
 	}
+
 	if e.DPSize <= 1 || p.Latency.GPU == "" || p.Role == metrics.DecodePool {
 		return
 	}

@@ -19,7 +19,7 @@ type Result struct {
 	Summary *metrics.Summary
 	Info    *rundir.Info
 	ClockMs float64 // time of the last event
-	// FullPool is the pool that limits a split which has failed the second run, at full load. Otherwise it is zero.
+	// FullPool is the pool that limits a P/D split which has failed the second run, at full load. Otherwise it is zero.
 	FullPool metrics.Pool
 
 	passError calibration.Range // error range of the pass times, if Info has ranges
@@ -57,10 +57,10 @@ func formatTimeRange(r calibration.Range, ms float64) string {
 	return formatRangeEnd(r.Low*ms) + " to " + formatRangeEnd(r.High*ms) + " " + unit
 }
 
-// formatRangeEnd formats an end of a range, with a digit less than a figure has.
+// formatRangeEnd formats an end of a range, with a digit less than a metric has.
 func formatRangeEnd(v float64) string { return human.Fixed(v, max(0, human.Decimals(v)-1)) }
 
-// buildResult summarizes a run that has released so many tasks of t, which is nil for a server.
+// buildResult summarizes a run that has released numTasks tasks of t, which is nil for a server.
 func (s *service) buildResult(end simulate.End, t trace.Trace, numTasks int, facts metrics.Run, wall rundir.Wall) (*Result, error) {
 	plan, obs := s.plan, s.observer
 	facts.LatencyModel = describePools(plan, func(p *Pool) string { return p.Model.Name() })
@@ -70,6 +70,7 @@ func (s *service) buildResult(end simulate.End, t trace.Trace, numTasks int, fac
 	if err != nil {
 		return nil, err
 	}
+
 	if obs.tasks != nil {
 		taskSummary, err := obs.tasks.Summary(summary.GPUHours() * 3.6e6 / end.ClockMs)
 		if err != nil {
@@ -77,10 +78,12 @@ func (s *service) buildResult(end simulate.End, t trace.Trace, numTasks int, fac
 		}
 		summary.SetTasks(taskSummary)
 	}
+
 	s.fleet.summarize(summary, facts.Uses, int64(numTasks), end.ClockMs)
 	summary.System = DescribeSystem(plan)
 	summary.Deployments = plan.Deployments()
 	describeCaches(plan, summary)
+
 	summary.Findings.Join(s.findings...)
 	s.runFindings(summary, t)
 	for i := range plan.Pools {
@@ -89,6 +92,7 @@ func (s *service) buildResult(end simulate.End, t trace.Trace, numTasks int, fac
 		s.summarizeStores(i, end.ClockMs, summary)
 		summary.Deployments[i].Tiered = plan.Cache.Tiered()
 	}
+
 	calibrated := calibratedPools(plan, obs.callStats.p90Prompt())
 	summary.Findings.Join(unmeasuredFindings(calibrated)...)
 	if t != nil && t.Report().ImageCalls > 0 {
@@ -109,6 +113,8 @@ func (s *service) buildResult(end simulate.End, t trace.Trace, numTasks int, fac
 		summary.NotRead = t.Report().NotRead
 		summary.KnowsPrefixes = !LengthsOnly(t)
 	}
+
+	// Error ranges exist only for a trace on pools that all use the calibrated roofline, without LoRA adapters.
 	var passError, ttftError calibration.Range
 	if t != nil && len(calibrated) == len(plan.Pools) && !plan.Adapters {
 		passError = widestRange(calibrated, calibration.TPOT)
@@ -117,6 +123,7 @@ func (s *service) buildResult(end simulate.End, t trace.Trace, numTasks int, fac
 		info.Expected = []string{passError.Expect(tpotMs), ttftError.Expect(ttftMs)}
 		info.ExpectedInBrief = "may have a mean TTFT of " + formatTimeRange(ttftError, ttftMs) + ", and TPOT of " + formatTimeRange(passError, tpotMs)
 	}
+
 	wall.Started = s.options.Started
 	return &Result{
 		Summary: summary, Info: &info, ClockMs: end.ClockMs, passError: passError,

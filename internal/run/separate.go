@@ -14,6 +14,7 @@ func (s *service) separatePoolFindings(p *Pool, summary *metrics.Summary) {
 	if e.Backend != "sglang" || e.Layout == nil || e.Layout.Layers[0].Kind == capacity.Full {
 		return
 	}
+
 	inFlight := summary.Latencies.E2E.Mean * summary.RequestRate / 1000 / float64(p.Instances*e.DPSize) // Little's law
 	if maxRequests := radix.StateCap(e); maxRequests > 0 && maxRequests < e.MaxNumSeqs && inFlight > float64(maxRequests)/2 {
 		findings.Add("state_cap", "SGLang runs at most %s per DP rank, because its pool holds %d Mamba states: %s.",
@@ -23,6 +24,7 @@ func (s *service) separatePoolFindings(p *Pool, summary *metrics.Summary) {
 		findings.Add("window_pool", "SGLang gives the sliding-window layers %.0f %% of the tokens of full attention, far more than long requests need: %s.", 100*ratio,
 			advice.On("engine.sglang.swa_full_tokens_ratio", "if the KV cache is too small, lower engine.sglang.swa_full_tokens_ratio"))
 	}
+
 	if !e.EnablePrefixCaching {
 		findings.Add("approximate_cache", "The pool for sliding-window or Mamba layers is sized by its ratio, whereas SGLang without a prefix cache sizes it for --max-running-requests if that is given.")
 	}

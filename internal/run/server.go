@@ -26,6 +26,7 @@ func NewServer(p *Plan, o Options) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	err = errors.Join(checkNeeds(s.plan), checkAcceptance(s.plan, nil, &s.findings))
 	if err == nil {
 		err = s.start(output.Setup{}, nil, servedClasses(p.SLA))

@@ -48,14 +48,14 @@ type Options struct {
 	TokenMs   bool              // rows hold the times of all tokens
 	PolicyLog io.Writer         // the error output of the policy program; nil: errors quote its end
 
-	// NoSources leaves the origins of prices uncounted, unless a finding depends on them.
+	// NoSources leaves the origins of predicted times uncounted, unless a finding depends on them.
 	NoSources bool
 	// NoGaps leaves the inter-token latencies out of the summary.
 	NoGaps bool
 	// NoPartialSummary leaves an interrupted run without a summary, unless its fleet may have changed.
 	NoPartialSummary bool
 
-	// Task, if set, sees each task that is held against the bounds for tasks.
+	// Task, if set, sees each task that is checked against the bounds for tasks.
 	Task func(startMs float64, good bool)
 
 	Variation Variation        // how the traffic is changed
@@ -70,7 +70,7 @@ type Options struct {
 type service struct {
 	plan            *Plan // a copy with its own pools, each of which has a model
 	options         Options
-	expertIDsByPool map[*Pool]*moe.Recording // recorded routing, for the pools that price passes by expert ids
+	expertIDsByPool map[*Pool]*moe.Recording // recorded routing, for the pools that predict pass times from expert ids
 
 	program        *policy.Process // nil if the plan has none
 	hasScheduler   bool            // some placement is a [routing.Scheduler]
@@ -91,6 +91,7 @@ func newService(p *Plan, o Options) (s *service, err error) {
 	if err := s.plan.BuildModels(); err != nil {
 		return nil, err
 	}
+
 	if !o.rowsOnly {
 		s.findings = planFindings(s.plan)
 	}
@@ -98,6 +99,7 @@ func newService(p *Plan, o Options) (s *service, err error) {
 		s.program = p.Program.NewProcess(p.ProgramKeys, p.Seed, o.PolicyLog)
 		s.closers = append(s.closers, s.program.Close)
 	}
+
 	s.fleet, err = newFleet(s.plan, s.newScalingPolicy)
 	return s, err
 }
@@ -109,6 +111,7 @@ func (s *service) start(files output.Setup, tasks *metrics.Tasks, classes map[st
 	files.Settings = plan.Output
 	files.Arrival = plan.Arrival
 	files.Pools = s.fleet.pools
+
 	withImages := plan.anyPool(func(p *Pool) bool { return p.imageModel() != nil }) // a server may be sent some
 	if files.Trace != nil {
 		withImages = files.Trace.Report().ImageCalls > 0
@@ -120,6 +123,7 @@ func (s *service) start(files output.Setup, tasks *metrics.Tasks, classes map[st
 		Tiers: plan.Cache.Tiered(), Store: plan.Cache.Store.On(), Classes: classes != nil,
 		Images: withImages,
 	}
+
 	s.observer = &observer{options: &s.options, fleet: s.fleet, tasks: tasks, callStats: newCallStats(plan)}
 	s.observer.files, err = output.Open(s.options.Draft, files)
 	if err != nil {
@@ -132,13 +136,16 @@ func (s *service) start(files output.Setup, tasks *metrics.Tasks, classes map[st
 		})
 		s.closers = append(s.closers, s.observer.tally.Close)
 	}
+
 	isServer := files.Trace == nil
 	s.ledger = &metrics.Ledger{KeepTokens: isServer || s.options.TokenMs || s.observer.files.NeedsTokens()}
 	s.ledger.NoGaps = s.options.NoGaps || s.options.rowsOnly
 	if err := s.newBuckets(); err != nil {
 		return err
 	}
-	if !isServer && !s.fleet.hasScalingOrFaults() { // the caller of a server may scale it
+
+	// A fixed fleet needs no controller. A server always gets one, because its caller may scale it.
+	if !isServer && !s.fleet.hasScalingOrFaults() {
 		return nil
 	}
 	return s.fleet.attachController(s)
@@ -163,6 +170,7 @@ func (s *service) newBuckets() error {
 	if s.options.Decision != nil {
 		setup.Log = s.options.Decision
 	}
+
 	var clusters []*cluster.Cluster
 	for i := range plan.Pools {
 		pool := &plan.Pools[i]
@@ -178,6 +186,7 @@ func (s *service) newBuckets() error {
 			return fmt.Errorf("bucket %s: %w", plan.Buckets[pool.Bucket].Name, err)
 		}
 	}
+
 	s.buckets = cluster.NewBuckets(slices.Clone(plan.Buckets), clusters, setup)
 	return nil
 }
@@ -197,10 +206,13 @@ func (s *service) newCluster(p *Pool, shared *cluster.ServiceSetup) (*cluster.Cl
 	if p.Role != metrics.DecodePool { // a request passes the front end once
 		setup.FrontMs, setup.Front = p.Latency.Front(p.Model), p.Latency.VaryingFront(p.Model)
 	}
+
+	// Routers and observers of cached prefixes need the meta store, even if the cache has no lower tier.
 	prefixNeeds := (setup.Placement.Needs() | shared.Router.Needs()) & routing.Prefixes
 	if cache := p.cacheSettings(s.plan); cache.Tiered() || prefixNeeds != 0 || shared.Log != nil || s.options.Blocks != nil {
 		setup.Tiers = p.tierSettings(s.plan)
 	}
+
 	instances := make([]*cluster.Instance, p.Instances)
 	for i := range instances {
 		instances[i] = s.newInstance(p, int32(i))
@@ -210,7 +222,7 @@ func (s *service) newCluster(p *Pool, shared *cluster.ServiceSetup) (*cluster.Cl
 
 // newInstance creates an idle instance of a pool.
 func (s *service) newInstance(p *Pool, id int32) *cluster.Instance {
-	rules, _ := p.Engine.RuleSet() // without a rule set, all work is priced
+	rules, _ := p.Engine.RuleSet() // without a rule set, all work is timed
 	settings := p.Engine
 	settings.Stages, settings.PricedWindow = p.Latency.Pipeline, latency.Window(p.Model)
 	e := cluster.Equipment{
@@ -222,6 +234,7 @@ func (s *service) newInstance(p *Pool, id int32) *cluster.Instance {
 	if s.options.Engine != nil {
 		s.options.Engine(e.Rank)
 	}
+
 	e.Passes, e.Singly = s.newPassObserver(p), s.observer.files.LogsPasses()
 	in := newCountingInstance(p.Bucket, id, e, s.expertIDsByPool[p])
 	if s.observer.files.NeedsParts() {
@@ -233,14 +246,18 @@ func (s *service) newInstance(p *Pool, id int32) *cluster.Instance {
 // newPassObserver returns an observer of the next instance's passes, or nil if nothing needs them.
 func (s *service) newPassObserver(p *Pool) cluster.PassObserver {
 	observers := s.observer.files.Watch()
-	skipSources := s.options.rowsOnly || s.options.NoSources && p.UsesRoofline() // it has no measurements to leave
+
+	// No finding depends on the roofline's sources, because it has no measurements that a pass could lie outside.
+	skipSources := s.options.rowsOnly || s.options.NoSources && p.UsesRoofline()
 	if sourced, ok := latency.AsSourced(p.Model); ok && !skipSources {
 		counter := &sourceCounter{modelName: p.Model.Name(), model: sourced}
 		s.sourceCounters, observers = append(s.sourceCounters, counter), append(observers, counter)
 	}
+
 	if s.options.Passes != nil {
 		observers = append(observers, s.options.Passes)
 	}
+
 	if len(observers) == 0 {
 		return nil
 	}

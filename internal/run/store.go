@@ -23,7 +23,7 @@ func StoreBlocks(d *deploy.Deployment, s *cluster.StoreSettings) (fixed, perInst
 	return size * blocksPerGiB, perGPU * float64(d.GPUs()) * blocksPerGiB
 }
 
-// prefetchThreshold is the least hit in tokens that SGLang 1.0 reads from its storage.
+// prefetchThreshold is the shortest hit in tokens that SGLang 1.0 reads from its storage.
 const prefetchThreshold = 256
 
 // storeSetup returns the pool's shared stores, or nil.
@@ -32,6 +32,7 @@ func (p *Pool) storeSetup(cache *cluster.CacheSettings) *cluster.StoreSetup {
 	if !s.On() {
 		return nil
 	}
+
 	unlimited := math.Inf(1)
 	setup := &cluster.StoreSetup{
 		SharedBy:  *cmp.Or(s.SharedBy, new(0)) * max(1, p.replicasPerInstance),
@@ -46,7 +47,7 @@ func (p *Pool) storeSetup(cache *cluster.CacheSettings) *cluster.StoreSetup {
 	return setup
 }
 
-// summarizeStores adds the figures and the findings of a pool's shared stores to the summary.
+// summarizeStores adds the metrics and the findings of a pool's shared stores to the summary.
 func (s *service) summarizeStores(pool int, clockMs float64, summary *metrics.Summary) {
 	p := &s.plan.Pools[pool]
 	cache := p.cacheSettings(s.plan)
@@ -54,6 +55,7 @@ func (s *service) summarizeStores(pool int, clockMs float64, summary *metrics.Su
 	if setup == nil {
 		return
 	}
+
 	tokenBytes, _ := p.StoredBytes()
 	blockGiB := tokenBytes * float64(p.Engine.BlockSize) / gib
 	var busiest cluster.StoreUse
@@ -70,12 +72,14 @@ func (s *service) summarizeStores(pool int, clockMs float64, summary *metrics.Su
 		busiest.ReaderBusyMs = max(busiest.ReaderBusyMs, u.ReaderBusyMs)
 		busiest.SlowPrefetches += u.SlowPrefetches
 	}
+
 	summary.PerBucket[p.Bucket].Storage = total
 	findings := &summary.Findings
 	if clockMs > 0 {
 		total.LinkBusyShare = min(1, busiest.LinkBusyMs/clockMs)
 		storeBandwidthFindings(setup, &busiest, clockMs, findings)
 	}
+
 	if total.RewrittenBlocks > 0 {
 		findings.Add("store_evicts", "The shared store evicted at least %s that were requested again, and real stores lose more hits than this LRU once they overflow: %s.",
 			human.Plural(total.RewrittenBlocks*int64(p.Engine.BlockSize), "token"),

@@ -33,6 +33,7 @@ func checkRoutable(p *Plan, t trace.Trace) error {
 	if err != nil || numRequests == 0 {
 		return err
 	}
+
 	var files []string
 	for _, f := range t.Report().Files {
 		files = append(files, f.Path)
@@ -47,7 +48,7 @@ func checkRoutable(p *Plan, t trace.Trace) error {
 // unroutableReport describes the requests that fit no bucket.
 type unroutableReport struct {
 	files          []string // the trace's files
-	routerMode     string   // the global router's mode
+	routerMode     string   // of the global router
 	numRequests    int
 	examples       []unroutableRequest
 	gaps           []routing.Bucket
@@ -61,6 +62,7 @@ func (u *unroutableReport) toError() error {
 		fits = "request fits"
 	}
 	fmt.Fprintf(&b, "%s: %d %s no bucket:", cmp.Or(strings.Join(u.files, ", "), "trace"), u.numRequests, fits)
+
 	for _, m := range u.examples {
 		place := fmt.Sprintf("line %d", m.line)
 		if len(u.files) > 1 { // the request id identifies the file
@@ -111,6 +113,7 @@ func findUnroutable(p *Plan, t trace.Trace, gaps []routing.Bucket) (count int, e
 	if err != nil {
 		return 0, nil, err
 	}
+
 	err = workload.EachInReach(t, p.Arrival, p.Limits, func(task *trace.Task, reached []bool) error {
 		for i := range task.Nodes {
 			n := &task.Nodes[i]

@@ -19,7 +19,7 @@ type lookahead struct {
 	ctx            context.Context
 	guesses        sync.WaitGroup
 	cores          *semaphore.Weighted // those that guesses may take
-	trialsByDigest sync.Map            // a function that returns each, by digest
+	trialsByDigest sync.Map            // holds a function that returns each trial
 }
 
 type guessKey struct{}
@@ -33,10 +33,11 @@ func IsGuess(ctx context.Context) bool { return ctx.Value(guessKey{}) != nil }
 // LookAhead enables [Runner.Guess] until stop is called, which ends the guesses that still run. No trial may
 // be asked for during either call.
 func (r *Runner) LookAhead(ctx context.Context) (stop func()) {
-	const reservedJobs = 2 // jobs, so that wrong guesses do not hold up the search
+	const reservedJobs = 2 // so that wrong guesses do not hold up the search
 	if r.jobs <= reservedJobs {
 		return func() {}
 	}
+
 	ctx, cancel := context.WithCancel(context.WithValue(ctx, guessKey{}, true))
 	r.lookahead = &lookahead{ctx: ctx, cores: semaphore.NewWeighted(int64(r.jobs - reservedJobs))}
 	return func() {
@@ -59,6 +60,7 @@ func (r *Runner) GuessEach(n int, work func(ctx context.Context, i int) error) (
 	if a == nil {
 		return func() {}
 	}
+
 	waiting, withdraw := context.WithCancel(a.ctx)
 	a.guesses.Go(func() {
 		for i := 0; i < n && a.cores.Acquire(waiting, 1) == nil; i++ {
@@ -92,6 +94,8 @@ func (r *Runner) simulateOnce(ctx context.Context, spec *Spec) (*study.Trial, er
 	if r.lookahead == nil {
 		return r.simulate(ctx, spec)
 	}
+
+	// The search tries again if it has joined a guess that found no room to run.
 	for {
 		runOnce := sync.OnceValues(func() (*study.Trial, error) {
 			t, err := r.simulate(ctx, spec)
@@ -100,6 +104,7 @@ func (r *Runner) simulateOnce(ctx context.Context, spec *Spec) (*study.Trial, er
 			}
 			return t, err
 		})
+
 		sharedRun, _ := r.lookahead.trialsByDigest.LoadOrStore(spec.Digest, runOnce)
 		t, err := sharedRun.(func() (*study.Trial, error))()
 		if err != errBusy || IsGuess(ctx) {

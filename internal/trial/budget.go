@@ -16,15 +16,15 @@ type missBudget struct {
 	abort      func()
 	simulation *run.Simulation
 
-	minDeadlineMs float64      // the shortest bound on the time to a token
+	minDeadlineMs float64      // the shortest bound on the time to the first token
 	maxCalls      int          // the most that the run can send
-	callRate      *rateTracker // nil unless the run repeats its tasks for a time, so that calls does not bound it
+	callRate      *rateTracker // nil unless the run repeats its tasks for a time, so that maxCalls does not bound it
 	// allCallsMeasured says that every call is measured, so that one which is overdue has missed.
 	allCallsMeasured bool
 	// smoothArrivals says that assumed arrivals have no bursts, so that the warm-up has no more load than the window.
 	smoothArrivals bool
 
-	isWindowKnown              bool // where the window lies
+	isWindowKnown              bool
 	windowStartMs, windowEndMs float64
 	emittedCounts              outcomeCounts
 	mostlyTPOT                 bool // most misses that aborted the trial exceeded the TPOT limit
@@ -35,25 +35,27 @@ type outcomeCounts struct {
 	warmUpMisses           int // ended, or were overdue, in the warm-up
 	warmUpCompletions      int // these are surely not measured
 	windowMisses           int // arrived and ended in the window
-	ttftMisses, tpotMisses int // missed the bound on TTFT, and that on TPOT
+	ttftMisses, tpotMisses int
 }
 
-// newMissBudget returns nil if the trial must run whole. Call begin before the run.
+// newMissBudget returns nil if the trial must run to its end. Call begin before the run.
 func newMissBudget(spec *Spec, abort func()) *missBudget {
 	plan := spec.Plan
 	if !spec.Abort || plan.SLA == nil {
 		return nil
 	}
+
 	b := &missBudget{sla: plan.SLA, target: spec.Target, abort: abort, minDeadlineMs: deadlineMs(plan.SLA, "")}
 	for _, class := range plan.SLA.OwnTargets() {
 		b.minDeadlineMs = min(b.minDeadlineMs, deadlineMs(plan.SLA, class.Name))
 	}
+
 	arrival := &plan.Arrival
 	b.smoothArrivals = plan.Assumed != nil && arrival.Rate != nil && !arrival.Capped() && arrival.CV == nil && arrival.Smoothness == nil && plan.Window.WarmUp == nil
 	return b
 }
 
-// begin takes the calls that a simulation has drawn.
+// begin attaches the budget to a simulation, whose number of calls is known by now.
 func (b *missBudget) begin(s *run.Simulation) {
 	p := s.Plan()
 	b.simulation = s
@@ -70,7 +72,7 @@ func deadlineMs(sla *metrics.SLA, class string) float64 {
 	return min(*cmp.Or(bounds.TTFTMs, &never), *cmp.Or(bounds.E2EMs, &never))
 }
 
-// addRow counts a call that the run has handed out.
+// addRow counts a call that the run has emitted.
 func (b *missBudget) addRow(r *metrics.Row) {
 	if b.locateWindow() {
 		b.countCall(&b.emittedCounts, r)
@@ -95,6 +97,7 @@ func (b *missBudget) countCall(counts *outcomeCounts, r *metrics.Row) {
 	if misses&missedTPOT != 0 {
 		counts.tpotMisses++
 	}
+
 	isInWindow := r.ArrivalMs > b.windowStartMs && r.EndMs < b.windowEndMs
 	switch {
 	case r.EndMs < b.windowStartMs:
@@ -109,10 +112,10 @@ func (b *missBudget) countCall(counts *outcomeCounts, r *metrics.Row) {
 	}
 }
 
-// abortIfExhausted adds the misses that have not been handed out yet: calls that have ended behind an open one, and
-// calls that no scheduler had admitted by their deadline.
+// abortIfExhausted aborts the trial if its target is out of reach. It includes the misses that have not been emitted
+// yet: calls that have ended behind an open one, and calls that no scheduler had admitted by their deadline.
 //
-// It also aborts a trial that is swamped while its load still builds up: the misses of the warm-up alone
+// It also aborts a trial that is overloaded while its load still builds up: the misses of the warm-up alone
 // are more than the target allows of the window.
 func (b *missBudget) abortIfExhausted(nowMs float64, ledger *metrics.Ledger) {
 	if b.callRate != nil {
@@ -121,13 +124,15 @@ func (b *missBudget) abortIfExhausted(nowMs float64, ledger *metrics.Ledger) {
 	if !b.locateWindow() {
 		return
 	}
+
+	// Count on a copy, because addRow counts each of these calls again when the run emits it.
 	counts, inWarmUp := b.emittedCounts, nowMs < b.windowStartMs
 	ledger.Held(func(r *metrics.Row) bool {
 		waitedMs := nowMs - r.ArrivalMs
 		overdue := r.Admissions == 0 && waitedMs > deadlineMs(b.sla, r.Class)
 		switch {
 		case r.Status != metrics.Open:
-			if r.Handoff == nil { // the times of a hand-off are complete only when it is handed out
+			if r.Handoff == nil { // the times of a hand-off are complete only when it is emitted
 				b.countCall(&counts, r)
 			}
 		case overdue && b.allCallsMeasured:
@@ -139,6 +144,8 @@ func (b *missBudget) abortIfExhausted(nowMs float64, ledger *metrics.Ledger) {
 		}
 		return inWarmUp || waitedMs > b.minDeadlineMs
 	})
+
+	// Assume the best case: as many calls as the run can send, and no further miss.
 	maxCalls := float64(b.maxCalls)
 	if b.callRate != nil {
 		maxCalls = float64(ledger.Len()) + b.callRate.maxCallsIn(b.windowEndMs-nowMs)
@@ -156,7 +163,7 @@ func (b *missBudget) abortIfExhausted(nowMs float64, ledger *metrics.Ledger) {
 type rateTracker struct {
 	sinceMs        float64
 	numCalls       int     // until sinceMs
-	peakCallsPerMs float64 // calls per ms in the busiest minute
+	peakCallsPerMs float64 // in the busiest minute
 }
 
 // observe takes the number of calls so far.
@@ -170,7 +177,7 @@ func (t *rateTracker) observe(nowMs float64, calls int) {
 	t.numCalls = calls
 }
 
-// maxCallsIn returns more calls than the users will send in a time.
+// maxCallsIn returns a generous upper bound on the calls that the users will send within ms.
 func (t *rateTracker) maxCallsIn(ms float64) float64 {
 	const safetyFactor = 1.5
 	if t.peakCallsPerMs == 0 {

@@ -43,17 +43,18 @@ type Runner struct {
 
 	mu             sync.Mutex
 	numDone        int
-	trialsByDigest map[string]func() (*study.Trial, error) // by digest
+	trialsByDigest map[string]func() (*study.Trial, error)
 }
 
-// The running trials and the traffic that they share take a share of the memory, of which that traffic may take a part.
-// The traces and the collector need the rest.
+// The running trials and their shared traffic may take a fraction of the memory, and that traffic alone a part of that
+// fraction. The traces and the garbage collector need the rest.
 const (
 	trialsMemoryFraction  = 0.5
 	trafficMemoryFraction = trialsMemoryFraction / 2
 )
 
-// NewRunner returns a runner of so many trials at once, or of one for each core if jobs is 0. store may be nil.
+// NewRunner returns a runner that runs up to jobs trials at once, or of one for each core if jobs is 0. store may be
+// nil.
 func NewRunner(jobs int, store *Store) *Runner {
 	jobs = cmp.Or(jobs, runtime.GOMAXPROCS(0))
 	limit := memory.Available()
@@ -85,13 +86,15 @@ func (r *Runner) admit(ctx context.Context, spec *Spec) (release func(), err err
 	return func() { r.rankSlots.Release(weight) }, err
 }
 
-// admissionWeight returns a trial's share of the ranks, of the jobs or of the memory, whichever is largest, in ranks.
+// admissionWeight returns a trial's fraction of the ranks, of the jobs or of the memory, whichever is largest, in
+// ranks.
 func (r *Runner) admissionWeight(spec *Spec) int64 {
 	p := spec.Plan
 	ranks := int64(0)
 	for i := range p.Pools {
 		ranks += int64(p.Pools[i].Instances) * int64(p.Pools[i].Engine.DPSize)
 	}
+
 	if r.memoryLimit.Bytes > 0 {
 		freeBytes := max(1, float64(trialsMemoryFraction*r.memoryLimit.Bytes)-r.sharedTraffic.Bytes())
 		memoryFraction := p.LikelyBytes(spec.Trace, spec.Variation) / freeBytes
@@ -110,7 +113,8 @@ func (r *Runner) Count() {
 	}
 }
 
-// Rows runs a plan only to show its requests to row and its judged tasks to task, and returns the time of its last event.
+// Rows runs a plan only to pass its requests to row and its scored tasks to task, and returns the time of its last
+// event.
 func (r *Runner) Rows(ctx context.Context, p *run.Plan, t trace.Trace, row func(*metrics.Row), task func(startMs float64, good bool)) (float64, error) {
 	release, err := r.admit(ctx, &Spec{Plan: p, Trace: t})
 	if err != nil {
@@ -118,6 +122,7 @@ func (r *Runner) Rows(ctx context.Context, p *run.Plan, t trace.Trace, row func(
 	}
 	defer release()
 	defer r.Count()
+
 	end, err := run.Rows(ctx, p, t, run.Options{Workers: 1, Row: row, Task: task, Draws: r.sharedTraffic})
 	return end.ClockMs, cmp.Or(ctx.Err(), input.Unchanged(), err)
 }
@@ -128,7 +133,7 @@ type Spec struct {
 	Trace      trace.Trace
 	Target     *study.Target // its SLA is not read: that of the plan counts
 	Abort      bool          // stop as soon as the target is out of reach
-	Today      bool          // the plan is the fleet that wrote the trace, whose measured times are set beside its own
+	Today      bool          // the plan is the fleet that wrote the trace, whose measured times are compared with the simulated ones
 	RangeCheck bool          // as in [run.Options]
 
 	CapacityCheck run.CapacityCheck // likewise
@@ -137,9 +142,9 @@ type Spec struct {
 	Variation run.Variation // how the traffic is changed
 	// Digest is equal for trials with equal outcomes.
 	Digest string
-	// Refusal words an error that keeps the trial from starting, as a refused trial.
+	// Refusal turns an error that keeps the trial from starting into a refused trial.
 	Refusal func(error) *study.Trial
-	// Ended, if set, hears of the trial once it has run or was found in the store.
+	// Ended, if set, is called with the trial once it has run or was found in the store.
 	Ended func(*study.Trial)
 }
 
@@ -149,6 +154,7 @@ func (r *Runner) Run(ctx context.Context, spec Spec) (*study.Trial, error) {
 	if IsGuess(ctx) {
 		return r.runGuess(ctx, &spec)
 	}
+
 	r.mu.Lock()
 	outcome := r.trialsByDigest[spec.Digest]
 	if outcome == nil {
@@ -183,6 +189,7 @@ func (r *Runner) loadOrSimulate(ctx context.Context, spec *Spec) (*study.Trial, 
 	if t := r.store.Get(spec.Digest); t != nil {
 		return t, input.Unchanged()
 	}
+
 	t, err := r.simulateOnce(ctx, spec)
 	if err := cmp.Or(input.Unchanged(), err); err != nil { // a change is the cause of any other error
 		return nil, err
@@ -206,8 +213,10 @@ func (r *Runner) simulate(ctx context.Context, spec *Spec) (*study.Trial, error)
 		return nil, err
 	}
 	defer release()
+
 	runCtx, abort := context.WithCancel(ctx)
 	defer abort()
+
 	scorer := NewScorer(spec.Plan.SLA, spec.Target)
 	options := run.Options{
 		Workers: 1, Row: scorer.Add, Task: scorer.Task, NoSources: true,
@@ -217,6 +226,8 @@ func (r *Runner) simulate(ctx context.Context, spec *Spec) (*study.Trial, error)
 	options.Draws = r.sharedTraffic
 	options.NoGaps = spec.NoGaps
 	options.NoPartialSummary = true
+
+	// The budget cancels only runCtx, so an aborted trial can be told from a cancelled ctx.
 	budget := newMissBudget(spec, abort)
 	if budget != nil {
 		options.Review = budget.abortIfExhausted
@@ -225,12 +236,15 @@ func (r *Runner) simulate(ctx context.Context, spec *Spec) (*study.Trial, error)
 			budget.addRow(r)
 		}
 	}
+
 	if spec.Today {
 		scorer.loggedSample, err = measurement.NewSample(spec.Trace, spec.Plan.SLA)
 		if err != nil {
 			return nil, err
 		}
 	}
+
+	// A plan that cannot start, or that crashes the simulated engine, gives a refused trial and no error.
 	t := &study.Trial{Digest: spec.Digest, Status: study.Refused}
 	simulation, err := run.NewContext(ctx, spec.Plan, spec.Trace, options)
 	if errors.As(err, new(*input.ChangedError)) {
@@ -241,6 +255,7 @@ func (r *Runner) simulate(ctx context.Context, spec *Spec) (*study.Trial, error)
 		t.Digest = spec.Digest
 		return t, nil
 	}
+
 	if budget != nil {
 		budget.begin(simulation)
 	}
@@ -261,6 +276,7 @@ func (r *Runner) simulate(ctx context.Context, spec *Spec) (*study.Trial, error)
 	default:
 		t, err = scorer.Trial(spec.Digest, result.Summary)
 	}
+
 	if err == nil {
 		t.GPUs, t.USDPerHour = runCost(spec.Plan, result)
 		if result.FullPool != metrics.Aggregated {

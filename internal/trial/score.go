@@ -13,7 +13,7 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// WindowCalls is the least number of arrivals with which a window of a target counts.
+// WindowCalls is the minimum number of arrivals with which a window of a target counts.
 const WindowCalls = 100
 
 // missSet is a set of the ways in which a call can miss its SLA.
@@ -34,6 +34,8 @@ func missesOf(sla *metrics.SLA, r *metrics.Row) (m missSet) {
 	case sla == nil || sla.Good(r):
 		return 0
 	}
+
+	// Check each bound alone, in the order of the bits of missSet.
 	bounds := sla.For(r.Class)
 	for i, singleBound := range []metrics.SLA{{TTFTMs: bounds.TTFTMs}, {ITLMs: bounds.ITLMs}, {E2EMs: bounds.E2EMs}} {
 		if singleBound != (metrics.SLA{}) && !singleBound.Good(r) {
@@ -57,7 +59,7 @@ type Scorer struct {
 	calls  []scoredCall
 	tasks  []scoredCall // those with a bound, by their start; kept only for a target with windows
 
-	loggedSample *measurement.Sample // nil unless the run is set beside the measured times of its trace
+	loggedSample *measurement.Sample // nil unless the run is compared with the measured times of its trace
 }
 
 // NewScorer returns the scorer of a run with an SLA, which may be nil.
@@ -73,7 +75,7 @@ func (s *Scorer) Add(r *metrics.Row) {
 	}
 }
 
-// Task counts a task that was held against the bounds for tasks.
+// Task counts a task that was checked against the bounds for tasks.
 func (s *Scorer) Task(startMs float64, good bool) {
 	if s.target.WindowMs == nil {
 		return
@@ -92,6 +94,7 @@ func (s *Scorer) Trial(digest string, summary *metrics.Summary) (t *study.Trial,
 		s.loggedSample.Describe(summary, true)
 		t.Logged = summary.Logged
 	}
+
 	brief, measured := *summary, &summary.Measured
 	brief.PerInstance = nil
 	brief.Meets = nil // the target of a study is not that of its plans
@@ -99,6 +102,7 @@ func (s *Scorer) Trial(digest string, summary *metrics.Summary) (t *study.Trial,
 	if err != nil {
 		return nil, err
 	}
+
 	t.Load = summary.Load
 	t.Queue = summary.Queue
 	t.Saturated = summary.Saturation.State != nil && *summary.Saturation.State
@@ -106,6 +110,8 @@ func (s *Scorer) Trial(digest string, summary *metrics.Summary) (t *study.Trial,
 	if tasks := summary.Tasks; tasks != nil && tasks.Targets != nil {
 		t.Misses.Tasks = tasks.Targets.Tasks - tasks.Targets.Good
 	}
+
+	// The rest of the score uses only the calls that ended in the measured window.
 	calls := slices.DeleteFunc(s.calls, func(c scoredCall) bool { return !measured.Contains(c.endMs) })
 	firstMs, lastMs := math.Inf(1), math.Inf(-1)
 	for _, c := range calls {
@@ -114,15 +120,20 @@ func (s *Scorer) Trial(digest string, summary *metrics.Summary) (t *study.Trial,
 			*count += int64(c.misses >> i & 1)
 		}
 	}
+
 	t.MostlyTPOT = t.Misses.TPOT > t.Misses.TTFT
 	t.SpanMs, t.Attainment = max(0, lastMs-firstMs), study.Known(summary.Attainment())
 	if t.Attainment == nil || len(calls) == 0 {
 		return t, nil
 	}
+
 	lowest := summary.LowestAttainment()
 	if summary.Findings.Has("peak_missed") {
 		t.MissedPeak = summary.WorstQuarter
 	}
+
+	// Without windows in the target, the worst window is only reported: a quarter of an hour in a long run, or else a
+	// quarter of the run. A target's windows also count towards the lowest attainment.
 	const hourMs = 3_600_000
 	switch windowMs, worstQuarter := s.target.WindowMs, summary.WorstQuarter; {
 	case windowMs == nil && worstQuarter != nil && t.SpanMs > hourMs:
@@ -137,6 +148,8 @@ func (s *Scorer) Trial(digest string, summary *metrics.Summary) (t *study.Trial,
 			}
 		}
 	}
+
+	// Score the 5 % of the calls with the longest prompts separately.
 	slices.SortStableFunc(calls, func(a, b scoredCall) int { return cmp.Compare(b.promptTokens, a.promptTokens) })
 	var longPrompts attainmentCounts
 	minLongPrompt := calls[(len(calls)-1)/20].promptTokens // its ties count too, or else the order of arrival would choose
@@ -161,6 +174,9 @@ func queueDrains(calls []scoredCall) bool {
 		if i > 0 && idleMs >= quarterHourMs {
 			return true
 		}
+
+		// An idle gap starts a new busy period. peakMs belongs to the current period, and earlierPeakMs to all before
+		// it.
 		if idleMs > 0 {
 			earlierPeakMs = max(earlierPeakMs, peakMs)
 			peakMs = 0
@@ -169,6 +185,7 @@ func queueDrains(calls []scoredCall) bool {
 			quarterStartMs = c.arrivalMs
 			spentMs = 0
 		}
+
 		busyUntilMs = max(busyUntilMs, c.endMs) // after a call without an end, the fleet is never idle
 		spentMs += c.endMs - c.arrivalMs
 		peakMs = max(peakMs, spentMs)
@@ -176,8 +193,8 @@ func queueDrains(calls []scoredCall) bool {
 	return earlierPeakMs > peakMs
 }
 
-// loadSubsides reports whether calls spend less than half as much time in some quarter of an hour after the busiest. A large
-// service shows in this way that it has caught up, since it is never idle. The last quarter may be cut short, and
+// loadSubsides reports whether calls spend less than half as much time in some quarter of an hour after the busiest. A
+// large service shows in this way that it has caught up, since it is never idle. The last quarter may be cut short, and
 // does not count.
 func loadSubsides(calls []scoredCall) (subsided bool) {
 	var quarterStartMs, spentMs, peakMs float64
@@ -206,8 +223,8 @@ func (t attainmentCounts) withCall(c scoredCall) attainmentCounts {
 
 func (t attainmentCounts) attainment() float64 { return float64(t.numGood) / float64(t.numCalls) }
 
-// worstWindow returns the earliest window with the lowest attainment among those with enough calls, or
-// nil. Calls after the window with the number last count in that one.
+// worstWindow returns the earliest window with the lowest attainment among those with at least minCalls calls, or nil.
+// Calls after the window at lastIndex count in that one.
 func worstWindow(calls []scoredCall, fromMs, lengthMs, lastIndex float64, minCalls int) (worst *study.Window) {
 	windows := map[float64]attainmentCounts{}
 	for _, c := range calls {
@@ -217,6 +234,7 @@ func worstWindow(calls []scoredCall, fromMs, lengthMs, lastIndex float64, minCal
 		}
 		windows[index] = windows[index].withCall(c)
 	}
+
 	for _, index := range slices.Sorted(maps.Keys(windows)) {
 		if w := windows[index]; w.numCalls >= minCalls && (worst == nil || w.attainment() < worst.Attainment) {
 			worst = &study.Window{StartMs: fromMs + float64(index*lengthMs), LengthMs: lengthMs, Attainment: w.attainment()}

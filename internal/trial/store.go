@@ -50,9 +50,12 @@ func (s *Store) peek(digest string) *study.Trial {
 	if s == nil {
 		return nil
 	}
-	if _, writtenHere := s.writtenDigests.Load(digest); writtenHere || s.Overwrite { // so that the count of reused trials does not depend on timing
+
+	// Hide the trials that this process has stored, so that the count of reused trials does not depend on timing.
+	if _, writtenHere := s.writtenDigests.Load(digest); writtenHere || s.Overwrite {
 		return nil
 	}
+
 	t := decodeTrial(readRegularFile(s.path(digest)))
 	if t == nil || t.Digest != digest {
 		return nil
@@ -101,6 +104,7 @@ func (s *Store) Put(t *study.Trial, usedProgram bool) error {
 	if s == nil {
 		return nil
 	}
+
 	text, err := json.Marshal(t)
 	if err == nil {
 		text, err = json.Marshal(trialFile{text, crc32.ChecksumIEEE(text), usedProgram})
@@ -108,6 +112,7 @@ func (s *Store) Put(t *study.Trial, usedProgram bool) error {
 	if err != nil {
 		return err
 	}
+
 	s.writtenDigests.Store(t.Digest, true)
 	return atomicfile.WriteFile(s.path(t.Digest), append(text, '\n'))
 }

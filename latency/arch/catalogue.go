@@ -40,10 +40,13 @@ var builtInRows = table.Embedded("models.csv", builtIn, func(file string, text [
 	if err != nil {
 		return nil, err
 	}
+
 	index := &catalogueIndex{table: t, rowsByName: map[string][]*table.Row{}, nameByAlias: map[string]string{}, positionsByAlias: map[string]int{}}
 	for r := range t.Rows() {
 		name := strings.ToLower(r.Word("name"))
 		index.rowsByName[name] = append(index.rowsByName[name], r)
+
+		// An alias of the form ALIAS@N has a context of N tokens.
 		for word := range strings.FieldsSeq(name + " " + strings.ToLower(r.Word("aliases"))) {
 			alias, positions, hasPositions := strings.Cut(word, "@")
 			index.nameByAlias[alias] = cmp.Or(index.nameByAlias[alias], name)
@@ -55,6 +58,7 @@ var builtInRows = table.Embedded("models.csv", builtIn, func(file string, text [
 			}
 		}
 	}
+
 	return index, nil
 })
 
@@ -62,8 +66,8 @@ type catalogueIndex struct {
 	mutex       sync.Mutex // reading cells changes the table
 	table       *table.Table
 	rowsByName  map[string][]*table.Row
-	nameByAlias map[string]string // by alias
-	// positionsByAlias holds the positions of the aliases that differ from their row.
+	nameByAlias map[string]string
+	// positionsByAlias holds the context lengths of the aliases that differ from their row.
 	positionsByAlias map[string]int
 }
 
@@ -71,6 +75,7 @@ type catalogueIndex struct {
 func (c *catalogueIndex) readModel(alias string) *Model {
 	c.mutex.Lock()
 	defer c.mutex.Unlock()
+
 	models, err := readModels("models.csv", c.table, slices.Values(c.rowsByName[c.nameByAlias[alias]]))
 	if err != nil {
 		panic(err) // as for every embedded table
@@ -78,6 +83,7 @@ func (c *catalogueIndex) readModel(alias string) *Model {
 	if len(models) == 0 {
 		return nil
 	}
+
 	m := models[0]
 	m.Positions = cmp.Or(c.positionsByAlias[alias], m.Positions)
 	return m
@@ -90,11 +96,14 @@ func readModels(file string, t *table.Table, rows iter.Seq[*table.Row]) ([]*Mode
 		if err != nil {
 			return nil, cmp.Or(t.Err(), fmt.Errorf("%s:%d: %w", file, r.Line(), err))
 		}
+
 		if strings.ContainsFunc(m.Name, func(c rune) bool {
 			return !unicode.IsLetter(c) && !unicode.IsDigit(c) && !strings.ContainsRune(" ._-/", c)
 		}) {
 			r.Fail("name", strconv.Quote(m.Name), "made of letters, digits, dots and dashes")
 		}
+
+		// A row that repeats a name adds a layer group to that model.
 		if i := slices.IndexFunc(models, func(earlier *Model) bool { return strings.EqualFold(earlier.Name, m.Name) }); i >= 0 {
 			models[i].appendLayers(r, m)
 			continue

@@ -44,10 +44,12 @@ func (s *modelShape) validate(layers []Layer) error {
 	if slices.Contains(s.layerKinds, windowedAttention) {
 		errs.requireAtLeast(1, "window", s.window)
 	}
+
 	for i := range layers {
 		errs.checkAttention(&layers[i].Attention)
 		errs.checkFFN(&layers[i].FFN)
 	}
+
 	if len(errs) > 0 {
 		return usererr.New("the model's sizes must be positive and consistent, but it has %s", strings.Join(errs, ", "))
 	}
@@ -62,11 +64,13 @@ func (m *sizeErrors) checkAttention(a *Attention) {
 		}
 		return
 	}
+
 	m.requireAtLeast(1, "heads", a.Heads)
 	m.requireAtLeast(0, "window or compression", a.Window, a.Compression.Ratio, a.Compression.Recent)
 	if x := a.Index; x != nil {
 		m.requireAtLeast(0, "size of the indexer", x.Heads, x.Dim, x.TopK, x.Pool)
 	}
+
 	if l := a.Latent; l != nil {
 		m.requireAtLeast(1, "MLA rank", l.KVRank)
 		m.requireAtLeast(1, "value head dim", l.Value)
@@ -74,6 +78,8 @@ func (m *sizeErrors) checkAttention(a *Attention) {
 		m.requireAtLeast(0, "size of MLA", l.QueryRank, l.Nope, l.Rope, l.OutGroups, l.OutRank)
 		return
 	}
+
+	// The remaining checks are for grouped-query attention.
 	m.require(a.Compression == Compression{}, "compression without an MLA rank")
 	m.requireAtLeast(1, "key/value heads", a.KVHeads)
 	m.requireAtLeast(1, "head dim", a.HeadDim)

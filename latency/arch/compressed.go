@@ -20,6 +20,7 @@ func readCompressedAttention(cfg *hfConfig, s *modelShape) {
 		OutGroups: cfg.requiredInt("o_groups"), OutRank: cfg.requiredInt("o_lora_rank"),
 	}
 	s.window, s.cacheFormat = cfg.requiredInt("sliding_window"), precision.FP8
+
 	ratios := cfg.compressRatios(s)
 	s.addOverride(func(i int, l *Layer) {
 		if ratios[i] == 0 {
@@ -39,6 +40,7 @@ func (c *hfConfig) compressRatios(s *modelShape) (ratios []int) {
 	if c.has("compress_ratios") {
 		return perLayerList[int](c, s, "compress_ratios")
 	}
+
 	if types == nil || rates == nil {
 		c.addInvalid("compress_ratios", "missing", "a list with a ratio for each layer")
 	}
@@ -68,13 +70,14 @@ func readDeepSeekV4(cfg *hfConfig, s *modelShape) {
 }
 
 // readDeepSeekV41 reads DeepSeek V4.1. A few source layers write the compressed cache or run an
-// indexer, and the following layers reuse the result. Every indexer is priced over the whole
+// indexer, and the following layers reuse the result. Every indexer is timed over the whole
 // context, although the last ones need only a candidate subset.
 func readDeepSeekV41(cfg *hfConfig, s *modelShape) {
 	readDeepSeekV4Experts(cfg, s)
 	readCompressedAttention(cfg, s)
 	cfg.ignoreEngram()
 	cfg.ignore("candidate_source_layer_id")
+
 	cacheWriters, indexerLayers := cfg.sourceLayers(s, "kv_source_layer_ids"), cfg.sourceLayers(s, "index_source_layer_ids")
 	index := cfg.readIndexer()
 	reused := &Index{TopK: index.TopK}
@@ -83,6 +86,7 @@ func readDeepSeekV41(cfg *hfConfig, s *modelShape) {
 		if ratio == 0 {
 			return
 		}
+
 		a.SharedKV = !slices.Contains(cacheWriters, i)
 		a.Compression.Replay = i > slices.Max(cacheWriters)
 		a.Index = reused

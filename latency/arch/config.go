@@ -36,6 +36,7 @@ func ReadConfigAs(file, name, family string, r io.Reader) (*Model, error) {
 		return nil, usererr.New("%s has more than %d MiB, which is too large for a model's configuration", file, maxConfigBytes>>20).
 			Remedy("Give the config.json of the checkpoint.")
 	}
+
 	text, err = textfile.Decode(text)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", file, err)
@@ -48,6 +49,7 @@ func readConfig(file, name, family string, text []byte) (*Model, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	declaredType := cfg.modelType()
 	modelType := cmp.Or(family, declaredType)
 	if _, known := families[modelType]; !known && family != "" {
@@ -58,6 +60,7 @@ func readConfig(file, name, family string, text []byte) (*Model, error) {
 	} else if !known {
 		return nil, unknownModelTypeError(file, modelType, text)
 	}
+
 	s := cfg.readShape(name, modelType)
 	if s == nil {
 		return nil, errors.Join(cfg.errs...)
@@ -67,6 +70,7 @@ func readConfig(file, name, family string, text []byte) (*Model, error) {
 	if err := errors.Join(cfg.errs...); err != nil {
 		return nil, err
 	}
+
 	m, err := s.buildModel()
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", file, err)
@@ -101,6 +105,8 @@ func parseHFConfig(file string, text []byte) (*hfConfig, error) {
 		if err := json.Unmarshal(cfg.values[decoderFields[i]], &decoderValues); err != nil {
 			return nil, usererr.New("%s must be an object, but is %s", decoderFields[i], excerpt(cfg.values[decoderFields[i]])).At(file).Wrap(err)
 		}
+
+		// Marking the top-level fields as read exempts them from the check for unknown fields.
 		for key := range cfg.values {
 			cfg.wasRead[key] = true
 		}
@@ -111,6 +117,7 @@ func parseHFConfig(file string, text []byte) (*hfConfig, error) {
 			cfg.values[key], cfg.wasRead[key] = v, false
 		}
 	}
+
 	cfg.resolveSynonyms()
 	return cfg, nil
 }
@@ -160,6 +167,7 @@ func (c *hfConfig) setDefaults(defaultsJSON string) {
 	if defaultsJSON == "" {
 		return
 	}
+
 	var values map[string]json.RawMessage
 	if err := json.Unmarshal([]byte(defaultsJSON), &values); err != nil {
 		panic(err)
@@ -197,13 +205,14 @@ func decodeJSON(text []byte, v any) error {
 		}
 		return usererr.New("the file holds no complete JSON object").Wrap(err)
 	}
+
 	if _, err := d.Token(); err != io.EOF {
 		return usererr.New("the file has more text after its JSON object").Remedy("Remove that text.")
 	}
 	return nil
 }
 
-// addInvalid records an invalid field, as "FIELD must be VALID, but is FOUND".
+// addInvalid records an invalid field, as "FIELD must be WANT, but is GOT".
 func (c *hfConfig) addInvalid(field, got, want string) {
 	c.addError(field, "must be %s, but is %s", want, got)
 }
@@ -223,6 +232,7 @@ func (c *hfConfig) decode(field string, v any, want string) bool {
 	if !c.has(field) {
 		return false
 	}
+
 	raw := c.values[field]
 	if err := json.Unmarshal(raw, v); err != nil {
 		c.addInvalid(field, excerpt(raw), want)
@@ -261,6 +271,7 @@ func (w *looseInt) UnmarshalJSON(text []byte) error {
 	if json.Unmarshal(text, dst) != nil || len(slices.Compact(list)) != 1 {
 		return strconv.ErrSyntax
 	}
+
 	v, err := list[0].Float64()
 	if err != nil || v != math.Trunc(v) || math.Abs(v) > 1<<53 {
 		return strconv.ErrRange
@@ -272,6 +283,8 @@ func (w *looseInt) UnmarshalJSON(text []byte) error {
 // intOr returns the first of the named integer fields that is present, or fallback.
 func (c *hfConfig) intOr(fallback int, names ...string) int {
 	n, found := fallback, false
+
+	// Decode every name, even after a match, so that none is reported as an unknown field.
 	for _, name := range names {
 		var v looseInt
 		if c.decode(name, &v, "a whole number") && !found {
@@ -281,7 +294,7 @@ func (c *hfConfig) intOr(fallback int, names ...string) int {
 	return n
 }
 
-// requiredInt is like optional, but one of the fields is required.
+// requiredInt is like intOr, but one of the fields is required.
 func (c *hfConfig) requiredInt(names ...string) int {
 	if !slices.ContainsFunc(names, c.has) {
 		c.addInvalid(names[0], "missing", "a whole number")
@@ -318,6 +331,7 @@ func (c *hfConfig) checkUnknownFields() {
 			names = append(names, name)
 		}
 	}
+
 	slices.Sort(names)
 	for _, name := range names {
 		unsupported := c.fieldError(name, "is set to %s, but is not a supported field", excerpt(c.values[name]))

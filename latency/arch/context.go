@@ -13,8 +13,8 @@ type RopeScaling struct {
 	Original float64 `json:"original_max_position_embeddings"`
 }
 
-// Context returns the tokens of a model with so many max_position_embeddings. YaRN scales the original
-// length, and the linear and dynamic methods the stated one; the others are included in it (vLLM's
+// Context returns the context length in tokens for a value of max_position_embeddings. YaRN scales the original length,
+// and the linear and dynamic methods scale that value; for other methods it is already scaled (vLLM's
 // _get_and_verify_max_len).
 func (r RopeScaling) Context(positions int) int {
 	scaled := 0.0
@@ -33,13 +33,14 @@ func (c *hfConfig) contextLength(family string) int {
 	if n <= 0 || family == "gemma3" {
 		return n
 	}
+
 	longest := n
 	for _, field := range []string{"rope_scaling", "rope_parameters"} {
 		var r struct {
 			RopeScaling
 			OldType string `json:"type"`
 		}
-		if json.Unmarshal(c.values[field], &r) == nil { // any other form does not extend it
+		if json.Unmarshal(c.values[field], &r) == nil { // no other form extends the context
 			r.Type = cmp.Or(r.Type, r.OldType)
 			longest = max(longest, r.Context(n))
 		}

@@ -16,6 +16,7 @@ func (c *hfConfig) readRoutedExperts(s *modelShape, widthFields ...string) {
 func readLocalExperts(cfg *hfConfig, s *modelShape) {
 	cfg.readRoutedExperts(s, "intermediate_size")
 	cfg.expectInt("shared_intermediate_size", 0, "this family has no shared expert")
+
 	var types []int
 	if cfg.decode("attn_type_list", &types, "a list of attention types") && slices.ContainsFunc(types, func(t int) bool { return t != 1 }) {
 		cfg.addInvalid("attn_type_list", fmt.Sprint(types), "1 (full attention) for each layer")
@@ -27,6 +28,7 @@ func readQwenExperts(cfg *hfConfig, s *modelShape) {
 	cfg.readRoutedExperts(s, "moe_intermediate_size")
 	s.sharedWidth = cfg.intOr(0, "shared_expert_intermediate_size")
 	cfg.intOr(0, "intermediate_size") // applies only to dense layers, which are rejected below
+
 	cfg.expectInt("decoder_sparse_step", 1, "experts in every layer")
 	var denseLayers []int
 	if cfg.decode("mlp_only_layers", &denseLayers, "a list of layers") && len(denseLayers) > 0 {
@@ -43,9 +45,12 @@ func readDenseThenExperts(cfg *hfConfig, s *modelShape) {
 		readDense(cfg, s)
 		cfg.readRoutedExperts(s, "moe_intermediate_size")
 	}
+
 	defaultSharedWidth := cfg.intOr(0, "n_shared_experts") * cfg.intOr(s.expertWidth, "moe_shared_expert_intermediate_size")
 	s.sharedWidth = cfg.intOr(defaultSharedWidth, "shared_expert_intermediate_size", "shared_experts_intermediate_size", "shared_intermediate_size",
 		"share_expert_dim", "share_expert_dims")
+
+	// Families give the number of dense layers in different fields. A later field overrides an earlier one.
 	var denseLayers []int
 	cfg.decode("mlp_only_layers", &denseLayers, "a list of layers")
 	s.denseLayers, s.expertHidden = cfg.intOr(len(denseLayers), "first_k_dense_replace"), cfg.intOr(0, "moe_latent_size")
@@ -64,6 +69,7 @@ func countLeadingDense[T comparable](cfg *hfConfig, s *modelShape, field string,
 	if list == nil {
 		return
 	}
+
 	for s.denseLayers = 0; len(list) > 0 && list[0] == dense; list = list[1:] {
 		s.denseLayers++
 	}
@@ -95,7 +101,7 @@ func readHunyuanDense(cfg *hfConfig, s *modelShape) {
 	cfg.checkHunyuanFields()
 }
 
-// checkHunyuanFields refuses cross-layer attention, under which layers share their KV cache.
+// checkHunyuanFields rejects cross-layer attention, under which layers share their KV cache.
 func (c *hfConfig) checkHunyuanFields() {
 	c.ignore("org_vocab_size")
 	if c.boolOr("use_cla", false) {
@@ -119,6 +125,7 @@ func readK2Horizon(cfg *hfConfig, s *modelShape) {
 		cfg.ignore("mlp_only_layers", "moe_intermediate_size")
 		return
 	}
+
 	readDenseThenExperts(cfg, s)
 	experts, topK := cfg.intOr(0, "mova_num_experts"), cfg.intOr(0, "mova_num_experts_per_tok")
 	s.addOverride(func(_ int, l *Layer) {

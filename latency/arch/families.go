@@ -161,8 +161,8 @@ func suggestFamilies(unknown *usererr.Error, name string) *usererr.Error {
 	return unknown.Remedy("The known families include %s. To list all, run: reprise catalog add --help", nearest)
 }
 
-// unknownModelTypeError refuses a config of an unknown type. It names the plainest family as which the config can be
-// read, with the size that results.
+// unknownModelTypeError returns the error for a config of an unknown type. The error names the simplest family as which
+// the config can be read, with the resulting parameter count.
 func unknownModelTypeError(file, modelType string, text []byte) error {
 	unknown := suggestFamilies(usererr.Unknown("", "model_type", modelType, nil).At(file), modelType)
 	if modelType == "" {
@@ -181,6 +181,7 @@ func unknownModelTypeError(file, modelType string, text []byte) error {
 				family, float64(m.Total())/1e9, fmt.Sprintf(command, family))
 		}
 	}
+
 	if modelType == "" {
 		return unknown
 	}
@@ -191,6 +192,7 @@ func unknownModelTypeError(file, modelType string, text []byte) error {
 func (c *hfConfig) readShape(name, modelType string) *modelShape {
 	family := families[modelType]
 	c.setDefaults(family.defaults)
+
 	s := &modelShape{name: name, source: c.file, family: modelType, mlpMatrices: 3}
 	s.numLayers = c.requiredInt("num_hidden_layers")
 	s.hiddenSize = c.requiredInt("hidden_size")
@@ -199,6 +201,7 @@ func (c *hfConfig) readShape(name, modelType string) *modelShape {
 		c.addInvalid("num_hidden_layers", fmt.Sprint(s.numLayers), fmt.Sprint("a number from 1 to ", maxLayers))
 		return nil
 	}
+
 	s.numHeads = c.requiredInt("num_attention_heads")
 	s.numKVHeads = c.intOr(s.numHeads, "num_key_value_heads")
 	s.headDim = c.intOr(0, "attention_head_dim", "hidden_size_per_head", "head_dim")
@@ -208,15 +211,20 @@ func (c *hfConfig) readShape(name, modelType string) *modelShape {
 			c.addInvalid("hidden_size", fmt.Sprint(s.hiddenSize), fmt.Sprintf("a multiple of the %d heads unless head_dim is given", s.numHeads))
 		}
 	}
+
 	s.maxPositions = c.contextLength(modelType)
 	s.vision = c.readVision()
 	s.otherParams = s.vision.Params()
 	s.hasTiedHead = c.boolOr("tie_word_embeddings", false)
 	s.hasAttentionGate = c.boolOr("attention_output_gate", false)
+
+	// The family's reader may override the common fields above.
 	family.read(c, s)
 	c.readWindows(s)
 	c.readLayerConfigs(s)
 	s.weights = Uniform(precision.BF16)
+
+	// An MLP of three matrices is gated, so its activation must be too.
 	for _, field := range []string{"hidden_act", "hidden_activation"} {
 		if act := c.lowerString(field); act != "" && s.mlpMatrices == 3 && !slices.Contains(gatedActivations, act) {
 			c.addInvalid(field, act, "an activation with a gate ("+usererr.Or(gatedActivations)+")")

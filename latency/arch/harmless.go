@@ -12,6 +12,7 @@ func isIgnorableField(name string, value json.RawMessage) bool {
 	if slices.Contains([]string{"null", "true", "false", "0", "[]", "{}"}, string(value)) || value[0] == '"' {
 		return true
 	}
+
 	hasArchitectureTerm := slices.ContainsFunc(strings.Split(name, "_"), func(word string) bool {
 		return slices.Contains(architectureTerms, strings.TrimSuffix(word, "s"))
 	})

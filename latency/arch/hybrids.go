@@ -17,6 +17,7 @@ func readNemotronH(cfg *hfConfig, s *modelShape) {
 	}
 	s.mlpMatrices, s.mlpWidth = 2, cfg.requiredInt("intermediate_size")
 	cfg.ignore("layer_types") // duplicates the block list
+
 	numFFNs := 0
 	for _, block := range cfg.blockTypes() {
 		switch block {
@@ -34,6 +35,8 @@ func readNemotronH(cfg *hfConfig, s *modelShape) {
 		}
 	}
 	s.numLayers, s.layersWithoutFFN = len(s.layerKinds), len(s.layerKinds)-numFFNs
+
+	// The expert fields are always read, so that they do not count as unknown, but apply only if there are MoE blocks.
 	experts := cfg.intOr(0, "n_routed_experts")
 	topK := cfg.intOr(0, "num_experts_per_tok")
 	width := cfg.intOr(0, "moe_intermediate_size")
@@ -64,6 +67,7 @@ func readPlamo2(cfg *hfConfig, s *modelShape) {
 		Conv: cfg.intOr(4, "mamba_d_conv"), BF16: true,
 	}
 	cfg.readFullInterval(s, "mamba_step", 2, linearAttention)
+
 	window, globalLayers := cfg.intOr(2048, "attention_window_size"), cfg.layerIndices(s, "full_attention_idx")
 	s.addOverride(func(i int, l *Layer) {
 		if l.Attention.Linear == nil && !slices.Contains(globalLayers, i) {
@@ -80,6 +84,8 @@ func readKimiLinear(cfg *hfConfig, s *modelShape) {
 		dsa.expectInt("index_topk_freq", 1, "an indexer in every attention layer")
 		cfg.errs = append(cfg.errs, dsa.errs...)
 	}
+
+	// The top-level fields are defaults, which linear_attn_config overrides.
 	kda := struct {
 		Layers []int `json:"kda_layers"` // 1-based
 		Heads  int   `json:"num_heads"`
@@ -88,9 +94,12 @@ func readKimiLinear(cfg *hfConfig, s *modelShape) {
 	}{nil, cfg.intOr(0, "linear_num_heads"), cfg.intOr(0, "linear_head_dim"), cfg.intOr(4, "linear_conv_kernel_dim")}
 	cfg.decode("linear_attn_config", &kda, "kda_layers, num_heads and head_dim")
 	s.linear = &Linear{KeyHeads: kda.Heads, ValueHeads: kda.Heads, KeyDim: kda.Dim, ValueDim: kda.Dim, Conv: kda.Conv}
-	if cfg.has("layer_types") { // GLM-5.3-Flash, whose kda_layers are 0-based
+
+	// GLM-5.3-Flash has 0-based kda_layers, so its layer kinds are left to readWindows, which reads layer_types.
+	if cfg.has("layer_types") {
 		return
 	}
+
 	s.layerKinds = make([]attentionKind, s.numLayers)
 	for _, n := range kda.Layers {
 		if n < 1 || n > s.numLayers {
@@ -110,6 +119,7 @@ func readQwenHybrid(cfg *hfConfig, s *modelShape) {
 		readDense(cfg, s)
 		cfg.wasRead["mlp_only_layers"] = true // every layer is dense
 	}
+
 	s.hasAttentionGate = cfg.boolOr("attn_output_gate", true)
 	s.linear = cfg.readDeltaNet()
 	cfg.readFullInterval(s, "full_attention_interval", 4, linearAttention)
@@ -160,11 +170,13 @@ func readLFM2(cfg *hfConfig, s *modelShape) {
 	if cfg.has("n_routed_experts") {
 		readDenseThenExperts(cfg, s)
 	}
+
 	if cfg.boolOr("block_auto_adjust_ff_dim", false) { // as Lfm2MLP in transformers computes it
 		factor, unit := 1.0, max(1, cfg.intOr(256, "block_multiple_of"))
 		cfg.decode("block_ffn_dim_multiplier", &factor, "a number")
 		s.mlpWidth = (int(factor*float64(2*s.mlpWidth/3)) + unit - 1) / unit * unit
 	}
+
 	s.linear = &Linear{ValueHeads: s.numHeads, ValueDim: s.hiddenSize / max(1, s.numHeads), Conv: cfg.intOr(3, "conv_L_cache")}
 	s.layerKinds = cfg.kindsFromIndices(s, "full_attn_idxs", fullAttention, linearAttention)
 	cfg.ignore("conv_dim_out")

@@ -63,12 +63,14 @@ func (c *hfConfig) layerIndices(s *modelShape, field string) (layers []int) {
 func (c *hfConfig) readWindows(s *modelShape) {
 	width, firstWindowed := c.intOr(0, "sliding_window"), c.intOr(0, "max_window_layers")
 	if c.boolOr("use_sliding_window", true) && s.linear == nil && s.latent == nil && s.window == 0 && width > 0 {
+		// The first max_window_layers layers keep full attention, which is the zero kind.
 		s.window, s.layerKinds = width, slices.Repeat([]attentionKind{windowedAttention}, s.numLayers)
 		clear(s.layerKinds[:min(max(firstWindowed, 0), s.numLayers)])
 		if c.has("sliding_window_pattern") && !c.has("layer_types") {
 			c.readFullInterval(s, "sliding_window_pattern", 1, windowedAttention)
 		}
 	}
+
 	if !c.wasRead["layer_types"] {
 		c.setKinds(s, perLayerList[string](c, s, "layer_types"))
 	}
@@ -85,12 +87,14 @@ func (c *hfConfig) setKinds(s *modelShape, types []string) {
 	if types == nil {
 		return
 	}
+
 	s.layerKinds = make([]attentionKind, len(types))
 	for i, t := range types {
 		k, ok := kindByLayerType[t]
 		if t == "deepseek_sparse_attention" || t == "indexed_attention" {
 			ok = s.indexer != nil
 		}
+
 		isUndescribed := k == windowedAttention && s.window == 0 || k == linearAttention && s.linear == nil
 		if !ok || isUndescribed {
 			c.addError("layer_types", "lists %q, which is neither full_attention nor a kind of layer that the file describes", t)
@@ -105,12 +109,14 @@ func (c *hfConfig) readLayerConfigs(s *modelShape) {
 	const field = "per_layer_config"
 	var configs map[string]map[string]json.RawMessage
 	c.decode(field, &configs, "an object keyed by layer index")
+
 	for _, key := range slices.Sorted(maps.Keys(configs)) {
 		layer, err := strconv.Atoi(key)
 		if err != nil || layer < 0 || layer >= s.numLayers {
 			c.addError(field, "must list layers from 0 to %d, but lists %q", s.numLayers-1, key)
 			return
 		}
+
 		layerCfg := hfConfig{file: c.file + ": " + field + "." + key, values: configs[key], wasRead: map[string]bool{}}
 		heads := layerCfg.intOr(0, "num_attention_heads")
 		kvHeads := layerCfg.intOr(0, "num_key_value_heads")
@@ -123,6 +129,7 @@ func (c *hfConfig) readLayerConfigs(s *modelShape) {
 		}
 		layerCfg.checkUnknownFields()
 		c.errs = append(c.errs, layerCfg.errs...)
+
 		s.addOverride(func(i int, l *Layer) {
 			if i == layer {
 				l.Attention.setHeads(heads, kvHeads, dim)

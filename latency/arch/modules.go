@@ -17,7 +17,7 @@ import (
 // weightModule is a kind of matrix that quantization tools select by name, such as the o_proj of all layers.
 type weightModule struct {
 	component         Component
-	inLinearAttention bool   // the module belongs to linear attention
+	inLinearAttention bool
 	projection        string // "" if its block is not divided
 	params            int64
 	numLayers         int
@@ -36,18 +36,19 @@ type layerFormat struct {
 type moduleFormats struct {
 	modules []*weightModule
 	depth   int
-	// denseLayers is the number of layers without experts in a model with experts, which are taken to come
-	// first. beside: the other layers have an MLP too.
+	// denseLayers is the number of layers without experts in an MoE model. They are assumed to come first.
 	denseLayers    int
-	hasParallelMLP bool
+	hasParallelMLP bool // MoE layers also have a dense MLP
 	isMoE          bool
-	// linearIsSelfAttn: linear attention is called self_attn too, as in the hybrids with latent attention.
+	// linearIsSelfAttn is set if linear attention is named self_attn too, as in the hybrids with latent attention.
 	linearIsSelfAttn bool
 }
 
 // newModuleFormats lists the matrices of m, with the formats w.
 func newModuleFormats(m *Model, w Weights) *moduleFormats {
 	s := &moduleFormats{depth: m.Depth(), isMoE: m.MoE()}
+
+	// Matrices of the same kind share one module, whichever layer group they are in.
 	add := func(c Component, linear bool, projection string, params int64, layers int) {
 		i := slices.IndexFunc(s.modules, func(module *weightModule) bool {
 			return module.component == c && module.inLinearAttention == linear && module.projection == projection
@@ -62,6 +63,7 @@ func newModuleFormats(m *Model, w Weights) *moduleFormats {
 		s.modules[i].params += params * int64(layers)
 		s.modules[i].numLayers += layers
 	}
+
 	add(Head, false, "", m.Params()[Head], 1)
 	for i := range m.Layers {
 		l := &m.Layers[i]
@@ -70,16 +72,19 @@ func newModuleFormats(m *Model, w Weights) *moduleFormats {
 			add(AttentionProj, l.Attention.Linear != nil, p.name, p.params, l.Count)
 		}
 		add(LatentDown, false, "", layerParams[LatentDown], l.Count)
+
 		for _, c := range []Component{MLP, SharedExperts, Experts} {
 			for _, name := range []string{"down", "up", "gate"}[:min(3, max(0, l.FFN.Matrices))] {
 				add(c, false, name, layerParams[c]/int64(l.FFN.Matrices), l.Count)
 			}
 		}
+
 		if l.FFN.Experts == 0 {
 			s.denseLayers += l.Count
 		}
 		s.hasParallelMLP = s.hasParallelMLP || l.FFN.Experts > 0 && l.FFN.Width > 0
 	}
+
 	s.linearIsSelfAttn = m.Params()[LatentDown] > 0 && slices.ContainsFunc(s.modules, func(module *weightModule) bool { return module.inLinearAttention })
 	return s
 }
@@ -103,6 +108,7 @@ func (a *Attention) projections(hidden, total int64) []projection {
 		up := int64(a.Latent.KVRank) * int64(a.Heads*(a.Latent.Nope+a.Latent.Value))
 		return []projection{{"q", total - out - up}, {"k", up}, {"o", out}}
 	}
+
 	out := hidden * int64(a.Heads*a.HeadDim)
 	keys := hidden * int64(min(1, a.KVProjections())*a.KVHeads*a.HeadDim)
 	return []projection{{"q", total - out - 2*keys}, {"k", keys}, {"v", keys}, {"o", out}}
@@ -131,7 +137,7 @@ func cutLayerIndex(name string) (layer int, rest string) {
 	if match == nil {
 		return -1, name
 	}
-	layer, _ = strconv.Atoi(name[match[2]:match[3]]) // one that is too large is beyond the last
+	layer, _ = strconv.Atoi(name[match[2]:match[3]]) // an index that overflows ends up beyond the last layer
 	return layer, name[match[1]:]
 }
 
@@ -142,6 +148,7 @@ func (m *moduleFormats) assignByName(name string, f precision.Format) bool {
 	if slices.ContainsFunc(ignoredModules, func(part string) bool { return strings.Contains(name, part) }) {
 		return true
 	}
+
 	layer, rest := cutLayerIndex(name)
 	rest = strings.Trim(rest, ".*$")
 	matches, exact, understood := m.findByName(rest, layer >= 0)
@@ -150,7 +157,7 @@ func (m *moduleFormats) assignByName(name string, f precision.Format) bool {
 		case layer < 0:
 			module.format = f
 			clear(module.byLayer)
-		case layer >= m.depth: // a layer that drafts
+		case layer >= m.depth: // a draft layer, which is not modelled
 		case exact:
 			module.byLayer[layer] = layerFormat{f, 1 / float64(module.numLayers)}
 		default:
@@ -166,6 +173,7 @@ func (m *moduleFormats) assignIfPresent(module *weightModule, layer int, f preci
 	onlyInMoELayers := module.component == Experts || module.component == SharedExperts
 	onlyInDenseLayers := m.isMoE && !m.hasParallelMLP && module.component == MLP
 	if onlyInMoELayers || onlyInDenseLayers {
+		// Skip experts in a dense layer, and a dense MLP in an MoE layer.
 		if onlyInMoELayers == (layer < m.denseLayers) {
 			return
 		}
@@ -180,11 +188,15 @@ func (m *moduleFormats) findByName(name string, inLayer bool) (matches []*weight
 	has := func(parts ...string) bool {
 		return slices.ContainsFunc(parts, func(part string) bool { return strings.Contains(name, part) })
 	}
+
+	// The last part of the name may select single projections. If projections is nil, the whole block is meant.
 	last := name[strings.LastIndexAny(name, ".*")+1:]
 	projections := slices.Collect(strings.FieldsSeq(projectionNames[last]))
 	if projections == nil && strings.Contains(last, "proj") {
 		return nil, false, false
 	}
+
+	// Work out which block the name refers to, trying the more specific words first.
 	isAttention := func(module *weightModule) bool {
 		return module.component == AttentionProj || module.component == LatentDown
 	}
@@ -217,6 +229,7 @@ func (m *moduleFormats) findByName(name string, inLayer bool) (matches []*weight
 	default:
 		return nil, false, false
 	}
+
 	for _, module := range m.modules {
 		projectionName := module.projection
 		if module.component == LatentDown {
@@ -238,21 +251,26 @@ var commonMatrixNames = [][2]string{
 	{"block_sparse_moe.experts.0", "w1 w2 w3"},
 }
 
-// assignByRegexp is assign for a regular expression that matches from the start of a name, as Python's
+// assignByRegexp is assignByName for a regular expression that matches from the start of a name, as Python's
 // re.match does. It tries the usual names, and otherwise goes by the words in the expression.
 func (m *moduleFormats) assignByRegexp(pattern string, f precision.Format) bool {
 	re, err := regexp.Compile("^(?:" + pattern + ")")
 	if err != nil { // such as a look-ahead
 		return false
 	}
+
+	// A match of one of the small matrices assigns nothing, but shows that the pattern is understood.
 	matched := re.MatchString("lm_head") && m.assignByName("lm_head", f)
 	for _, small := range []string{"linear_attn.in_proj_a", "linear_attn.in_proj_b", "linear_attn.in_proj_ba", "mlp.gate"} {
 		matched = matched || matchesInLayer(re, 0, small)
 	}
+
+	// A pattern that names a single layer needs to be tried only on that layer.
 	first, end := 0, m.depth
 	if layer, _ := cutLayerIndex(pattern); layer >= 0 && !strings.Contains(pattern, "|") {
 		first, end = layer, min(layer, m.depth-1)+1
 	}
+
 	for _, names := range commonMatrixNames {
 		for block := range strings.FieldsSeq(names[0]) {
 			for matrix := range strings.FieldsSeq(names[1]) {
@@ -270,6 +288,7 @@ func (m *moduleFormats) assignByRegexp(pattern string, f precision.Format) bool 
 			}
 		}
 	}
+
 	return matched || m.assignByName(strings.ReplaceAll(pattern, `\`, ""), f)
 }
 
@@ -280,7 +299,7 @@ func matchesInLayer(re *regexp.Regexp, layer int, name string) bool {
 }
 
 // componentFormats returns the format that most weights of each component have, and the mean bits of a weight
-// where they differ from that format's. usual has the formats of the components without modules.
+// where they differ from that format's. defaults has the formats of the components without modules.
 func (m *moduleFormats) componentFormats(defaults Weights) (w Weights, bits [Components]float64) {
 	w = defaults
 	for c := range Components {
@@ -290,6 +309,8 @@ func (m *moduleFormats) componentFormats(defaults Weights) (w Weights, bits [Com
 				module.addParamsTo(paramsByFormat)
 			}
 		}
+
+		// Formats that differ only in group size have the same name and count together. A tie goes to the wider format.
 		var maxParams, totalParams, totalBytes float64
 		paramsByName := map[string]float64{}
 		for _, f := range slices.SortedFunc(maps.Keys(paramsByFormat), func(a, b precision.Format) int {
@@ -303,6 +324,8 @@ func (m *moduleFormats) componentFormats(defaults Weights) (w Weights, bits [Com
 				w[c], _ = precision.Find(f.Name)
 			}
 		}
+
+		// Record the mean bits, to two decimals, if they are more than 0.2% off the chosen format's.
 		if totalParams > 0 && math.Abs(totalBytes/totalParams/w[c].Bytes-1) > 0.002 {
 			bits[c] = math.Round(800*totalBytes/totalParams) / 100
 		}

@@ -31,7 +31,7 @@ func Find(name string) (*Model, error) {
 }
 
 // Match returns the name under which [Find] knows the model in a text such as "Qwen 2.5 7B" or
-// "/models/qwen2_5-7b-sft/final", or "". It never drops a size, a version or a number format. whole reports
+// "/models/qwen2_5-7b-sft/final", or "". It never drops a size, a version or a number format. complete reports
 // that only separators differ; otherwise words were left out, and the match is an assumption.
 func Match(text string) (name string, complete bool) {
 	if exact := strings.ToLower(path.Base(text)); findWithSuffixes(exact) != nil {
@@ -40,6 +40,7 @@ func Match(text string) (name string, complete bool) {
 	if modelname.NotCovered(text) != "" {
 		return "", false
 	}
+
 	name, complete = nameIndex().Match(text)
 	if !complete && looksLikeHubID(text) {
 		return "", false
@@ -47,7 +48,7 @@ func Match(text string) (name string, complete bool) {
 	return name, complete
 }
 
-// MayHold reports whether the checkpoint at a path that names no model may be the model of a name.
+// MayHold reports whether a checkpoint whose path matches no model could still be the named model.
 func MayHold(checkpoint, name string) bool {
 	if m := findWithSuffixes(name); m != nil && m.Weights == Uniform(precision.BF16) {
 		name += "-bf16"
@@ -109,7 +110,8 @@ var suffixPattern = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`-(?:instruct|it|chat|base|hf|pt|thinking|qat|smoothquant|(?:quantized\.)?(bf16|(?:mx)?fp8(?:-dynamic|-block|-static|-kv|-w8a8)?|(?:nv|mx)?fp4(?:-v2|-w4a4|-qad|-fp8|-preview)?|w8a8(?:-int8)?|w[48]a16(?:-ct)?|int[48]|bnb-[48]bit|(?:awq|gptq)(?:-[48]bit|-int[48]|-w4a16)?))$`)
 })
 
-// widthFirstPattern matches the width of a format before its method. Read as a suffix of its own, the method would mean 4 bits.
+// widthFirstPattern matches the width of a format before its method. Read as a suffix of its own, the method would mean
+// 4 bits.
 var widthFirstPattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(-int[48]|-w[48]a16)(-awq|-gptq)$`) })
 
 // findWithSuffixes looks a name up, stripping suffixes until it matches. It returns a copy, or nil.
@@ -120,6 +122,7 @@ func findWithSuffixes(name string) *Model {
 	if reordered := widthFirstPattern().ReplaceAllString(name, "$2$1"); reordered != name {
 		return findWithSuffixes(reordered)
 	}
+
 	match := suffixPattern().FindStringSubmatch(name)
 	if match == nil {
 		return nil
@@ -128,10 +131,13 @@ func findWithSuffixes(name string) *Model {
 	if m == nil || match[1] == "" {
 		return m
 	}
+
+	// The suffix names a number format. If the model already has that format, keep its known weights.
 	weights := Uniform(m.formatForSuffix(match[1]))
 	if weights[Experts] == m.Weights[Experts] {
 		return m
 	}
+
 	m.Assumed = "only its name gives the number format, so all layers are taken to be " + weights[Experts].Name
 	if strings.HasPrefix(m.Type, "qwen3_5") && match[1] == "gptq-int4" { // the dynamic rules of Qwen's own checkpoints
 		weights[AttentionProj] = precision.BF16
@@ -139,16 +145,19 @@ func findWithSuffixes(name string) *Model {
 		weights[SharedExperts] = precision.BF16
 		m.Assumed += ", except for attention and shared experts, as in Qwen's own checkpoints"
 	}
+
 	// Of NVIDIA's NVFP4 checkpoints with experts in models.csv, only these two types quantise all attention.
 	if weights[Experts] == precision.NVFP4 && m.MoE() && m.Type != "qwen3_moe" && m.Type != "nemotron_h" {
 		weights[AttentionProj], weights[LatentDown] = precision.BF16, precision.BF16
 		m.Assumed += ", except for attention, as in most of NVIDIA's checkpoints"
 	}
+
 	if weights[Experts] == precision.NVFP4 && m.Type == "qwen3_5" { // as in nvidia/Qwen3.6-27B-NVFP4
 		weights[AttentionProj] = precision.FP8
 		weights[LatentDown] = precision.FP8
 		m.Assumed += ", except for attention in fp8, as in NVIDIA's checkpoint"
 	}
+
 	m.Name += match[0]
 	m.Source += "; number format from the name"
 	m.Weights, m.Bits = weights, [Components]float64{}
@@ -160,6 +169,7 @@ func (m *Model) formatForSuffix(suffix string) precision.Format {
 	if suffix == "fp8" && (strings.HasPrefix(m.Type, "qwen3") || m.Weights[Experts] == precision.FP8Block) {
 		return precision.FP8Block
 	}
+
 	name, _, _ := strings.Cut(suffix, "-")
 	switch {
 	case suffix == "fp8-block", name == "mxfp8":

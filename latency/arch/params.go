@@ -51,11 +51,13 @@ func (m *Model) Params() [Components]int64 {
 	if !m.TiedHead {
 		total[Head] = total[Embedding]
 	}
+
 	for i := range m.Layers {
 		l := &m.Layers[i]
 		if l.Looped {
 			continue
 		}
+
 		perLayer := l.params(m.Hidden)
 		if l.TiedExperts {
 			perLayer[Router], perLayer[Experts] = 0, 0
@@ -72,6 +74,7 @@ func (l *Layer) params(hidden int) [Components]int64 {
 	var n [Components]int64
 	h := int64(hidden)
 	n[AttentionProj], n[LatentDown] = l.Attention.params(h)
+
 	f := &l.FFN
 	n[MLP] = int64(f.Matrices*f.Width) * h
 	n[SharedExperts] = int64(f.Matrices*f.SharedWidth+2*f.ExpertHidden) * h
@@ -88,6 +91,9 @@ func (a *Attention) params(hidden int64) (sharded, latent int64) {
 	case a.Latent != nil:
 		return a.latentParams(hidden)
 	}
+
+	// Every projection has the hidden size on one side, so add up the other sides: query and output, then keys and
+	// values.
 	width := 2*a.Heads*a.HeadDim + a.KVProjections()*a.KVHeads*a.HeadDim
 	width += a.ValueExperts * (a.KVHeads*a.HeadDim + 1) // with their router
 	if a.Gated {
@@ -111,6 +117,7 @@ func (a *Attention) latentParams(hidden int64) (sharded, latent int64) {
 	if a.Gated {
 		sharded += values * hidden
 	}
+
 	latent = hidden * int64(a.DownWidth())
 	if x := a.Index; x != nil {
 		latent += query*int64(x.Heads*x.Dim) + hidden*int64(x.Dim+x.Heads)
@@ -169,6 +176,7 @@ func (m *Model) Total() int64 {
 func (m *Model) Active() int64 {
 	sum := int64(m.Vocab) * int64(m.Hidden)
 	for _, l := range m.Layers {
+		// Count only the experts that one token is routed to.
 		l.Attention.ValueExperts = l.Attention.ValueTopK
 		n := l.params(m.Hidden)
 		n[Experts] = n[Experts] / int64(max(1, l.FFN.Experts)) * int64(l.FFN.TopK)

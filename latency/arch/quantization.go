@@ -83,10 +83,12 @@ func (c *hfConfig) readQuantConfig() *quantConfig {
 	if !c.decode("quantization_config", q, what) && !c.decode("compression_config", q, what) {
 		return nil
 	}
+
 	q.unknownFields = unknownSelectors(c.values["quantization_config"])
 	if cmp.Or(q.ExpertType, c.lowerString("expert_dtype")) == "fp4" || q.Stored == "mxfp4" {
 		q.ExpertAlgorithm = cmp.Or(q.ExpertAlgorithm, "MXFP4")
 	}
+
 	if _, ok := q.format(); !ok {
 		unsupported := usererr.New("quantization_config.quant_method is %s, which is not supported", q.quotedMethod()).At(c.file)
 		c.errs = append(c.errs, unsupported.Remedy("Use a checkpoint in %s.", supportedMethods))
@@ -116,6 +118,7 @@ func (m *Model) Quantize(file string, text []byte) error {
 	if err := decodeJSON(text, &outer); err != nil {
 		return invalid.InFile(file, err)
 	}
+
 	q := &outer.Quantization
 	if _, ok := q.format(); !ok {
 		return usererr.Invalid("quantization.quant_algo", usererr.Words("%s", q.quotedMethod()), "FP8 or NVFP4").At(file)
@@ -142,6 +145,7 @@ func (q *quantConfig) format() (precision.Format, bool) {
 	case method == "awq", method == "gptq":
 		return withGroupScales(precision.INT4, q.Group), q.Bits == 4
 	case method == "compressed-tensors":
+		// Every group must be supported. The first by name gives the main format.
 		var first precision.Format
 		for _, name := range slices.Sorted(maps.Keys(q.Groups)) {
 			f, ok := q.Groups[name].format()
@@ -158,6 +162,7 @@ func (q *quantConfig) format() (precision.Format, bool) {
 		case "NVFP4", "W4A16_NVFP4":
 			return precision.NVFP4, true
 		case "MIXED_PRECISION":
+			// Each listed module has its own format, and the rest are unquantised.
 			supported := len(q.Modules) > 0
 			for _, module := range q.Modules {
 				_, ok := module.format()

@@ -64,10 +64,12 @@ func readRow(cells *table.Row) (*Model, error) {
 			*v = cells.Word(c.name)
 		}
 	}
+
 	row.name = cells.Text("name")
 	row.source = cells.Text("source")
 	row.otherParams = cmp.Or(int64(math.Round(cells.Optional("others_b")*1e9)), row.vision.Params())
 	row.mlpMatrices = cmp.Or(row.mlpMatrices, 3)
+
 	var err error
 	row.weights, err = ParseWeights(cells.Text("weights"))
 	if err != nil {
@@ -83,6 +85,7 @@ func readRow(cells *table.Row) (*Model, error) {
 			return nil, err
 		}
 	}
+
 	if err := row.expandLayers(); err != nil {
 		return nil, err
 	}
@@ -96,8 +99,10 @@ func (r *catalogueRow) expandLayers() error {
 		valid := fmt.Sprintf("at most %d, and no fewer than the layers of each kind", maxLayers)
 		return usererr.Invalid("the column layers", r.numLayers, valid)
 	}
+
 	r.layerKinds = slices.Concat(slices.Repeat([]attentionKind{windowedAttention}, r.windowLayers),
 		slices.Repeat([]attentionKind{linearAttention}, r.linearLayers), make([]attentionKind, fullLayers))
+
 	r.addOverride(func(_ int, l *Layer) {
 		a := &l.Attention
 		a.SharedKV = r.sharedKV
@@ -106,6 +111,7 @@ func (r *catalogueRow) expandLayers() error {
 		a.ValueTopK = r.valueTopK
 		l.Looped, l.TiedExperts = r.looped, r.tiedExperts
 	})
+
 	if r.latentSizes.KVRank > 0 {
 		r.latent = &r.latentSizes
 	}
@@ -125,6 +131,7 @@ func (m *Model) Rows() (header []string, rows [][]string) {
 	for _, c := range new(catalogueRow).columns() {
 		header = append(header, c.name)
 	}
+
 	others := strconv.FormatFloat(float64(m.Others)/1e9, 'g', -1, 64)
 	for _, l := range m.Layers {
 		r := catalogueRow{modelShape: modelShape{
@@ -135,12 +142,14 @@ func (m *Model) Rows() (header []string, rows [][]string) {
 		r.checkpointBytes = int(m.CheckpointBytes)
 		r.setAttention(l.Attention)
 		r.setFFN(l.FFN)
+
 		cells := []string{m.Name, ""}
 		for _, c := range r.columns() {
 			cells = append(cells, c.text())
 		}
 		rows = append(rows, append(cells, others, m.Weights.String(), formatBits(m.Bits), m.Cache.Name, m.Source))
 	}
+
 	return append(header, "others_b", "weights", "weight_bits", "kv_cache", "source"), rows
 }
 
@@ -169,6 +178,7 @@ func (r *catalogueRow) setAttention(a Attention) {
 	r.compression = a.Compression
 	r.valueExperts = a.ValueExperts
 	r.valueTopK = a.ValueTopK
+
 	if a.Linear != nil {
 		r.linearSizes, r.linearLayers = *a.Linear, r.numLayers
 	}

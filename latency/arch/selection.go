@@ -12,7 +12,7 @@ import (
 	"github.com/reprise-sim/reprise/latency/precision"
 )
 
-// dynamicRule is an entry of GPTQModel's dynamic: "-:REGEX" spares modules, and "+:REGEX" or "REGEX"
+// dynamicRule is an entry of GPTQModel's dynamic: "-:REGEX" leaves modules unquantised, and "+:REGEX" or "REGEX"
 // gives them other bits or groups. The first rule that matches applies.
 type dynamicRule struct {
 	pattern string
@@ -28,6 +28,7 @@ func (list *dynamicRules) UnmarshalJSON(text []byte) error {
 	if open, err := d.Token(); err != nil || open != json.Delim('{') { // other tools have a flag of this name
 		return err
 	}
+
 	for d.More() {
 		key, err := d.Token()
 		if err != nil {
@@ -51,7 +52,7 @@ var knownSelectors = []string{
 // unknownSelectors returns the other fields that hold a list or an object and seem to select modules.
 func unknownSelectors(config json.RawMessage) (names []string) {
 	var values map[string]json.RawMessage
-	_ = json.Unmarshal(config, &values) // it has been read before
+	_ = json.Unmarshal(config, &values) // the caller has already decoded it
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		selects := slices.ContainsFunc([]string{"module", "layer", "ignore", "exclude", "include", "skip", "target", "extra_config"},
 			func(word string) bool { return strings.Contains(name, word) })
@@ -79,6 +80,8 @@ func (s *moduleSelector) assignEntries(field string, f precision.Format, entries
 		} else {
 			understood = s.assignByName(entry, f)
 		}
+
+		// Report only the first entry of each field that is not understood.
 		if !understood && !slices.ContainsFunc(s.unknownFields, func(e string) bool { return strings.HasPrefix(e, field+" ") }) {
 			s.unknownFields = append(s.unknownFields, fmt.Sprintf("%s (%.60q)", field, entry))
 		}
@@ -87,6 +90,7 @@ func (s *moduleSelector) assignEntries(field string, f precision.Format, entries
 
 // applyTo gives m the formats of the checkpoint's weights and KV cache.
 func (q *quantConfig) applyTo(m *Model) {
+	// Modules start in the initial formats. Components without modules get the defaults, which ignore the group size.
 	mainFormat, _ := q.format()
 	baseFormat, _ := precision.Find(mainFormat.Name)
 	defaults, initial := Uniform(baseFormat), Uniform(q.defaultFormat(mainFormat))
@@ -96,16 +100,20 @@ func (q *quantConfig) applyTo(m *Model) {
 	if q.Head {
 		initial[Head] = mainFormat
 	}
+
 	selector := moduleSelector{moduleFormats: newModuleFormats(m, initial), unknownFields: q.unknownFields}
 	q.applyInclusions(&selector, mainFormat)
 	q.applyExclusions(&selector, mainFormat)
 	m.Weights, m.Bits = selector.componentFormats(defaults)
+
+	// A component that the model lacks takes the format of its counterpart.
 	if m.Params()[LatentDown] == 0 {
 		m.Weights[LatentDown] = m.Weights[AttentionProj]
 	}
-	if !m.MoE() { // the experts' format names the checkpoint's
+	if !m.MoE() { // the experts' format stands for the whole checkpoint
 		m.Weights[Experts], m.Weights[SharedExperts] = m.Weights[MLP], m.Weights[MLP]
 	}
+
 	m.Cache = cmp.Or(q.cacheFormat(), m.Cache)
 	if selector.unknownFields != nil {
 		m.Assumed = "its quantization config selects modules in a way that is not understood, and that is ignored: " + strings.Join(selector.unknownFields, ", ")
@@ -121,14 +129,16 @@ func (q *quantConfig) defaultFormat(mainFormat precision.Format) precision.Forma
 			}
 		}
 	}
+
+	// A config that lists what to quantise leaves the rest in bf16.
 	if q.InBlock != nil || q.selectsByGroup() {
 		return precision.BF16
 	}
 	return mainFormat
 }
 
-// selectsByGroup reports whether config_groups decides. ModelOpt writes that field too, but engines read
-// its own.
+// selectsByGroup reports whether config_groups selects the quantised modules. ModelOpt writes that field too, but
+// engines read ModelOpt's own fields.
 func (q *quantConfig) selectsByGroup() bool {
 	return strings.EqualFold(q.Method, "compressed-tensors")
 }
@@ -142,9 +152,12 @@ func (q *quantConfig) applyInclusions(s *moduleSelector, mainFormat precision.Fo
 			s.assignEntries("quantized_layers", f, name)
 		}
 	}
+
 	if !q.selectsByGroup() {
 		return
 	}
+
+	// Go backwards, so that the first group by name wins. defaultFormat handles the target "Linear".
 	for _, name := range slices.Backward(slices.Sorted(maps.Keys(q.Groups))) {
 		f, _ := q.Groups[name].format()
 		named := slices.DeleteFunc(slices.Clone(q.Groups[name].Targets), func(target string) bool { return target == "Linear" })
@@ -154,6 +167,7 @@ func (q *quantConfig) applyInclusions(s *moduleSelector, mainFormat precision.Fo
 
 // applyExclusions applies the fields that name exceptions.
 func (q *quantConfig) applyExclusions(s *moduleSelector, mainFormat precision.Format) {
+	// Go backwards, so that the first matching rule wins.
 	for _, rule := range slices.Backward(q.Dynamic) {
 		pattern, excluded := strings.CutPrefix(rule.pattern, "-:")
 		ruleConfig := quantConfig{Method: q.Method, Bits: cmp.Or(rule.Bits, q.Bits), Group: cmp.Or(rule.Group, q.Group)}
@@ -166,6 +180,7 @@ func (q *quantConfig) applyExclusions(s *moduleSelector, mainFormat precision.Fo
 		}
 		s.assignEntries("dynamic", f, "re:"+strings.TrimPrefix(pattern, "+:"))
 	}
+
 	s.assignEntries("modules_to_not_convert", precision.BF16, q.NotConverted...)
 	s.assignEntries("ignore", precision.BF16, q.Ignore...)
 	s.assignEntries("ignored_layers", precision.BF16, q.Ignored...)

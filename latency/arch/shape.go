@@ -19,13 +19,13 @@ type modelShape struct {
 	expertWidth, sharedWidth         int
 	denseLayers                      int  // leading layers without experts
 	moeEvery                         int  // MoE layer interval; 0 means 1
-	denseMLPWidth                    int  // MLP width in dense layers; 0 means mlp
+	denseMLPWidth                    int  // MLP width in dense layers; 0 means mlpWidth
 	hasParallelMLP                   bool // MoE layers also have the dense MLP
 	window                           int
 	layerKinds                       []attentionKind // per layer; nil means full attention everywhere
 	latent                           *Latent
 	indexer                          *Index
-	layerIndexers                    []*Index // per layer; nil means index everywhere
+	layerIndexers                    []*Index // per layer; nil means indexer everywhere
 	linear                           *Linear
 	weights                          Weights
 	otherParams                      int64
@@ -36,7 +36,7 @@ type modelShape struct {
 	source, family                   string
 	cacheFormat                      precision.Format
 	expertHidden                     int
-	layersWithoutFFN                 int // trailing layers without an FFN
+	layersWithoutFFN                 int // these layers come last
 	overrides                        []func(i int, l *Layer)
 	loop                             layerLoop
 }
@@ -83,17 +83,21 @@ func (s *modelShape) buildModel() (*Model, error) {
 		Weights: s.weights, Others: s.otherParams, Positions: s.maxPositions, Source: s.source, Type: s.family, Cache: s.cacheFormat,
 		Vision: s.vision.withFamily(s.family), Bits: s.bits, CheckpointBytes: int64(s.checkpointBytes),
 	}
+
 	for i := range s.numLayers {
 		l := Layer{Count: 1, Attention: s.attention(i), FFN: s.ffn(i)}
 		for _, change := range s.overrides {
 			change(i, &l)
 		}
 		m.addLayer(l)
+
+		// Each further pass of the loop counts as a layer that reuses this layer's weights.
 		if s.loop.Passes > 1 && s.loop.Start <= i && i < s.loop.End {
 			l.Count, l.Looped = s.loop.Passes-1, true
 			m.addLayer(l)
 		}
 	}
+
 	if err := s.validate(m.Layers); err != nil {
 		return nil, err
 	}
@@ -129,6 +133,7 @@ func (s *modelShape) attention(i int) Attention {
 	if s.latent == nil {
 		a.KVHeads, a.HeadDim = s.numKVHeads, s.headDim
 	}
+
 	switch {
 	case s.layerKinds != nil && s.layerKinds[i] == linearAttention:
 		return Attention{Linear: s.linear}
@@ -136,6 +141,8 @@ func (s *modelShape) attention(i int) Attention {
 		a.Window = s.window
 		return a
 	}
+
+	// Only full-attention layers have the global head sizes and an indexer.
 	a.KVHeads = cmp.Or(s.globalKVHeads, a.KVHeads)
 	a.HeadDim = cmp.Or(s.globalHeadDim, a.HeadDim)
 	a.Index = s.indexer
@@ -150,6 +157,7 @@ func (s *modelShape) ffn(i int) FFN {
 	if i >= s.numLayers-s.layersWithoutFFN {
 		return FFN{}
 	}
+
 	isBetweenMoELayers := s.moeEvery > 1 && (i+1)%s.moeEvery != 0
 	if s.numExperts == 0 || i < s.denseLayers || isBetweenMoELayers {
 		width := s.mlpWidth
@@ -158,6 +166,7 @@ func (s *modelShape) ffn(i int) FFN {
 		}
 		return FFN{Width: width, Matrices: s.mlpMatrices}
 	}
+
 	f := FFN{
 		Matrices: s.mlpMatrices, Experts: s.numExperts, TopK: s.topK, ExpertWidth: s.expertWidth,
 		SharedWidth: s.sharedWidth, ExpertHidden: s.expertHidden,

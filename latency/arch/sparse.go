@@ -14,6 +14,7 @@ func readDeepSeek(cfg *hfConfig, s *modelShape) {
 		cfg.ignore("v_head_dim")
 		return
 	}
+
 	s.latent = cfg.readLatent("")
 	cfg.expectInt("qk_head_dim", s.latent.Nope+s.latent.Rope, "the sum of its parts")
 	if cfg.intOr(0, "index_topk") > 0 {
@@ -47,6 +48,7 @@ func (c *hfConfig) readIndexerTypes(s *modelShape) {
 	if !c.has("indexer_types") {
 		c.expectInt("index_topk_freq", 1, "other values need indexer_types")
 	}
+
 	reused := &Index{TopK: s.indexer.TopK}
 	for i, t := range perLayerList[string](c, s, "indexer_types") {
 		switch {
@@ -83,6 +85,8 @@ func (s *modelShape) setWindowLatent(heads int, latent *Latent) {
 // readMiniMaxM3 reads grouped-query attention over the blocks that an indexer chooses.
 func readMiniMaxM3(cfg *hfConfig, s *modelShape) {
 	readDenseThenExperts(cfg, s)
+
+	// The top-level fields are defaults, which sparse_attention_config overrides.
 	sparse := struct {
 		Heads  int   `json:"sparse_num_index_heads"`
 		Dim    int   `json:"sparse_index_dim"`
@@ -91,6 +95,7 @@ func readMiniMaxM3(cfg *hfConfig, s *modelShape) {
 		Layers []int `json:"sparse_attention_freq"`
 	}{cfg.intOr(0, "index_n_heads"), cfg.intOr(0, "index_head_dim"), cfg.intOr(0, "index_topk_blocks"), cfg.intOr(0, "index_block_size"), nil}
 	cfg.decode("sparse_attention_config", &sparse, "the sizes of the indexer")
+
 	index, types := &Index{Heads: sparse.Heads, Dim: sparse.Dim, TopK: sparse.Blocks * sparse.Block}, perLayerList[string](cfg, s, "layer_types")
 	s.addOverride(func(i int, l *Layer) {
 		isListed := i < len(sparse.Layers) && sparse.Layers[i] != 0
@@ -160,20 +165,25 @@ func readLongCat(cfg *hfConfig, s *modelShape) {
 		cfg.addInvalid("num_layers", fmt.Sprint(blocks), fmt.Sprint("a number from 1 to ", maxLayers/2))
 		return
 	}
+
 	s.numLayers = 2 * blocks
 	s.moeEvery = 2
 	s.hasParallelMLP = true
 	delete(cfg.values, "use_mla") // written as a number
 	readDeepSeek(cfg, s)
+
 	// Zero-computation experts take a third of the top-k slots on average. This follows from the
 	// published mean active parameters: 27 B for LongCat-Flash and 48 B for LongCat 2.0.
 	if cfg.intOr(0, "zero_expert_num") > 0 {
 		s.topK -= s.topK / 3
 	}
+
 	var ratio float64 // rows of the n-gram tables per vocabulary entry
 	cfg.decode("ngram_vocab_size_ratio", &ratio, "a number")
 	cfg.decode("oe_vocab_size_ratio", &ratio, "a number")
 	s.otherParams = int64(ratio*float64(s.vocabSize)) * int64(s.hiddenSize)
+
+	// One layer in every cli_factor runs the indexer, and the others reuse its selection.
 	if every := cfg.intOr(1, "cli_factor"); every > 1 && s.indexer != nil {
 		reused := &Index{TopK: s.indexer.TopK}
 		s.addOverride(func(i int, l *Layer) {

@@ -22,13 +22,13 @@ func (v Vision) Params() int64 { return 12 * int64(v.Layers) * int64(v.Hidden) *
 
 // visionFamily holds what the encoders and image processors of a family have in common.
 type visionFamily struct {
-	mlpMatrices     int // of the MLP
-	patchSide       int // of a patch, in pixels
-	patchesPerToken int // that are merged into a token
-	// windowPatches is the patches of a window or tile, to which attention is confined except in globalLayers layers.
-	// It is 0 if all layers attend to the whole image.
+	mlpMatrices     int
+	patchSide       int // in pixels
+	patchesPerToken int
+	// windowPatches is the size of the window or tile to which attention is confined, except in globalLayers layers. It
+	// is 0 if all layers attend to the whole image.
 	windowPatches, globalLayers int
-	maxImageTokens              int // about the most tokens of an image
+	maxImageTokens              int // approximate
 	imageTokens                 func(width, height float64) float64
 }
 
@@ -51,7 +51,7 @@ func visionFamilyNames() []string { return slices.Sorted(maps.Keys(visionFamilie
 
 func (v Vision) family() visionFamily { return visionFamilies[cmp.Or(v.Family, "qwen3_vl")] }
 
-// ImageTokens returns the tokens that an image of so many pixels adds to a prompt, with the markers around it.
+// ImageTokens returns the tokens that an image of this size in pixels adds to a prompt, with the markers around it.
 func (v Vision) ImageTokens(width, height int) int {
 	return int(v.family().imageTokens(float64(width), float64(height)))
 }
@@ -59,10 +59,10 @@ func (v Vision) ImageTokens(width, height int) int {
 // ImageWork is the work for one token of an image.
 type ImageWork struct {
 	FLOPs      float64 // of the encoder, whatever the size of the image
-	PairFLOPs  float64 // more, for each token of its image
+	PairFLOPs  float64 // additional FLOPs for each token of the same image
 	Reduced    float64 // bytes that a sharded encoder sums over its GPUs
 	Megapixels float64 // after resizing
-	Largest    int     // about the most tokens of an image
+	Largest    int     // approximate maximum of tokens per image
 	// Held and Sharded are the bytes alive inside an MLP: the pixels and four hidden states, which every GPU
 	// holds, and the inner states, which a sharded encoder divides.
 	Held, Sharded float64
@@ -75,10 +75,12 @@ func (v Vision) Work() ImageWork {
 	if family.windowPatches > 0 {
 		globalLayers = min(family.globalLayers, v.Layers)
 	}
+
 	layers, hidden := float64(v.Layers), float64(v.Hidden)
 	patches := float64(family.patchesPerToken)
 	weights := float64(layers * hidden * float64(4*v.Hidden+family.mlpMatrices*cmp.Or(v.MLP, 4*v.Hidden)))
 	windowKeys := float64((v.Layers - globalLayers) * family.windowPatches)
+
 	return ImageWork{
 		FLOPs:      patches * (float64(2*weights) + float64(4*hidden*windowKeys)),
 		PairFLOPs:  patches * patches * 4 * hidden * float64(globalLayers),
@@ -90,7 +92,7 @@ func (v Vision) Work() ImageWork {
 	}
 }
 
-// visionTypes holds the beginnings of the model types, of an encoder or else of its decoder, that tell a family.
+// visionTypes pairs the prefix of a model type, of an encoder or else of its decoder, with its vision family.
 var visionTypes = [][2]string{
 	{"qwen2_vl", "qwen2_vl"}, {"qwen2_5_vl", "qwen2_5_vl"}, {"qwen3_vl", "qwen3_vl"}, {"qwen3_5", "qwen3_vl"}, {"glm4v", "glm4v"},
 	{"kimi_k25", "kimi_k25"}, {"kimi_k2", "kimi_k25"}, {"pixtral", "pixtral"}, {"ministral3", "pixtral"}, {"mistral4", "pixtral"},
@@ -98,7 +100,7 @@ var visionTypes = [][2]string{
 	{"perception_encoder", "step3"}, {"step3", "step3"},
 }
 
-// withFamily returns the encoder with the family that a model type tells, unless it has one.
+// withFamily returns the encoder with the family that a model type implies, unless it has one.
 func (v Vision) withFamily(modelType string) Vision {
 	i := slices.IndexFunc(visionTypes, func(t [2]string) bool { return strings.HasPrefix(modelType, t[0]) })
 	if v.Hidden > 0 && v.Family == "" && i >= 0 {
@@ -126,11 +128,13 @@ func (c *hfConfig) readVision() Vision {
 	if !c.has("vision_config") || json.Unmarshal(c.values["vision_config"], &fields) != nil {
 		return Vision{}
 	}
+
 	v := Vision{
 		Layers: cmp.Or(fields.KimiLayers, fields.Layers, fields.Depth, fields.StepLayers, 24),
 		Hidden: cmp.Or(fields.KimiHidden, fields.Embed, fields.Hidden, fields.StepHidden, 1024),
 		MLP:    cmp.Or(fields.KimiMLP, fields.MLP),
 	}.withFamily(fields.Type)
+
 	switch {
 	case fields.KimiHidden > 0:
 		v.Family = "kimi_k25"

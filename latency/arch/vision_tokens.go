@@ -65,6 +65,7 @@ func internVLTokens(width, height float64) float64 {
 			}
 		}
 	}
+
 	if bestTiles > 1 {
 		bestTiles++
 	}
@@ -87,6 +88,8 @@ func llama4Tokens(width, height float64) float64 {
 			}
 		}
 	}
+
+	// An image of one tile is sent as the thumbnail alone.
 	if bestTiles == 1 {
 		bestTiles = 0
 	}
@@ -101,6 +104,7 @@ func step3Tokens(width, height float64) float64 {
 	width = math.Floor(width * scale)
 	height = math.Floor(height * scale)
 	long, short := max(width, height), min(width, height)
+
 	side := 504.0
 	switch {
 	case long < 728 && long <= 1.5*short:
@@ -108,6 +112,7 @@ func step3Tokens(width, height float64) float64 {
 	case long < 728 || long > 4*short:
 		side = min(short, side)
 	}
+
 	windowsAlong := func(pixels float64) float64 { return max(1, math.Ceil(pixels/side-0.2)) }
 	return float64(windowsAlong(width)*windowsAlong(height)*tokensPerWindow) + windowsAlong(height) - 1 + overviewTokens
 }

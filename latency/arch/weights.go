@@ -24,6 +24,7 @@ func ParseWeights(text string) (Weights, error) {
 	if err != nil {
 		return Weights{}, err
 	}
+
 	w := Uniform(f)
 	namesLatent := false
 	for _, word := range words[1:] {
@@ -35,10 +36,13 @@ func ParseWeights(text string) (Weights, error) {
 				Remedy("After the first format, write COMPONENT=FORMAT with one of %s.", components)
 			return Weights{}, &invalid.Name{Name: word, Wording: unknown}
 		}
+
 		w[c], err = precision.Find(format)
 		if err != nil {
 			return Weights{}, usererr.New("%w for %s", err, name)
 		}
+
+		// The MLA down-projections follow the attention's format unless they are given one.
 		namesLatent = namesLatent || Component(c) == LatentDown
 		if Component(c) == AttentionProj && !namesLatent {
 			w[LatentDown] = w[c]
@@ -53,6 +57,7 @@ func (w Weights) String() string {
 	parts := []string{mainFormat.Name}
 	implied := Uniform(mainFormat)
 	implied[LatentDown] = w[AttentionProj]
+
 	for c := range w {
 		if w[c].Name == implied[c].Name {
 			continue

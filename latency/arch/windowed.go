@@ -30,10 +30,12 @@ func readGemma4(cfg *hfConfig, s *modelShape) {
 	if s.hasParallelMLP {
 		cfg.readRoutedExperts(s, "moe_intermediate_size", "expert_intermediate_size")
 	}
+
 	// Per-layer embeddings add a lookup table, which only uses memory, and three matrices per layer,
 	// which are modelled as extra MLP width.
 	embedding := cfg.intOr(0, "hidden_size_per_layer_input")
 	s.otherParams = int64(s.numLayers) * int64(embedding) * int64(cfg.intOr(s.vocabSize, "vocab_size_per_layer_input"))
+
 	firstSharedLayer, hasDoubleWideMLP := s.numLayers-cfg.intOr(0, "num_kv_shared_layers"), cfg.boolOr("use_double_wide_mlp", false)
 	s.addOverride(func(i int, l *Layer) {
 		l.Attention.SharedKV = i >= firstSharedLayer
@@ -69,6 +71,8 @@ func readTrinity(cfg *hfConfig, s *modelShape) {
 // readStep3 reads Step 3.5 and 3.7, omitting their per-head scalar gate.
 func readStep3(cfg *hfConfig, s *modelShape) {
 	readDenseThenExperts(cfg, s)
+
+	// The MoE layers come as a comma-separated string or as a list. All other layers are dense.
 	var moeLayers []int
 	if raw := cfg.values["moe_layers_enum"]; len(raw) > 0 && raw[0] == '"' {
 		s.denseLayers = s.numLayers - 1 - strings.Count(cfg.lowerString("moe_layers_enum"), ",")
@@ -77,6 +81,7 @@ func readStep3(cfg *hfConfig, s *modelShape) {
 	}
 	cfg.ignore("moe_layer_list")
 	cfg.expectInt("moe_every_n_layer", 1, "experts in every layer after the dense ones")
+
 	var windowSizes struct {
 		Heads   looseInt `json:"num_attention_heads"`
 		KVHeads looseInt `json:"num_attention_groups"`
@@ -115,6 +120,7 @@ func readInkling2(cfg *hfConfig, s *modelShape) {
 	cfg.readRoutedExperts(s, "moe_intermediate_size", "intermediate_size")
 	readInklingAttention(cfg, s)
 	s.hasAttentionGate = true
+
 	s.loop = layerLoop{cfg.intOr(0, "loop_layer_index_start"), cfg.intOr(0, "loop_layer_index_end"), cfg.intOr(1, "loop_num_passes")}
 	cfg.decode("loop_config", &s.loop, "an object with core_start, core_end and num_passes")
 	if l := s.loop; l.Start < 0 || l.End < l.Start || l.End > s.numLayers || l.Passes < 1 || l.Passes > maxPasses {
@@ -130,11 +136,13 @@ func readIQuest(cfg *hfConfig, s *modelShape) {
 	cfg.decode("first_layers_types", &first, "a list of layer types")
 	cfg.decode("hybrid_layers_types_block", &block, "a list of layer types")
 	cfg.decode("last_layers_types", &last, "a list of layer types")
+
 	n := cfg.requiredInt("num_hybrid_layers_block")
 	if n < 0 || n > s.numLayers || len(first)+n*len(block)+len(last) != s.numLayers {
 		cfg.addInvalid("num_hybrid_layers_block", fmt.Sprint(n), fmt.Sprintf("a number of blocks that gives %d layers in all", s.numLayers))
 		return
 	}
+
 	s.window = cfg.requiredInt("sliding_window")
 	cfg.setKinds(s, slices.Concat(first, slices.Repeat(block, n), last))
 }
@@ -153,8 +161,11 @@ func readPlamo3(cfg *hfConfig, s *modelShape) {
 				s.layerKinds[i], s.window = windowedAttention, window
 			}
 		}
+
+		// Remove the list, because readWindows would read sliding_window as one number.
 		delete(cfg.values, field)
 	}
+
 	if s.layerKinds == nil && s.window > 0 {
 		cfg.readFullInterval(s, "sliding_window_pattern", 0, windowedAttention)
 	}
@@ -166,12 +177,14 @@ func readMiMo(cfg *hfConfig, s *modelShape) {
 	readDenseThenExperts(cfg, s)
 	key, value := s.headDim, cfg.intOr(s.headDim, "v_head_dim")
 	s.headDim, s.window = (key+value)/2, cfg.requiredInt("sliding_window", "sliding_window_size")
+
 	s.layerKinds = make([]attentionKind, s.numLayers)
 	for i, sliding := range perLayerList[int](cfg, s, "hybrid_layer_pattern") {
 		if sliding != 0 {
 			s.layerKinds[i] = windowedAttention
 		}
 	}
+
 	dim := (cfg.intOr(key, "swa_head_dim") + cfg.intOr(value, "swa_v_head_dim")) / 2
 	s.setWindowHeads(cfg.intOr(0, "swa_num_attention_heads"), cfg.intOr(2*s.numKVHeads, "swa_num_key_value_heads"), dim)
 }

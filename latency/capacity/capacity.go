@@ -46,7 +46,7 @@ type Settings struct {
 	Workspace float64
 	// Connector is set if the KV cache is registered for transfers to another pool.
 	Connector bool
-	// MarginBytes raises the least margin of the rule Measured, which is 1 GiB.
+	// MarginBytes raises the minimum margin of the rule Measured, which is 1 GiB.
 	MarginBytes float64
 	// WholeEncoder is set if every GPU holds the whole image encoder (--mm-encoder-tp-mode data).
 	WholeEncoder bool
@@ -134,7 +134,7 @@ func planReserved(d *work.Deployment, gpu *hardware.GPU, s Settings) Breakdown {
 }
 
 // divideMemory computes the breakdown. It reserves the states of seqs sequences, and their windows in the
-// layers that aside selects.
+// layers that reservesWindow selects.
 func divideMemory(d *work.Deployment, gpu *hardware.GPU, s Settings, reservesWindow func(*arch.Attention) bool, seqs int) Breakdown {
 	memory := Breakdown{
 		Total: gpu.Memory, Usable: s.Utilization * (1 - s.Workspace) * gpu.Memory,
@@ -145,6 +145,7 @@ func divideMemory(d *work.Deployment, gpu *hardware.GPU, s Settings, reservesWin
 	if memory.TokenBytes > 0 {
 		memory.TokenBytes += s.draftTokenBytes()
 	}
+
 	if s.ReserveBytes > 0 {
 		memory.Runtime = s.ReserveBytes
 	} else {
@@ -152,9 +153,12 @@ func divideMemory(d *work.Deployment, gpu *hardware.GPU, s Settings, reservesWin
 		memory.Runtime = runtimeBytes(d.Layout, gpu, s) + s.graphBytes(d) + s.expertWorkspaceBytes(d)
 		memory.Positions = s.ropeTableBytes(d)
 	}
+
+	// SGLang's memory fraction does not cover activations.
 	if s.Rule == Static {
 		memory.Activations = 0
 	}
+
 	nonCache := memory.nonCacheBytes()
 	switch s.Rule {
 	case Measured: // vLLM 0.35 KV_CACHE_MARGIN_FLOOR_BYTES and KV_CACHE_MARGIN_FRACTION
@@ -162,6 +166,7 @@ func divideMemory(d *work.Deployment, gpu *hardware.GPU, s Settings, reservesWin
 	case OfFree:
 		memory.Usable = min(nonCache, memory.Total) + float64(s.Utilization*max(0, memory.Total-nonCache))
 	}
+
 	memory.Cache = max(0, memory.Usable-nonCache)
 	memory.BlockBytes = memory.TokenBytes * float64(s.BlockSize*d.Layout.BlockSpan())
 	if memory.BlockBytes > 0 {
@@ -188,6 +193,7 @@ func newShortage(d *work.Deployment, gpu *hardware.GPU, s Settings, b Breakdown)
 		return shortage
 	}
 
+	// A lower limit on sequences is tried only if states take memory.
 	fewer := s
 	fewer.SampledSeqs = 0
 	for fewer.MaxSeqs = s.MaxSeqs / 2; b.States > 0 && fewer.MaxSeqs > 0; fewer.MaxSeqs /= 2 {
@@ -204,7 +210,7 @@ func newShortage(d *work.Deployment, gpu *hardware.GPU, s Settings, b Breakdown)
 	return shortage
 }
 
-// describe words the shortfall of an instance with so many GPUs.
+// describe returns the message for the shortfall of an instance with numGPUs GPUs.
 func (e *Shortage) describe(numGPUs int) string {
 	count, onEach := "one", ""
 	if numGPUs > 1 {
@@ -212,7 +218,7 @@ func (e *Shortage) describe(numGPUs int) string {
 	}
 
 	usableGB := e.Memory.Usable / 1e9
-	neededGB := max(e.Needs/1e9, usableGB+0.1) // the rounded figures must differ
+	neededGB := max(e.Needs/1e9, usableGB+0.1) // the rounded numbers must differ
 	return fmt.Sprintf("%s does not fit on %s %s: it needs %.1f GB%s (%.1f for weights), and %.1f GB are usable",
 		e.Model, count, e.GPU, neededGB, onEach, e.Memory.Weights/1e9, usableGB)
 }
@@ -258,11 +264,12 @@ func weightBytes(d *work.Deployment, padding float64) float64 {
 	if l.PP == 1 {
 		return layers + embedding + head + others
 	}
+
 	depth := d.Model.Depth()
 	return layers*float64((depth+l.PP-1)/l.PP)/float64(depth) + max(embedding, head) + others
 }
 
-// componentBytes returns a function that gives the bytes of a component on each of some GPUs.
+// componentBytes returns a function that gives the bytes per GPU of a component that is sharded over numGPUs.
 func componentBytes(d *work.Deployment) func(c arch.Component, numGPUs int) float64 {
 	params := d.Model.Params()
 	return func(c arch.Component, numGPUs int) float64 {
@@ -278,6 +285,7 @@ func defaultExpertPadding(d *work.Deployment) float64 {
 	if !isMXFP4 || !d.Model.MoE() {
 		return 1
 	}
+
 	f := d.Model.Routed()
 	return paddingFactor(float64(f.ExpertWidth)/float64(d.Layout.ExpertTP), 128) * paddingFactor(float64(f.ExpertInput(d.Model.Hidden)), 256)
 }
@@ -291,6 +299,7 @@ func (s *Settings) expertPadding(d *work.Deployment, gpu *hardware.GPU) float64 
 	if !s.isVLLM() || gpu.Generation != "hopper" || d.Model.Type != "gpt_oss" || d.Weights[arch.Experts] != precision.MXFP4 {
 		return defaultExpertPadding(d)
 	}
+
 	hidden := float64(d.Model.Hidden)
 	width := float64(d.Model.Routed().ExpertWidth) / float64(d.Layout.ExpertTP)
 	gateAndUp := float64(2 * paddingFactor(hidden, 128) * paddingFactor(2*width, 256))
@@ -309,12 +318,13 @@ func layerWeightBytes(d *work.Deployment, padding float64) float64 {
 	return layers
 }
 
-// draftWeightBytes returns a GPU's bytes of the draft model: its layer, any head of its own, and the bf16 projection that
-// joins a token's embedding and the target's hidden state.
+// draftWeightBytes returns a GPU's bytes of the draft model: its layer, any head of its own, and the bf16 projection
+// that joins a token's embedding and the target's hidden state.
 func (s *Settings) draftWeightBytes(target *work.Deployment) float64 {
 	if s.Drafter == nil {
 		return 0
 	}
+
 	hidden := s.Drafter.Model.Hidden
 	head := 0.0
 	if vocab := s.Drafter.Model.Vocab; vocab < target.Model.Vocab {
@@ -332,7 +342,7 @@ func (s *Settings) draftTokenBytes() float64 {
 }
 
 // tokenBytes returns the KV cache bytes per token on the fullest GPU. KV heads are sharded down to
-// one per GPU; latent vectors are replicated. Layers selected by aside count as states instead.
+// one per GPU; latent vectors are replicated. Layers selected by reservesWindow count as states instead.
 func tokenBytes(d *work.Deployment, reservesWindow func(*arch.Attention) bool) float64 {
 	sum := 0.0
 	for _, l := range d.Model.Caches() {
@@ -352,6 +362,7 @@ func Copies(d *work.Deployment) (copies float64, latent bool) {
 	for _, l := range d.Model.Caches() {
 		latent = latent || l.Attention.Latent != nil
 	}
+
 	if unshardedBytes := tokenBytes(&singleGPU, noLayer); unshardedBytes > 0 {
 		return tokenBytes(d, noLayer) * float64(d.Layout.KVShards()) / unshardedBytes, latent
 	}
@@ -378,7 +389,7 @@ func layerTokenBytes(d *work.Deployment, a *arch.Attention) float64 {
 }
 
 // reservedStateBytes returns the memory that is independent of sequence length: linear-attention states, and
-// the windows of the layers selected by aside, whose older blocks the engine frees.
+// the windows of the layers selected by reservesWindow, whose older blocks the engine frees.
 func reservedStateBytes(d *work.Deployment, blockSize, seqs int, reservesWindow func(*arch.Attention) bool) float64 {
 	sum := 0.0
 	for _, l := range d.Model.Caches() {

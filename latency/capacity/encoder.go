@@ -21,6 +21,7 @@ func (s *Settings) encoderProfile(d *work.Deployment) (peak, cache float64) {
 	if d.Model.Vision.Hidden == 0 || !s.isVLLM() {
 		return 0, 0
 	}
+
 	encoder := d.Model.Vision.Work()
 	budget := max(s.MaxTokens, encoder.Largest)
 	images := budget / encoder.Largest
@@ -29,6 +30,7 @@ func (s *Settings) encoderProfile(d *work.Deployment) (peak, cache float64) {
 		images = (images + shards - 1) / shards
 		shards = 1
 	}
+
 	width := d.Model.Hidden
 	if strings.HasPrefix(d.Model.Type, "qwen3_vl") { // with the features of three inner layers (deepstack_visual_indexes)
 		width *= 4

@@ -30,6 +30,7 @@ func (l *Layout) Tokens(blocks, blockSize int) int {
 	if !l.Grouped() {
 		return blocks * blockSize
 	}
+
 	blocksPerToken := 0.0
 	for _, g := range l.Groups {
 		if g.Kind == Full || !l.Has(Full) {
@@ -43,13 +44,17 @@ func (l *Layout) Tokens(blocks, blockSize int) int {
 func planGrouped(d *work.Deployment, gpu *hardware.GPU, s Settings) Breakdown {
 	b := divideMemory(d, gpu, s, reserveNoWindow, 0)
 	b.Layout, b.Reserved = &Layout{Layers: Kinds(d)}, new(planReserved(d, gpu, s))
+
 	blockSize := HybridBlock(d, s.BlockSize)
 	for blockSize%s.BlockSize != 0 { // routers and cache tiers count in blocks of s.BlockSize
 		blockSize += mlaBlockSize
 	}
 	blockSize *= d.Layout.BlockSpan()
+
 	b.Layout.Groups, b.BlockBytes = splitIntoGroups(b.Layout.Layers, blockSize)
-	b.BlockBytes = b.BlockBytes/float64(d.Layout.PP) + float64(float64(blockSize)*s.draftTokenBytes()) // its layer widens every block
+
+	// The draft model's layer widens every block.
+	b.BlockBytes = b.BlockBytes/float64(d.Layout.PP) + float64(float64(blockSize)*s.draftTokenBytes())
 	b.Blocks = int(math.Floor(b.Cache / b.BlockBytes))
 	return b
 }
@@ -69,10 +74,13 @@ func splitIntoGroups(kinds []Layers, blockSize int) (groups []Group, blockBytes 
 			pageBytes = max(pageBytes, float64(blockSize)*k.Bytes)
 		}
 	}
+
+	// A group is as wide as the rarest kind, unless the most frequent kind has under 1.5 times as many layers.
 	layersPerGroup := minLayers
 	if 2*maxLayers < 3*minLayers {
 		layersPerGroup = maxLayers
 	}
+
 	for _, k := range kinds {
 		g := Group{Kind: k.Kind, BlockSize: blockSize, Window: k.Window}
 		if multiple := pageBytes / (float64(blockSize) * k.Bytes); k.Kind != State && multiple == math.Floor(multiple) {

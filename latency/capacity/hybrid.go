@@ -26,6 +26,7 @@ func HybridBlock(d *work.Deployment, block int) int {
 			unit = max(block, mlaBlockSize)
 		}
 	}
+
 	if stateBytes == 0 || bytesPerToken == 0 {
 		return block
 	}

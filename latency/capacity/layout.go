@@ -57,6 +57,8 @@ func (l *Layout) TransferBytes(prompt, sent, tp int, tokenBytes float64) float64
 		}
 		bytesPerToken, movedBytes = bytesPerToken+bytes, movedBytes+float64(bytes*float64(tokens))
 	}
+
+	// tokenBytes over bytesPerToken scales the attention layers' bytes from one GPU to the caller's size of a token.
 	return float64(stateBytes*float64(tp)) + movedBytes*tokenBytes/max(bytesPerToken, 1)
 }
 
@@ -74,7 +76,8 @@ func (l *Layout) blockSize(k Layers) int {
 // attention, and those of the windows and states at one position. The arguments are those of
 // [Layout.TransferBytes].
 func (l *Layout) StoredBytes(tp int, tokenBytes float64) (token, resume float64) {
-	position := 1 << 10 // a position beyond all windows at which all blocks end
+	// Find a position beyond all windows at which the blocks of all groups end.
+	position := 1 << 10
 	for _, g := range l.Groups {
 		for step := position; position%g.BlockSize != 0; {
 			position += step
@@ -83,6 +86,7 @@ func (l *Layout) StoredBytes(tp int, tokenBytes float64) (token, resume float64)
 			position *= 2
 		}
 	}
+
 	resume = l.TransferBytes(position, 0, tp, tokenBytes)
 	return (l.TransferBytes(position, position, tp, tokenBytes) - resume) / float64(position), resume
 }
@@ -112,6 +116,8 @@ func Kinds(d *work.Deployment) (kinds []Layers) {
 		case a.Window > 0 && d.Model.Type != "llama4":
 			k.Kind, k.Window = Window, a.Window
 		}
+
+		// Merge layers that cache alike, and leave out layers that cache nothing.
 		same := slices.IndexFunc(kinds, func(o Layers) bool { return o.Kind == k.Kind && o.Window == k.Window && o.Bytes == k.Bytes })
 		if same >= 0 {
 			kinds[same].Count += k.Count
@@ -119,6 +125,7 @@ func Kinds(d *work.Deployment) (kinds []Layers) {
 			kinds = append(kinds, k)
 		}
 	}
+
 	slices.SortStableFunc(kinds, func(a, b Layers) int { return cmp.Compare(a.Kind, b.Kind) })
 	return kinds
 }

@@ -16,7 +16,7 @@ const (
 
 	contextBytes     = 0.25e9 // the driver's context
 	bytesPerDoubling = 0.6e9  // added each time the GPUs in collectives double
-	fusedLinkBytes   = 2e9    // the least for collectives with their fused kernels
+	fusedLinkBytes   = 2e9    // the minimum for collectives with their fused kernels
 	pcieBytes        = 0.2e9  // for collectives without a link of their own
 )
 
@@ -29,26 +29,30 @@ const (
 	startBytes = 0.5e9
 )
 
-const bf16Bytes = 2 // bytes
+const bf16Bytes = 2
 
 // serverSeqs returns the sequences for which the server samples and captures graphs as it starts.
 func (s *Settings) serverSeqs() int { return max(s.MaxSeqs, s.SampledSeqs) }
 
-// peakActivationBytes returns the largest of four peaks: while the model is compiled, inside the image encoder, inside a
-// layer of the largest pass, and while tokens are sampled. The encoder's outputs are held during the last two.
+// peakActivationBytes returns the largest of four peaks: while the model is compiled, inside the image encoder, inside
+// a layer of the largest pass, and while tokens are sampled. The encoder's outputs are held during the last two.
 func peakActivationBytes(d *work.Deployment, s Settings) float64 {
 	ffnWidth := 0.0
 	for i := range d.Model.Layers {
 		f := &d.Model.Layers[i].FFN
 		ffnWidth = max(ffnWidth, float64(f.Width+f.SharedWidth)/float64(d.Layout.TP))
-		if !s.isVLLM() { // it has a workspace for them
+
+		// Under vLLM, the experts' activations count in expertWorkspaceBytes instead.
+		if !s.isVLLM() {
 			ffnWidth = max(ffnWidth, float64(f.TopK*f.ExpertWidth)/float64(d.Layout.ExpertTP))
 		}
 	}
+
 	bytesPerLogit := float64(bytesPerSortedLogit)
 	if s.Fused {
 		bytesPerLogit = bytesPerFusedLogit
 	}
+
 	hidden, tokens := float64(d.Model.Hidden), float64(s.MaxTokens)
 	layerPeak := bf16Bytes * tokens * (float64(3*ffnWidth) + float64(4*hidden))
 	samplingPeak := float64(residualsPerToken*bf16Bytes*tokens*hidden) + float64(bytesPerLogit*float64(s.serverSeqs())*float64(d.Model.Vocab))
@@ -70,8 +74,8 @@ func runtimeBytes(l work.Layout, gpu *hardware.GPU, s Settings) float64 {
 	return contextBytes + collectives
 }
 
-// compilePeakBytes returns the peak of a first start, in which torch.compile runs. That it is as large as the
-// embedding is fitted to start-up logs.
+// compilePeakBytes returns the peak of a first start, in which torch.compile runs. Its size, that of the embedding, is
+// fitted to start-up logs.
 func (s *Settings) compilePeakBytes(d *work.Deployment) float64 {
 	if !s.Compiles {
 		return 0
@@ -94,6 +98,7 @@ func (s *Settings) expertWorkspaceBytes(d *work.Deployment) float64 {
 	if f == nil || !s.isVLLM() {
 		return 0
 	}
+
 	width := f.ExpertWidth / d.Layout.ExpertTP
 	input := f.ExpertInput(d.Model.Hidden)
 	return float64(bf16Bytes * s.MaxTokens * f.TopK * (max(width, input) + max((f.Matrices-1)*width, input)))

@@ -30,6 +30,7 @@ func fitsSeparatePools(d *work.Deployment) bool {
 func planSeparate(d *work.Deployment, gpu *hardware.GPU, s Settings) Breakdown {
 	memory, layout := divideMemory(d, gpu, s, reserveNoWindow, 0), &Layout{Layers: Kinds(d)}
 	memory.Reserved = new(planReserved(d, gpu, s))
+
 	var bytesByKind [Full + 1]float64
 	for i := range layout.Layers {
 		k := &layout.Layers[i]
@@ -38,6 +39,8 @@ func planSeparate(d *work.Deployment, gpu *hardware.GPU, s Settings) Breakdown {
 		}
 		bytesByKind[k.Kind] += float64(k.Count) * k.Bytes / float64(d.Layout.PP)
 	}
+
+	// The state pool is taken from the cache first. The rest becomes blocks.
 	if bytesByKind[State] > 0 {
 		layout.States, layout.StateChunk = s.Pools.States, stateChunk(d)
 		if layout.States == 0 {
@@ -46,6 +49,7 @@ func planSeparate(d *work.Deployment, gpu *hardware.GPU, s Settings) Breakdown {
 		memory.States = float64(float64(layout.States+1) * bytesByKind[State])
 		memory.Cache = max(0, memory.Cache-memory.States)
 	}
+
 	memory.TokenBytes = bytesByKind[Full] + float64(s.Pools.WindowRatio*bytesByKind[Window]) + s.draftTokenBytes()
 	memory.BlockBytes = memory.TokenBytes * float64(s.BlockSize*d.Layout.BlockSpan())
 	memory.Blocks = int(math.Floor(memory.Cache / memory.BlockBytes))

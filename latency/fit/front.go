@@ -21,7 +21,9 @@ var frontPrior = latency.Front{Ms: 10, TokenMs: 0.002}
 func FrontEnd(measured []Request, simulate func(*latency.Front) ([]Request, error)) (*latency.Front, error) {
 	front := &latency.Front{}
 	var residuals []Sample
-	for range frontRounds { // front-end time changes which pass a request joins
+
+	// The fit is repeated, because the front-end time changes which pass a request joins.
+	for range frontRounds {
 		simulated, err := simulate(front)
 		if err != nil {
 			return nil, err
@@ -33,17 +35,21 @@ func FrontEnd(measured []Request, simulate func(*latency.Front) ([]Request, erro
 		}
 		front = dropNoisySlope(fitFrontLine(residuals), residuals)
 	}
+
 	var deviations []float64
 	for i := range residuals {
 		deviations = append(deviations, residuals[i].Value-residuals[i].Predict([]float64{front.Ms, front.TokenMs}))
 	}
-	// The deviations include the wait for a running pass, which the simulation already models.
+
+	// The deviations include the wait for a running pass, which the simulation already models. So try none, half and
+	// all of the spread, and prefer the smaller unless TTFT clearly improves.
 	best, bestError := front, math.Inf(1)
 	for _, spreadFactor := range []float64{0, 0.5, 1} {
 		candidate := *front
 		for i := 0; i < frontQuantiles && spreadFactor > 0; i++ {
 			candidate.Spread = append(candidate.Spread, spreadFactor*Quantile(deviations, (float64(i)+0.5)/frontQuantiles))
 		}
+
 		simulated, err := simulate(&candidate)
 		if err != nil {
 			return nil, err
@@ -62,6 +68,7 @@ func frontResiduals(measured, simulated []Request, front *latency.Front) (residu
 	for _, r := range measured {
 		ttftByID[r.ID] = r.TTFTMs
 	}
+
 	maxQueueMs := 2 * MediansOf(simulated).TPOTMs
 	for _, r := range simulated {
 		if ms := ttftByID[r.ID]; ms > 0 && r.QueueMs <= maxQueueMs {
@@ -77,6 +84,8 @@ func fitFrontLine(residuals []Sample) *latency.Front {
 	w := []float64{frontPrior.Ms, frontPrior.TokenMs}
 	const tokens = 1000
 	samples := append([]Sample{{[]float64{1, 0}, w[0], 0.01}, {[]float64{0, tokens}, tokens * w[1], 0.01}}, residuals...)
+
+	// Least squares approaches least absolute deviations if each sample is reweighted by the inverse of its last error.
 	for range 100 {
 		normal, rhs := [][]float64{{0, 0}, {0, 0}}, []float64{0, 0}
 		for i := range samples {
@@ -103,6 +112,7 @@ func dropNoisySlope(line *latency.Front, residuals []Sample) *latency.Front {
 		}
 		return sum
 	}
+
 	if line.TokenMs < frontPrior.TokenMs/100 || line.TokenMs < frontPrior.TokenMs/4 && absError(line) > 0.9*absError(flat) {
 		return flat
 	}

@@ -11,7 +11,7 @@ type Knob struct {
 	Prior, Low, High float64
 }
 
-// priorWeight returns the weight of a knob's squared distance from its prior, for measurements with a variance.
+// priorWeight returns the weight of a knob's squared distance from its prior, for measurements whose variance is noise.
 // The prior is normal, and the knob's range spans eight of its standard deviations.
 func (k *Knob) priorWeight(noise float64) float64 {
 	deviation := (k.High - k.Low) / 8
@@ -68,6 +68,7 @@ func (l *Loop) Solve() (*Found, error) {
 		s.knobValues[k] = l.Knobs[k].Prior
 		s.activeKnobs = append(s.activeKnobs, k)
 	}
+
 	if err := s.linearise(); err != nil {
 		return nil, err
 	}
@@ -75,6 +76,7 @@ func (l *Loop) Solve() (*Found, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	for range maxRounds {
 		moved, err := s.step()
 		if err != nil {
@@ -93,11 +95,11 @@ func (l *Loop) Solve() (*Found, error) {
 // knobSearch is the state of a running fit.
 type knobSearch struct {
 	*Loop
-	knobValues     []float64 // current knob values
-	activeKnobs    []int     // indices of the knobs being fitted
-	isIdentified   []bool
-	currentMedians []Medians   // medians at the current values
-	jacobian       [][]float64 // Jacobian, by observation and active knob
+	knobValues     []float64
+	activeKnobs    []int       // indices of the knobs being fitted
+	isIdentified   []bool      // by knob
+	currentMedians []Medians   // simulated with knobValues
+	jacobian       [][]float64 // by observation and active knob
 	numRuns        int
 }
 
@@ -112,6 +114,7 @@ func (s *knobSearch) linearise() (err error) {
 	if err != nil {
 		return err
 	}
+
 	baseline := s.observationsOf(s.currentMedians)
 	s.jacobian = make([][]float64, len(baseline))
 	for _, k := range s.activeKnobs {
@@ -121,6 +124,7 @@ func (s *knobSearch) linearise() (err error) {
 			delta = -delta
 		}
 		values[k] += delta
+
 		medians, err := s.simulate(values)
 		if err != nil {
 			return err
@@ -135,6 +139,7 @@ func (s *knobSearch) linearise() (err error) {
 // selectKnobs greedily picks the knob with the largest effect orthogonal to those already picked.
 // It returns the effect of every knob.
 func (s *knobSearch) selectKnobs() ([]float64, error) {
+	// A knob's direction is the relative change in each observation over the knob's whole range.
 	directions := make([][]float64, len(s.Knobs))
 	measured := s.measuredObservations()
 	for k, knob := range s.Knobs {
@@ -142,6 +147,7 @@ func (s *knobSearch) selectKnobs() ([]float64, error) {
 			directions[k] = append(directions[k], s.jacobian[i][k]*(knob.High-knob.Low)/measured[i])
 		}
 	}
+
 	effects := make([]float64, len(s.Knobs))
 	s.activeKnobs = nil
 	for range s.Knobs {
@@ -157,6 +163,7 @@ func (s *knobSearch) selectKnobs() ([]float64, error) {
 		if len(s.activeKnobs) == len(measured)/2+1 || effects[best] < minEffect {
 			break
 		}
+
 		s.isIdentified[best], s.activeKnobs = true, append(s.activeKnobs, best)
 		for k := range directions {
 			if !s.isIdentified[k] {
@@ -167,6 +174,8 @@ func (s *knobSearch) selectKnobs() ([]float64, error) {
 	if len(s.activeKnobs) == 0 {
 		return nil, errUnidentifiable
 	}
+
+	// Keep only the Jacobian's columns of the selected knobs.
 	activeColumns := make([][]float64, len(s.jacobian))
 	for i := range s.jacobian {
 		for _, k := range s.activeKnobs {
@@ -187,6 +196,7 @@ func (s *knobSearch) step() (bool, error) {
 	if stepSize < minStep {
 		return false, nil
 	}
+
 	valuesAt := func(fraction float64) []float64 {
 		values := append([]float64(nil), s.knobValues...)
 		for j, k := range s.activeKnobs {
@@ -202,6 +212,8 @@ func (s *knobSearch) step() (bool, error) {
 		}
 		return s.loss(medians, values, noise), nil
 	}
+
+	// Take the full step if that lowers the loss, and otherwise search for a shorter one.
 	currentLoss := s.loss(s.currentMedians, s.knobValues, noise)
 	fraction := 1.0
 	newLoss, err := lossAt(fraction)
@@ -211,6 +223,7 @@ func (s *knobSearch) step() (bool, error) {
 	if err != nil || newLoss >= currentLoss {
 		return false, err
 	}
+
 	s.knobValues = valuesAt(fraction)
 	return true, nil
 }
@@ -224,6 +237,7 @@ func goldenSection(f func(float64) (float64, error)) (x, value float64, err erro
 		return 0, 0, err
 	}
 	fb, err := f(b)
+
 	for range goldenSectionSteps {
 		if err != nil {
 			return 0, 0, err
@@ -242,6 +256,7 @@ func goldenSection(f func(float64) (float64, error)) (x, value float64, err erro
 			fb, err = f(b)
 		}
 	}
+
 	if fa < fb {
 		return a, fa, err
 	}

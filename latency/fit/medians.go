@@ -56,6 +56,7 @@ func bandMeans(times []float64) (means [numBands]float64) {
 	if len(times) < minRequestsForBands {
 		return means
 	}
+
 	slices.Sort(times)
 	times = times[len(times)/20 : len(times)-len(times)/20]
 	for b := range means {
@@ -92,7 +93,7 @@ func (m *Medians) observations(measured *Medians) (present []float64) {
 // measuredObservations returns the observations of all load points.
 func (l *Loop) measuredObservations() []float64 { return l.observationsOf(l.Measured) }
 
-// observationsOf returns the corresponding values from list.
+// observationsOf flattens the medians of all load points. It keeps only the statistics that were also measured.
 func (l *Loop) observationsOf(medians []Medians) []float64 {
 	var observations []float64
 	for i := range l.Measured {
@@ -128,6 +129,7 @@ func (s *knobSearch) linearSamples() []Sample {
 	baseline := s.observationsOf(s.currentMedians)
 	measured := s.measuredObservations()
 	weights := s.observationWeights()
+
 	for i := range measured {
 		intercept := baseline[i]
 		for j, k := range s.activeKnobs {
@@ -146,13 +148,16 @@ func (s *knobSearch) solveLinear(samples []Sample) (weights []float64, noise flo
 	for i := range samples {
 		sampleWeights = append(sampleWeights, samples[i].weight())
 	}
+
 	for _, k := range s.activeKnobs {
 		low, high = append(low, s.Knobs[k].Low), append(high, s.Knobs[k].High)
 	}
 	low = append(low, 1)
 	high = append(high, 1)
+
 	noise = minNoise
 	for round := 0; ; round++ {
+		// This Prior has no Strength, and only gives the number of weights. The knobs' priors are added below.
 		normal, rhs := normalEquations(samples, measuredValues(samples), sampleWeights, Prior{Weights: low})
 		for j, k := range s.activeKnobs {
 			pull := s.Knobs[k].priorWeight(noise)
@@ -162,6 +167,8 @@ func (s *knobSearch) solveLinear(samples []Sample) (weights []float64, noise flo
 		if round == noiseRounds {
 			return weights, noise
 		}
+
+		// Estimate the noise for the next round from the remaining errors.
 		squares := 0.0
 		for i := range samples {
 			e := samples[i].Error(weights)
@@ -178,6 +185,7 @@ func (s *knobSearch) loss(medians []Medians, values []float64, noise float64) (s
 		e := ms/measured[i] - 1
 		sum += float64(weights[i] * e * e)
 	}
+
 	for _, k := range s.activeKnobs {
 		distance := values[k] - s.Knobs[k].Prior
 		sum += float64(s.Knobs[k].priorWeight(noise) * float64(distance*distance))
@@ -193,6 +201,7 @@ func (s *knobSearch) result(effects []float64) (*Found, error) {
 		inSample = append(inSample, v/measured[i]-1)
 	}
 	f.InSample = SumUp(s.errorsOfMedians(inSample))
+
 	heldOut, err := CrossValidate(s.linearSamples(), s.loadPointIndices(), func(training []Sample) ([]float64, error) {
 		weights, _ := s.solveLinear(training)
 		return weights, nil
@@ -221,7 +230,7 @@ func norm(v []float64) float64 {
 	return math.Sqrt(sum)
 }
 
-// orthogonalise subtracts from v its projection onto along.
+// orthogonalise subtracts from v its projection onto direction.
 func orthogonalise(v, direction []float64) {
 	dot, square := 0.0, 0.0
 	for i := range v {

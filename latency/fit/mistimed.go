@@ -16,6 +16,8 @@ func withoutMistimed(log []Logged, predict func(*Logged) float64) (wellTimed, el
 		ratios[i] = log[i].Ms() / predict(&log[i])
 		ratiosByKind[log[i].kind()] = append(ratiosByKind[log[i].kind()], ratios[i])
 	}
+
+	// A rare kind is compared with all passes instead.
 	medianByKind, overallMedian := map[passKind]float64{}, Median(ratios)
 	for kind, kindRatios := range ratiosByKind {
 		medianByKind[kind] = overallMedian
@@ -23,17 +25,21 @@ func withoutMistimed(log []Logged, predict func(*Logged) float64) (wellTimed, el
 			medianByKind[kind] = Median(kindRatios)
 		}
 	}
+
 	deviations := make([]float64, len(log))
 	for i := range log {
 		ratios[i] /= medianByKind[log[i].kind()]
 		deviations[i] = math.Abs(ratios[i] - 1)
 	}
+
 	limit := max(4*huberLimit(deviations), 0.5)
 	for i := range log {
 		isWellTimed := deviations[i] <= limit && ratios[i] > 0.25
 		if isWellTimed {
 			wellTimed = append(wellTimed, log[i])
 		}
+
+		// An outlier's time really elapsed if the pass or a neighbour was slow, unless the pass stalled.
 		if isWellTimed || slices.Max(ratios[max(0, i-1):min(len(log), i+2)]) > 1.5 && ratios[i] < 10 {
 			elapsed = append(elapsed, log[i])
 		}

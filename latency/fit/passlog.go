@@ -60,6 +60,7 @@ func ReadPassLog(file string, r io.Reader) ([]Logged, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", file, err)
 	}
+
 	lastEndMs := map[engineID]float64{}
 	lines := bufio.NewScanner(r)
 	lines.Buffer(nil, maxLineBytes)
@@ -68,6 +69,7 @@ func ReadPassLog(file string, r io.Reader) ([]Logged, error) {
 		if len(text) == 0 || textfile.IsFence(text) {
 			continue
 		}
+
 		var line passLogLine
 		if err := line.parse(text); err != nil {
 			return nil, fmt.Errorf("%s:%d: %w", file, lineNum, err)
@@ -76,12 +78,15 @@ func ReadPassLog(file string, r io.Reader) ([]Logged, error) {
 		if err != nil {
 			return nil, fmt.Errorf("%s:%d: %w", file, lineNum, err)
 		}
+
+		// A pause before a pass with decodes counts as scheduler time if it is under half as long as the pass.
 		if end, ok := lastEndMs[line.engineID]; ok && line.Decodes > 0 && logged.StartMs > end && logged.StartMs-end < logged.Ms()/2 {
 			logged.GapMs = logged.StartMs - end
 		}
 		lastEndMs[line.engineID] = logged.EndMs
 		passes = append(passes, logged)
 	}
+
 	if err := lines.Err(); err != nil {
 		return nil, fmt.Errorf("%s: %w", file, err)
 	}
@@ -108,7 +113,8 @@ func (l *passLogLine) toLogged() (Logged, error) {
 	if *l.End < *l.Start {
 		return Logged{}, usererr.Invalid("t_end_ns", *l.End, fmt.Sprint("no earlier than t_start_ns, ", *l.Start))
 	}
-	const maxContextTokens = 1 << 40 // tokens; keeps products inside int64
+
+	const maxContextTokens = 1 << 40 // keeps products inside int64
 	if l.Decodes < 0 {
 		return Logged{}, usererr.Invalid("decode_reqs", l.Decodes, "at least 0")
 	}
@@ -116,6 +122,7 @@ func (l *passLogLine) toLogged() (Logged, error) {
 		valid := fmt.Sprintf("at least a token for each of the %d decode_reqs, and at most 2^40", l.Decodes)
 		return Logged{}, usererr.Invalid("decode_ctx_sum", l.Context, valid)
 	}
+
 	p := latency.Pass{DecodeSeqs: l.Decodes, DecodeNew: l.Decodes, DecodeContext: l.Context, Sampled: l.Decodes}
 	for _, chunk := range l.Prefill {
 		if chunk[0] < 1 || chunk[1] < 0 || chunk[0] > 1<<24 || chunk[1] > 1<<30 {
@@ -124,6 +131,8 @@ func (l *passLogLine) toLogged() (Logged, error) {
 		p.AddPrefill(chunk[0], chunk[1])
 		p.Sampled++
 	}
+
+	// Tokens beyond the prefills and one per decode are verified drafts.
 	if l.Decodes > 0 && l.Tokens > p.PrefillNew+l.Decodes {
 		p.DecodeNew = min(l.Tokens-p.PrefillNew, l.Context)
 	}
@@ -142,11 +151,12 @@ type Dropped struct {
 // numWarmUpPasses is the number of initial passes to skip.
 const numWarmUpPasses = 5
 
-// Clean drops warm-up, empty and stalled passes, and evenly downsamples each kind to most passes.
+// Clean drops warm-up, empty and stalled passes, and evenly downsamples each kind to maxPerKind passes.
 // Passes of a kind agree in whether they prefill, and in tokens and context to a factor of two.
 func Clean(log []Logged, maxPerKind int) (kept []Logged, dropped Dropped) {
 	dropped.WarmUp = min(numWarmUpPasses, len(log))
 	log = log[dropped.WarmUp:]
+
 	var usable []Logged
 	for i := range log {
 		l := &log[i]
@@ -159,6 +169,7 @@ func Clean(log []Logged, maxPerKind int) (kept []Logged, dropped Dropped) {
 			usable = append(usable, *l)
 		}
 	}
+
 	kept = downsample(usable, maxPerKind)
 	dropped.Crowded = len(usable) - len(kept)
 	return kept, dropped
@@ -181,7 +192,7 @@ func neighbourMedian(log []Logged, i int, value func(*Logged) float64) float64 {
 	return Median(neighbours)
 }
 
-// passKind is a kind of pass.
+// passKind groups passes of a similar size.
 type passKind struct {
 	hasPrefill                 bool
 	tokenOctave, contextOctave int
@@ -192,12 +203,14 @@ func (l *Logged) kind() passKind {
 	return passKind{p.PrefillNew > 0, octave(p.PrefillNew + p.DecodeNew), octave(p.DecodeContext + p.PrefillBefore)}
 }
 
-// downsample keeps up to most evenly spaced passes of each kind, in order.
+// downsample keeps up to maxPerKind evenly spaced passes of each kind, in order.
 func downsample(log []Logged, maxPerKind int) []Logged {
 	count, seen := map[passKind]int{}, map[passKind]int{}
 	for i := range log {
 		count[log[i].kind()]++
 	}
+
+	// The passes of a kind fall into maxPerKind equal runs, and only the first of each run stays.
 	return slices.DeleteFunc(slices.Clone(log), func(l Logged) bool {
 		k := l.kind()
 		i := seen[k]

@@ -32,16 +32,20 @@ func Solve(samples []Sample, prior Prior) ([]float64, error) {
 	if len(samples) == 0 {
 		return nil, usererr.New("there are no samples to fit")
 	}
+
 	numWeights := len(prior.Weights)
 	sampleWeights := make([]float64, len(samples))
 	for i := range sampleWeights {
 		sampleWeights[i] = samples[i].weight()
 	}
+
+	// The first round has no predictions yet, so its errors are relative to the measured times, raised to their median.
 	scale := measuredValues(samples)
 	minScale, median := Quantile(scale, 0.1), Median(scale)
 	for i := range scale {
 		scale[i] = max(scale[i], median)
 	}
+
 	var weights []float64
 	for range 25 {
 		normal, rhs := normalEquations(samples, scale, sampleWeights, prior)
@@ -54,6 +58,7 @@ func Solve(samples []Sample, prior Prior) ([]float64, error) {
 		if converged {
 			break
 		}
+
 		for i := range scale {
 			scale[i] = max(samples[i].Predict(weights), minScale)
 		}
@@ -80,10 +85,13 @@ func normalEquations(samples []Sample, scale, sampleWeights []float64, prior Pri
 	for j := range normal {
 		normal[j] = make([]float64, n)
 	}
+
 	timeFractions, totalWeight := make([]float64, n), 0.0
 	for i := range samples {
 		totalWeight += samples[i].weight()
 	}
+
+	// The matrix is symmetric, so only its lower triangle is summed, and mirrored at the end.
 	for i := range samples {
 		s := &samples[i]
 		for j := range n {
@@ -95,6 +103,7 @@ func normalEquations(samples []Sample, scale, sampleWeights []float64, prior Pri
 			}
 		}
 	}
+
 	for j := range n {
 		// Even a rare part is weakly regularised.
 		pull := float64(prior.Strength * totalWeight * max(timeFractions[j], minTimeFraction) * max(timeFractions[j], minTimeFraction))
@@ -107,7 +116,7 @@ func normalEquations(samples []Sample, scale, sampleWeights []float64, prior Pri
 	return normal, rhs
 }
 
-// minTimeFraction is the share of the time below which a part counts as rare.
+// minTimeFraction is the fraction of the time below which a part counts as rare.
 const minTimeFraction = 0.02
 
 // solveBounded minimises ½·wᵀNw − rᵀw within bounds by coordinate descent. It is deterministic, and
@@ -118,12 +127,15 @@ func solveBounded(normal [][]float64, rhs, low, high []float64) []float64 {
 	for j := range w {
 		w[j] = max(low[j], min(high[j], 1))
 	}
+
 	for range 20000 {
 		maxChange := 0.0
 		for j := range w {
 			if low[j] == high[j] { // a fixed weight may have no part in any sample
 				continue
 			}
+
+			// Solve for this weight with all the others held constant.
 			residual := rhs[j]
 			for k := range w {
 				if k != j {
@@ -141,12 +153,13 @@ func solveBounded(normal [][]float64, rhs, low, high []float64) []float64 {
 	return w
 }
 
-// updateHuberWeights stores the Huber weight of each sample in trust.
+// updateHuberWeights stores the Huber weight of each sample in sampleWeights.
 func updateHuberWeights(samples []Sample, scale, weights, sampleWeights []float64) {
 	absErrors := make([]float64, len(samples))
 	for i := range samples {
 		absErrors[i] = math.Abs(samples[i].Predict(weights)-samples[i].Value) / scale[i]
 	}
+
 	limit := huberLimit(absErrors)
 	for i := range sampleWeights {
 		sampleWeights[i] = samples[i].weight() * min(1, limit/max(absErrors[i], 1e-300))
@@ -176,6 +189,7 @@ func Quantile(list []float64, q float64) float64 {
 	if len(list) == 0 {
 		return math.NaN()
 	}
+
 	sorted := slices.Clone(list)
 	slices.SortFunc(sorted, cmp.Compare[float64])
 	position := float64(q * float64(len(sorted)-1))

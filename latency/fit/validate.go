@@ -28,6 +28,7 @@ func SumUp(relative []float64) Errors {
 	if summary.Count == 0 {
 		return summary
 	}
+
 	summary.MAPE *= 100 / float64(summary.Count)
 	summary.Bias *= 100 / float64(summary.Count)
 	summary.Median = Median(absolute)
@@ -43,12 +44,14 @@ func CrossValidate(samples []Sample, folds []int, solve func([]Sample) ([]float6
 	for i := range errors {
 		errors[i] = math.NaN()
 	}
+
 	isFoldDone := map[int]bool{}
 	for _, fold := range folds {
 		if isFoldDone[fold] {
 			continue
 		}
 		isFoldDone[fold] = true
+
 		var training []Sample
 		for i, s := range samples {
 			if folds[i] != fold {
@@ -58,6 +61,7 @@ func CrossValidate(samples []Sample, folds []int, solve func([]Sample) ([]float6
 		if len(training) == 0 {
 			continue
 		}
+
 		weights, err := solve(training)
 		if err != nil {
 			return nil, err

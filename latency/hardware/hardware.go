@@ -58,7 +58,7 @@ func Generations() []string {
 
 // ReadCSV parses GPUs in the format of gpus.csv. Comments start with # and empty cells mean unknown.
 // The columns name, generation, bf16_tflops, hbm_gbps and memory_bytes are required. file is used in
-// errors. A GPU that keeps a name of the catalogue keeps that GPU's aliases, which tell a GeForce card.
+// errors. A GPU that keeps a name of the catalogue keeps that GPU's aliases, which identify a GeForce card.
 func ReadCSV(file string, text []byte) ([]GPU, error) {
 	gpus, err := readRows(file, text)
 	for i, g := range gpus {
@@ -74,6 +74,7 @@ func readRows(file string, text []byte) ([]GPU, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var gpus []GPU
 	for r := range t.Rows() {
 		gpus = append(gpus, GPU{
@@ -89,6 +90,7 @@ func readRows(file string, text []byte) ([]GPU, error) {
 	if err := t.Err(); err != nil {
 		return nil, err
 	}
+
 	for i := range gpus {
 		if err := gpus[i].validate(); err != nil {
 			return nil, fmt.Errorf("%s: GPU %s: %w", file, gpus[i].Name, err)
@@ -105,6 +107,7 @@ func WriteCSV(w io.Writer, gpus []GPU) error {
 		}
 		return strconv.FormatFloat(v/unit, 'g', 12, 64)
 	}
+
 	rows := [][]string{strings.Fields("name generation bf16_tflops fp8_tflops fp4_tflops int8_tops hbm_gbps memory_bytes link_gbps pcie_gbps rdma_gbps domain source node devices")}
 	for _, g := range gpus {
 		rows = append(rows, []string{

@@ -27,11 +27,14 @@ func Find(name string) (GPU, error) {
 			return g, nil
 		}
 	}
+
 	parsed := parseName(name)
 	matches := lists.Filter(catalogueEntries(), func(entry catalogueEntry) bool { return entry.matches(parsed) })
 	if matches == nil {
 		return GPU{}, &invalid.Name{Name: name, Wording: unknownGPUError(name, parsed.product)}
 	}
+
+	// Among several variants, prefer the one that the bare product name stands for.
 	defaultIndex := slices.IndexFunc(matches, func(entry catalogueEntry) bool {
 		return slices.Contains(entry.names, parsedName{product: parsed.product})
 	})
@@ -69,10 +72,13 @@ func parseName(name string) (parsed parsedName) {
 	patterns := namePatterns()
 	text := patterns.punctuation.ReplaceAllString(strings.ToLower(name), " ")
 	text = patterns.brand.ReplaceAllString(text, " ")
+
 	if m := patterns.form.FindStringSubmatch(text); m != nil {
 		parsed.formFactor = separatorRemover.Replace(m[1] + m[2])
 		text = strings.Replace(text, m[0], " ", 1)
 	}
+
+	// A number of one or two digits at the end, after the model number, is a size in GB.
 	text = patterns.bareSize.ReplaceAllString(text, "${1}gb")
 	if loc := patterns.size.FindStringSubmatchIndex(text); loc != nil {
 		parsed.memoryGiB, _ = strconv.ParseFloat(text[loc[2]:loc[3]], 64) // the pattern matches only numbers
@@ -81,6 +87,7 @@ func parseName(name string) (parsed parsedName) {
 		}
 		text = patterns.memoryType.ReplaceAllString(text[:loc[0]]+text[loc[1]:], "")
 	}
+
 	parsed.product = separatorRemover.Replace(text)
 	return parsed
 }
@@ -97,6 +104,7 @@ var catalogueEntries = table.Embedded("gpus.csv", gpusCSV, func(file string, tex
 	if err != nil {
 		return nil, err
 	}
+
 	for r := range t.Rows() {
 		entry := catalogueEntry{GPU: catalogue()[len(entries)], memoryGiB: r.Number("memory_gib")}
 		for _, name := range append([]string{entry.Name}, entry.Aliases...) {
@@ -107,8 +115,8 @@ var catalogueEntries = table.Embedded("gpus.csv", gpusCSV, func(file string, tex
 	return entries, t.Err()
 })
 
-// matches reports whether a description fits the card. If all of a card's names state its size, it is sold
-// with several, and the description must state one too.
+// matches reports whether a parsed name fits the GPU. If all of a GPU's names state its size, it is sold with several,
+// and the parsed name must state one too.
 func (c *catalogueEntry) matches(parsed parsedName) bool {
 	productMatches := slices.ContainsFunc(c.names, func(entryName parsedName) bool {
 		return entryName.product == parsed.product && (parsed.memoryGiB > 0 || entryName.memoryGiB == 0)
@@ -146,6 +154,9 @@ func unknownGPUError(name, product string) *usererr.Error {
 				Remedy("Give a .csv file with measured figures, or choose another GPU from: reprise catalog gpus")
 		}
 	}
+
+	// Variants are the same product in another size or form factor. Related GPUs have their product or model number
+	// inside the name.
 	var names, variants, related []string
 	var exportCommand string
 	digits := regexp.MustCompile(`\d{3,}`)
@@ -155,6 +166,7 @@ func unknownGPUError(name, product string) *usererr.Error {
 			variants = append(variants, fmt.Sprintf("%s (%g GB)", entry.Name, entry.memoryGiB))
 			exportCommand = cmp.Or(exportCommand, "reprise catalog gpus "+entry.Name+" --csv")
 		}
+
 		entryProduct := entry.names[0].product
 		number := digits.FindString(entryProduct)
 		hasProduct := number != "" && strings.Contains(product, entryProduct)
@@ -173,6 +185,7 @@ func unknownGPUError(name, product string) *usererr.Error {
 	case related != nil:
 		return usererr.New("%w. Did you mean %s?", unknown, usererr.Or(related)).Remedy(listGPUs)
 	case digits.MatchString(product) && product[0] <= '9':
+		// A bare model number is compared with the names of the RTX cards.
 		product = "rtx-" + product
 	}
 

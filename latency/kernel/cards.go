@@ -17,7 +17,7 @@ func isGeForce(gpu *hardware.GPU) bool {
 
 // A GeForce card accumulates in fp32 at half the rate of the cards that it borrows from, so its kernels get
 // closer to that lower peak. An RTX 4090's 16-bit GEMMs reach 96 % of it in henry2-9/llm-inference-bench,
-// and 100 % in LLMServingSim's profile. The other two shares are estimates.
+// and 100 % in LLMServingSim's profile. The other two efficiencies are estimates.
 const geForceGEMM, geForceFP8GEMM, geForceAttention = 0.95, 0.8, 0.8
 
 // adaptToGeForce changes the compute efficiency of another card's law. The FP4 and INT8 units run at their full

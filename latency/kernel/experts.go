@@ -9,7 +9,7 @@ import (
 // portableKernelGPU is the GPU from which Blackwell borrows the experts' kernels that it has no table of.
 const portableKernelGPU = "h200-sxm"
 
-// Experts returns the law of the experts' kernel with a name, such as triton; "" is the usual one. If
+// Experts returns the law of the experts' kernel with a name, such as triton; "" is the default one. If
 // that kernel has no table for the GPU and format, it keeps the FLOP/s and bytes/s of its nearest table:
 // Marlin, which has tables for both, is about as fast on a B200 as on an H200.
 func (t *Tables) Experts(gpu *hardware.GPU, format precision.Format, name string) (Law, error) {
@@ -17,6 +17,7 @@ func (t *Tables) Experts(gpu *hardware.GPU, format precision.Format, name string
 	if err != nil || name == "" {
 		return defaultLaw, err
 	}
+
 	formats := formatsToTry(gpu, format)
 	for _, sourceGPU := range append(append([]string{gpu.Name}, referenceGPUs[gpu.Generation]...), portableKernelGPU) {
 		for _, f := range append(formats, precision.INT4.Name) {
@@ -28,16 +29,19 @@ func (t *Tables) Experts(gpu *hardware.GPU, format precision.Format, name string
 	return defaultLaw, nil
 }
 
-// portedLaw returns the row's law for another GPU and format. It is no faster than their usual kernel.
+// portedLaw returns the row's law for another GPU and format. It is no faster than their default kernel.
 func (r *lawRow) portedLaw(gpu *hardware.GPU, format precision.Format, defaultLaw Law) Law {
 	law := r.law
 	law.Borrowed = r.gpu != gpu.Name || r.format != format.Name
+
 	sourceGPU, gpuErr := hardware.Find(r.gpu)
 	sourceFormat, formatErr := precision.Find(r.format)
 	isUnknown := gpuErr != nil || formatErr != nil
 	if isUnknown || sourceGPU.Generation == gpu.Generation && sourceFormat == format {
 		return law
 	}
+
+	// Rescale the efficiencies so that the kernel keeps its absolute FLOP/s and bytes/s.
 	bandwidthRatio := sourceGPU.Bandwidth / gpu.Bandwidth
 	law.Compute = min(defaultLaw.Compute, law.Compute*sourceGPU.Peak(sourceFormat.Unit)/gpu.Peak(format.Unit))
 	law.Memory = min(defaultLaw.Memory, law.Memory*bandwidthRatio)

@@ -30,7 +30,7 @@ type Law struct {
 	Fill float64
 	// Best is the fraction of the peak that the best measured kernel reaches; 0: unknown.
 	Best float64
-	// UnsplitMs is the least time of decode attention that verifies draft tokens, for each key of the longest
+	// UnsplitMs is the minimum time of decode attention that verifies draft tokens, for each key of the longest
 	// sequence and each element of a head. It is 0 if the kernel splits such a sequence among processors.
 	UnsplitMs float64
 }
@@ -75,6 +75,8 @@ type Terms struct{ Launch, Compute, Memory, Side float64 }
 // Terms evaluates the law for an operator other than a collective.
 func (l *Law) Terms(o *work.Op, gpu *hardware.GPU) Terms {
 	computeMs, memoryMs := Limits(o, gpu)
+
+	// Attention also pays for partly empty tiles and waves: decodes in reads, prefills in compute.
 	switch s := &o.Shape; {
 	case o.Class == work.DecodeAttention:
 		extraKeys := l.ExtraKeys(s.Pairs, s.Seqs, s.Deepest, 1/float64(max(s.KVHeads, 1)))
@@ -83,8 +85,11 @@ func (l *Law) Terms(o *work.Op, gpu *hardware.GPU) Terms {
 	case s.Pairs > 0 && o.Class != work.LatentDecode:
 		computeMs *= l.Pairs(s.Pairs, s.Seqs*s.New, s.Deepest, s.Heads) / s.Pairs
 	}
+
 	t := Terms{Launch: l.LaunchMs, Compute: atEfficiency(computeMs, l.Compute), Memory: atEfficiency(memoryMs, l.Memory)}
 	t.Side = atEfficiency(o.Side/gpu.Bandwidth*1e3, l.Side)
+
+	// A kernel that verifies drafts without splitting the longest sequence can be bound by that sequence alone.
 	unsplitMs := float64(l.UnsplitMs * float64(o.Shape.HeadDim) * o.Shape.Deepest)
 	if o.Shape.New > 1 && unsplitMs > Overlap(t.Compute, t.Memory) {
 		t.Compute = unsplitMs
@@ -127,7 +132,7 @@ func Wire(o *work.Op) float64 {
 	return o.Message
 }
 
-// Dispatch and combine across nodes take this fixed time, and reach this share of the network's
+// Dispatch and combine across nodes take this fixed time, and reach this fraction of the network's
 // bandwidth. With them, the law is within 10 % of the latencies in DeepEP's README for 16 to 256 GPUs.
 const networkLaunchMs, networkEfficiency = 0.035, 0.9
 
@@ -156,6 +161,7 @@ func MessageLimits(o *work.Op, gpu *hardware.GPU) (linkMs, networkMs float64) {
 		// NCCL runs one ring through each network card of a node, so together they carry a GPU's bytes.
 		bandwidth = min(gpu.Link, float64(gpu.Domain)*bandwidth)
 	}
+
 	if o.Remote > 0 {
 		networkMs = o.Remote / gpu.RDMA * 1e3
 	}

@@ -73,6 +73,7 @@ func readLaws(file string, text []byte) ([]lawRow, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var rows []lawRow
 	for r := range t.Rows() {
 		row := lawRow{
@@ -83,6 +84,7 @@ func readLaws(file string, text []byte) ([]lawRow, error) {
 				Ramp: r.Optional("ramp"), Fill: r.Optional("fill"), Best: r.Optional("best"),
 			},
 		}
+
 		for _, column := range []string{"launch_us", "side", "ramp", "fill", "best"} {
 			if r.Optional(column) < 0 {
 				r.Fail(column, r.Text(column), "a number of at least 0")
@@ -99,12 +101,14 @@ func readMessages(file string, text []byte) ([]messageRow, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var rows []messageRow
 	for r := range t.Rows() {
 		gpu, err := hardware.Find(r.Text("gpu"))
 		if err != nil {
 			r.Fail("gpu", r.Text("gpu"), "a GPU of the catalogue")
 		}
+
 		method, _ := work.FindExchange(r.Text("kernel"))
 		rows = append(rows, messageRow{
 			class: readClass(r), method: method, gpu: support.AtFullSlot(gpu), isCustom: r.Text("kernel") == "custom", ranks: r.Int("ranks"),
@@ -169,8 +173,8 @@ var referenceGPUs = map[string][]string{
 	"cdna2": {"mi300x"}, "cdna3": {"mi300x"}, "cdna4": {"mi300x"},
 }
 
-// preferredTableGPU returns the GPU whose tables come first for gpu. Hopper has two, which differ only in bandwidth, and
-// the nearer one lends. Both H20s have the same processors, and so the same lender.
+// preferredTableGPU returns the GPU whose tables come first for gpu. Hopper has two, which differ only in bandwidth,
+// and the nearer one is preferred. Both H20s have the same processors, and so take the same tables.
 func preferredTableGPU(gpu *hardware.GPU) string {
 	const midBandwidth = 4010e9 // the geometric mean of their bandwidths
 	if gpu.Generation == "hopper" && gpu.Bandwidth > midBandwidth && gpu.Name != "h20-141" {
@@ -189,6 +193,7 @@ const fallbackGPU = "h100-sxm"
 func (t *Tables) Law(class work.Class, gpu *hardware.GPU, format precision.Format, family string) (Law, error) {
 	formats := formatsToTry(gpu, format)
 	references := append(slices.Clone(referenceGPUs[gpu.Generation]), fallbackGPU)
+
 	for _, gpus := range [][]string{{gpu.Name, preferredTableGPU(gpu), references[0]}, references} {
 		for _, f := range formats {
 			var best *lawRow
@@ -210,6 +215,7 @@ func (t *Tables) Law(class work.Class, gpu *hardware.GPU, format precision.Forma
 func (t *Tables) adaptedLaw(r *lawRow, gpu *hardware.GPU, format precision.Format) Law {
 	law := r.law
 	law.Borrowed = r.gpu != "*" && (r.gpu != gpu.Name || r.format != format.Name)
+
 	switch r.class {
 	case work.GEMM, work.Experts:
 		r.adaptMemoryEfficiency(&law, gpu)
@@ -217,24 +223,25 @@ func (t *Tables) adaptedLaw(r *lawRow, gpu *hardware.GPU, format precision.Forma
 	case work.DecodeAttention:
 		law.UnsplitMs = t.unsplitMs(gpu, format)
 	}
+
 	if ofOtherCard := r.gpu != "*" && r.gpu != gpu.Name; ofOtherCard && isGeForce(gpu) {
 		adaptToGeForce(&law, r.class, gpu, format)
 	}
 	return law
 }
 
-// bestMemoryEfficiency is the share of the bandwidth that the best kernels of the tables reach.
+// bestMemoryEfficiency is the fraction of the bandwidth that the best kernels of the tables reach.
 const bestMemoryEfficiency = 0.97
 
 // maxBandwidthPerSM is the H20's bandwidth for each processor over the H100's. It has 78 against 132
 // of them, and owes the rest of its low peak to weaker matrix units.
 const maxBandwidthPerSM = 2
 
-// adaptMemoryEfficiency changes the row's memory efficiencies for another GPU of the same generation. What a kernel loses
-// against bestMemoryEfficiency is time of the processors, so it loses less where they have less bandwidth to fill. That
-// explains most of the difference between the tables of the H200 and the H100, whose auxiliary kernels gain
-// nothing from more bandwidth. Only on Hopper does a kernel also lose more, because elsewhere a lower peak
-// need not mean fewer processors.
+// adaptMemoryEfficiency changes the row's memory efficiencies for another GPU of the same generation. What a kernel
+// loses against bestMemoryEfficiency is time of the processors, so it loses less where they have less bandwidth to
+// fill. That explains most of the difference between the tables of the H200 and the H100, whose auxiliary kernels gain
+// nothing from more bandwidth. Only on Hopper does a kernel also lose more, because elsewhere a lower peak need not
+// mean fewer processors.
 func (r *lawRow) adaptMemoryEfficiency(law *Law, gpu *hardware.GPU) {
 	if r.gpu == gpu.Name || r.gpu == "*" {
 		return
@@ -243,6 +250,7 @@ func (r *lawRow) adaptMemoryEfficiency(law *Law, gpu *hardware.GPU) {
 	if err != nil || sourceGPU.Generation != gpu.Generation {
 		return
 	}
+
 	bytesPerFLOP := gpu.Bandwidth / gpu.BF16 / (sourceGPU.Bandwidth / sourceGPU.BF16)
 	if gpu.Generation == "hopper" {
 		bytesPerFLOP = min(bytesPerFLOP, maxBandwidthPerSM)
@@ -250,6 +258,7 @@ func (r *lawRow) adaptMemoryEfficiency(law *Law, gpu *hardware.GPU) {
 	} else if bytesPerFLOP >= 1 {
 		return
 	}
+
 	if law.Memory > 0 && law.Memory < bestMemoryEfficiency {
 		law.Memory = 1 / (1/bestMemoryEfficiency + float64(bytesPerFLOP*(1/law.Memory-1/bestMemoryEfficiency)))
 	}
@@ -263,6 +272,7 @@ func (r *lawRow) adaptToINT8(law *Law, gpu *hardware.GPU, format precision.Forma
 	if err != nil || format.Unit != precision.INT8Unit || law.Compute == 0 {
 		return
 	}
+
 	gain := gpu.Peak(format.Unit) / gpu.Peak(sourceFormat.Unit)
 	law.Compute = 1 / (1 + float64(gain*(1/law.Compute-1)))
 }
@@ -279,6 +289,8 @@ func (t *Tables) findRow(class work.Class, gpu, format, family string) *lawRow {
 			r.engine != "" && r.engine != t.engine {
 			continue
 		}
+
+		// The first row that covers the family wins. Failing that, take the general family with the nearest head size.
 		if r.family == family || r.family == general || r.gpu == "*" {
 			return r
 		}
@@ -317,14 +329,15 @@ func (t *Tables) Message(class work.Class, gpu *hardware.GPU, ranks int, custom 
 // all GPUs at once, so its launch time does not grow.
 func (t *Tables) Collective(o *work.Op, gpu *hardware.GPU, custom bool) (Message, error) {
 	class, ranks := measuredClass(o.Class), o.Ranks
-	custom = custom && !isGeForce(gpu) // it needs peer-to-peer transfers
+	custom = custom && !isGeForce(gpu) // the custom kernel needs peer-to-peer transfers
+
 	var best *messageRow
 	for i := range t.messages {
 		r := &t.messages[i]
 		if r.class != class || r.method != o.Method || r.isCustom && !custom {
 			continue
 		}
-		// The most similar link wins. Among the rows of one GPU, closer decides.
+		// The most similar link wins. Among the rows of one GPU, isBetterMatch decides.
 		if best == nil || r.linkDistance(gpu) < best.linkDistance(gpu) ||
 			r.gpu.Name == best.gpu.Name && isBetterMatch(r, best, ranks, custom) {
 			best = r
@@ -333,6 +346,7 @@ func (t *Tables) Collective(o *work.Op, gpu *hardware.GPU, custom bool) (Message
 	if best == nil {
 		return Message{}, usererr.New("no kernel times are known for %s on %s, or on a similar GPU", class, gpu.Name)
 	}
+
 	law := best.law
 	law.Borrowed = best.gpu.Name != gpu.Name || best.ranks < ranks
 	for n := best.ranks; n < ranks && o.Method == work.Gather; n *= 2 {
@@ -341,6 +355,7 @@ func (t *Tables) Collective(o *work.Op, gpu *hardware.GPU, custom bool) (Message
 	if support.JoinedByPCIe(gpu) && o.Method == work.Gather {
 		law.Efficiency = support.PCIeShare
 	}
+
 	passesCPUs := gpu.Link <= gpu.Host && gpu.Domain <= 2*gpusPerSocket
 	if crossesSockets := passesCPUs && ranks > gpusPerSocket; crossesSockets && class == work.AllReduce {
 		ringSteps := float64(2 * (ranks - 1))
@@ -378,6 +393,8 @@ func isBetterMatch(r, best *messageRow, ranks int, custom bool) bool {
 	if (r.isCustom == custom) != (best.isCustom == custom) {
 		return r.isCustom == custom
 	}
+
+	// Prefer the smallest measured rank count that is large enough, or else the largest.
 	if enough := r.ranks >= ranks; enough != (best.ranks >= ranks) {
 		return enough
 	}

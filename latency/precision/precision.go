@@ -68,11 +68,13 @@ func Find(name string) (Format, error) {
 	if canonical, ok := aliases[n]; ok {
 		n = canonical
 	}
+
 	for _, f := range formats {
 		if f.Name == n {
 			return f, nil
 		}
 	}
+
 	unknown := usererr.Unknown("", "number format", name, nil).Remedy("Use %s.", usererr.Or(Names())).
 		Remedy("You can also write awq or gptq for int4, and fp16 for bf16.")
 	return Format{}, &invalid.Name{Name: name, Wording: unknown}

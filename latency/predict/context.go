@@ -8,7 +8,7 @@ import (
 	"github.com/reprise-sim/reprise/latency/work"
 )
 
-// chooseContextSharding says what a server divides among the GPUs of a rank, besides heads and the cache.
+// chooseContextSharding sets what a server divides among the GPUs of a rank, besides heads and the cache.
 //
 // Under decode context parallelism SGLang keeps the draft model's cache and an indexer's keys on every
 // GPU, the latter except for Kimi K3.1 (pool_configurator.py). vLLM 0.35 divides the prompt tokens of
@@ -18,6 +18,7 @@ func chooseContextSharding(w *work.Deployment, d latency.Deployment, gpu *hardwa
 	defaults, l := findServerDefaults(d), w.Layout
 	nvidia := gpu.Generation == "hopper" || strings.HasPrefix(gpu.Generation, "blackwell")
 	allowedWithDCP := l.DCP <= 1 || l.DCP == l.TP && gpu.Generation == "blackwell"
+
 	w.ReplicatesDraft = d.Backend == "sglang"
 	w.Indexer = work.Indexer{
 		FP8:            gpu.Generation == "hopper",

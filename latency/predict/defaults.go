@@ -28,8 +28,8 @@ type serverDefaults struct {
 
 // gpuTier holds the defaults for a class of GPUs. The first match wins.
 type gpuTier struct {
-	name               string  // substring of the GPU name
-	minMemoryGiB       float64 // minimum memory
+	name               string // substring of the GPU name
+	minMemoryGiB       float64
 	maxTokens, maxSeqs int
 	maxGraphSeqs       [2]int // SGLang's largest decode graph, for < 4 and ≥ 4 GPUs
 }
@@ -46,10 +46,10 @@ var serverVersions = []serverDefaults{
 	{"sglang", "sglang-0.5", 1, 0, capacity.Static, capacity.Separate, sglangTiers(48, 32), false, false},
 }
 
-// vllmUtilization is vLLM's default memory share without the extensible KV cache.
+// vllmUtilization is vLLM's default gpu_memory_utilization without the extensible KV cache.
 const vllmUtilization = 0.92
 
-// oldVLLMUtilization is that share in the versions for which the presets of old vLLM stand.
+// oldVLLMUtilization is that default in the versions for which the presets of old vLLM stand.
 const oldVLLMUtilization = 0.9
 
 var vllmTiers = []gpuTier{
@@ -121,10 +121,13 @@ func (l *Loader) Choose(s latency.Settings, d latency.Deployment, explicit capac
 	if err != nil || defaults == nil {
 		return choice, err
 	}
+
 	defaults = defaults.forGPU(&gpu, explicit.Connector)
 	defaults.applyMemoryRules(&choice.Settings, s, d, deployment, &gpu)
 	tier, blockSize := defaults.tierFor(&gpu), defaults.blockSize
 	choice.Drafter = deployment.Drafter(d.Draft)
+
+	// Adapt the tier's limits and the block size to this model and deployment.
 	choice.Speculative = defaults.backend == "sglang" && d.Draft.Tokens > 0 && explicit.MaxSeqs == 0
 	if choice.Speculative {
 		tier.maxSeqs = max(1, speculativeSeqs/deployment.Layout.DP)
@@ -132,6 +135,7 @@ func (l *Loader) Choose(s latency.Settings, d latency.Deployment, explicit capac
 	if defaults.backend == "vllm" && deployment.Exchange == work.LowLatency {
 		tier.maxTokens = batchedExpertTokens
 	}
+
 	if defaults.backend == "sglang" {
 		blockSize = sglangPageSize(deployment.Model, &gpu)
 	}
@@ -141,6 +145,7 @@ func (l *Loader) Choose(s latency.Settings, d latency.Deployment, explicit capac
 		blockSize = capacity.HybridBlock(deployment, kernelBlockSize)
 		tier.maxSeqs = min(tier.maxSeqs, cmp.Or(explicit.MaxTokens, tier.maxTokens))
 	}
+
 	choice.BlockSize = cmp.Or(explicit.BlockSize, blockSize)
 	choice.MaxTokens = cmp.Or(explicit.MaxTokens, tier.maxTokens)
 	choice.MaxSeqs = cmp.Or(explicit.MaxSeqs, tier.maxSeqs)
@@ -148,6 +153,8 @@ func (l *Loader) Choose(s latency.Settings, d latency.Deployment, explicit capac
 	if defaults.usesOldPreset(s) {
 		choice.Utilization = cmp.Or(explicit.Utilization, oldVLLMUtilization)
 	}
+
+	// SGLang has no fixed default, and derives its memory fraction from the other limits.
 	if choice.Utilization == 0 {
 		graphSeqs := defaults.maxDecodeGraph(tier, deployment.Layout, explicit.MaxSeqs)
 		choice.Utilization = math.Round(1000*staticFraction(&gpu, deployment, graphSeqs, choice.MaxTokens)*visionMemoryFactor(deployment.Model)) / 1000
@@ -155,6 +162,8 @@ func (l *Loader) Choose(s latency.Settings, d latency.Deployment, explicit capac
 			choice.RankGraphs = graphSeqs
 		}
 	}
+
+	// Lower a default MaxSeqs if the states reserved for so many sequences would crowd out the KV cache.
 	if explicit.MaxSeqs == 0 {
 		choice.MaxSeqs = capacity.Sequences(deployment, &gpu, choice.Settings)
 		if choice.MaxSeqs < tier.maxSeqs {
@@ -164,7 +173,7 @@ func (l *Loader) Choose(s latency.Settings, d latency.Deployment, explicit capac
 	return choice, nil
 }
 
-// maxDecodeGraph returns the requests in SGLang's largest decode graph. Version 1.0 sizes it by a stated
+// maxDecodeGraph returns the requests in SGLang's largest decode graph. Version 1.0 sizes it by an explicit
 // max_running_requests, which is seqs for each rank. Reprise follows that where it frees much memory:
 // for smaller graphs under attention data parallelism.
 func (v *serverDefaults) maxDecodeGraph(tier gpuTier, l work.Layout, seqs int) int {
@@ -216,7 +225,7 @@ func cacheFormat(name, backend string, d *work.Deployment, gpu *hardware.GPU) (p
 	return f, err
 }
 
-// widenToFP32 keeps in fp32 what would have 16 bits.
+// widenToFP32 changes the bf16 weights and cache of a deployment to fp32.
 func widenToFP32(d *work.Deployment) {
 	for c, f := range d.Weights {
 		if f == precision.BF16 {

@@ -43,12 +43,13 @@ func Undescribed(s latency.Settings) bool {
 // tpFolderPattern matches the names that LLMServingSim's profiler gives its folders, such as tp2.
 var tpFolderPattern = regexp.MustCompile(`^tp(\d+)$`)
 
-// validateTableDeployment refuses a folder of operator tables that were measured for another deployment.
+// validateTableDeployment rejects a folder of operator tables that were measured for another deployment.
 func validateTableDeployment(folder string, s *roofline.Setup) error {
 	var d tableDeployment
 	source := filepath.Join(folder, DescriptionFile)
 	err := readJSON(source, &d, `{"gpu": "h100-sxm", "model_name": "llama-3.1-8b", "tensor_parallel_size": 1, "weights": "bf16"}`)
 	if errors.Is(err, fs.ErrNotExist) {
+		// Without the file, only a folder name such as tp2 says what was measured.
 		source, err = "the folder's name", nil
 		if size := tpFolderPattern.FindStringSubmatch(filepath.Base(folder)); size != nil {
 			d.TP, _ = strconv.Atoi(size[1])
@@ -57,7 +58,9 @@ func validateTableDeployment(folder string, s *roofline.Setup) error {
 	if err != nil {
 		return invalid.InFile(source, err)
 	}
+
 	for _, f := range d.compareWith(s) {
+		// A missing field reads as "" or "0", and matches any run.
 		if f.tableValue != "" && f.tableValue != "0" && !f.matches {
 			return usererr.New("the tables were measured with %s %s according to %s, but this run has %s", f.name, f.tableValue, source, f.runValue).
 				Remedy("Run with the measured value, or use tables that were measured for this deployment.")
@@ -66,7 +69,7 @@ func validateTableDeployment(folder string, s *roofline.Setup) error {
 	return nil
 }
 
-// fieldComparison compares a field of a description with a run.
+// fieldComparison compares a field of a [DescriptionFile] with a run.
 type fieldComparison struct {
 	name, tableValue, runValue string
 	matches                    bool
@@ -81,6 +84,7 @@ func (d *tableDeployment) compareWith(s *roofline.Setup) []fieldComparison {
 		weights[arch.Experts] = precision.MXFP4FP8 // the engine chooses the activations of the same checkpoint
 	}
 	cache, _ := precision.Find(d.Cache)
+
 	return []fieldComparison{
 		{"gpu", d.GPU, s.GPU.Name, gpu.Name == s.GPU.Name || strings.EqualFold(d.GPU, s.GPU.Name)},
 		{"model_name", d.Model, w.Model.Name, model != nil && model.Name == w.Model.Name || strings.EqualFold(d.Model, w.Model.Name)},

@@ -17,12 +17,15 @@ func settingError(field string, value any, err error) error {
 		unreadable := usererr.New("%s needs the file %s, which cannot be read (%v)", usererr.This, pathErr.Path, pathErr.Err)
 		return invalid.Setting(field, value, unreadable.Wrap(err))
 	}
+
 	if unknown, ok := errors.AsType[*invalid.Name](err); ok && unknown.Name == value {
 		named := invalid.Setting(field, value, usererr.New("%s: %w", usererr.This, err))
 		named.Want = unknown.Wording.Expectation()
 		return named
 	}
-	if layoutErr, ok := errors.AsType[*invalid.Layout](err); ok { // its key may lie in another section, so the caller needs the type
+
+	// The key of a layout error may lie in another section, so the caller needs the error's type.
+	if layoutErr, ok := errors.AsType[*invalid.Layout](err); ok {
 		_, name, _ := strings.Cut(layoutErr.Key, ".")
 		return invalid.Setting(name, nil, layoutErr.Wording.Wrap(err))
 	}

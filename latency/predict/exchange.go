@@ -61,6 +61,7 @@ func chooseExchange(w *work.Deployment, s latency.Settings, d latency.Deployment
 	if NoAllToAll(w, d.Backend) != "" {
 		return nil
 	}
+
 	explicit, _ := work.FindExchange(s.AllToAll)
 	switch expertRanks := w.Layout.ExpertEP; {
 	case explicit == work.OneSided && w.Domain > 0 && expertRanks > w.Domain:

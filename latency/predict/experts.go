@@ -22,20 +22,25 @@ import (
 // placeExperts applies the routing and placement settings, if any, to d. hostLink is the
 // GPU-to-host bandwidth in bytes/s.
 func placeExperts(d *work.Deployment, experts *latency.Experts, hostLink float64) error {
+	// The key ids alone needs no placement.
 	if experts == nil || *experts == (latency.Experts{IDs: experts.IDs}) {
 		return nil
 	}
+
 	mixture, ranks := work.MixtureOf(d.Model), d.Layout.ExpertEP
 	if mixture.Layers == 0 {
 		dense := usererr.New("%s applies only to a mixture of experts, but %s is a dense model", usererr.This, d.Model.Name)
 		return invalid.Setting("experts", "set", dense.Remedy("Remove the setting."))
 	}
+
 	var problems setting.Problems
 	problems.Check(experts.InHost <= mixture.Experts, "experts.in_host", experts.InHost, fmt.Sprintf("at most the %d experts of a layer", mixture.Experts))
 	problems.Check(experts.Redundant <= mixture.Experts*(ranks-1), "experts.redundant", experts.Redundant, fmt.Sprintf("at most %d with expert_parallel_size %d", mixture.Experts*(ranks-1), ranks))
 	if err := problems.Err(); err != nil {
 		return err
 	}
+
+	// Tokens follow the first profile. The second ranks the experts for placement, and defaults to the first.
 	routing, err := readRoutingProfile(mixture, experts.Profile, cmp.Or(experts.Recorded(), mixture.Curve(d.Routing)))
 	if err != nil {
 		return settingError("experts.profile", experts.Profile, invalid.InFile(experts.Profile, err))
@@ -44,6 +49,7 @@ func placeExperts(d *work.Deployment, experts *latency.Experts, hostLink float64
 	if err != nil {
 		return settingError("experts.placement_profile", experts.PlacementProfile, invalid.InFile(experts.PlacementProfile, err))
 	}
+
 	var file struct {
 		Layers []work.LayerPlacement `json:"layers"`
 	}
@@ -58,6 +64,7 @@ func placeExperts(d *work.Deployment, experts *latency.Experts, hostLink float64
 	if err != nil {
 		return settingError("experts.placement", experts.Placement, invalid.InFile(experts.Placement, err))
 	}
+
 	d.Placement.About, d.Placement.Host = describeExperts(experts, d.Routing), cmp.Or(experts.HostGBps*1e9, hostLink)
 	if d.Placement.Host == 0 && slices.ContainsFunc(file.Layers, func(l work.LayerPlacement) bool { return len(l.Host) > 0 }) {
 		unknownLink := usererr.New("experts in host memory need the speed of the host link, which is not known for this GPU").
@@ -81,7 +88,7 @@ func describeExperts(e *latency.Experts, curve work.Routing) string {
 	return text
 }
 
-// readRoutingProfile returns the routing probabilities from a profile file, or from others if path is "".
+// readRoutingProfile returns the routing probabilities from a profile file, or from fallback if path is "".
 func readRoutingProfile(mixture work.Mixture, path string, fallback *latency.RoutingProfile) (*latency.RoutingProfile, error) {
 	if path == "" {
 		return mixture.Probabilities(fallback)
@@ -106,6 +113,7 @@ func readJSON(path string, into any, example string) error {
 	if len(bytes.TrimSpace(text)) == 0 {
 		return usererr.New("the file is empty").Remedy("Write JSON such as %s", example)
 	}
+
 	decoder := json.NewDecoder(bytes.NewReader(text))
 	decoder.DisallowUnknownFields()
 	withExample := func(err error) error { return usererr.Of(err).Remedy("Write JSON such as %s", example) }

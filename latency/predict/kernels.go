@@ -36,6 +36,7 @@ func applyCurrentSGLang(s latency.Settings, d latency.Deployment, setup *rooflin
 		return
 	}
 	factors := &setup.Factors
+
 	// All passes of the draft model run in one CUDA graph, which the host prepares while the GPU verifies
 	// (EAGLEDraftCudaGraphRunner). So only the verification pays the host's time.
 	eager := s.GraphTokens != nil && *s.GraphTokens == 0
@@ -43,7 +44,8 @@ func applyCurrentSGLang(s latency.Settings, d latency.Deployment, setup *rooflin
 	if isEagle && !eager && !d.Serial {
 		factors[roofline.Drafting] /= float64(1 + d.Draft.Tokens)
 	}
-	// Triton's kernel has tuned down projections with TMA there, and sums the experts in CUDA
+
+	// Triton's kernel has tuned down projections with TMA on Hopper, and sums the experts in CUDA
 	// (triton_utils/fused_moe.py). It is taken to reach the speed of its table.
 	if setup.GPU.Generation == "hopper" && setup.Deployment.Weights[arch.Experts] == precision.FP8Block {
 		factors[roofline.Experts] = min(factors[roofline.Experts], 1)
@@ -62,6 +64,7 @@ func promptGraphTokens(s latency.Settings, d latency.Deployment, setup *roofline
 	case !breakable, allOff, d.Unchunked, !capturesLayout(setup), !capturesModel(setup):
 		return nil
 	}
+
 	tokens := math.MaxInt32 // the graphs go up to chunked_prefill_size, and so hold every pass
 	if anyLayer(setup.Deployment.Model, func(a *arch.Attention) bool { return a.Latent != nil }) {
 		tokens = latentGraphTokens
@@ -78,12 +81,13 @@ const latentGraphTokens = 8192
 // capturesLayout reports whether SGLang 1.0 captures prompts on these GPUs (default_prefill_backend,
 // arg_groups/cuda_graph_hook.py, _handle_a2a_moe). Attention ranks replay a graph only all together, and
 // one that decodes can join only without an all-to-all, drafts and states (_local_prefill_cuda_graph_vote).
-// Reprise takes it that some rank always decodes.
+// Reprise assumes that some rank always decodes.
 func capturesLayout(s *roofline.Setup) bool {
 	w := s.Deployment
 	if s.Scope().Vendor != calibration.NVIDIA || w.Layout.PP > 1 || w.Layout.DCP > 1 || s.TwoBatches || w.Exchange == work.HighThroughput {
 		return false
 	}
+
 	hasStates := anyLayer(w.Model, func(a *arch.Attention) bool { return a.Linear != nil })
 	decodesJoin := w.Exchange == work.Gather && s.Draft.Tokens == 0 && !hasStates
 	return w.Layout.DP <= 1 || decodesJoin
@@ -105,6 +109,7 @@ func capturesModel(s *roofline.Setup) bool {
 	if deltaAttention || compressed || deepSeekV3 && s.GPU.Generation == "blackwell" {
 		return false
 	}
+
 	listed := slices.ContainsFunc(capturedWithImages, func(prefix string) bool { return strings.HasPrefix(m.Type, prefix) })
 	return m.Vision.Hidden == 0 || listed || m.Vision.Family == "kimi_k25"
 }

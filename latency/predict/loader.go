@@ -59,6 +59,7 @@ func (l *Loader) NewFor(s latency.Settings, d latency.Deployment) (latency.Model
 	default:
 		return latency.NewFor(s, d)
 	}
+
 	if err := s.Validate(); err != nil {
 		return nil, err
 	}
@@ -69,7 +70,7 @@ func (l *Loader) NewFor(s latency.Settings, d latency.Deployment) (latency.Model
 	return latency.Scale(m, s.Speedup, s.DecodeSpeedup)
 }
 
-// uncachedLoader is the Loader that keeps nothing.
+// uncachedLoader is the nil Loader, which reads its files again on every call.
 var uncachedLoader *Loader
 
 // Deployment returns the language model with its configured parallel layout and formats.

@@ -16,6 +16,7 @@ func (l *Loader) Memory(s latency.Settings, d latency.Deployment, memory capacit
 	if err != nil {
 		return capacity.Breakdown{}, err
 	}
+
 	memory.Drafter = deployment.Drafter(d.Draft)
 	memory.WholeEncoder = s.EncoderMode == "data"
 	switch defaults := findServerDefaults(d); {
@@ -26,10 +27,12 @@ func (l *Loader) Memory(s latency.Settings, d latency.Deployment, memory capacit
 	case d.Backend == "sglang":
 		memory.Rule = capacity.Static
 	}
+
 	// SGLang 1.0 has no window pool for Gemma 3 under FlashAttention 3, its default on Hopper.
 	if deployment.Model.Type == "gemma3" && gpu.Generation == "hopper" {
 		memory.Pools.WindowRatio = 0
 	}
+
 	b, err := capacity.Plan(deployment, &gpu, memory)
 	if err != nil {
 		return b, invalid.Setting("gpu", s.GPU, usererr.Of(err))
@@ -57,6 +60,7 @@ func Explain(b *capacity.Breakdown, blockSize int) string {
 	if b.Layout.Grouped() {
 		size = "shared by " + describeGroups(b.Layout.Groups)
 	}
+
 	text := fmt.Sprintf("%d blocks %s (%.3g MB per GPU): %.1f GB usable − weights %.1f − activations %.1f − runtime %.1f",
 		b.Blocks, size, b.BlockBytes/1e6, b.Usable/1e9, b.Weights/1e9, b.Activations/1e9, b.Runtime/1e9)
 	if b.Positions >= 0.05e9 {

@@ -35,11 +35,15 @@ func Model(name string) (*arch.Model, error) { return ModelAs(name, "") }
 func ModelAs(name, family string) (*arch.Model, error) {
 	if info, err := input.Stat(name); err == nil && info.IsDir() {
 		config := filepath.Join(name, "config.json")
+
+		// For a kind of model that is not covered, such as GGUF, the catalogue's error says more than a missing
+		// config.json.
 		if _, err := input.Stat(config); err != nil && modelname.NotCovered(name) != "" {
 			return arch.Find(name)
 		}
 		return readConfig(config, family)
 	}
+
 	isConfig := isFile(name, ".json") && !strings.EqualFold(filepath.Ext(name), ".gguf")
 	if isConfig || family != "" {
 		return readConfig(name, family)
@@ -58,14 +62,17 @@ func lookUpModel(name string) (*arch.Model, error) {
 		}
 		return checkpoint.Read(name, "", files)
 	}
+
 	builtIn, builtInErr := arch.Find(name)
 	if builtInErr == nil && !hub.IsID(name) {
 		return builtIn, nil
 	}
+
 	added, err := AddedModels(ModelsFile())
 	if i := slices.IndexFunc(added, hasName(name)); i >= 0 {
 		return added[i], nil
 	}
+
 	files := hub.Cached(name)
 	if builtInErr == nil && (files == nil || hub.IsPublished(name)) {
 		return builtIn, nil
@@ -73,6 +80,7 @@ func lookUpModel(name string) (*arch.Model, error) {
 	if builtInErr != nil && (err != nil || modelname.NotCovered(name) != "") {
 		return nil, cmp.Or(err, builtInErr)
 	}
+
 	if files != nil {
 		m, err := checkpoint.Read(name, "", files)
 		if err == nil && checkpoint.LacksFormat(m) && builtInErr == nil { // its name gives the format
@@ -84,12 +92,15 @@ func lookUpModel(name string) (*arch.Model, error) {
 		}
 		return m, err
 	}
+
+	// A name that is no Hugging Face id may be a local copy of an added repository, if exactly one has that base name.
 	isCopy := func(m *arch.Model) bool {
 		return !hub.IsID(name) && checkpoint.ID(m) != "" && strings.EqualFold(filepath.Base(m.Name), filepath.Base(name))
 	}
 	if i := slices.IndexFunc(added, isCopy); i >= 0 && !slices.ContainsFunc(added[i+1:], isCopy) {
 		return added[i], nil
 	}
+
 	if spelling, _ := arch.Match(name); spelling != "" {
 		return arch.Find(spelling)
 	}
@@ -106,10 +117,13 @@ func readConfig(path, family string) (*arch.Model, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	// The model is named after its file, or after the folder of a config.json.
 	title := strings.TrimSuffix(filepath.Base(path), filepath.Ext(path))
 	if absPath, err := filepath.Abs(path); err == nil && strings.EqualFold(title, "config") {
 		title = filepath.Base(filepath.Dir(absPath))
 	}
+
 	m, err := arch.ReadConfigAs(path, title, strings.ToLower(family), bytes.NewReader(text))
 	if info, _ := input.Stat(path); err == nil && info != nil && !info.Mode().IsRegular() { // the name of a pipe says nothing
 		m.Name = m.Type
@@ -117,10 +131,13 @@ func readConfig(path, family string) (*arch.Model, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	dir := filepath.Dir(path)
 	files := hub.Folder(dir)
 	err = checkpoint.Quantize(m, dir, files)
-	if err == nil && filepath.Base(path) == "config.json" { // the weights beside another file need not be its own
+
+	// The weight files in the folder need not belong to a config of another name.
+	if err == nil && filepath.Base(path) == "config.json" {
 		checkpoint.Measure(m, text, files)
 	}
 	return m, err
@@ -148,7 +165,7 @@ func AddedModels(path string) ([]*arch.Model, error) {
 	return arch.ReadCatalogue(path, text)
 }
 
-// AddModel appends a model to a catalogue file. It refuses a name that is taken. A file with
+// AddModel appends a model to a catalogue file. It rejects a name that is taken. A file with
 // another header, from an older version or a spreadsheet, is rewritten and kept as path.bak. So is one
 // in which a repeated download changes the size of a checkpoint.
 func AddModel(path string, m *arch.Model) error {
@@ -156,11 +173,13 @@ func AddModel(path string, m *arch.Model) error {
 	if err != nil {
 		return err
 	}
+
+	// A script may repeat a download. That replaces the entry, but only if the checkpoint's size has changed.
 	isSame := func(other *arch.Model) bool {
 		return other.Name == m.Name && other.SameShape(m) && other.Weights == m.Weights
 	}
 	sameIndex := slices.IndexFunc(added, isSame)
-	isRepeat := m.Name == checkpoint.ID(m) && sameIndex >= 0 // a script may repeat a download
+	isRepeat := m.Name == checkpoint.ID(m) && sameIndex >= 0
 	if isRepeat {
 		if m.CheckpointBytes == 0 || m.CheckpointBytes == added[sameIndex].CheckpointBytes {
 			return nil
@@ -169,11 +188,13 @@ func AddModel(path string, m *arch.Model) error {
 		m = added[sameIndex]
 		added = slices.Delete(added, sameIndex, sameIndex+1)
 	}
+
 	_, findErr := arch.Find(m.Name)
 	isBuiltIn := findErr == nil && m.Name != checkpoint.ID(m)
 	if isBuiltIn || slices.ContainsFunc(added, hasName(m.Name)) {
 		return usererr.New("the catalogue already has a model named %s", m.Name).Remedy("Choose another name with --name.")
 	}
+
 	oldText, _ := textfile.ReadFile(path) // AddedModels has reported any error except a missing file
 	text := bytes.NewBuffer(bytes.TrimSpace(oldText))
 	header, rows := m.Rows()
@@ -189,6 +210,7 @@ func AddModel(path string, m *arch.Model) error {
 			rows = append(earlierRows, rows...)
 		}
 	}
+
 	text.WriteByte('\n')
 	if err := errors.Join(csv.NewWriter(text).WriteAll(rows), os.MkdirAll(filepath.Dir(path), 0o777)); err != nil {
 		return err

@@ -15,6 +15,7 @@ func (l *Loader) newPassTable(s latency.Settings, d latency.Deployment) (latency
 		return nil, settingError("path", s.Path, err)
 	}
 	defer f.Close()
+
 	options := profile.PassOptions{Strict: s.Outside == "error"}
 	if Hardware(s) && s.Outside != "clamp" && s.Outside != "error" {
 		setup, err := l.Setup(s, d)
@@ -26,6 +27,7 @@ func (l *Loader) newPassTable(s latency.Settings, d latency.Deployment) (latency
 			return nil, err
 		}
 	}
+
 	m, err := profile.ReadPasses(s.Path, f, options)
 	if err != nil {
 		return nil, settingError("path", s.Path, err)

@@ -64,8 +64,8 @@ func sglangPageSize(m *arch.Model, gpu *hardware.GPU) int {
 	return page
 }
 
-// visionMemoryFactor returns the factor on SGLang's default memory share that leaves room for images
-// (adjust_mem_fraction_for_vlm). It does not find the depth in Qwen's and GLM's configs, and turns images
+// visionMemoryFactor returns the factor on SGLang's default memory fraction that leaves room for images
+// (adjust_mem_fraction_for_vlm). SGLang does not find the depth in Qwen's and GLM's configs, and turns images
 // off for Gemma 3 and Llama 4.
 func visionMemoryFactor(m *arch.Model) float64 {
 	const usualLayers, usualHidden = 24, 1024
@@ -73,6 +73,7 @@ func visionMemoryFactor(m *arch.Model) float64 {
 	if v.Hidden == 0 || m.Type == "gemma3" || m.Type == "llama4" {
 		return 1
 	}
+
 	if strings.HasPrefix(m.Type, "qwen") || strings.HasPrefix(m.Type, "glm") {
 		v.Layers = usualLayers
 	}

@@ -18,12 +18,13 @@ const (
 	excludesCompileSince = 36 // monitor_torch_compile
 )
 
-// applyMemoryRules fills in how the server divides the memory of a GPU. It plans for a first start, since a new container
-// has no compile cache.
+// applyMemoryRules fills in how the server divides the memory of a GPU. It plans for a first start, since a new
+// container has no compile cache.
 func (v *serverDefaults) applyMemoryRules(memory *capacity.Settings, s latency.Settings, d latency.Deployment, w *work.Deployment, gpu *hardware.GPU) {
 	memory.Rule = v.memoryRule
 	memory.Scheme = v.cacheScheme
 	memory.MarginBytes = v.marginBytes(gpu)
+
 	isVLLM := v.backend == "vllm"
 	version := cmp.Or(support.VLLMVersion(d.Version, s.Engine), support.VLLMVersion("", v.ruleSet))
 	eager := s.GraphTokens != nil && *s.GraphTokens == 0 || s.Engine == "vllm-eager"

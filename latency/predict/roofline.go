@@ -48,12 +48,14 @@ func validateHardware(s latency.Settings, problems *setting.Problems) {
 func validateOptions(s latency.Settings, problems *setting.Problems) {
 	problems.Under("experts", s.Experts.Validate())
 	validateExchange(s, problems)
+
 	_, known := routingsByName[s.Routing]
 	problems.Check(known, "routing", s.Routing, "recorded, random or uniform")
 	problems.Check(slices.Contains([]string{"", "auto", "engine", "off"}, s.Calibration), "calibration", s.Calibration, "auto, engine or off")
 	problems.Check(slices.Contains([]string{"", "trtllm", mxfp8Backend, "cutlass", "triton", "marlin"}, s.MoEBackend),
 		"moe_backend", s.MoEBackend, "trtllm, trtllm_mxfp8, cutlass, triton or marlin")
 	problems.Check(slices.Contains([]string{"", "marlin", "awq"}, s.LinearBackend), "linear_backend", s.LinearBackend, "marlin or awq")
+
 	if n := s.GraphTokens; n != nil {
 		problems.Check(*n >= 0 && *n <= 1<<20, "max_cudagraph_capture_size", *n, "from 0 to 1,048,576 tokens")
 	}

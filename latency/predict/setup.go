@@ -29,6 +29,7 @@ func GPU(name string) (hardware.GPU, error) {
 	if !isFile(name, ".csv") {
 		return hardware.Find(name)
 	}
+
 	text, err := input.ReadFile(name)
 	if err != nil {
 		return hardware.GPU{}, err
@@ -37,6 +38,7 @@ func GPU(name string) (hardware.GPU, error) {
 	if err != nil {
 		return hardware.GPU{}, err
 	}
+
 	if len(gpus) != 1 {
 		return hardware.GPU{}, usererr.New("the file %s must describe one GPU, but describes %d", name, len(gpus)).
 			Remedy("For an example, run: reprise catalog gpus h100-sxm --csv")
@@ -57,9 +59,12 @@ func (l *Loader) Deployment(s latency.Settings, d latency.Deployment) (*work.Dep
 	if err := validateCheckpointSize(m, s); err != nil {
 		return nil, err
 	}
-	if d.Backend == "vllm" && m.Type == "bailing_hybrid" { // bailing_moe_v3.py of vLLM 0.36 does not read the flag
+
+	// vLLM 0.36 ignores mamba_ssm_cache_dtype for this model (bailing_moe_v3.py).
+	if d.Backend == "vllm" && m.Type == "bailing_hybrid" {
 		s.StateCache = ""
 	}
+
 	deployment := work.Deployment{Model: withServerFlags(m, s), Layout: parallelLayout(s, d), Weights: m.Weights}
 	if s.Weights != "" {
 		deployment.Weights, err = arch.ParseWeights(s.Weights)
@@ -67,6 +72,8 @@ func (l *Loader) Deployment(s latency.Settings, d latency.Deployment) (*work.Dep
 			return nil, settingError("weights", s.Weights, err)
 		}
 	}
+
+	// The engine and the GPU can change the number formats.
 	gpu, _ := l.GPU(s.GPU) // the GPU is optional here
 	hasFP8Kernel := gpu.Generation == "blackwell" && m.MoE() && deployment.Weights[arch.Experts] == precision.MXFP4
 	if hasFP8Kernel && quantizesActivations(s, d, m) {
@@ -79,6 +86,7 @@ func (l *Loader) Deployment(s latency.Settings, d latency.Deployment) (*work.Dep
 	if support.NeedsFloat32(d.Backend, m, &gpu) {
 		widenToFP32(&deployment)
 	}
+
 	deployment.Routing = routingsByName[s.Routing]
 	if err := chooseExchange(&deployment, s, d, &gpu); err != nil {
 		return nil, err
@@ -91,7 +99,7 @@ func (l *Loader) Deployment(s latency.Settings, d latency.Deployment) (*work.Dep
 	return built, placeExperts(built, s.Experts, gpu.Host)
 }
 
-// validateCheckpointSize refuses a size of the checkpoint that the model cannot have, such as one in GB.
+// validateCheckpointSize rejects a size of the checkpoint that the model cannot have, such as one in GB.
 func validateCheckpointSize(m *arch.Model, s latency.Settings) error {
 	size := cmp.Or(s.CheckpointBytes, m.CheckpointBytes)
 	if size == 0 {
@@ -110,16 +118,21 @@ func withServerFlags(m *arch.Model, s latency.Settings) *arch.Model {
 	if s.Positions == 0 && !s.TextOnly && s.CheckpointBytes == 0 && s.StateCache == "" {
 		return m
 	}
+
 	changed := *m
 	changed.CheckpointBytes = cmp.Or(s.CheckpointBytes, m.CheckpointBytes)
 	if s.Positions > 0 {
 		changed.Positions = s.Positions
 	}
+
+	// A text-only server leaves out the image encoder, which has two bytes per parameter.
 	if s.TextOnly {
 		changed.Others = max(0, m.Others-m.Vision.Params())
 		changed.CheckpointBytes = max(0, changed.CheckpointBytes-2*(m.Others-changed.Others))
 		changed.Vision = arch.Vision{}
 	}
+
+	// The loaded model is shared, so its layers are copied before their state format changes.
 	changed.Layers = slices.Clone(m.Layers)
 	for i := range changed.Layers {
 		if a := &changed.Layers[i].Attention; a.Linear != nil && s.StateCache != "" {
@@ -166,6 +179,7 @@ func (l *Loader) Setup(s latency.Settings, d latency.Deployment) (roofline.Setup
 	setup.Unpadded = d.Unpadded
 	setup.MoEBackend = strings.TrimSuffix(s.MoEBackend, "_mxfp8")
 	setup.LinearBackend = s.LinearBackend
+
 	var err error
 	setup.GPU, setup.Deployment, err = l.resolveHardware(s, d)
 	if err != nil {
@@ -176,6 +190,7 @@ func (l *Loader) Setup(s latency.Settings, d latency.Deployment) (roofline.Setup
 			Remedy("Give that column a value in the GPU's .csv file, or use one GPU for each instance.")
 		return setup, invalid.Setting("gpu", s.GPU, noLink)
 	}
+
 	engineName := s.Engine
 	if engineName == "" {
 		engineName = d.Backend
@@ -185,6 +200,7 @@ func (l *Loader) Setup(s latency.Settings, d latency.Deployment) (roofline.Setup
 		return setup, settingError("engine", engineName, err)
 	}
 	setup.PromptGraphTokens = promptGraphTokens(s, d, &setup)
+
 	if s.Kernels != "" {
 		text, err := input.ReadFile(s.Kernels)
 		if err == nil {
@@ -194,10 +210,12 @@ func (l *Loader) Setup(s latency.Settings, d latency.Deployment) (roofline.Setup
 			return setup, settingError("kernels", s.Kernels, err)
 		}
 	}
+
 	if s.Calibration != "off" {
 		setup.Calibrate(s.Calibration != "engine")
 		applyCurrentSGLang(s, d, &setup)
 	}
+
 	if us := s.RequestUs; us != nil {
 		setup.FrontMs = *us / 1000
 	}
@@ -206,7 +224,7 @@ func (l *Loader) Setup(s latency.Settings, d latency.Deployment) (roofline.Setup
 }
 
 // frontEndFor returns the front end with its time per prompt token, or nil if that is 0. A time per request
-// that the user states includes tokenizing.
+// that the user sets includes tokenizing.
 func frontEndFor(s latency.Settings, setup *roofline.Setup) *latency.Front {
 	f := roofline.Tokenizing(&setup.Engine, &setup.GPU)
 	f.Ms = setup.FrontMs

@@ -15,7 +15,7 @@ type strictModel struct {
 	folder string
 }
 
-// checkCoverage advances the ranks by later decode passes and fails if the tables miss any operator.
+// checkCoverage advances the ranks by numSteps decode passes and fails if the tables miss any operator.
 func (s strictModel) checkCoverage(numSteps int, ranks ...latency.Pass) error {
 	ranks = slices.Clone(ranks)
 	for i := range ranks {

@@ -52,6 +52,7 @@ func (l *Loader) newTable(s latency.Settings, d latency.Deployment) (latency.Mod
 	if !info.IsDir() {
 		return l.newPassTable(s, d)
 	}
+
 	if !Hardware(s) {
 		return nil, invalid.Setting("gpu", notSet, needsHardware("a folder of operator tables"))
 	}
@@ -59,6 +60,7 @@ func (l *Loader) newTable(s latency.Settings, d latency.Deployment) (latency.Mod
 	if err != nil {
 		return nil, err
 	}
+
 	if err := validateTableDeployment(s.Path, &setup); err != nil {
 		return nil, settingError("path", s.Path, err)
 	}
@@ -66,11 +68,14 @@ func (l *Loader) newTable(s latency.Settings, d latency.Deployment) (latency.Mod
 	if err != nil {
 		return nil, settingError("path", s.Path, err)
 	}
+
+	// Measured times are used without the roofline's calibration and its error ranges.
 	setup.Measured = operators
 	setup.Factors, setup.Ranged = roofline.Unit(), false
 	if n := operators.Rejected; n > 0 {
 		setup.Error = fmt.Sprintf("%d of %d measurements are not used: the GPU at full speed would take longer", n, operators.Rows)
 	}
+
 	m, err := roofline.New(setup)
 	if err == nil && s.Outside == "error" {
 		return strictModel{m, s.Path}, nil

@@ -23,11 +23,13 @@ func addAttentionKernel(p *Operators, r *table.Row) {
 		r.Fail("kv_cache_dtype", r.Text("kv_cache_dtype"), "a number format")
 		return
 	}
+
 	key := kernelKey{cacheFormat: format.Name, headDim: r.Int("head_dim"), window: r.OptionalInt("window_size")}
 	size, length := Size{r.Number("batch_size"), r.Number("num_heads"), r.Number("num_key_value_heads")}, r.Number("isl")
 	if size[2] == 0 {
 		size[2] = size[1]
 	}
+
 	step, newSites := r.Number("step"), NewPrompts
 	switch name := r.Text("op_name"); name {
 	case "context_attention":
@@ -45,10 +47,12 @@ func addAttentionKernel(p *Operators, r *table.Row) {
 		r.Fail("op_name", name, "context_attention or generation_attention")
 		return
 	}
+
 	if min(size[0], size[1], size[2], length, float64(key.headDim)) < 1 {
 		r.Fail("batch_size", r.Text("batch_size"), "at least 1, like the heads and tokens of its row")
 		return
 	}
+
 	if p.attentionKernels[key] == nil {
 		p.attentionKernels[key] = newSites(format, key.headDim, key.window, p.gpu)
 	}
@@ -62,6 +66,7 @@ func (p *Operators) kernelAttentionMs(s *work.Sums) (ms float64, origin latency.
 	if len(p.attentionKernels) == 0 || p.deployment.UnpackedDecode && isMixed {
 		return 0, 0, false // the tables have no mixed batches
 	}
+
 	us := 0.0
 	for _, o := range p.deployment.AttentionOps(s, nil) {
 		kernelUs, kernelOrigin, ok := p.kernelUs(&o)
@@ -84,6 +89,7 @@ func (p *Operators) kernelUs(o *work.Op) (us float64, origin latency.Provenance,
 			return us, origin, true
 		}
 	}
+
 	sites := p.attentionKernels[kernelKey{o.Class, o.Format.Name, s.HeadDim, s.Window, false}]
 	length := o.Shape.New + o.Shape.Before
 	us, origin, ok = sites.At(Size{o.Shape.Seqs, float64(o.Shape.Heads), float64(o.Shape.KVHeads)}, length)

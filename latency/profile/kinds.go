@@ -59,7 +59,7 @@ func NewSequences(cache precision.Format, headDim, window int, g *hardware.GPU) 
 	return newAttention(work.DecodeAttention, Linear, 2, cache, headDim, window, g)
 }
 
-// newAttention returns an empty set for a kernel that parallelises over Size[0] × Size[spread].
+// newAttention returns an empty set for a kernel that parallelises over Size[0] × Size[parallelDim].
 func newAttention(c work.Class, axis Axis, parallelDim int, cache precision.Format, headDim, window int, g *hardware.GPU) *Sites {
 	s := &Sites{
 		axis: axis,
@@ -67,6 +67,7 @@ func newAttention(c work.Class, axis Axis, parallelDim int, cache precision.Form
 			return work.AttentionOp(c, cache, attentionShape(c, s, length, headDim, window))
 		},
 		squaredDistance: func(offset Size) float64 {
+			// Offsets are in octaves, so their sum is the offset of the product that the kernel parallelises over.
 			parallelism, otherHeads := offset[0]+offset[parallelDim], offset[3-parallelDim]
 			return float64(parallelism*parallelism) + float64((float64(offset[0]*offset[0])+float64(otherHeads*otherHeads))/4)
 		},

@@ -40,6 +40,7 @@ func (p *Operators) eachKind(visit func(format string, s *Sites)) {
 	for _, format := range slices.Sorted(maps.Keys(p.gemmsByFormat)) {
 		visit(format, p.gemmsByFormat[format])
 	}
+
 	keys := slices.SortedFunc(maps.Keys(p.attentionKernels), func(a, b kernelKey) int {
 		return cmp.Compare(fmt.Sprint(a), fmt.Sprint(b))
 	})

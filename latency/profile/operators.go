@@ -23,7 +23,7 @@ type Operators struct {
 	skewTable *Table
 	// expertTable is the time of one MoE layer, indexed by tokens and distinct experts.
 	expertTable *Table
-	// gemmsByFormat holds GEMMs by number format, and kernels holds attention kernels.
+	// These hold the measurements of single kernels, of any shape.
 	gemmsByFormat    map[string]*Sites
 	attentionKernels map[kernelKey]*Sites
 
@@ -72,6 +72,7 @@ func (p *Operators) sumOfPartsMs(o *work.Op) (ms float64, origin latency.Provena
 	if !known {
 		return 0, 0, false
 	}
+
 	size := o.Shape.Tokens + o.Shape.M + o.Shape.Seqs // one of them is set
 	us := 0.0
 	for _, name := range partOrder {
@@ -79,6 +80,7 @@ func (p *Operators) sumOfPartsMs(o *work.Op) (ms float64, origin latency.Provena
 		if !used {
 			continue
 		}
+
 		partUs, partOrigin, isMeasured := p.tablesByPart[name].At([]float64{size})
 		if !isMeasured {
 			if optionalParts[name] {
@@ -89,6 +91,7 @@ func (p *Operators) sumOfPartsMs(o *work.Op) (ms float64, origin latency.Provena
 		us += float64(count * partUs)
 		origin = max(origin, partOrigin)
 	}
+
 	if o.Name == "elementwise" { // the operator is a quarter of a layer's kernels
 		us /= work.StreamKernels
 	}
@@ -102,11 +105,13 @@ func (p *Operators) Attention(s *work.Sums) (ms float64, origin latency.Provenan
 	if p.attentionTable == nil {
 		return p.kernelAttentionMs(s)
 	}
+
 	chunk, before := s.Chunk()
 	decodes, context := s.DecodeSeqs, 0.0
 	if decodes > 0 {
 		context = max(0, (s.DecodeContext-s.DecodeNew)/decodes)
 	}
+
 	us, origin, ok := p.attentionTable.At([]float64{chunk, before, decodes, context})
 	if longest := s.DecodeLongest - 1; ok && longest > context {
 		us, origin = p.correctForSkew(us, origin, chunk, before, decodes, context, longest)

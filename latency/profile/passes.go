@@ -14,7 +14,7 @@ import (
 // tokens read, prefill passes by new tokens and context. A mixed pass costs a prefill of all its
 // new tokens plus the KV reads of its decodes:
 //
-//	mixed = prefill(all new tokens) + decode(B, KV) − decode(B, least KV)
+//	mixed = prefill(all new tokens) + decode(B, KV) − decode(B, min KV)
 //
 // It implements [latency.Model] in raw ms and [latency.Sourced].
 type Passes struct {
@@ -36,6 +36,7 @@ func ReadPasses(file string, r io.Reader, o PassOptions) (*Passes, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	p := &Passes{name: filepath.Base(file), prefill: NewTable(Linear, Linear), decode: NewTable(Linear, Linear), options: o}
 	for row := range t.Rows() {
 		decodes := row.Number("decode_seqs")
@@ -57,6 +58,7 @@ func ReadPasses(file string, r io.Reader, o PassOptions) (*Passes, error) {
 	if err := t.Err(); err != nil {
 		return nil, err
 	}
+
 	if p.decode.Len() == 0 || p.prefill.Len() == 0 {
 		return nil, usererr.New("the table needs both kinds of forward passes, but has %d of decodes and %d of prompts",
 			p.decode.Len(), p.prefill.Len()).At(file)
@@ -78,6 +80,8 @@ func (*Passes) Needs() latency.Detail { return latency.Sums }
 // Cost implements [latency.Model].
 func (p *Passes) Cost(pass *latency.Pass) (latency.Duration, error) {
 	ms, origin := p.lookup(pass)
+
+	// From Held onwards, a provenance means that the pass lies outside the measured range.
 	if origin >= latency.Held {
 		if p.options.Strict {
 			return latency.Duration{}, usererr.New("the forward pass %+v lies outside the measured range", *pass).At(p.name).
@@ -87,6 +91,7 @@ func (p *Passes) Cost(pass *latency.Pass) (latency.Duration, error) {
 			return p.options.Else.Cost(pass)
 		}
 	}
+
 	if pass.PrefillNew == 0 {
 		return latency.Duration{DecodeMs: ms}, nil
 	}
@@ -120,6 +125,7 @@ func (p *Passes) lookup(pass *latency.Pass) (float64, latency.Provenance) {
 		ms, origin, _ := p.prefill.At([]float64{float64(pass.PrefillNew), float64(pass.PrefillBefore)})
 		return ms, origin
 	}
+
 	prefillMs, fromPrefill, _ := p.prefill.At([]float64{float64(pass.PrefillNew) + decodes, float64(pass.PrefillBefore)})
 	decodeMs, fromDecode, _ := p.decode.At([]float64{decodes, kv})
 	minContextMs, _, _ := p.decode.At([]float64{decodes, 0}) // clamps to the smallest measured context

@@ -5,8 +5,8 @@ import "math"
 // neighbour is a measured shape near the queried one.
 type neighbour struct {
 	siteIndex       int
-	offset          Size    // from the query, in octaves per dimension
-	squaredDistance float64 // squared distance
+	offset          Size // from the query, in octaves per dimension
+	squaredDistance float64
 	slowdown        float64
 }
 
@@ -30,9 +30,12 @@ func fitSlowdown(neighbours []neighbour) float64 {
 		}
 		totalWeight += w
 	}
+
 	for i := range slopes {
 		equations[i][i] += float64(slopeRegularisation * totalWeight)
 	}
+
+	// Eliminate the slopes. Offsets are relative to the query, so the remaining intercept is the plane's value there.
 	for i := range slopes {
 		for k := i + 1; k <= slopes; k++ {
 			f := equations[k][i] / equations[i][i]

@@ -51,10 +51,12 @@ func ReadOperators(folder string, d *work.Deployment, g *hardware.GPU) (*Operato
 			hasCSV[strings.TrimSuffix(name, ".csv")] = true
 		}
 	}
+
 	slices.Sort(paths)
 	if len(paths) == 0 {
 		return nil, usererr.New("the folder %s holds no .csv files", folder).Remedy("Give a folder with tables of measured operators.")
 	}
+
 	p := newOperators(d, g)
 	for _, path := range paths {
 		f, err := input.Open(path)
@@ -86,6 +88,8 @@ func (p *Operators) readTable(file string, r io.Reader, formats []tableFormat) e
 	if err != nil {
 		return err
 	}
+
+	// The first format whose columns are all present applies.
 	for _, format := range formats {
 		if slices.ContainsFunc(format.columns, func(c string) bool { return !t.Has(c) }) {
 			continue
@@ -99,6 +103,7 @@ func (p *Operators) readTable(file string, r io.Reader, formats []tableFormat) e
 		}
 		return t.Err()
 	}
+
 	var headers []string
 	for _, format := range formats {
 		headers = append(headers, strings.Join(format.columns, ","))
@@ -115,6 +120,7 @@ func addLayer(p *Operators, r *table.Row, column string) {
 		r.Fail("layer", name, "one of "+strings.Join(partOrder, ", "))
 		return
 	}
+
 	if p.tablesByPart[name] == nil {
 		t := NewTable(Linear)
 		t.Light = func(point []float64) float64 {
@@ -125,6 +131,7 @@ func addLayer(p *Operators, r *table.Row, column string) {
 		}
 		p.tablesByPart[name] = t
 	}
+
 	if us := r.Number("time_us"); us >= p.peakUs(name, size) {
 		p.tablesByPart[name].Add([]float64{size}, us)
 	} else {
@@ -152,6 +159,7 @@ func addAttention(p *Operators, r *table.Row) {
 		p.attentionTable = NewTable(Quadratic, Linear, Linear, Linear)
 		p.attentionTable.Light = p.attentionPeakUs
 	}
+
 	point := []float64{r.Number("prefill_chunk"), r.Number("kv_prefill"), r.Number("n_decode"), r.Number("kv_decode")}
 	if us := r.Number("time_us"); us >= p.attentionPeakUs(point) {
 		p.attentionTable.Add(point, us)
@@ -175,6 +183,7 @@ func addSkew(p *Operators, r *table.Row) {
 	if mixedUs == 0 || maxUs < (1+minSkew)*meanUs || maxContext <= 0 {
 		return
 	}
+
 	if p.skewTable == nil {
 		p.skewTable = NewTable(Linear, Linear, Linear, Linear, Linear)
 	}
@@ -192,6 +201,7 @@ func (p *Operators) attentionPeakUs(point []float64) float64 {
 		s.PrefillSeqs = 1
 		s.PrefillPairs = float64(point[0]*point[1]) + float64(point[0]*(point[0]+1)/2)
 	}
+
 	us := 0.0
 	for _, o := range p.deployment.AttentionOps(&s, nil) {
 		us += speedOfLightUs(&o, p.gpu)
@@ -208,10 +218,12 @@ func addExperts(p *Operators, r *table.Row) {
 			return speedOfLightUs(&o, p.gpu)
 		}
 	}
+
 	if p.deployment.Model.Routed() == nil {
 		r.Fail("activated_experts", r.Text("activated_experts"), "absent, since "+p.deployment.Model.Name+" has no experts")
 		return
 	}
+
 	point := []float64{r.Number("tokens"), r.Number("activated_experts")}
 	if us := r.Number("time_us"); us >= p.expertTable.Light(point) {
 		p.expertTable.Add(point, us)
@@ -230,6 +242,7 @@ func addGEMM(p *Operators, r *table.Row) {
 	if p.gemmsByFormat[f.Name] == nil {
 		p.gemmsByFormat[f.Name] = NewProducts(f, p.gpu)
 	}
+
 	size, rows := Size{r.Number("n"), r.Number("k")}, r.Number("m")
 	if min(size[0], size[1], rows) < 1 {
 		r.Fail("m", r.Text("m"), "at least 1, like n and k")

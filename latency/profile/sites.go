@@ -17,7 +17,7 @@ import (
 type Sites struct {
 	axis            Axis                                 // the axis along which the curves run
 	peakUs          func(s Size, length float64) float64 // speed-of-light time
-	squaredDistance func(octaves Size) float64           // squared
+	squaredDistance func(octaves Size) float64
 	opFor           func(s Size, length float64) work.Op
 	// sameKernel reports whether two shapes run the same kernel. Only those can be neighbours.
 	sameKernel func(a, b Size) bool
@@ -33,10 +33,10 @@ type Size [3]float64
 type site struct {
 	size, octaves Size
 	curve         *Table
-	minTimeUs     float64 // the shortest time
+	minTimeUs     float64
 }
 
-// launchUs estimates the launch overhead as the shortest time of any site other than without.
+// launchUs estimates the launch overhead as the shortest time of any site other than skipSite.
 func (s *Sites) launchUs(skipSite int) float64 {
 	minUs := 0.0
 	for i := range s.sites {
@@ -60,6 +60,7 @@ func (s *Sites) Add(size Size, length, time float64) {
 		curve.Light = func(p []float64) float64 { return s.peakUs(size, p[0]) }
 		s.sites = slices.Insert(s.sites, i, site{size, toOctaves(size), curve, time})
 	}
+
 	t := &s.sites[i]
 	t.curve.Add([]float64{length}, time)
 	t.minTimeUs = min(t.minTimeUs, time)
@@ -77,6 +78,7 @@ func (s *Sites) At(size Size, length float64) (time float64, origin latency.Prov
 	if !found {
 		return s.interpolate(size, length, -1)
 	}
+
 	curve := s.sites[i].curve
 	j := sort.SearchFloat64s(curve.root.axisValues, length)
 	if j == 0 || j == len(curve.root.axisValues) || curve.root.axisValues[j] == length {
@@ -102,6 +104,7 @@ func (s *Sites) nearestSites(size Size, skipSite, n int) []neighbour {
 		if i == skipSite || s.sameKernel != nil && !s.sameKernel(size, t.size) {
 			continue
 		}
+
 		candidate := neighbour{siteIndex: i}
 		for d := range target {
 			candidate.offset[d] = t.octaves[d] - target[d]
@@ -110,6 +113,8 @@ func (s *Sites) nearestSites(size Size, skipSite, n int) []neighbour {
 		if candidate.squaredDistance > maxSquaredDistance || len(neighbours) == n && candidate.squaredDistance >= neighbours[n-1].squaredDistance {
 			continue
 		}
+
+		// Keep the list sorted by distance, and cut it to the n nearest.
 		j := sort.Search(len(neighbours), func(j int) bool { return neighbours[j].squaredDistance > candidate.squaredDistance })
 		neighbours = slices.Insert(neighbours, j, candidate)
 		neighbours = neighbours[:min(n, len(neighbours))]
@@ -123,6 +128,7 @@ func (s *Sites) interpolate(size Size, length float64, skipSite int) (float64, l
 	if len(neighbours) == 0 {
 		return 0, 0, false
 	}
+
 	launchUs, origin := s.launchUs(skipSite), latency.Interpolated
 	for i := range neighbours {
 		t := &s.sites[neighbours[i].siteIndex]
@@ -130,6 +136,7 @@ func (s *Sites) interpolate(size Size, length float64, skipSite int) (float64, l
 		origin = max(origin, siteOrigin)
 		neighbours[i].slowdown = time / (launchUs + s.peakUs(t.size, length))
 	}
+
 	peakUs := s.peakUs(size, length)
 	return max(peakUs, fitSlowdown(neighbours)*(launchUs+peakUs)), origin, true
 }
@@ -144,6 +151,7 @@ func (s *Sites) fillGap(i int, low, length, high float64) float64 {
 	if _, known := slices.BinarySearch(s.lengths, length); !known {
 		return time
 	}
+
 	var deviations []float64
 	for _, guide := range s.nearestSites(s.sites[i].size, i, len(s.sites)) {
 		curve := s.sites[guide.siteIndex].curve

@@ -52,6 +52,8 @@ func (t *Table) Add(point []float64, time float64) {
 		}
 		n = &n.children[i]
 	}
+
+	// A leaf that was just inserted still has an infinite time.
 	if math.IsInf(n.time, 1) {
 		t.numPoints++
 	}
@@ -82,6 +84,7 @@ func (q *tableQuery) lookUp(n *gridNode, depth int) (float64, bool) {
 	if depth == len(q.point) {
 		return n.time, true
 	}
+
 	v := q.point[depth]
 	i := sort.SearchFloat64s(n.axisValues, v)
 	switch {
@@ -98,16 +101,18 @@ func (q *tableQuery) lookUp(n *gridNode, depth int) (float64, bool) {
 	return q.interpolate(n, i, depth)
 }
 
-// interpolate interpolates between two values of an axis.
+// interpolate estimates the time between the axis values i-1 and i.
 func (q *tableQuery) interpolate(n *gridNode, i, depth int) (float64, bool) {
 	v := q.point[depth]
 	low := n.axisValues[i-1]
 	high := n.axisValues[i]
 	q.recordProvenance(latency.Interpolated)
+
 	q.gridPoint[depth] = low
 	a, okA := q.lookUp(&n.children[i-1], depth+1)
 	q.gridPoint[depth] = high
 	b, okB := q.lookUp(&n.children[i], depth+1)
+
 	switch {
 	case !okA:
 		return b, okB
@@ -117,7 +122,7 @@ func (q *tableQuery) interpolate(n *gridNode, i, depth int) (float64, bool) {
 	return q.table.axes[depth].interpolate((v-low)/(high-low), a, b), true
 }
 
-// interpolate interpolates from a (way = 0) to b (way = 1).
+// interpolate returns the time between a (fraction 0) and b (fraction 1).
 func (x Axis) interpolate(fraction, a, b float64) float64 {
 	if x == Quadratic {
 		a, b = math.Sqrt(a), math.Sqrt(b)
@@ -141,6 +146,8 @@ func (q *tableQuery) extrapolate(n *gridNode, i, depth int) (float64, bool) {
 		q.recordProvenance(latency.Clamped)
 		return time, true
 	}
+
+	// Keep the efficiency of the nearest measurement: scale its time by the ratio of the speed-of-light times.
 	target := slices.Clone(q.gridPoint)
 	target[depth] = q.point[depth]
 	ratio := q.table.Light(target) / q.table.Light(q.gridPoint)

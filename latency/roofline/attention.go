@@ -10,7 +10,7 @@ import (
 // are in ms and include the layer count and calibration factors.
 type attentionCost struct {
 	window, heads            int
-	keyBytes, inverseKVHeads float64 // for grouped-query decodes: bytes of a key and value; 1 / KV heads
+	keyBytes, inverseKVHeads float64 // for grouped-query decodes; keyBytes counts a key and its value
 	prefill, decode          kernelCost
 	rereads                  float64 // times that decodes read the cache in a mixed pass
 	expand, absorb           gemmCost
@@ -30,11 +30,11 @@ type kernelCost struct {
 
 // gemmCost prices a GEMM as a function of its row count.
 type gemmCost struct {
-	launchMs                                      float64 // launch time, calibrated
-	computeMsPerRow, weightReadMs, memoryMsPerRow float64 // compute per row; weight reads; memory time per row
-	sideMsPerRow                                  float64 // per row, calibrated
+	launchMs                                      float64 // calibrated
+	computeMsPerRow, weightReadMs, memoryMsPerRow float64
+	sideMsPerRow                                  float64 // calibrated
 	computeFactor, readFactor                     float64
-	computeEfficiency, readEfficiency             float64 // efficiencies, which convert the terms to peak-speed times
+	computeEfficiency, readEfficiency             float64 // they convert the terms to peak-speed times
 	enabled                                       bool
 }
 
@@ -46,18 +46,23 @@ func (m *Model) compileAttention(r *work.Rates) attentionCost {
 		cost.linearState = m.compileRate(&r.State, layers)
 		return cost
 	}
+
 	cost.prefill = m.compileRate(&r.Context, layers)
 	cost.decode = m.compileRate(&r.Decode, layers)
 	cost.rereads = r.Rereads
-	if r.Shards > 1 { // keyBytes is a share of a key, but each shard pays for whole tiles
+
+	// With a divided context, keyBytes is a fraction of a key, but each shard pays for whole tiles.
+	if r.Shards > 1 {
 		cost.decode.law = new(*cost.decode.law)
 		cost.decode.law.Ramp *= float64(r.Shards)
 	}
+
 	if r.Decode.Class == work.DecodeAttention {
 		cost.keyBytes, cost.inverseKVHeads = r.Decode.ReadBytes, 1/float64(r.KVHeads)
 		headSize := cost.keyBytes * cost.inverseKVHeads / (2 * r.Decode.Format.Bytes) // over the shards of the context
 		cost.decode.unsplitMsPerKey = layers * m.factors[Decode] * cost.decode.law.UnsplitMs * headSize
 	}
+
 	if r.Index.Class == work.IndexScore {
 		cost.indexer = m.compileRate(&r.Index, layers)
 	}
@@ -99,6 +104,8 @@ func (c *kernelCost) bytes(reads, tokens float64) float64 {
 // compileUpProjection precomputes the up-projection of latent attention.
 func (m *Model) compileUpProjection(r *work.Rates, times float64) gemmCost {
 	law := m.laws[lawKey{work.GEMM, r.Up.Name, ""}]
+
+	// The terms are linear in the rows, so two sizes give the cost of a row and the constant cost of the weights.
 	op32, op64 := work.GEMMOp(r.Up, 32, r.UpN, r.UpK), work.GEMMOp(r.Up, 64, r.UpN, r.UpK)
 	terms32, terms64 := law.Terms(&op32, &m.gpu), law.Terms(&op64, &m.gpu)
 	perRow := (terms64.Memory - terms32.Memory) / 32
@@ -109,11 +116,13 @@ func (m *Model) compileUpProjection(r *work.Rates, times float64) gemmCost {
 	}
 }
 
-// ms returns the price of the product with n rows.
+// ms returns the price of the GEMM with n rows.
 func (c *gemmCost) ms(n float64) float64 {
 	if !c.enabled || n <= 0 {
 		return 0
 	}
+
+	// Tensor cores pad to 16 rows. Compute and memory share the overlapped time as in addGEMM.
 	rows := max(n, 16)
 	compute, memory := c.computeMsPerRow*rows, c.weightReadMs+float64(c.memoryMsPerRow*rows)
 	overlap := kernel.Overlap(compute, memory)
@@ -132,6 +141,7 @@ func (m *Model) attentionMs(s *work.Sums) float64 {
 			return measured
 		}
 	}
+
 	for i := range m.attentionCosts {
 		ms += m.attentionCosts[i].ms(s)
 	}
@@ -153,6 +163,7 @@ func (a *attentionCost) ms(s *work.Sums) float64 {
 		flops, bytes := r.TokenFLOPs*s.Tokens(), r.SequenceBytes*s.States()
 		return r.ms(flops, bytes, flops, bytes)
 	}
+
 	reach, ms := s.Within(a.window), 0.0
 	reads := reach.Decode
 	if r := &a.prefill; s.PrefillNew > 0 {
@@ -160,9 +171,11 @@ func (a *attentionCost) ms(s *work.Sums) float64 {
 		ms += r.ms(r.PairFLOPs*reach.Pairs, bytes, r.PairFLOPs*paidPairs, bytes) + a.expand.ms(reach.Prefill)
 		reads *= a.rereads
 	}
+
 	if s.DecodeNew > 0 {
 		ms += a.decodeMs(s, s.DecodePairs(reach.Decode), reach.Decode, reads, s.Longest(a.window)) + a.absorb.ms(s.DecodeNew)
 	}
+
 	if r := &a.indexer; r.law != nil {
 		flops, bytes := r.PairFLOPs*s.IndexPairs(a.queryShards, a.window), r.bytes(s.PrefillBefore+s.PrefillNew+s.DecodeContext, 0)
 		ms += r.ms(flops, bytes, flops, bytes)
@@ -170,9 +183,9 @@ func (a *attentionCost) ms(s *work.Sums) float64 {
 	return ms
 }
 
-// decodeMs returns the price of the kernel in which the decodes of s form so many pairs with so many keys,
-// longest of them in one sequence. It reads some keys more than once if reads is larger. The contexts in s
-// are ignored.
+// decodeMs returns the price of the decode kernel for the given (query, key) pairs and keys. longest is the number of
+// keys in the longest sequence. reads exceeds keys if the kernel reads some keys more than once. The contexts in s are
+// ignored.
 func (a *attentionCost) decodeMs(s *work.Sums, pairs, keys, reads, longest float64) float64 {
 	r := &a.decode
 	flops, bytes := r.PairFLOPs*pairs, r.bytes(reads, s.DecodeNew)

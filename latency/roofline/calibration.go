@@ -48,11 +48,13 @@ func (s *Setup) Weigh(terms []calibration.Term, scope calibration.Scope) {
 	if !s.Ranged {
 		return
 	}
+
 	ceilings := s.Ceilings()
 	for g, floor := range s.Floors() {
 		s.Factors[g] = min(max(floor, calibration.Factor(terms, Group(g).String(), scope)), cmp.Or(ceilings[g], math.Inf(1)))
 	}
 	s.adaptToH20()
+
 	s.FrontMs = FrontMs * calibration.Factor(terms, calibration.Front, scope)
 	if s.Front != nil {
 		s.Front = new(*s.Front)
@@ -87,6 +89,7 @@ func (s *Setup) adaptToH20() {
 	if scope := s.Scope(); scope.Generation != h20 || scope.Version() > 0 {
 		return
 	}
+
 	atPeak := s.Floors()
 	if law, err := s.Tables.Law(work.Experts, &s.GPU, s.Deployment.Weights[arch.Experts], ""); err == nil {
 		atPeak[Experts] = law.Compute / bestEfficiency
@@ -107,6 +110,8 @@ func (s *Setup) Floors() (floors Factors) {
 		if err != nil || isHead(o.Name) || o.Name == "router" {
 			continue // collectives have no such law
 		}
+
+		// A floor is the law's efficiency over that of the best kernel.
 		best := cmp.Or(law.Best, bestEfficiency)
 		if o.Class == work.ContextAttention && law.Compute > 0 {
 			best = law.Compute * bestAttentionSpeedup
@@ -114,6 +119,7 @@ func (s *Setup) Floors() (floors Factors) {
 		if calibrationGeneration(&s.GPU) == h20 {
 			best = bestEfficiency
 		}
+
 		compute, memory := min(law.Compute/best, maxFloor), min(law.Memory/bestEfficiency, maxFloor)
 		switch o.Class {
 		case work.GEMM:

@@ -9,7 +9,7 @@ import (
 var shardedAttentionPass = work.Sums{PrefillSeqs: 1, PrefillNew: maxMemoTokens, PrefillBefore: 1 << 30, DecodeSeqs: 1, DecodeNew: 1}
 
 // attentionMessagesMs returns the price of the collectives inside attention. Consecutive decode passes
-// have the same. The model must have the memo decodeMessageMemo.
+// have the same price. The model must have a decodeMessageMemo.
 func (m *Model) attentionMessagesMs(p *latency.Pass) float64 {
 	if p.PrefillNew == 0 {
 		return m.decodeMessageMemo.getOrCompute(p.DecodeNew, m.decodeMessagesMs)

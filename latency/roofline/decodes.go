@@ -28,6 +28,7 @@ func (m *Model) raiseToRankTimes(p latency.Pass, fixedMs float64, dst []float64)
 				dst[i] = ms
 			}
 		}
+
 		p.Advance(int64(len(attention)))
 		dst = dst[len(attention):]
 	}
@@ -83,8 +84,8 @@ func (a *attentionCost) isWindowFull(p latency.Pass, s *work.Sums, n int) bool {
 	return later.Within(a.window).Decode == s.Within(a.window).Decode && later.Longest(a.window) == s.Longest(a.window)
 }
 
-// addGrowingDecodes is [attentionCost.addDecodes] for plain attention, with all that does not grow outside the loop.
-// Each pass reads step more tokens, and of no sequence more than window.
+// addGrowingDecodes is [attentionCost.addDecodes] for plain attention, with the constant terms moved out of the loop.
+// Each pass reads growth more tokens, but at most window tokens of one sequence.
 func (a *attentionCost) addGrowingDecodes(s *work.Sums, growth, window float64, dst []float64) {
 	r, absorbMs := a.decode, a.absorb.ms(s.DecodeNew)
 	reads, longest := s.Within(a.window).Decode, s.Longest(a.window)
@@ -96,6 +97,7 @@ func (a *attentionCost) addGrowingDecodes(s *work.Sums, growth, window float64, 
 			ms = r.ms(flops, bytes, flops, paidBytes)
 		}
 		dst[i] += r.atLeastUnsplit(ms, s, longest) + absorbMs
+
 		reads += growth
 		if longest < window {
 			longest++

@@ -28,13 +28,16 @@ func newDrafter(s Setup) (*draftModel, error) {
 	if s.Deployment == nil {
 		return nil, nil
 	}
+
 	s.Draft = latency.Draft{}
 	s.Measured = nil
 	s.TwoBatches = false
+
 	// The scheduler runs once per step.
 	s.Engine.StepMs = 0
 	s.Engine.SequenceMs = 0
 	s.Serial = false
+
 	m, err := New(s)
 	return &draftModel{m, float64(tokens), block}, err
 }
@@ -48,6 +51,8 @@ func draftPasses(p *latency.Pass) (first, later latency.Pass) {
 		DecodeSeqs: p.Sampled, DecodeNew: p.Sampled, DecodeContext: p.DecodeContext,
 		DecodeLongest: p.DecodeLongest, Sampled: p.Sampled,
 	}
+
+	// A prompt that finishes in this pass is drafted for too, so the prefills' contexts count.
 	if p.Sampled > p.DecodeSeqs {
 		later.DecodeContext += p.PrefillBefore + p.PrefillNew
 	}
@@ -77,6 +82,7 @@ func (d *draftModel) passesMs(p *latency.Pass) float64 {
 		cost, _ := d.Cost(&block)
 		return cost.Ms()
 	}
+
 	first, later := draftPasses(p)
 	firstCost, _ := d.Cost(&first) // Cost never fails
 	laterCost, _ := d.Cost(&later)
@@ -103,6 +109,7 @@ func (d *draftModel) shapedMs(s *passShape, p *latency.Pass) float64 {
 	if first == nil || !hasSameContexts {
 		return d.draftMs(p)
 	}
+
 	firstMs := first.fixedMs + d.shapedAttentionMs(first, p)
 	laterMs := later.fixedMs + d.shapedAttentionMs(later, p)
 	return d.stepDuration(&first.step, firstMs).DecodeMs + float64((d.numDraftTokens-1)*d.stepDuration(&later.step, laterMs).DecodeMs)
@@ -117,6 +124,7 @@ func (d *draftModel) addTo(parts *Parts, p *latency.Pass) {
 		}
 		return
 	}
+
 	first, later := draftPasses(p)
 	firstParts, laterParts := d.Parts(&first), d.Parts(&later)
 	for g := range parts {

@@ -95,6 +95,7 @@ func readEngines(file string, text []byte) ([]Engine, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var presets []Engine
 	for r := range t.Rows() {
 		presets = append(presets, Engine{

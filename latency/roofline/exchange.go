@@ -9,7 +9,7 @@ import (
 // dbo_prefill_token_threshold). SGLang splits whatever it can.
 const minSplitDecodeTokens, minSplitPromptTokens = 32, 512
 
-// splitsStep reports whether a step runs as two half batches. fewest is the tokens of the smallest rank.
+// splitsStep reports whether a step runs as two half batches. minTokens is the tokens of the smallest rank.
 func (m *Model) splitsStep(st *stepState, minTokens int64) bool {
 	switch {
 	case !m.twoBatches:
@@ -51,7 +51,7 @@ func (m *Model) withExchange(st *stepState, ms float64) float64 {
 	return ms + st.exchangeMs
 }
 
-// exposedFraction returns the share of the exchange that a step of ms does not hide.
+// exposedFraction returns the fraction of the exchange that a step of ms does not hide.
 func (m *Model) exposedFraction(st *stepState, ms float64) float64 {
 	if st.numBatches == 1 {
 		return 1

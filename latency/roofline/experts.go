@@ -27,11 +27,13 @@ func (m *Model) compileExperts() *expertCost {
 	if m.usesDeepGEMM() {
 		e.computeGroup, e.sortGroup = Compute, Activations
 	}
+
 	for i := range m.deployment.Model.Layers {
 		if l := &m.deployment.Model.Layers[i]; l.FFN.Experts > 0 {
 			e.numLayers += float64(l.Count)
 		}
 	}
+
 	pair, expert := m.deployment.ExpertLayer(1, 0), m.deployment.ExpertLayer(0, 1)
 	e.perPair, e.perExpert = e.law.Terms(&pair, &m.gpu), e.law.Terms(&expert, &m.gpu)
 	return e
@@ -56,6 +58,7 @@ func (m *Model) expertLayerMs(pairs, distinct, tokens float64) float64 {
 			return ms
 		}
 	}
+
 	e, f := m.expertCost, &m.factors
 	compute, memory := e.perPair.Compute*pairs, float64(e.perPair.Memory*pairs)+float64(e.perExpert.Memory*distinct)
 	ms := float64(f[Rest]*e.law.LaunchMs) + kernel.Overlap(f[e.computeGroup]*compute, f[ExpertReads]*memory) + float64(f[e.sortGroup]*e.perPair.Side*pairs)

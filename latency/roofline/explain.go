@@ -38,11 +38,15 @@ func (m *Model) explain(p *latency.Pass, st *stepState) []Line {
 	if m.paddedTokens(p, st) == 0 {
 		return nil
 	}
+
 	var lines []Line
+
+	// A measured attention time covers all operators that read the cache, so these are merged into one line.
 	attention, isMeasured := Line{Name: "attention", Group: Decode}, false
 	if m.measuredTables != nil {
 		attention.Ms, attention.From, isMeasured = m.measuredAttention(work.Of(p, 1))
 	}
+
 	for _, o := range m.rankOps(p, st) {
 		l := m.explainOp(&o)
 		if o.Class == work.Experts && m.deployment.Placement != nil {
@@ -59,6 +63,7 @@ func (m *Model) explain(p *latency.Pass, st *stepState) []Line {
 	if isMeasured {
 		lines = append(lines, attention)
 	}
+
 	for g, ms := range m.hostTime.parts(p, m.preparesLayers(st)) {
 		if ms > 0 {
 			lines = append(lines, Line{Name: Group(g).String(), Group: Group(g), Ms: ms * m.factors[g], From: latency.Analytic, Source: m.engine.Source})
@@ -154,17 +159,21 @@ func (m *Model) explainOp(o *work.Op) Line {
 	var parts Parts
 	m.addOp(o, &parts)
 	line.Ms, line.LimitMs = m.opMs(o), m.speedOfLightMs(o)
+
+	// The line is listed under the group with the largest part of its time.
 	for g := range parts {
 		if parts[g] > parts[line.Group] {
 			line.Group = Group(g)
 		}
 	}
+
 	if m.measuredTables != nil {
 		if _, origin, ok := m.measuredTables.Op(o); ok {
 			line.From, line.Source = origin, "measured"
 			return line
 		}
 	}
+
 	var borrowed bool
 	borrowed, line.Source = m.lawSource(o)
 	line.From = latency.Analytic
@@ -182,6 +191,7 @@ func (m *Model) Parts(p *latency.Pass) Parts {
 	if m.paddedTokens(p, &st) == 0 {
 		return parts
 	}
+
 	for _, o := range m.rankOps(p, &st) {
 		m.addOp(&o, &parts)
 	}
@@ -191,6 +201,7 @@ func (m *Model) Parts(p *latency.Pass) Parts {
 	if m.drafter != nil {
 		m.drafter.addTo(&parts, p)
 	}
+
 	m.addExchange(&st, &parts)
 	m.addLaunches(&st, &parts)
 	return parts

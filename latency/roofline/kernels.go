@@ -50,7 +50,7 @@ const (
 
 const awqTile, awqUnpackFrom = 16, 256
 
-// awqKernel returns the kernel of the dense products. Recent vLLM takes Marlin whatever the flag says
+// awqKernel returns the kernel of the dense GEMMs. Recent vLLM takes Marlin whatever the flag says
 // (AutoAWQConfig.override_quantization_method).
 func (s *Setup) awqKernel() awqKernel {
 	switch scope := s.Scope(); {
@@ -64,7 +64,7 @@ func (s *Setup) awqKernel() awqKernel {
 	return awqMarlin
 }
 
-// trafficFactor returns the bytes that a product moves, over those that it must.
+// trafficFactor returns the bytes that a GEMM moves, over the bytes that it must move.
 func (k awqKernel) trafficFactor(o *work.Op) float64 {
 	if k == awqMarlin || o.Format != precision.INT4 {
 		return 1
@@ -76,7 +76,7 @@ func (k awqKernel) trafficFactor(o *work.Op) float64 {
 	return 1 + extra/o.Bytes()
 }
 
-// Marlin converts the weights to 16 bits anew for each tile of tokens, and on an A100 reaches only these shares
+// Marlin converts the weights to 16 bits anew for each tile of tokens, and on an A100 reaches only these fractions
 // of the peak. Each follows from the mean time that it adds to bf16 in two of GPUStack's benchmarks of vLLM:
 // 0.56 and 0.65 for 4 bits, and 0.47 and 0.56 for 8 bits, with Qwen3-8B and Qwen3-14B.
 const marlinEfficiency4Bit, marlinEfficiency8Bit = 0.60, 0.51
@@ -84,7 +84,7 @@ const marlinEfficiency4Bit, marlinEfficiency8Bit = 0.60, 0.51
 // a100Peak is the bf16 peak of the A100 and the A800. The other Amperes have at most about half of it.
 const a100Peak = 312e12
 
-// weightOnlyEfficiency returns the highest share of the peak that a dense product reaches while it converts
+// weightOnlyEfficiency returns the highest fraction of the peak that a dense GEMM reaches while it converts
 // its weights, or 1. With slower matrix units, Marlin is as fast as bf16 (vLLM's pull requests 24722 and
 // 29901). Hopper has Machete and Humming, and TensorRT-LLM its own kernels.
 func (m *Model) weightOnlyEfficiency(f precision.Format) float64 {

@@ -15,7 +15,8 @@ func (m *Model) launchMs(st *stepState) float64 {
 	}
 	ms := m.engine.LaunchMs * m.launchLayers
 	if f := m.factors[Launches]; !st.hasPrompts && st.maxRankTokens <= m.presetGraphTokens && f > 0 {
-		return ms / f // the factor is that of prompts, since the measured servers had graphs for such decodes
+		// Cancel the factor, which is that of prompts: the measured servers had graphs for such decodes.
+		return ms / f
 	}
 	return ms
 }
@@ -53,6 +54,8 @@ func (m *Model) addLaunches(st *stepState, parts *Parts) {
 	if launchMs == 0 {
 		return
 	}
+
+	// total⁴ = gpu⁴ + launches⁴, so the two sides add up to the total once each is multiplied by (side / total)³.
 	totalMs := m.withLaunches(st, calibrated.Ms())
 	cube := func(v float64) float64 { return v * v * v }
 	for g := range parts {

@@ -49,7 +49,7 @@ func (s *Setup) layoutKind() string {
 	return calibration.Tensor
 }
 
-// Describe returns what decides whether runs like this one were measured, for prompts of a length.
+// Describe returns the properties by which a run is matched with measured ones, for the given prompt length.
 func (s *Setup) Describe(prompt int64) calibration.Deployment {
 	d := calibration.Deployment{Scope: s.Scope(), GPUs: s.coupledGPUs(), Prompt: prompt}
 	if s.Draft.Tokens > 0 {
@@ -58,6 +58,7 @@ func (s *Setup) Describe(prompt int64) calibration.Deployment {
 	if s.Deployment.Layout.DCP > 1 {
 		d.Traits |= calibration.DividedContext
 	}
+
 	for i := range s.Deployment.Model.Layers {
 		switch a := &s.Deployment.Model.Layers[i].Attention; {
 		case a.Compression != arch.Compression{}:

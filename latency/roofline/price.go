@@ -21,6 +21,7 @@ func (m *Model) addOp(o *work.Op, parts *Parts) {
 		}
 		return
 	}
+
 	law := m.lawOf(o)
 	t := law.Terms(o, &m.gpu)
 	switch {
@@ -48,10 +49,13 @@ func (m *Model) opMs(o *work.Op) float64 {
 			return ms * float64(o.Times)
 		}
 	}
-	if o.Class.Communicates() && !isHead(o.Name) { // under context parallelism, every pass with prompts prices several
+
+	// Collectives have a fast path, because under context parallelism every pass with prompts prices several.
+	if o.Class.Communicates() && !isHead(o.Name) {
 		ms, launch := m.messageMs(o)
 		return max(float64(launch*m.factors[Messages])+float64((ms-launch)*m.factors[MessageBytes]), m.speedOfLightMs(o))
 	}
+
 	var parts Parts
 	m.addOp(o, &parts)
 	w := parts.scaledBy(&m.factors)

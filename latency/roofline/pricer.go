@@ -29,8 +29,8 @@ func sizeOf(p *latency.Pass) rankSize {
 type busyRank struct {
 	rank          int
 	fixedMs       float64    // as part of the step
-	cachedShape   *passShape // nil: see other
-	uncachedShape passShape  // a shape that the model does not remember
+	cachedShape   *passShape // of the rank's pass without padding, or nil
+	uncachedShape passShape  // used if cachedShape is nil
 }
 
 // PricerFor implements [latency.PricerMaker].
@@ -45,6 +45,7 @@ func (m *Model) PricerFor(outer latency.Model) latency.Pricer {
 func (p *stepPricer) Step(ranks []latency.Pass, alone []latency.Duration) (latency.Duration, error) {
 	p.prepare(ranks)
 	clear(alone)
+
 	m, slowestMs := p.model, p.fixedMs
 	for i := range p.busyRanks {
 		b := &p.busyRanks[i]
@@ -52,6 +53,7 @@ func (p *stepPricer) Step(ranks []latency.Pass, alone []latency.Duration) (laten
 		if s == nil {
 			s = &b.uncachedShape
 		}
+
 		attention, draft := m.shapedAttentionMs(s, pass), m.drafter.shapedMs(s, pass)
 		if ms := b.fixedMs + attention + draft; ms > slowestMs {
 			slowestMs = ms
@@ -92,22 +94,27 @@ func (p *stepPricer) prepare(ranks []latency.Pass) {
 	if p.repeatsLastStep(ranks) {
 		return
 	}
+
 	m := p.model
 	p.step = m.newStep(ranks)
 	p.sizes = p.sizes[:0]
 	p.busyRanks = p.busyRanks[:0]
 	p.fixedMs = 0
+
 	expertMs := m.stepExpertMs(&p.step)
-	idlePadding := int64(-1) // padding of the last idle rank, whose price counts already
+	idlePadding := int64(-1) // of the last idle rank
 	for i := range ranks {
 		r := &ranks[i]
 		if onlyDecodes(r) {
 			p.sizes = append(p.sizes, sizeOf(r))
 		}
+
+		// Idle ranks with the same padding have the same price, which need not be computed again.
 		idle := hasNoWork(r)
 		if idle && r.Padded == idlePadding {
 			continue
 		}
+
 		ms := m.fixedMs(r, &p.step, expertMs)
 		p.fixedMs = max(p.fixedMs, ms)
 		if idle {
@@ -116,12 +123,14 @@ func (p *stepPricer) prepare(ranks []latency.Pass) {
 			p.addBusyRank(i, r, ms)
 		}
 	}
+
+	// Only a step in which all ranks decode can be repeated.
 	if len(p.sizes) < len(ranks) {
 		p.sizes = p.sizes[:0]
 	}
 }
 
-// addBusyRank notes a rank that has work, and its fixed price in the step.
+// addBusyRank records a rank that has work, and its fixed price in the step.
 func (p *stepPricer) addBusyRank(rank int, pass *latency.Pass, fixedMs float64) {
 	n := len(p.busyRanks)
 	p.busyRanks = slices.Grow(p.busyRanks, 1)[:n+1]

@@ -26,8 +26,11 @@ func (m *Model) placedExpertMs(prefill, decode float64, routed *latency.Routed) 
 	loadMs := func(r work.Load) float64 {
 		return m.expertLayerMs(r.Pairs, r.Distinct, float64(tokens)) + float64(r.Host*readMs)
 	}
+
 	placement.Loads(unknownPrefill, unknown-unknownPrefill, known.Counts, func(ranks []work.Load) {
 		slowest := 0.0
+
+		// Without recorded ids the loads are means, which miss the random imbalance between ranks.
 		if unknown == tokens {
 			slowest = loadMs(m.deployment.Unlucky(ranks))
 		}

@@ -13,23 +13,23 @@ type passShape struct {
 	step    stepState
 	fixedMs float64 // see [Model.fixedMs]
 
-	// A remembered shape leads to those of the same pass in other models. Each may be nil.
+	// A cached shape leads to those of the same pass in other models. Each may be nil.
 	firstDraft, laterDraft *passShape // see [draftModel.decodeShapes]
 	borrowedShape          *passShape // see [Model.borrowedPart]
 
 	// The remaining fields are set for a decode pass of a model that has only full attention.
 	sums         work.Sums // without contexts
-	tokensPerSeq float64   // new tokens of a sequence
+	tokensPerSeq float64   // new tokens only
 	absorbMs     []float64 // by group of layers
 }
 
-// Largest decode passes whose shapes are remembered.
+// Largest decode passes whose shapes are cached.
 const (
 	maxShapeSeqs = 1 << 10
 	maxShapeNew  = 32 // tokens of a sequence
 )
 
-// shapeCache remembers shapes by the new tokens of each sequence, and then by the number of sequences. It is
+// shapeCache caches shapes by the new tokens of each sequence, and then by the number of sequences. It is
 // safe for concurrent use, since racing callers store equal shapes.
 type shapeCache [maxShapeNew + 1]atomic.Pointer[shapesBySeqs]
 
@@ -53,6 +53,7 @@ func (m *Model) cachedShape(p *latency.Pass) *passShape {
 	if !inRange || !onlyDecodes(p) || p.Logits() != tokens || m.shapeCache == nil {
 		return nil
 	}
+
 	if tokens == seqs {
 		return m.shapeOf(seqs, 1)
 	}
@@ -63,13 +64,14 @@ func (m *Model) cachedShape(p *latency.Pass) *passShape {
 	return m.shapeOf(seqs, tokensPerSeq)
 }
 
-// shapeOf returns the shape of so many sequences with so many new tokens each, which must be in range.
+// shapeOf returns the shape of seqs sequences with tokensPerSeq new tokens each. Both must be within the cache's range.
 func (m *Model) shapeOf(seqs, tokensPerSeq int64) *passShape {
 	bySeqs := m.shapeCache[tokensPerSeq].Load()
 	if bySeqs == nil {
 		bySeqs = new(shapesBySeqs)
 		m.shapeCache[tokensPerSeq].Store(bySeqs)
 	}
+
 	s := bySeqs[seqs].Load()
 	if s == nil {
 		s = m.decodeShape(seqs, seqs*tokensPerSeq)
@@ -78,7 +80,7 @@ func (m *Model) shapeOf(seqs, tokensPerSeq int64) *passShape {
 	return s
 }
 
-// decodeShape returns the shape of a pass that decodes so many tokens of so many sequences.
+// decodeShape builds the shape of a decode pass with the given sequences and total new tokens.
 func (m *Model) decodeShape(seqs, tokens int64) *passShape {
 	p := &latency.Pass{DecodeSeqs: seqs, DecodeNew: tokens, Sampled: seqs}
 	s := m.newShape(p)
@@ -86,6 +88,7 @@ func (m *Model) decodeShape(seqs, tokens int64) *passShape {
 	if m.borrowedModel != nil {
 		s.borrowedShape = m.borrowedModel.cachedShape(p)
 	}
+
 	if m.onlyFullAttention() {
 		s.tokensPerSeq = float64(tokens / seqs)
 		s.sums = work.Of(p, 1)

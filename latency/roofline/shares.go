@@ -26,7 +26,7 @@ func (m *Model) Shares(p *latency.Pass) (s latency.Shares) {
 }
 
 // borrowedShares is [Model.Shares] for a pass of shape s, if some kernel constants come from another GPU.
-// lent is its shape in the [Model.borrowedPart].
+// borrowed is its shape in the [Model.borrowedPart].
 func (m *Model) borrowedShares(s, borrowed *passShape, p *latency.Pass) (shares latency.Shares) {
 	rankMs := s.fixedMs + m.shapedAttentionMs(s, p) + m.drafter.shapedMs(s, p)
 	shares[latency.Borrowed] = borrowed.fixedMs + m.borrowedModel.shapedAttentionMs(borrowed, p)
@@ -44,6 +44,8 @@ func (m *Model) borrowedPart() *Model {
 	part.hostCost = hostCost{}
 	part.attentionCosts = nil
 	part.resetMemos()
+
+	// A kernel whose law is not borrowed keeps that law, but gets costs of zero.
 	for _, r := range m.deployment.Attention() {
 		a := m.compileAttention(&r)
 		for _, cost := range []*kernelCost{&a.prefill, &a.decode, &a.indexer, &a.linearState} {
@@ -56,6 +58,7 @@ func (m *Model) borrowedPart() *Model {
 		}
 		part.attentionCosts = append(part.attentionCosts, a)
 	}
+
 	if m.expertCost != nil && !m.expertCost.law.Borrowed {
 		part.expertCost = nil
 	}

@@ -10,10 +10,10 @@ import (
 // stepState holds the state shared by all ranks in one step.
 type stepState struct {
 	numRanks      int64
-	hasPrompts    bool    // some rank computes prompt tokens
-	usesFullGraph bool    // all ranks run a CUDA graph; if one cannot, all run eagerly
-	isPadded      bool    // the ranks compute [latency.Pass.Padded] tokens
-	maxRankTokens int64   // tokens of the largest rank
+	hasPrompts    bool // some rank computes prompt tokens
+	usesFullGraph bool // all ranks run a CUDA graph; if one cannot, all run eagerly
+	isPadded      bool // the ranks compute [latency.Pass.Padded] tokens
+	maxRankTokens int64
 	numBatches    float64 // 2 under two-batch overlap, otherwise 1
 	// Tokens of all ranks as the expert layers see them, padding included.
 	prefillTokens, decodeTokens int64
@@ -48,6 +48,8 @@ func (m *Model) newStep(ranks []latency.Pass) stepState {
 		minTokens = min(minTokens, tokens)
 		totalTokens = totalTokens + tokens
 	}
+
+	// Padding depends on all ranks, so their padded tokens are summed in a second loop.
 	m.chooseBatching(&st, minTokens, totalTokens/int64(max(1, len(ranks))))
 	for i := range ranks {
 		m.addRank(&st, &ranks[i])
@@ -85,7 +87,7 @@ func (m *Model) addRank(st *stepState, p *latency.Pass) {
 	st.maxRankTokens = max(st.maxRankTokens, tokens)
 }
 
-// setExchangeMs prices the exchange of a step that all ranks have joined.
+// setExchangeMs prices the exchange of a step, once all ranks have been added.
 func (m *Model) setExchangeMs(st *stepState) {
 	if m.decodeExchangeMemo != nil && st.prefillTokens+st.decodeTokens > 0 {
 		st.exchangeMs = m.exchangeMs(st)
@@ -211,7 +213,9 @@ func (m *Model) StepDecodes(first []latency.Pass, dst []float64) error {
 	st := m.newStep(first)
 	expertMs := m.stepExpertMs(&st)
 	clear(dst)
-	idlePadding := int64(-1) // padding of the last idle rank, whose price counts already
+
+	// Idle ranks with the same padding have the same price, which need not be computed again.
+	idlePadding := int64(-1) // of the last idle rank
 	for i := range first {
 		p := &first[i]
 		if hasNoWork(p) {
@@ -222,6 +226,7 @@ func (m *Model) StepDecodes(first []latency.Pass, dst []float64) error {
 		}
 		m.raiseToRankTimes(*p, m.fixedMs(p, &st, expertMs), dst)
 	}
+
 	m.addStepOverheads(&st, dst)
 	return nil
 }

@@ -59,10 +59,12 @@ func summarize(s calibration.Scope, experts bool) (Calibration, bool) {
 	if e, err := FindEngine(s.Engine); err != nil || e.GraphTokens == 0 {
 		return c, false
 	}
+
 	for g := range Groups {
 		c.Factors[g] = calibration.Factor(calibration.Terms(), g.String(), s)
 	}
 	c.FrontMs = FrontMs * calibration.Factor(calibration.Terms(), calibration.Front, s)
+
 	tpot, measured := calibration.FindErrors(calibration.TPOT, s)
 	ttft, _ := calibration.FindErrors(calibration.TTFT, s)
 	c.Runs = tpot.Runs

@@ -97,6 +97,7 @@ func AttentionOp(c Class, cache precision.Format, s Shape) Op {
 	if s.Window > 0 {
 		window = float64(s.Window)
 	}
+
 	pairs, reads := windowPairs(s.New, s.Before, window), min(s.Before+s.New, s.New+window-1)
 	o := r.op(c.String(), 1, s.Seqs*pairs, s.Seqs*reads, s.Seqs*s.New)
 	o.Shape = s
@@ -124,7 +125,7 @@ func (d *Deployment) latentRates(l *arch.Layer) Rates {
 // linearRates returns the rates of linear attention. Each sequence reads and writes its state once,
 // and new tokens are processed in chunks.
 func (d *Deployment) linearRates(l *arch.Layer) Rates {
-	const fp32Bytes, chunkedFLOPs = 4, 8 // bytes; FLOPs per state element and token
+	const fp32Bytes, chunkedFLOPs = 4, 8 // the FLOPs are per state element and token
 	state := shardSize(l.Attention.Linear.State(), d.Layout.TP)
 	return Rates{Times: l.Count, State: Rate{Class: LinearState, TokenFLOPs: chunkedFLOPs * state, SequenceBytes: 2 * fp32Bytes * state}}
 }
@@ -173,6 +174,7 @@ func (d *Deployment) layerAttentionOps(r *Rates, a *arch.Attention, sums *Sums, 
 			FLOPs: r.State.TokenFLOPs * sums.Tokens(), Cache: r.State.SequenceBytes * sums.States(),
 		})
 	}
+
 	if sums.PrefillNew > 0 {
 		if r.UpN > 0 {
 			dst = append(dst, gemm("expand", r.Up, r.Times, reach.Prefill, r.UpN, r.UpK))
@@ -182,6 +184,7 @@ func (d *Deployment) layerAttentionOps(r *Rates, a *arch.Attention, sums *Sums, 
 		o.Shape.Pairs, o.Shape.Deepest = reach.Pairs, sums.Deepest(r.Window)
 		dst = append(dst, o)
 	}
+
 	if sums.DecodeNew > 0 {
 		if r.UpN > 0 {
 			dst = append(dst, gemm("absorb", r.Up, r.Times, sums.DecodeNew, r.UpN, r.UpK))
@@ -195,6 +198,7 @@ func (d *Deployment) layerAttentionOps(r *Rates, a *arch.Attention, sums *Sums, 
 		o.Shape.divideContext(r.Shards)
 		dst = append(dst, o)
 	}
+
 	if r.Index.Class == IndexScore {
 		dst = append(dst, r.Index.op("index-scores", r.Times, sums.IndexPairs(r.QueryShards, r.Window), sums.PrefillBefore+sums.PrefillNew+sums.DecodeContext, 0))
 	}

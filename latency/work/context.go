@@ -29,7 +29,8 @@ func (d *Deployment) kvHeads(a *arch.Attention) float64 {
 }
 
 // divideContext adjusts the rates for DCP. A GPU attends with the heads of all shards to its share of
-// the tokens, so it reads less and computes as much. An indexer has all its heads anyway, and so gains both.
+// the tokens, so it reads less and computes as much. An indexer has all its heads anyway, and so both reads and
+// computes less.
 func (d *Deployment) divideContext(a *arch.Attention, r Rates) Rates {
 	r.Shards = d.ContextShards(a)
 	r.Decode.ReadBytes /= float64(r.Shards)
@@ -128,7 +129,7 @@ func (d *Deployment) queryMessages(l *arch.Layer, t float64, dst []Op) []Op {
 // The prompts of latent attention gather the cached context instead. divided says that each GPU has
 // only its share of the prompt tokens.
 func (d *Deployment) contextMessages(l *arch.Layer, sums *Sums, divided bool, dst []Op) []Op {
-	const fp32Bytes, candidateBytes = 4, 8 // bytes; a candidate is a score and a position
+	const fp32Bytes, candidateBytes = 4, 8 // a candidate is a score and a position
 	a := &l.Attention
 	shards := d.ContextShards(a)
 	gather := func(name string, shardBytes float64) {
@@ -136,18 +137,22 @@ func (d *Deployment) contextMessages(l *arch.Layer, sums *Sums, divided bool, ds
 			dst = append(dst, Op{Name: name, Class: AllGather, Times: l.Count, Message: shardBytes * float64(shards), Ranks: shards})
 		}
 	}
+
 	attendingTokens := sums.Tokens()
 	if a.Latent != nil {
 		attendingTokens = sums.DecodeNew
 		gather("gather-context", sums.PrefillBefore/float64(shards)*float64(a.CachedPerToken())*a.Entries()*d.Cache.Bytes)
 	}
-	if a.Index.Scores() && d.IndexShards(a) > 1 { // the best tokens of each shard are merged (sparse_attn_indexer.py)
+
+	// With a divided indexer, the best tokens of each shard are merged (sparse_attn_indexer.py).
+	if a.Index.Scores() && d.IndexShards(a) > 1 {
 		selectingTokens := sums.Tokens()
 		if divided {
 			selectingTokens = sums.DecodeNew
 		}
 		gather("gather-candidates", selectingTokens*float64(a.Index.TopK/max(1, a.Index.Pool))*candidateBytes)
 	}
+
 	query, output := d.headBytes(a)
 	gather("gather-queries", attendingTokens*query)
 	if attendingTokens > 0 {

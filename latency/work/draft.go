@@ -21,16 +21,20 @@ func (d *Deployment) Drafter(draft latency.Draft) *Deployment {
 	if draft.Tokens < 1 || draftDepths[draft.Method] == 0 {
 		return nil
 	}
+
 	drafter, model := *d, *d.Model
 	model.Layers = []arch.Layer{draftLayer(&model, draft.Method)}
 	if draft.Method == "eagle" {
 		model.Vocab = min(model.Vocab, eagleVocab)
 	}
 	model.CheckpointBytes = 0
-	if draft.Method != "mtp" { // its own checkpoint is not quantized with the target
+
+	// Except under MTP, the drafter has a checkpoint of its own, which is not quantized with the target.
+	if draft.Method != "mtp" {
 		drafter.Weights = arch.Uniform(precision.BF16)
 		model.Bits = [arch.Components]float64{}
 	}
+
 	drafter.Model = &model
 	drafter.Layout.PP = 1
 	drafter.Placement = nil
@@ -38,6 +42,7 @@ func (d *Deployment) Drafter(draft latency.Draft) *Deployment {
 	if d.ReplicatesDraft {
 		drafter.Layout.DCP = 0
 	}
+
 	built, _ := New(drafter) // the layout fits a layer of the target
 	return built
 }
@@ -54,6 +59,7 @@ func draftLayer(m *arch.Model, method string) arch.Layer {
 			layer.FFN = l.FFN
 		}
 	}
+
 	if f := layer.FFN; method != "mtp" {
 		layer.FFN = arch.FFN{Width: cmp.Or(f.Width, f.TopK*f.ExpertWidth+f.SharedWidth), Matrices: f.Matrices}
 	}

@@ -49,11 +49,12 @@ func (d *Deployment) Exchanging() bool {
 }
 
 // ExchangeOps appends the collectives around the expert layers. t is the tokens of a rank: the mean
-// over the ranks for [Gather], and otherwise the largest, for whose sender all wait.
+// over the ranks for [Gather], and otherwise the largest, since all ranks wait for that sender.
 func (d *Deployment) ExchangeOps(t float64, prompts bool, dst []Op) []Op {
 	if t <= 0 || !d.Exchanging() {
 		return dst
 	}
+
 	l, layers := d.Layout, MixtureOf(d.Model).Layers
 	n := l.StageGPUs()
 	if d.Exchange == Gather {
@@ -62,6 +63,7 @@ func (d *Deployment) ExchangeOps(t float64, prompts bool, dst []Op) []Op {
 			Op{Name: "gather-tokens", Class: AllGather, Times: layers, Message: totalBytes, Ranks: n},
 			Op{Name: "scatter-sums", Class: ReduceScatter, Times: layers, Message: totalBytes, Ranks: n})
 	}
+
 	f := d.Model.Routed()
 	route := Route{Method: d.Exchange.forStep(prompts), GPUs: n, Domain: d.Domain, Experts: f.Experts, TopK: f.TopK}
 	elements := t / float64(l.TP) * float64(f.ExpertInput(d.Model.Hidden)) // the GPUs of a rank share its tokens
@@ -88,6 +90,7 @@ func (r Route) Ops(elements float64, f precision.Format) (dispatch, combine Op) 
 			elementBytes += 4.0 / 128 // scales
 		}
 	}
+
 	local, remote := r.copiesPerToken()
 	op := func(c Class, bytes float64) Op {
 		return Op{Name: c.String(), Class: c, Times: 1, Method: r.Method, Ranks: r.GPUs, Message: local * bytes, Remote: remote * bytes}
@@ -107,12 +110,13 @@ func (r Route) copiesPerToken() (local, remote float64) {
 	case domainGPUs == n:
 		return (n - 1) * r.hitProbability(1/n), 0
 	}
+
 	// A token crosses the network once for each other node, where the receiving GPU forwards it.
 	nodes := n / domainGPUs
 	return nodes * (domainGPUs - 1) * r.hitProbability(1/n), (nodes - 1) * r.hitProbability(1/nodes)
 }
 
-// hitProbability returns the probability that a token selects an expert from a given share of all.
+// hitProbability returns the probability that a token selects an expert from a given fraction of all experts.
 func (r Route) hitProbability(fraction float64) float64 {
 	missProbability, experts := 1.0, float64(r.Experts)
 	others := float64(experts * (1 - fraction))

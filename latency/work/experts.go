@@ -12,6 +12,7 @@ func (d *Deployment) ExpertOps(prefill, decode float64, dst []Op) []Op {
 	if prefill+decode <= 0 || !d.Model.MoE() {
 		return dst
 	}
+
 	o := d.ExpertLayer(d.ExpertLoad(prefill, decode))
 	o.Shape.Tokens = (prefill + decode) * float64(d.Layout.DP)
 	o.Times = 0
@@ -30,6 +31,7 @@ func (d *Deployment) ExpertLoad(prefill, decode float64) (pairs, distinct float6
 	dpRanks := float64(d.Layout.DP)
 	epRanks := float64(d.Layout.ExpertEP)
 	tokens := (prefill + decode) * dpRanks
+
 	pairs = stragglerCount(tokens*float64(f.TopK)/epRanks, d.stragglerSpread, math.Inf(1))
 	if epRanks > 1 { // popular experts skew the load at any batch size
 		skewed := float64(prefill*popularityVariation(d.Routing.Prefill)) + float64(decode*popularityVariation(d.Routing.Decode))
@@ -70,6 +72,7 @@ func lnRanks(n float64) float64 {
 		n /= 2
 		doublings++
 	}
+
 	z := (n - 1) / (n + 1)
 	square := z * z
 	power := z

@@ -51,11 +51,13 @@ func (l Layout) String() string {
 			text += fmt.Sprintf(" %s%d", name, n)
 		}
 	}
+
 	add("TP", l.TP)
 	add("DCP", l.DCP)
 	add("DP", l.DP)
 	add("PP", l.PP)
 	add("EP", l.ExpertEP)
+
 	if text == "" {
 		return "TP1"
 	}
@@ -95,6 +97,7 @@ func New(d Deployment) (*Deployment, error) {
 	if err := d.validate(); err != nil {
 		return nil, err
 	}
+
 	if d.Model.MoE() {
 		f := d.Model.Routed()
 		d.prefillDistinct = cachedDistinctTable(f.Experts, f.TopK, d.Routing.Prefill)
@@ -104,6 +107,8 @@ func New(d Deployment) (*Deployment, error) {
 		}
 		d.stragglerSpread = squaredMaximum(d.Layout.ExpertEP)
 	}
+
+	// SkippedPrefill needs the fraction of layers that prefill only the last tokens of a prompt.
 	replayLayers := 0
 	for i := range d.Model.Layers {
 		if l := &d.Model.Layers[i]; l.Attention.Compression.Replay {
@@ -114,13 +119,13 @@ func New(d Deployment) (*Deployment, error) {
 	return &d, nil
 }
 
-// parallelSizeError refuses a parallel size. The format continues "KEY must".
+// parallelSizeError returns the error for an invalid parallel size. The format continues "KEY must".
 func parallelSizeError(key string, size int, format string, args ...any) error {
 	rule := fmt.Sprintf(format, args...)
 	return &invalid.Layout{Key: key, Wording: usererr.New("%s must %s, but is %d", usererr.This, rule, size)}
 }
 
-// validateRanges refuses a parallel size that no model can have.
+// validateRanges rejects a parallel size that no model can have.
 func (l Layout) validateRanges() error {
 	const rule = "be from 1 to 4,096"
 	isOutside := func(size int) bool { return size < 1 || size > 1<<12 }
@@ -148,6 +153,7 @@ func (d *Deployment) validate() error {
 	if l.DCP < 0 || l.TP%l.BlockSpan() != 0 {
 		return parallelSizeError("engine.decode_context_parallel_size", l.DCP, "divide the tensor-parallel size of %d", l.TP)
 	}
+
 	moe := d.Model.MoE()
 	if moe && l.ExpertTP*l.ExpertEP != l.StageGPUs() {
 		return parallelSizeError("latency.expert_parallel_size", l.ExpertEP, "divide the number of GPUs, %d (TP %d × DP %d)", l.StageGPUs(), l.TP, l.DP)
@@ -155,6 +161,7 @@ func (d *Deployment) validate() error {
 	if depth := d.Model.Depth(); depth < l.PP {
 		return parallelSizeError("latency.pipeline_parallel_size", l.PP, "be at most the %d layers of %s", depth, d.Model.Name)
 	}
+
 	for i := range d.Model.Layers {
 		a, f := &d.Model.Layers[i].Attention, &d.Model.Layers[i].FFN
 		if h := a.QueryHeads(); h%l.TP != 0 {

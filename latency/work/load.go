@@ -36,6 +36,7 @@ func (x Mixture) Place(layers []LayerPlacement, ranks int, shares *latency.Routi
 	if len(layers) != 1 && len(layers) != x.Layers {
 		return nil, usererr.New("the placement must have 1 layer or the model's %d, but has %d", x.Layers, len(layers))
 	}
+
 	p := &Placement{Mixture: x, numRanks: ranks}
 	for l := range x.Layers {
 		replicas, err := x.layerReplicas(&layers[l%len(layers)], l, ranks)
@@ -45,6 +46,7 @@ func (x Mixture) Place(layers []LayerPlacement, ranks int, shares *latency.Routi
 		p.replicas = append(p.replicas, replicas...)
 		p.layerEnds = append(p.layerEnds, len(p.replicas))
 	}
+
 	p.prefill.init(p.replicas, slices.Concat(shares.Prefill...))
 	p.decode.init(p.replicas, slices.Concat(shares.Decode...))
 	return p, nil
@@ -62,6 +64,7 @@ func (t *selectionTable) init(replicas []expertReplica, byExpert []float64) {
 	for _, r := range replicas {
 		t.probabilities = append(t.probabilities, byExpert[r.expert]*r.tokenFraction)
 	}
+
 	for k := range t.missPowers {
 		for d := range t.missPowers[k] {
 			t.missPowers[k][d] = sync.OnceValue(func() []float64 {
@@ -116,10 +119,13 @@ func (p *Placement) Loads(prefill, decode int64, counts []int32, visit func(rank
 				missProbability = float64(missProbability * f[i])
 			}
 			pairs := float64(float64(prefill)*p.prefill.probabilities[i]) + float64(float64(decode)*p.decode.probabilities[i])
+
+			// Each recorded token of an expert goes to one of its replicas, all equally likely.
 			if counts != nil && counts[r.expert] > 0 {
 				pairs += float64(float64(counts[r.expert]) * r.tokenFraction)
 				missProbability = float64(missProbability * powProbability(1-r.tokenFraction, int64(counts[r.expert])))
 			}
+
 			load := &loads[r.rank]
 			load.Pairs += pairs
 			load.Distinct += 1 - missProbability

@@ -16,7 +16,7 @@ type LayerPlacement struct {
 	Host []int `json:"host"`
 }
 
-// Arrange places every layer's experts on ranks according to e, which must be valid. use comes from
+// Arrange places every layer's experts on ranks according to e, which must be valid. usage comes from
 // [Mixture.Probabilities] and gives expert popularity, with both phases weighted equally.
 func (x Mixture) Arrange(e *latency.Experts, ranks int, usage *latency.RoutingProfile) []LayerPlacement {
 	layers := make([]LayerPlacement, x.Layers)
@@ -25,12 +25,14 @@ func (x Mixture) Arrange(e *latency.Experts, ranks int, usage *latency.RoutingPr
 		for j, v := range usage.Decode[l] {
 			weights[j] += v
 		}
+
 		order, p := descendingOrder(weights), &layers[l]
 		p.Host = order[x.Experts-e.InHost:]
 		if e.Placement == "balanced" {
 			p.Ranks = balanceExperts(weights, ranks, e.Redundant)
 			continue
 		}
+
 		p.Ranks = make([][]int, ranks)
 		for j := range x.Experts { // linear and round_robin are vLLM's expert_placement_strategy
 			rank, expert := j*ranks/x.Experts, j
@@ -55,6 +57,7 @@ func balanceExperts(weights []float64, ranks, redundant int) [][]int {
 		copies[j]++
 		loadPerReplica[j] = weights[j] / float64(copies[j])
 	}
+
 	expertsByRank := make([][]int, ranks)
 	loads := make([]float64, ranks)
 	maxPerRank := (len(weights) + redundant + ranks - 1) / ranks
@@ -86,18 +89,21 @@ func (x Mixture) layerReplicas(p *LayerPlacement, layer, ranks int) (replicas []
 	if len(p.Ranks) != ranks {
 		return nil, usererr.New("ranks must have as many lists as the expert_parallel_size, %d, but has %d", ranks, len(p.Ranks))
 	}
+
 	placed, copies := slices.Concat(p.Ranks...), make([]int, x.Experts)
 	for _, j := range slices.Concat(placed, p.Host) {
 		if j < 0 || j >= x.Experts {
 			return nil, usererr.Invalid("the number of an expert", j, fmt.Sprint("from 0 to ", x.Experts-1))
 		}
 	}
+
 	for _, j := range placed {
 		copies[j]++
 	}
 	if j := slices.Index(copies, 0); j >= 0 {
 		return nil, usererr.New("expert %d is on no rank", j).Remedy("Add it to one of the lists in ranks.")
 	}
+
 	for rank, experts := range p.Ranks {
 		for _, j := range experts {
 			replicas = append(replicas, expertReplica{int32(layer*x.Experts + j), int32(rank), slices.Contains(p.Host, j), 1 / float64(copies[j])})

@@ -38,8 +38,8 @@ func (r Routing) String() string {
 //	D(T) = Σ over experts of 1 − (1 − π)^T
 type distinctTable struct {
 	numExperts float64
-	// points holds D at 0, 1, …, 2·octave tokens, then at octave points per doubling. The last value
-	// applies to all larger T. The interpolation error is below experts / (14·octave²).
+	// points holds D at 0, 1, …, 2·pointsPerOctave tokens, then at pointsPerOctave points per doubling. The last value
+	// applies to all larger T. The interpolation error is below numExperts / (14·pointsPerOctave²).
 	points []float64
 }
 
@@ -58,8 +58,10 @@ func cachedDistinctTable(experts, topK int, skew float64) *distinctTable {
 	const maxEntries = 64
 	distinctCache.Lock()
 	defer distinctCache.Unlock()
+
 	key := [3]float64{float64(experts), float64(topK), skew}
 	if distinctCache.byParams[key] == nil {
+		// Start a new map on the first use, and whenever the cache is full.
 		if len(distinctCache.byParams)%maxEntries == 0 {
 			distinctCache.byParams = map[[3]float64]*distinctTable{}
 		}
@@ -78,6 +80,8 @@ func newDistinctTable(experts, topK int, skew float64) *distinctTable {
 	for i := range untouched {
 		untouched[i] = 1
 	}
+
+	// Squaring missPerStep doubles the number of tokens between two points.
 	d := &distinctTable{numExperts: float64(experts), points: []float64{0}}
 	d.appendPoints(pointsPerOctave, untouched, missPerStep)
 	for range numDoublings {
@@ -91,8 +95,8 @@ func newDistinctTable(experts, topK int, skew float64) *distinctTable {
 	return d
 }
 
-// appendPoints appends equally spaced points. Each step multiplies power[i], the probability that expert i is
-// untouched, by missing[i]. It returns false once all experts are touched.
+// appendPoints appends equally spaced points. Each step multiplies untouched[i], the probability that no token has
+// selected expert i, by missPerStep[i]. It returns false once all experts are touched.
 func (d *distinctTable) appendPoints(numPoints int, untouched, missPerStep []float64) bool {
 	for range numPoints {
 		sum := 0.0
@@ -111,7 +115,7 @@ func (d *distinctTable) appendPoints(numPoints int, untouched, missPerStep []flo
 	return true
 }
 
-// negligibleProbability is small enough that 1 − negligible rounds to 1.
+// negligibleProbability is so small that 1 minus it rounds to 1.
 const negligibleProbability = 1e-20
 
 // popularityCurve returns each expert's selection probability. They sum to topK and none exceeds 1.
@@ -145,16 +149,19 @@ func cappedProbabilities(weight []float64, topK int) []float64 {
 
 // expNegative computes exp(−x) for x up to a few tens by its series, bit-identically on every CPU.
 func expNegative(x float64) float64 {
+	// The series converges quickly for a small x, so halve x first, and square the result as often.
 	halvings := 0
 	for x > 0.5 {
 		x /= 2
 		halvings++
 	}
+
 	sum, term := 1.0, 1.0
 	for i := 1; i <= 20; i++ {
 		term = float64(term * (-x / float64(i)))
 		sum += term
 	}
+
 	for range halvings {
 		sum *= sum
 	}
@@ -164,11 +171,14 @@ func expNegative(x float64) float64 {
 // interpolate returns D(t) by linear interpolation.
 func (d *distinctTable) interpolate(t float64) float64 {
 	last := len(d.points) - 1
+
+	// Convert the token count to a position in points, whose spacing doubles with each octave.
 	doubled := max(0, bits.Len64(uint64(t))-octaveBits)
 	t = float64(pointsPerOctave*doubled) + t/float64(uint64(1)<<doubled)
 	if t >= float64(last) {
 		return d.points[last]
 	}
+
 	i := int(t)
 	low := d.points[i]
 	return low + float64((t-float64(i))*(d.points[i+1]-low))

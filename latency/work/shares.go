@@ -40,6 +40,8 @@ func (x Mixture) Curve(r Routing) *latency.RoutingProfile {
 	prefill, decode := popularityCurve(x.Experts, x.TopK, r.Prefill), popularityCurve(x.Experts, x.TopK, r.Decode)
 	for l := range x.Layers {
 		p, d := make([]float64, x.Experts), make([]float64, x.Experts)
+
+		// The hashes only serve to shuffle the experts, and are then replaced by the probabilities.
 		for j := range p {
 			p[j] = float64(xxh3.HashStringSeed(r.String(), uint64(l*x.Experts+j)))
 		}
@@ -79,6 +81,7 @@ func (x Mixture) phaseProbabilities(name string, rows, otherPhase [][]float64) (
 	if len(rows) != 1 && len(rows) != x.Layers {
 		return nil, usererr.New("%s must have 1 layer or the model's %d, but has %d", name, x.Layers, len(rows))
 	}
+
 	for l := range x.Layers {
 		row, numUsed := rows[l%len(rows)], 0
 		for j, v := range row {
@@ -89,6 +92,7 @@ func (x Mixture) phaseProbabilities(name string, rows, otherPhase [][]float64) (
 				numUsed++
 			}
 		}
+
 		if len(row) != x.Experts {
 			return nil, usererr.New("%s[%d] must list the model's %d experts, but lists %d", name, l, x.Experts, len(row))
 		}

@@ -27,7 +27,9 @@ func (d *Deployment) applySparsity(a *arch.Attention, r Rates) Rates {
 			r.Index.Format = precision.FP8
 		}
 	}
-	if a.Latent != nil && a.Latent.OutGroups > 0 { // no up-projection, so prefill and decode rates are equal
+
+	// With grouped outputs there is no up-projection, so prefill and decode have the same rates.
+	if a.Latent != nil && a.Latent.OutGroups > 0 {
 		r.UpN, r.Context.ReadMoved = 0, 0
 		entries := 1 / float64(max(1, a.Compression.Ratio))
 		r.Context.PairFLOPs *= entries

@@ -142,6 +142,7 @@ func (s *Sums) Within(window int) Reach {
 	if window == s.window {
 		return Reach{s.windowPairs, s.windowPrefill, s.windowDecodes}
 	}
+
 	w, reach := float64(window), Reach{}
 	if s.DecodeSeqs > 0 {
 		reach.Decode = min(s.DecodeContext, float64(w*s.DecodeSeqs))

@@ -17,6 +17,7 @@ func (d *Deployment) TokenOps(t float64, dst []Op) []Op {
 	if t <= 0 {
 		return dst
 	}
+
 	hidden := float64(d.Model.Hidden)
 	dst = append(dst, Op{Name: "embedding", Class: Stream, Times: 1, Moved: 2 * bf16Bytes * t * hidden, Shape: Shape{Tokens: t}})
 	for i := range d.Model.Layers {
@@ -26,6 +27,7 @@ func (d *Deployment) TokenOps(t float64, dst []Op) []Op {
 		dst = append(dst, d.elementwiseOp(l, t))
 		dst = d.layerMessages(l, t, dst)
 	}
+
 	if n := d.Layout.PP; n > 1 {
 		dst = append(dst, Op{Name: "pipeline", Class: Send, Times: n - 1, Message: bf16Bytes * t * hidden, Ranks: 2})
 	}
@@ -51,11 +53,15 @@ func (d *Deployment) projectionOps(l *arch.Layer, t float64, dst []Op) []Op {
 	case a.Latent != nil:
 		return d.latentProjectionOps(l, t, dst)
 	}
+
 	queryHeads := shardSize(a.Heads, tp)
 	outputWidth := queryHeads * float64(a.HeadDim)
+
+	// The gate is projected together with the queries, and is as wide.
 	if a.Gated {
 		queryHeads *= 2
 	}
+
 	if a.ValueExperts > 0 {
 		dst = append(dst, d.valueExpertsOp(l, t))
 	}
@@ -73,6 +79,7 @@ func (d *Deployment) latentProjectionOps(l *arch.Layer, t float64, dst []Op) []O
 	if down := a.DownWidth(); down > 0 {
 		dst = append(dst, gemm("latent-down", d.Weights[arch.LatentDown], l.Count, t, float64(down), hidden))
 	}
+
 	queryInput := float64(latent.QueryRank)
 	if latent.QueryRank == 0 {
 		queryInput = hidden
@@ -98,12 +105,15 @@ func (d *Deployment) mlpOps(l *arch.Layer, t float64, dst []Op) []Op {
 			gemm(name+"-up", d.Weights[c], l.Count, t, float64(ffn.Matrices-1)*w, hidden),
 			gemm(name+"-down", d.Weights[c], l.Count, t, hidden, w))
 	}
+
 	if ffn.Width > 0 {
 		addUpAndDown("mlp", arch.MLP, ffn.Width)
 	}
 	if ffn.Experts > 0 {
 		dst = append(dst, gemm("router", d.Weights[arch.Router], l.Count, t, float64(ffn.Experts), hidden))
 	}
+
+	// Latent experts work in a hidden size of their own, so tokens are projected into it and back.
 	if n, w := float64(ffn.ExpertHidden), d.Weights[arch.SharedExperts]; n > 0 {
 		dst = append(dst, gemm("experts-in", w, l.Count, t, n, hidden), gemm("experts-out", w, l.Count, t, hidden, n))
 	}
@@ -126,10 +136,12 @@ func (d *Deployment) elementwiseOp(l *arch.Layer, t float64) Op {
 	case a.Linear != nil:
 		attentionElements = 4 * shardSize(a.Linear.ValueHeads*a.Linear.ValueDim, tp)
 	}
+
 	ffnWidth := 0.0
 	if n := l.FFN.Width + l.FFN.SharedWidth; n > 0 {
 		ffnWidth = shardSize(n, tp)
 	}
+
 	elements := float64(8*float64(d.Model.Hidden)) + float64(3*ffnWidth) + float64(attentionElements)
 	return Op{Name: "elementwise", Class: Stream, Times: StreamKernels * l.Count, Moved: bf16Bytes * t * elements / StreamKernels, Shape: Shape{Tokens: t}}
 }
@@ -160,6 +172,7 @@ func (d *Deployment) HeadOps(n float64, dst []Op) []Op {
 	if d.Model.TiedHead {
 		f = d.Weights[arch.Embedding]
 	}
+
 	dst = append(dst, gemm("head", f, 1, n, vocabShard, float64(d.Model.Hidden)))
 	if tp > 1 {
 		dst = append(dst, Op{Name: "gather-logits", Class: AllGather, Times: 1, Message: bf16Bytes * n * vocab, Ranks: tp})

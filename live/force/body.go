@@ -12,7 +12,6 @@ type jsonObject struct {
 	nonEmpty bool
 }
 
-// beginObject opens an object.
 func beginObject(dst []byte) jsonObject { return jsonObject{text: append(dst, '{')} }
 
 func (o *jsonObject) addKey(name string) {
@@ -47,7 +46,6 @@ func (o *jsonObject) addBool(name string, value bool) {
 
 func (o *jsonObject) addString(name, value string) { o.addRaw(name, jsonString(value)) }
 
-// jsonString returns a JSON string.
 func jsonString(value string) string {
 	text, _ := json.Marshal(value) // marshaling a string cannot fail
 	return string(text)
@@ -65,7 +63,7 @@ func (o *jsonObject) addIDs(name string, ids []uint32) {
 	o.text = append(o.text, ']')
 }
 
-// openNested starts a nested object, which close ends.
+// openNested starts a nested object, which closeNested ends.
 func (o *jsonObject) openNested(name string) jsonObject {
 	o.addKey(name)
 	return beginObject(o.text)

@@ -35,7 +35,9 @@ func Largest(n *trace.Node) int64 {
 			largest = max(largest, int64(slices.Max(ids)))
 		}
 	}
-	remaining := int(n.InputTokens - n.Keep) // prompt tokens still to look at, from the end
+
+	// Walk the prompt's leaves from its end, until its new tokens are covered.
+	remaining := int(n.InputTokens - n.Keep)
 	if n.Extends < 0 {
 		remaining = int(n.InputTokens)
 	}
@@ -45,6 +47,7 @@ func Largest(n *trace.Node) int64 {
 		remaining -= l.Length
 		s, _ = s.Parent()
 	}
+
 	if n.Output != nil {
 		updateLargest(n.Output.Leaf().Tokens)
 	}
@@ -55,7 +58,7 @@ func Largest(n *trace.Node) int64 {
 // ids wherever they appear, and all other ids are pseudo-random, so a server's prefix cache sees
 // the sharing that the trace describes.
 type Filler struct {
-	firstID, numIDs uint64 // it generates ids in [from, from+n)
+	firstID, numIDs uint64 // it generates ids in [firstID, firstID+numIDs)
 }
 
 // NewFiller returns a Filler for a vocabulary size (0 if unknown). It avoids both ends of the
@@ -78,6 +81,7 @@ func (f Filler) Append(dst []uint32, n *trace.Node) []uint32 {
 	if s == nil {
 		s = trace.PrivatePrompt(n.ID, int(n.InputTokens))
 	}
+
 	eachLeaf(s, func(l token.Leaf, k int) {
 		switch {
 		case l.Tokens != nil:
@@ -134,6 +138,7 @@ func eachLeaf(s *token.Seq, visit func(l token.Leaf, n int)) {
 		}
 		s = parent
 	}
+
 	for _, p := range slices.Backward(parts) {
 		visit(p.leaf, p.n)
 	}

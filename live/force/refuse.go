@@ -36,6 +36,7 @@ func Refuse(m Mode, n *trace.Node, limits Limits) error {
 	refuse := func(why metrics.Reason, format string, args ...any) error {
 		return &Refusal{n.ID, n.Line, why, fmt.Sprintf(format, args...)}
 	}
+
 	totalTokens := int64(n.InputTokens) + int64(n.OutputTokens)
 	switch {
 	case n.InputTokens == 0:
@@ -52,11 +53,13 @@ func Refuse(m Mode, n *trace.Node, limits Limits) error {
 	case m.Level() >= Tokens && !Known(n.Output):
 		return refuse(metrics.UnknownTokens, "the ids of the output are not in the trace (%s)", lengthAdvice(m))
 	}
+
 	if limits.Vocabulary > 0 && !limits.FoldIDs {
 		if id := Largest(n); id >= int64(limits.Vocabulary) {
 			return refuse(metrics.OutsideVocabulary, "token id %d is outside the server's vocabulary of %d", id, limits.Vocabulary)
 		}
 	}
+
 	s, err := SamplingOf(n, limits)
 	if err != nil {
 		return refuse(metrics.Unsupported, "%v", err)

@@ -81,7 +81,7 @@ func (s *Sampling) WithoutGrammar() *Sampling {
 	return unconstrained
 }
 
-// eachParam visits the parameters of the given uses, skipping no-op values.
+// eachParam visits the parameters of the given kinds, skipping no-op values.
 func (s *Sampling) eachParam(kinds paramKind, visit func(name, value string)) {
 	for _, name := range s.names {
 		switch value := s.values[name]; {
@@ -150,8 +150,8 @@ func (s *Sampling) forcedRejectReason() string {
 	return ""
 }
 
-// unforcedRejectReason is for the mode that forces nothing. It describes the first parameter that a completion request cannot
-// express, or that was redacted in the recording, or returns "".
+// unforcedRejectReason is for the mode that forces nothing. It describes the first parameter that a completion request
+// cannot express, or that was redacted in the recording, or returns "".
 func (s *Sampling) unforcedRejectReason() string {
 	for _, name := range s.names {
 		notInCompletions := name == "tool_choice" || name == "text"
@@ -175,7 +175,7 @@ var neutralValues = map[string][]string{
 	"tool_choice": {`"auto"`, `"none"`}, "bad_words": {"[]"}, "logprobs": {"false"}, "grammar": {`""`},
 }
 
-// notNeutralReason refuses a parameter that a replay supports only with a value that has no effect.
+// notNeutralReason is the reason to reject a parameter that a replay supports only with a value that has no effect.
 func notNeutralReason(name string, value json.RawMessage) string {
 	supported := "absent"
 	if values := neutralValues[name]; len(values) > 0 {

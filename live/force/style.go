@@ -88,7 +88,6 @@ func (m styledMode) Append(dst []byte, c *Call) []byte {
 	return w.write(dst)
 }
 
-// requestWriter writes one request.
 type requestWriter struct {
 	styledMode
 	call           *Call
@@ -99,18 +98,21 @@ func (w *requestWriter) write(dst []byte) []byte {
 	body := beginObject(dst)
 	call := w.call
 	endpoint := w.Endpoint
+
 	body.addString("model", call.Model)
 	if w.Text != nil {
 		body.addString(endpoint.Prompt, w.Text.promptText(call))
 	} else {
 		body.addIDs(endpoint.Prompt, call.Prompt)
 	}
+
 	for _, option := range endpoint.Options {
 		w.writeOptional(&body, option.Name, option.Value)
 	}
 	if endpoint.Experts != "" && (call.Experts || call.Routes != "") {
 		w.writeOptional(&body, endpoint.Experts, "true")
 	}
+
 	body.addBool("stream", call.Stream)
 	if call.Stream && endpoint.Usage {
 		w.writeOptional(&body, UsageField, `{"include_usage":true}`)
@@ -121,6 +123,7 @@ func (w *requestWriter) write(dst []byte) []byte {
 	if call.Priority != 0 {
 		body.addInt("priority", int(call.Priority))
 	}
+
 	if endpoint.Params == "" { // this endpoint has no nested object for the sampling parameters
 		w.writeParameters(&body)
 		return body.end()
@@ -158,12 +161,15 @@ func (w *requestWriter) writeParameters(o *jsonObject) {
 	writeSampling := func(kinds paramKind) {
 		call.Sampling.eachParam(kinds, func(name, value string) { w.writeOptional(o, name, value) })
 	}
+
+	// On llama.cpp, the Forcer's grammar forces the output.
 	if w.Forcer != nil {
 		writeSampling(distributionParam)
 		o.addInt(limitField, call.N)
 		o.addMembers(w.Forcer.Members(call.Output))
 		return
 	}
+
 	switch w.name {
 	case Native: // vLLM truncates the ids to max_tokens, 16 by default in some versions
 		o.addInt("n", 1)

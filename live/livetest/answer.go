@@ -38,7 +38,6 @@ func (b *responseBuilder) usageEvent() map[string]any {
 	return m
 }
 
-// nonStreaming returns a non-streaming response.
 func (b *responseBuilder) nonStreaming(ids []int32) map[string]any {
 	m := b.chunk(ids, true)
 	if !b.job.faults.NoUsage {
@@ -99,7 +98,7 @@ func (b *responseBuilder) addExperts(c map[string]any) {
 	}
 }
 
-// streamWriter writes a stream.
+// streamWriter writes server-sent events.
 type streamWriter struct {
 	w      http.ResponseWriter
 	flush  func()
@@ -134,6 +133,7 @@ func (s *streamWriter) writeText(text string) {
 	if s.faults.CRLF {
 		raw = bytes.ReplaceAll(raw, []byte("\n"), []byte("\r\n"))
 	}
+
 	step := len(raw)
 	if s.faults.SplitFrames {
 		step = 3

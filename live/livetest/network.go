@@ -24,12 +24,14 @@ func (n *Network) Serve(host string, h http.Handler) (stop func()) {
 	n.mu.Lock()
 	n.servers[host] = l
 	n.mu.Unlock()
+
 	server := &http.Server{Handler: h}
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		server.Serve(l) // until Close
 	}()
+
 	return func() {
 		n.mu.Lock()
 		delete(n.servers, host)
@@ -45,12 +47,14 @@ func (n *Network) Dial(ctx context.Context, _, address string) (net.Conn, error)
 	if err != nil {
 		return nil, err
 	}
+
 	n.mu.Lock()
 	l := n.servers[host]
 	n.mu.Unlock()
 	if l == nil {
 		return nil, &net.OpError{Op: "dial", Net: "memory", Err: errors.New("connection refused")}
 	}
+
 	client, server := net.Pipe()
 	select {
 	case l.connections <- server:

@@ -55,7 +55,7 @@ type job struct {
 	ignoreEOS     bool
 	stream        bool
 	includeUsage  bool
-	returnIDs     bool // return token ids
+	returnIDs     bool
 	salt          string
 	forcedExperts *expertTable // the experts to force; nil lets the model choose
 	faults        Faults
@@ -89,11 +89,13 @@ func (s *Server) handleCall(w http.ResponseWriter, r *http.Request, req any, str
 	if err != nil {
 		return
 	}
+
 	received := s.recordRequest(r, body)
 	f := s.faultsFor(received)
 	if f.injectError(w, received) {
 		return
 	}
+
 	if err := json.Unmarshal(body, req); err != nil {
 		writeError(w, http.StatusBadRequest, err.Error())
 		return
@@ -103,6 +105,7 @@ func (s *Server) handleCall(w http.ResponseWriter, r *http.Request, req any, str
 		s.sendError(w, *stream, apiErr)
 		return
 	}
+
 	j.path, j.faults = received.Path, f
 	s.runJob(w, r, j)
 }
@@ -118,6 +121,8 @@ func (s *Server) completionJob(req *completionRequest) (*job, *apiError) {
 		return nil, apiErr
 	}
 	j.maxTokens = min(j.maxTokens, s.options.MaxModelLen-len(j.prompt)) // vLLM lowers it silently
+
+	// The plug-in forces the output to the ids in reprise_tokens.
 	if ids, forced := req.XArgs["reprise_tokens"]; forced && s.options.Plugin {
 		if s.options.TraceReplay {
 			return nil, badRequest("reprise: reprise_tokens is for the V1 runner; this server runs V2")
@@ -141,6 +146,7 @@ func (s *Server) generateJob(req *generateRequest, f Faults) (*job, *apiError) {
 	if !s.options.ScaleOut {
 		return nil, &apiError{http.StatusForbidden, "Scale-out endpoints are disabled. Start the server with --enable-scale-out."}
 	}
+
 	params := &req.Sampling
 	if params.Trace != nil && !s.options.TraceReplay {
 		return nil, badRequest("trace_decode_token_ids is set but trace replay is not enabled. Start the server with --enable-trace-replay.")
@@ -149,6 +155,7 @@ func (s *Server) generateJob(req *generateRequest, f Faults) (*job, *apiError) {
 	if params.Trace != nil && (len(params.Trace) == 0 || conflictsWithTrace) {
 		return nil, &apiError{http.StatusInternalServerError, ""}
 	}
+
 	j := &job{prompt: req.TokenIDs, maxTokens: s.options.MaxModelLen - len(req.TokenIDs), stream: req.Stream,
 		includeUsage: req.StreamOptions.IncludeUsage || !req.Stream, returnIDs: true, salt: req.CacheSalt}
 	if params.MaxTokens != nil {
@@ -157,6 +164,7 @@ func (s *Server) generateJob(req *generateRequest, f Faults) (*job, *apiError) {
 	if apiErr := s.validateJob(j, req.Model, params.N); apiErr != nil {
 		return nil, apiErr
 	}
+
 	if params.Trace != nil {
 		if apiErr := s.checkVocabulary(params.Trace); apiErr != nil {
 			return nil, apiErr
@@ -219,10 +227,13 @@ func (s *Server) loadRouteTable(j *job, arguments map[string]any) *apiError {
 	case e.RoutesDir == "":
 		return badRequest("reprise: this server forces no experts: it was started without REPRISE_ROUTES_DIR")
 	}
+
 	t, err := readTable(e.RoutesDir, name)
 	if err != nil {
 		return badRequest("reprise: no route table %q can be read: %v", name, err)
 	}
+
+	// The table needs a row for every token but the last, which is never computed.
 	if want := [3]int{len(j.prompt) + j.maxTokens - 1, e.Layers, e.TopK}; t.shape != want {
 		return badRequest("reprise: route table %q has shape %v, this call needs %v", name, t.shape, want)
 	}

@@ -15,6 +15,8 @@ func (s *Server) runJob(w http.ResponseWriter, r *http.Request, j *job) {
 	s.numRunning++
 	s.numPreemptions += s.options.Preempts
 	j.cachedTokens = s.cachedTokens(j)
+
+	// With TraceReplay the server forces tokens itself, so the plug-in does not count the call.
 	if j.forcedIDs != nil && !s.options.TraceReplay {
 		s.counters.CallsForced++
 	}
@@ -31,10 +33,13 @@ func (s *Server) runJob(w http.ResponseWriter, r *http.Request, j *job) {
 		s.numRunning--
 		s.mu.Unlock()
 	}()
+
+	// The prefill takes time only for the tokens that are not cached.
 	startedAt := time.Now()
 	if !sleep(r, time.Duration(len(j.prompt)-j.cachedTokens)*s.options.PerInput) {
 		return
 	}
+
 	firstTokenAt := time.Now()
 	ids := s.generateOutput(j)
 	a := &responseBuilder{server: s, job: j, startedAt: startedAt, firstTokenAt: firstTokenAt}
@@ -55,6 +60,7 @@ func (s *Server) streamTokens(w http.ResponseWriter, r *http.Request, a *respons
 		out.writeDone()
 		return
 	}
+
 	chunkSize := max(1, faults.IDsPerChunk)
 	for start := 0; start < len(ids); start += chunkSize {
 		end := min(start+chunkSize, len(ids))
@@ -65,6 +71,7 @@ func (s *Server) streamTokens(w http.ResponseWriter, r *http.Request, a *respons
 		if faults.Comments {
 			out.writeText(": keep-alive\n\n")
 		}
+
 		switch {
 		case chunkHasToken(faults.ErrorAfter, start, end):
 			out.writeEvent(errorObject(http.StatusInternalServerError, "the engine died"))
@@ -79,6 +86,7 @@ func (s *Server) streamTokens(w http.ResponseWriter, r *http.Request, a *respons
 			return
 		}
 	}
+
 	s.cacheBlocks(a.job, ids)
 	if a.job.includeUsage && !faults.NoUsage {
 		out.writeEvent(a.usageEvent())
@@ -91,7 +99,7 @@ func (s *Server) streamTokens(w http.ResponseWriter, r *http.Request, a *respons
 	}
 }
 
-// chunkHasToken reports whether the chunk [at, end) holds token n, counted from 1.
+// chunkHasToken reports whether the chunk [start, end) holds token n, counted from 1.
 func chunkHasToken(n, start, end int) bool { return start < n && n <= end }
 
 // sleep waits for d. It returns false if the client disconnects.
@@ -124,15 +132,18 @@ func (s *Server) generateOutput(j *job) []int32 {
 		ids = append([]int32(nil), ids...)
 		ids[f.WrongToken-1] = (ids[f.WrongToken-1] + 1) % int32(s.options.Vocabulary)
 	}
+
 	if cut := j.faults.CutTo; cut > 0 && cut < len(ids) {
 		ids = ids[:cut]
 	}
 	for k := range j.faults.ExtraTokens {
+		// The capacity limit makes append copy the ids, which may share memory with the request.
 		ids = append(ids[:len(ids):len(ids)], s.unforcedToken(j.prompt, k))
 	}
 	if j.faults.Finish != "" {
 		j.finishReason = j.faults.Finish
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.counters.Passes += len(ids)

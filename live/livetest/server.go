@@ -93,6 +93,7 @@ func New(o Options) *Server {
 	if o.BlockSize == 0 {
 		o.BlockSize = 16
 	}
+
 	s := &Server{options: o, mux: http.NewServeMux(), attemptsByBody: map[string]int{}, cachedBlocks: map[uint64]bool{}}
 	s.mux.HandleFunc("POST /v1/completions", s.handleCompletions)
 	s.mux.HandleFunc("POST /inference/v1/generate", s.handleGenerate)
@@ -142,6 +143,7 @@ func (s *Server) recordRequest(r *http.Request, body []byte) *Received {
 	if err != nil {
 		panic(err) // fields was just parsed
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.attemptsByBody[string(key)]++
@@ -212,6 +214,7 @@ func (s *Server) handleStatus(w http.ResponseWriter, _ *http.Request) {
 	if s.options.TraceReplay {
 		runner = "v2"
 	}
+
 	status := map[string]any{
 		"package": "reprise-vllm", "version": "0.1.0", "vllm": "0.32.0", "runner": runner,
 		"armed": map[string]any{
@@ -225,6 +228,7 @@ func (s *Server) handleStatus(w http.ResponseWriter, _ *http.Request) {
 	if e := s.options.Experts; e != nil {
 		status["moe"] = map[string]any{"layers": e.Layers, "hidden_layers": e.Layers, "top_k": e.TopK, "experts": e.Count, "modular": true}
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	status["counters"] = s.counters

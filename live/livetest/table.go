@@ -46,6 +46,7 @@ func (s *Server) usedExperts(j *job, written int) *expertTable {
 			}
 		}
 	}
+
 	if p := j.faults.WrongExpert; p > 0 && p <= t.shape[0] {
 		t.ids[t.offset(p-1, 0)] = int16((int(t.ids[t.offset(p-1, 0)]) + 1) % e.Count)
 	}
@@ -73,6 +74,8 @@ func readTable(dir, name string) (*expertTable, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	// A .npy file begins with 8 bytes of magic and version, and 2 bytes for the length of its header.
 	if len(raw) < 10 || !bytes.HasPrefix(raw, []byte("\x93NUMPY\x01\x00")) {
 		return nil, fmt.Errorf("no .npy file of version 1")
 	}
@@ -81,6 +84,7 @@ func readTable(dir, name string) (*expertTable, error) {
 	if m == nil || string(m[1]) != "<i2" {
 		return nil, fmt.Errorf("no table of 16-bit integers")
 	}
+
 	t := &expertTable{}
 	for i := range t.shape {
 		t.shape[i], err = strconv.Atoi(string(m[i+2]))
@@ -88,6 +92,7 @@ func readTable(dir, name string) (*expertTable, error) {
 			return nil, err
 		}
 	}
+
 	for data := raw[headerEnd:]; len(data) >= 2; data = data[2:] {
 		t.ids = append(t.ids, int16(binary.LittleEndian.Uint16(data)))
 	}

@@ -17,8 +17,8 @@ func patternedPrompt(n int) (prompt []uint32) {
 	return prompt
 }
 
-// cacheTrialTokens returns the prompt length with which to test the prefix cache. It is longer than any KV block, if the
-// context allows, because only full blocks are cached.
+// cacheTrialTokens returns the prompt length with which to test the prefix cache. It is longer than any KV block, if
+// the context allows, because only full blocks are cached.
 func (c *Capabilities) cacheTrialTokens() int {
 	tokens := 300
 	if c.Dialect == dialect.LlamaCpp { // llama.cpp has no KV blocks, and often runs on a CPU
@@ -44,6 +44,7 @@ func (p *Prober) probeCache(ctx context.Context, c *Capabilities) {
 	if m == nil {
 		return
 	}
+
 	prompt := patternedPrompt(c.cacheTrialTokens())
 	for range 2 {
 		cached, reported := p.measureCacheHit(ctx, c, m, prompt, p.Salt)
@@ -52,6 +53,7 @@ func (p *Prober) probeCache(ctx context.Context, c *Capabilities) {
 	if !c.PrefixCache {
 		return
 	}
+
 	if cached, reported := p.measureCacheHit(ctx, c, m, prompt, rand.Text()); reported {
 		c.IgnoresSalt = cached > 0
 	}

@@ -133,6 +133,7 @@ func (w *Way) line() string {
 		}
 		return line
 	}
+
 	line += "no: " + w.Why
 	if w.Advice != "" && !w.isSkipped {
 		line += " (" + w.Advice + ")"
@@ -145,6 +146,7 @@ func (c *Capabilities) describeExperts() string {
 	for i := range c.Ways {
 		returned = returned || c.Ways[i].Experts
 	}
+
 	switch p, advice := c.Package, &c.dialect().Advice; {
 	case p == nil && returned && c.Workers > 0:
 		return "returned, not forced (" + c.PluginAdvice() + " forces them, on workers that --worker names)"

@@ -24,6 +24,7 @@ func (p *Prober) tryNative(ctx context.Context, c *Capabilities) Way {
 	case !c.hasByteTokens:
 		return Way{Mode: m, Why: "/v1/models shows neither a BPE nor a SentencePiece vocabulary"}
 	}
+
 	forcer, err := llamacpp.New(ctx, p.postFunc(c.Model), c.Vocabulary)
 	if err != nil {
 		return Way{Mode: m, Why: shortenMessage(err.Error())}

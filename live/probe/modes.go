@@ -39,11 +39,13 @@ func (p *Prober) tryModes(ctx context.Context, c *Capabilities) {
 	length := p.tryEndpoints(ctx, c, force.Length, func(d *dialect.Dialect) []*dialect.Endpoint { return d.Plain })
 	c.Ways = []Way{length}
 	p.describeLoaded(ctx, c)
+
 	native := p.tryNative(ctx, c)
 	plugin := p.tryEndpoints(ctx, c, force.Plugin, func(d *dialect.Dialect) []*dialect.Endpoint { return d.Plugin })
 	if c.Dialect.ByGrammar != nil { // llama.cpp
 		plugin.Why = c.Dialect.Name + " needs none"
 	}
+
 	none := length // a server that takes a forced length also takes a free one
 	none.Mode = force.In(mustFindMode(force.None), force.StyleOf(length.Mode))
 	if !length.Works {
@@ -53,6 +55,7 @@ func (p *Prober) tryModes(ctx context.Context, c *Capabilities) {
 	if length.Works {
 		return
 	}
+
 	// The server may take no token ids at all, so try text.
 	text := *p.TryText(ctx, c)
 	if none := c.Way(none.Mode); !none.Works {
@@ -63,18 +66,21 @@ func (p *Prober) tryModes(ctx context.Context, c *Capabilities) {
 }
 
 // tryEndpoints tries a mode on the endpoints that the server may have, until one works. An endpoint that forces tokens
-// reveals the kind of server behind a gateway. If all fail, the result is the failure that got furthest (see progress).
+// reveals the kind of server behind a gateway. If all fail, the result is the failure that got furthest (see
+// trialProgress).
 func (p *Prober) tryEndpoints(ctx context.Context, c *Capabilities, name string, endpoints func(*dialect.Dialect) []*dialect.Endpoint) Way {
 	best := Way{Mode: mustFindMode(name), Why: c.Dialect.Name + " has no way to force tokens"}
 	var (
 		tried    []*dialect.Endpoint
 		furthest *wire.Answer
 	)
+
 	for _, d := range c.Dialect.Candidates() {
 		for _, e := range endpoints(d) {
 			if slices.Contains(tried, e) || c.rulesOut(name, e, furthest) {
 				continue
 			}
+
 			tried = append(tried, e)
 			w, answer := p.tryMode(ctx, c, c.modeForEndpoint(name, e))
 			if c.Dialect == dialect.OpenAI && w.Works && w.Mode.Level() >= force.Tokens {
@@ -88,6 +94,7 @@ func (p *Prober) tryEndpoints(ctx context.Context, c *Capabilities, name string,
 			}
 		}
 	}
+
 	if furthest != nil {
 		best.Advice = adviceFor(c.Dialect, name, furthest)
 	}
@@ -114,7 +121,8 @@ func (c *Capabilities) modeForEndpoint(name string, e *dialect.Endpoint) force.M
 	return m
 }
 
-// trialProgress ranks failed trials by how far they got: a missing route is lowest, then a refusal, then a wrong answer.
+// trialProgress ranks failed trials by how far they got: a missing route is lowest, then a refusal, then a wrong
+// answer.
 func trialProgress(answer *wire.Answer) int {
 	switch {
 	case answer.Failure == nil:
@@ -149,6 +157,7 @@ func (p *Prober) TryText(ctx context.Context, c *Capabilities) *Way {
 	if w := c.Way(m); w != nil {
 		return w
 	}
+
 	style := force.StyleOf(c.modeForEndpoint(force.Text, cmp.Or(c.Dialect, dialect.OpenAI).Plain[0]))
 	var best Way
 	minDistance := math.Inf(1)
@@ -158,6 +167,7 @@ func (p *Prober) TryText(ctx context.Context, c *Capabilities) *Way {
 		if answer.Usage != nil {
 			distance = math.Abs(math.Log(float64(answer.Usage.PromptTokens) / textTrialTokens))
 		}
+
 		if best.Mode == nil || w.Works && distance < minDistance {
 			best = w
 			minDistance = distance
@@ -167,6 +177,8 @@ func (p *Prober) TryText(ctx context.Context, c *Capabilities) *Way {
 			break
 		}
 	}
+
+	// Ways is ordered by strength, so Text goes before None, which is last.
 	c.Ways = slices.Insert(c.Ways, len(c.Ways)-1, best)
 	return c.Way(m)
 }
@@ -174,23 +186,26 @@ func (p *Prober) TryText(ctx context.Context, c *Capabilities) *Way {
 // textTrialTokens is the length of a trial's prompt as text: enough to tell how it is tokenized.
 const textTrialTokens = 64
 
-// tryMode sends a short call in mode m. If the response has fields that only one kind of server sends, that identifies the
-// server.
+// tryMode sends a short call in mode m. If the response has fields that only one kind of server sends, that identifies
+// the server.
 func (p *Prober) tryMode(ctx context.Context, c *Capabilities, m force.Mode) (Way, *wire.Answer) {
 	call := p.newTrialCall(c.Model, trialPrompt, trialOutput)
 	if force.StyleOf(m).Text != nil {
 		call.Prompt = patternedPrompt(textTrialTokens)
 	}
 	call.Experts = true
+
 	var answer *wire.Answer
 	if m.Level() >= force.Tokens { // the trial of Length has already found the refused fields
 		answer = p.send(ctx, m, call)
 	} else {
 		m, answer = p.negotiateFields(ctx, m, call)
 	}
+
 	if c.Dialect == dialect.OpenAI && answer.From != nil {
 		c.Dialect = answer.From
 	}
+
 	way := Way{Mode: m}
 	if answer.Failure != nil {
 		way.Why = shortenMessage(answer.Failure.Detail)
@@ -199,10 +214,13 @@ func (p *Prober) tryMode(ctx context.Context, c *Capabilities, m force.Mode) (Wa
 		}
 		return way, answer
 	}
+
 	way.Times = answer.Times != nil
 	way.IDs = len(answer.IDs) > 0
 	way.Experts = answer.Experts != "" || answer.FlatExperts != ""
 	way.Repeats = answer.Repeats
+
+	// The first difference, if there is one, is the reason why the mode fails.
 	for _, d := range m.Differences(call, answer) {
 		way.Why = d.String()
 		return way, answer
@@ -229,11 +247,14 @@ func (p *Prober) negotiateFields(ctx context.Context, m force.Mode, call *force.
 	if f := answer.Failure; f == nil || f.Status != http.StatusBadRequest && f.Status != http.StatusUnprocessableEntity {
 		return m, answer
 	}
+
 	optional := force.Optional(m, call)
 	answer = p.send(ctx, force.Without(m, optional...), call)
 	if answer.Failure != nil {
 		return m, answer
 	}
+
+	// Each trial restores one field, and still omits the refused fields and the untested ones.
 	var refused []string
 	for i, field := range optional {
 		withField := p.send(ctx, force.Without(m, slices.Concat(refused, optional[i+1:])...), call)
@@ -254,8 +275,8 @@ func (p *Prober) Accepting(ctx context.Context, c *Capabilities, m force.Mode, s
 	return m
 }
 
-// newTrialCall builds a probe call. Its max_tokens is one above the output length: enough to show whether a plug-in ends the
-// request itself, and so little that the server reserves almost no memory.
+// newTrialCall builds a probe call. Its max_tokens is one above the output length: enough to show whether a plug-in
+// ends the request itself, and so little that the server reserves almost no memory.
 func (p *Prober) newTrialCall(model string, prompt, output []uint32) *force.Call {
 	s, err := force.ParseSampling(fmt.Appendf(nil, `{"max_tokens":%d}`, len(output)+1))
 	if err != nil {

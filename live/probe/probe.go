@@ -37,6 +37,7 @@ func (p *Prober) Ask(ctx context.Context) (*Capabilities, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	c.countWorkers(p.fetchPage(ctx, dialect.WorkersPage))
 	c.inheritFromWorkers(p.Workers)
 	p.tryModes(ctx, c)
@@ -124,10 +125,12 @@ func (p *Prober) selectModel(ctx context.Context, c *Capabilities) (about dialec
 	if err := p.getJSON(ctx, "/v1/models", &list); err != nil {
 		return about, err
 	}
+
 	var served []string
 	for _, m := range list.Data {
 		served = append(served, m.ID)
 	}
+
 	// Some gateways list only a placeholder instead of their workers' model.
 	if slices.Equal(served, []string{dialect.UnknownModel}) {
 		c.Dialect, c.Model = dialect.OpenAI, p.Model // a worker takes "" for its only model
@@ -136,6 +139,8 @@ func (p *Prober) selectModel(ctx context.Context, c *Capabilities) (about dialec
 		}
 		return about, nil
 	}
+
+	// Without a match, the server's only model is used, unless the user has asked for another.
 	index := slices.Index(served, cmp.Or(p.Model, p.Recorded))
 	switch {
 	case len(served) == 0:
@@ -144,6 +149,7 @@ func (p *Prober) selectModel(ctx context.Context, c *Capabilities) (about dialec
 	case index < 0 && (p.Model != "" || len(served) > 1):
 		return about, p.modelError(served)
 	}
+
 	entry := list.Data[max(index, 0)]
 	c.Model = entry.ID
 	c.Dialect = dialect.OwnedBy(entry.Owner)

@@ -34,13 +34,17 @@ func (p *Prober) Routing(ctx context.Context, c *Capabilities, m force.Mode, sal
 	if c.Workers == 1 || looksLikeEngine || !c.CachedTokens {
 		return r
 	}
+
 	plain, salt := force.Without(c.weakestMode(), dialect.ReturnTokenIDs), ""
 	if salted {
 		salt = rand.Text()
 	}
-	if !c.PrefixCache && !p.repeatHitsCache(ctx, c, plain) { // most likely the cache is off
+
+	// If even a plain repeat misses, the cache is most likely off, and routing cannot be tested.
+	if !c.PrefixCache && !p.repeatHitsCache(ctx, c, plain) {
 		return r
 	}
+
 	misses := p.countRepeatMisses(ctx, c, m, salt)
 	switch {
 	case misses < 2 || p.countRepeatMisses(ctx, c, plain, "") > 0: // too few to tell, or plain requests miss too
@@ -61,9 +65,9 @@ func (p *Prober) repeatHitsCache(ctx context.Context, c *Capabilities, m force.M
 	return cached > 0
 }
 
-// countRepeatMisses sends new prompts while a long call occupies one worker, and repeats them once that call has ended. It counts
-// the repeats that find less than a quarter of their prompt cached. An idle router would send everything to the same
-// worker, whether or not it looks at caches.
+// countRepeatMisses sends new prompts while a long call occupies one worker, and repeats them once that call has ended.
+// It counts the repeats that find less than a quarter of their prompt cached. An idle router would send everything to
+// the same worker, whether or not it looks at caches.
 func (p *Prober) countRepeatMisses(ctx context.Context, c *Capabilities, m force.Mode, salt string) (n int) {
 	prompts := make([][]uint32, RoutingTrials)
 	pause(ctx, betweenTrials) // the previous call might still count as load, and divert the long call
@@ -74,6 +78,7 @@ func (p *Prober) countRepeatMisses(ctx context.Context, c *Capabilities, m force
 		p.measureCacheHit(ctx, c, m, prompts[i], salt)
 	}
 	release()
+
 	pause(ctx, beforeRepeats)
 	for _, prompt := range slices.Backward(prompts) { // in the same order, even round robin could hit every prefix
 		pause(ctx, betweenTrials)
@@ -108,6 +113,8 @@ func (p *Prober) occupyWorker(ctx context.Context, c *Capabilities) (release fun
 	ctx, cancel := context.WithCancel(ctx)
 	m := c.weakestMode()
 	call := p.newTrialCall(c.Model, trialPrompt, slices.Repeat(trialOutput[:1], max(1, c.cacheTrialTokens()-len(trialPrompt))))
+
+	// The wait ends at the first token, or when the call ends without one.
 	begun, ended := make(chan struct{}), make(chan struct{})
 	request := p.newRequest(m, call)
 	begin := sync.OnceFunc(func() { close(begun) })
@@ -117,6 +124,7 @@ func (p *Prober) occupyWorker(ctx context.Context, c *Capabilities) (release fun
 		defer begin()
 		p.Client.Do(ctx, request)
 	}()
+
 	<-begun
 	return func() {
 		cancel()

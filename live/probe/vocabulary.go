@@ -19,11 +19,13 @@ func (p *Prober) Knows(ctx context.Context, c *Capabilities, id uint32) bool {
 	if m == nil || force.StyleOf(m).Text != nil {
 		return true
 	}
+
 	// A server that does not check a prompt's ids may crash on an unknown one, so ask by a logit bias first. The second
 	// bias, for an id that every model has, shows that the server does not simply refuse all biases.
 	if !c.dialect().ChecksIDs && p.refusesBias(ctx, c, id) && !p.refusesBias(ctx, c, trialPrompt[0]) {
 		return false
 	}
+
 	answer := p.send(ctx, m, p.newTrialCall(c.Model, []uint32{id}, trialOutput[:1]))
 	return answer.Failure == nil || answer.Failure.Kind != metrics.ServerRefused || !strings.Contains(answer.Failure.Detail, "vocab")
 }

@@ -48,10 +48,12 @@ func NewClient(o Options) *Client {
 	protocols.SetHTTP1(true)
 	protocols.SetHTTP2(o.HTTP2)
 	protocols.SetUnencryptedHTTP2(o.HTTP2)
+
 	dial := o.Dial
 	if dial == nil {
 		dial = (&net.Dialer{KeepAlive: 30 * time.Second}).DialContext
 	}
+
 	return &Client{
 		http: &http.Client{CheckRedirect: noRedirect, Transport: keepalive.Transport{Transport: &http.Transport{
 			Proxy:               http.ProxyFromEnvironment,
@@ -140,16 +142,19 @@ func (c *Client) do(ctx context.Context, req *Request, a *Answer) *Failure {
 		a.WrittenMs = trip.WrittenMs()
 		a.FirstByteMs = trip.FirstByteMs()
 	}()
+
 	response, err := c.http.Do(newHTTPRequest(tracedCtx, req))
 	if err != nil {
 		defer stop()
 		return networkFailure(ctx, err, metrics.Unreachable, 0)
 	}
+
 	watch.touch()
 	body := response.Body
 	response.Body = watchedBody{body, watch}
 	r := &responseReader{answer: a, request: req, now: c.options.Now}
 	failure := r.receive(ctx, response)
+
 	cleanUp := func() {
 		body.Close()
 		stop()

@@ -9,7 +9,7 @@ import (
 // llamaCompletion holds the members that llama.cpp's /completion has in place of a choice.
 type llamaCompletion struct {
 	tokens       gjson.Result
-	outputTokens int64 // output tokens so far
+	outputTokens int64 // so far
 	stopType     string
 }
 
@@ -17,13 +17,14 @@ type llamaCompletion struct {
 const maxOmittedIDs = 1 << 12
 
 // addCompletion turns llama.cpp's members into an OpenAI choice, so that the rest of the package reads both alike.
-// earlier counts the ids of earlier chunks. A stream omits each id that ends inside a character, and −1 takes its
+// numEarlierIDs counts the ids of earlier chunks. A stream omits each id that ends inside a character, and −1 takes its
 // place.
 func (m *message) addCompletion(numEarlierIDs int) error {
 	native := &m.completion
 	if native.outputTokens <= 0 || len(m.Choices) > 0 {
 		return nil
 	}
+
 	c := m.appendChoice()
 	c.FinishReason = finishReasons[native.stopType]
 	err := c.parseIDs(native.tokens)

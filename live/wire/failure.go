@@ -148,6 +148,7 @@ func (m *message) failure(status int) *Failure {
 	if e == nil {
 		return nil
 	}
+
 	if e.Code >= 400 {
 		status = int(e.Code)
 	}

@@ -30,11 +30,14 @@ func (c *Client) Post(ctx context.Context, url string, header http.Header, body 
 func (c *Client) fetch(ctx context.Context, method, url string, header http.Header, body []byte) (text []byte, status int, err error) {
 	ctx, watch, stop := c.withTimeouts(ctx)
 	defer stop()
+
+	// After a timeout or a cancellation, report its cause in place of the HTTP client's error.
 	defer func() {
 		if cause := context.Cause(ctx); err != nil && cause != nil {
 			err = cause
 		}
 	}()
+
 	r, err := http.NewRequestWithContext(ctx, method, url, bytes.NewReader(body))
 	if err != nil {
 		return nil, 0, err
@@ -43,6 +46,7 @@ func (c *Client) fetch(ctx context.Context, method, url string, header http.Head
 	if body != nil {
 		r.Header.Set("Content-Type", "application/json")
 	}
+
 	response, err := c.http.Do(r)
 	if err != nil {
 		return nil, 0, err
@@ -51,6 +55,7 @@ func (c *Client) fetch(ctx context.Context, method, url string, header http.Head
 	if to := redirectTarget(response); to != "" {
 		return nil, response.StatusCode, fmt.Errorf("the page has moved to %s (status %d)", to, response.StatusCode)
 	}
+
 	text, err = io.ReadAll(io.LimitReader(watchedBody{response.Body, watch}, maxPageBytes))
 	return text, response.StatusCode, err
 }

@@ -33,7 +33,7 @@ func (c *Client) withTimeouts(ctx context.Context) (limited context.Context, w *
 type watchdog struct {
 	timer       *time.Timer // nil: there is no limit
 	startedAt   time.Time
-	lastTouchNs atomic.Int64 // ns since it began
+	lastTouchNs atomic.Int64 // since startedAt
 }
 
 func newWatchdog(limit time.Duration, expire func()) *watchdog {
@@ -41,6 +41,7 @@ func newWatchdog(limit time.Duration, expire func()) *watchdog {
 	if limit <= 0 {
 		return w
 	}
+
 	// The timer is armed only once w.timer is set, because its function reads that field.
 	w.timer = time.AfterFunc(math.MaxInt64, func() {
 		if left := limit - (time.Since(w.startedAt) - time.Duration(w.lastTouchNs.Load())); left > 0 {

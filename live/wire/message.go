@@ -47,8 +47,8 @@ func (m *message) parse(text []byte) error {
 	return nil
 }
 
-// parseObject resets m and reads the members of one JSON object. gjson only says whether a text is valid, so the error message
-// for invalid JSON comes from encoding/json.
+// parseObject resets m and reads the members of one JSON object. gjson only says whether a text is valid, so the error
+// message for invalid JSON comes from encoding/json.
 func (m *message) parseObject(text []byte) (err error) {
 	*m = message{Choices: m.Choices[:0]}
 	if !jsondepth.OK(text) {
@@ -59,6 +59,7 @@ func (m *message) parseObject(text []byte) (err error) {
 			return err
 		}
 	}
+
 	root := gjson.ParseBytes(text)
 	if !root.IsObject() {
 		return wrongTypeError("", root, "an object")
@@ -74,6 +75,7 @@ func (m *message) parseMember(name string, v gjson.Result) error {
 	if v.Type == gjson.Null {
 		return nil
 	}
+
 	switch name {
 	case "choices":
 		return m.parseChoices(v)

@@ -11,8 +11,8 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// addNativeFields adds what a message says in a server's own members: JSON fields that OpenAI's API does not have. bare is set
-// if the message has no choices, and then those members hold its tokens.
+// addNativeFields adds what a message says in a server's native fields, which OpenAI's API does not have. If the
+// message has no choices, those fields hold its tokens.
 func (a *Answer) addNativeFields(reply *dialect.Reply, hasNoChoices bool, atMs float64) *Failure {
 	a.From = reply.From
 	if reply.Counted {
@@ -21,12 +21,15 @@ func (a *Answer) addNativeFields(reply *dialect.Reply, hasNoChoices bool, atMs f
 		}
 		before := a.nativeCounts.Output
 		*a.nativeCounts = usage.Tokens{Prompt: reply.Prompt, Output: reply.Output, Cached: reply.Cached}
-		if newTokens := reply.Output - max(0, before); hasNoChoices && newTokens > 0 { // the count is cumulative
+
+		// The server's output count is cumulative, so its growth is the number of new tokens.
+		if newTokens := reply.Output - max(0, before); hasNoChoices && newTokens > 0 {
 			if err := a.addLastIDs(reply.OutputIDs.Raw, int(newTokens), atMs); err != nil {
 				return &Failure{Kind: metrics.BrokenStream, Status: a.Status, Detail: err.Error()}
 			}
 		}
 	}
+
 	if reply.Finish != "" {
 		a.Finish = strings.Clone(reply.Finish) // do not retain the whole message
 	}
@@ -48,10 +51,13 @@ func (a *Answer) addNativeFields(reply *dialect.Reply, hasNoChoices bool, atMs f
 // stream may repeat the whole output in every chunk, so the list is read from its end.
 func (a *Answer) addLastIDs(list string, n int, atMs float64) error {
 	list = strings.Trim(list, "[] \t\r\n")
+
+	// Step back over up to n ids. comma ends as the offset of the comma before them, or −1 if they begin the list.
 	comma, numIDs := len(list), 0
 	for ; numIDs < n && comma > 0; numIDs++ {
 		comma = strings.LastIndexByte(list[:comma], ',')
 	}
+
 	a.Repeats = a.Repeats || comma > 0 // the list has older ids before the new ones
 	a.Chunks = append(a.Chunks, Chunk{atMs, int32(numIDs)})
 	if numIDs == 0 {
@@ -67,7 +73,7 @@ func (a *Answer) addLastIDs(list string, n int, atMs float64) error {
 	return nil
 }
 
-// completeUsage fills in the counts that only the server's own members have.
+// completeUsage fills in the counts that only the server's native fields have.
 func (a *Answer) completeUsage() {
 	switch {
 	case a.nativeCounts == nil:

@@ -31,6 +31,7 @@ func (r *responseReader) receive(ctx context.Context, response *http.Response) *
 	if response.StatusCode != http.StatusOK {
 		return responseFailure(ctx, response)
 	}
+
 	read := r.readNonStreaming
 	if kind, _, err := mime.ParseMediaType(response.Header.Get("Content-Type")); err == nil && kind == "text/event-stream" {
 		read = r.readStream
@@ -59,7 +60,6 @@ func (r *responseReader) readStream(body io.Reader) error {
 	}
 }
 
-// readNonStreaming reads a non-streaming response.
 func (r *responseReader) readNonStreaming(body io.Reader) error {
 	text, err := io.ReadAll(io.LimitReader(body, sse.MaxEvent))
 	if err != nil {
@@ -77,6 +77,8 @@ func (r *responseReader) handleMessage(text []byte) error {
 	if f := r.answer.addMessage(&r.chunk, atMs); f != nil {
 		return f
 	}
+
+	// A message without output, such as the final usage, adds no chunk and reports no progress.
 	if len(r.answer.Chunks) == chunksBefore {
 		return nil
 	}

@@ -46,11 +46,13 @@ func (t *ServerTimes) dropImplausible(tookMs float64) *ServerTimes {
 	if t == nil {
 		return nil
 	}
+
 	for _, ms := range []**float64{&t.QueueMs, &t.PrefillMs, &t.DecodeMs, &t.MeanITLMs, &t.TokensPerS} {
 		if *ms != nil && **ms < 0 {
 			*ms = nil
 		}
 	}
+
 	sum, reported := 0.0, false
 	for _, ms := range []*float64{t.QueueMs, t.PrefillMs, t.DecodeMs} {
 		if ms != nil {

@@ -53,6 +53,7 @@ func (c *Column) AddEqual(values []float64, weight int64) error {
 	if len(values) == 0 {
 		return nil
 	}
+
 	lo, hi := c.min, c.max
 	if c.totalWeight == 0 {
 		lo, hi = values[0], values[0]
@@ -63,6 +64,7 @@ func (c *Column) AddEqual(values []float64, weight int64) error {
 		}
 	}
 	c.min, c.max = lo, hi
+
 	for len(values) > 0 {
 		n := min(len(values), c.spill.pageLen-len(c.values))
 		c.reserve(n)
@@ -93,6 +95,7 @@ func (c *Column) recordWeight(n int, weight int64) error {
 	if len(c.values) < c.spill.pageLen {
 		return nil
 	}
+
 	offset, err := writeItems(c.spill, c.values)
 	if err != nil {
 		return err
@@ -100,6 +103,7 @@ func (c *Column) recordWeight(n int, weight int64) error {
 	if _, err := writeItems(c.spill, c.runs); err != nil {
 		return err
 	}
+
 	c.pages = append(c.pages, spilledPage{offset, len(c.runs)})
 	c.values, c.runs = c.values[:0], c.runs[:0]
 	return nil
@@ -131,6 +135,7 @@ func (c *Column) visitValues(b *pageBuffer, visit func(values []float64, weight 
 		}
 		visitRuns(b.values, b.runs, visit)
 	}
+
 	visitRuns(c.values, c.runs, visit)
 	return nil
 }

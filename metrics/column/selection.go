@@ -24,11 +24,15 @@ func AtRanks(ranks []int64, columns ...*Column) ([]float64, error) {
 			fullRange.lo, fullRange.hi = min(fullRange.lo, sortKey(c.min)), max(fullRange.hi, sortKey(c.max))
 		}
 	}
+
+	// Use roughly one bin for every eight samples, within the limits.
 	s.bitsPerPass = min(max(bits.Len(uint(numSamples))-3, minBinBits), maxBinBits)
+
 	for i, r := range ranks {
 		fullRange.queries = append(fullRange.queries, rankQuery{r, i})
 	}
 	slices.SortFunc(fullRange.queries, func(a, b rankQuery) int { return cmp.Compare(a.rank, b.rank) })
+
 	for pending := s.scheduleInterval(nil, fullRange, false); len(pending) > 0; pending = s.narrow(pending) {
 		if err := s.scan(pending); err != nil {
 			return nil, err
@@ -83,6 +87,7 @@ func (s *radixSelection) scheduleInterval(pending []keyInterval, iv keyInterval,
 		}
 		return pending
 	}
+
 	if !gathers {
 		iv.shift = uint8(max(0, bits.Len64(iv.hi-iv.lo)-s.bitsPerPass))
 		iv.bins = make([]bin, (iv.hi-iv.lo)>>iv.shift+1)
@@ -103,6 +108,9 @@ func (s *radixSelection) scan(pending []keyInterval) error {
 				values = values[pending[i].consume(values, weight):]
 				continue
 			}
+
+			// The value is in no interval. Skip it, together with the following values that lie between the same two
+			// intervals.
 			lo, hi := uint64(0), uint64(math.MaxUint64)
 			if i > 0 {
 				lo = pending[i-1].hi + 1
@@ -115,14 +123,16 @@ func (s *radixSelection) scan(pending []keyInterval) error {
 	})
 }
 
-// countLeading counts the leading values that have keys from lo to hi, as the first has, and its sign.
-// The keys of one sign are a range of bit patterns, so no other key has to be computed.
+// countLeading counts the leading values that have keys from lo to hi and the sign of the first value, whose key must
+// be in that range. The keys of one sign are a range of bit patterns, so no other key has to be computed.
 func countLeading(values []float64, lo, hi uint64) int {
 	if math.Signbit(values[0]) {
 		lo, hi = ^min(hi, 1<<63-1), ^lo
 	} else {
 		lo, hi = max(lo, 1<<63)-1<<63, hi-1<<63
 	}
+
+	// The unsigned subtraction wraps around below lo, so one comparison checks both ends.
 	span := hi - lo
 	for i, v := range values {
 		if math.Float64bits(v)-lo > span {
@@ -141,6 +151,7 @@ func (iv *keyInterval) consume(values []float64, weight int64) (n int) {
 		}
 		return n
 	}
+
 	bins := iv.bins
 	firstKey := iv.lo
 	span := iv.hi - iv.lo
@@ -151,6 +162,7 @@ func (iv *keyInterval) consume(values []float64, weight int64) (n int) {
 			lo, hi := iv.binKeys(i)
 			numInBin = countLeading(values[n:], lo, hi)
 		}
+
 		bins[i].samples += int64(numInBin)
 		bins[i].weight += int64(numInBin) * weight
 		n += numInBin
@@ -172,6 +184,8 @@ func (s *radixSelection) narrow(scanned []keyInterval) (pending []keyInterval) {
 		if iv.bins == nil {
 			s.resolveRanks(iv.samples, iv.queries)
 		}
+
+		// Hand each query to the bin that holds its rank, with the rank counted from the start of that bin.
 		weightBelow, remaining := int64(0), iv.queries
 		for i, b := range iv.bins {
 			var inBin []rankQuery
@@ -182,6 +196,9 @@ func (s *radixSelection) narrow(scanned []keyInterval) (pending []keyInterval) {
 			if inBin == nil {
 				continue
 			}
+
+			// A bin of a single key (shift 0) needs no further pass. Other bins are gathered if small, or else counted
+			// again.
 			sub := keyInterval{queries: inBin}
 			sub.lo, sub.hi = iv.binKeys(uint64(i))
 			gathers := iv.shift > 0 && b.samples <= min(room, s.maxGathered/8)

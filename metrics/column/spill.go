@@ -51,6 +51,7 @@ func writeItems[T float64 | weightRun](s *Spill, items []T) (offset int64, err e
 		return 0, usererr.New("%w after %d bytes (%w)", ErrStorage, s.size, err).
 			Remedy("Make room there, or name another folder in TMPDIR.")
 	}
+
 	s.size += int64(len(raw))
 	return offset, nil
 }

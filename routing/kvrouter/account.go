@@ -21,7 +21,7 @@ type rankLoad struct {
 	oldestStartMs float64
 }
 
-// requestLoad is the load that one request adds to an account.
+// requestLoad is the load that one request adds to a rank.
 type requestLoad struct {
 	placedOn      *rankLoad
 	prefillTokens int64
@@ -30,7 +30,7 @@ type requestLoad struct {
 	privateBlocks int64      // its blocks that are not in the tree, and so shared with no other request
 }
 
-// addLoad adds a request's load to an account. k.words must hold the hashes of the prompt's blocks.
+// addLoad adds a request's load to a rank. k.blockHashes must hold the hashes of the prompt's blocks.
 func (k *router) addLoad(req *request, load *rankLoad, nowMs float64) {
 	req.placedOn = load
 	load.activeRequests++
@@ -39,13 +39,16 @@ func (k *router) addLoad(req *request, load *rankLoad, nowMs float64) {
 		req.privateBlocks = max(req.promptTokens/int64(k.env.BlockSize)-int64(k.blockHashes.Len()), 0)
 		load.activeBlocks += req.privateBlocks
 	}
+
 	if !k.TrackPrefillTokens {
 		return
 	}
 	cached := k.cachedTokens(req, load)
 	req.prefillTokens = max(req.promptTokens-cached, 0)
 	load.prefillTokens += req.prefillTokens
-	if req.prefillTokens == 0 || !k.prefillLoadDecays() || k.env.PrefillMs == nil { // no estimate by which the load could decay
+
+	// The load can decay only if there is an estimate of the prefill's duration.
+	if req.prefillTokens == 0 || !k.prefillLoadDecays() || k.env.PrefillMs == nil {
 		return
 	}
 	if ms, ok := k.env.PrefillMs(req.prefillTokens, cached); ok {
@@ -57,7 +60,7 @@ func (k *router) addLoad(req *request, load *rankLoad, nowMs float64) {
 	}
 }
 
-// removeLoad takes all that is left of a request's load off its account.
+// removeLoad takes all that is left of a request's load off its rank.
 func (k *router) removeLoad(req *request, nowMs float64) {
 	load := req.placedOn
 	load.endPrefill(req, nowMs)
@@ -66,7 +69,7 @@ func (k *router) removeLoad(req *request, nowMs float64) {
 	k.blockTree.removePrompt(req.lastNode, load)
 }
 
-// endPrefill takes a request's prompt tokens off the account. A second call changes nothing.
+// endPrefill takes a request's prompt tokens off the rank. A second call changes nothing.
 func (l *rankLoad) endPrefill(req *request, nowMs float64) {
 	if req.prefillNs > 0 {
 		i := slices.Index(l.timedPrefills, req)
@@ -79,12 +82,13 @@ func (l *rankLoad) endPrefill(req *request, nowMs float64) {
 	req.prefillTokens, req.prefillNs = 0, 0
 }
 
-// prefillTokensAt returns the active prefill load. With prefill_load_model latency, the load falls at the estimated speed
-// of the oldest prefill, and goes on falling after that prefill's own tokens are used up.
+// prefillTokensAt returns the active prefill load. With prefill_load_model latency, the load falls at the estimated
+// speed of the oldest prefill, and goes on falling after that prefill's own tokens are used up.
 func (l *rankLoad) prefillTokensAt(nowMs float64) int64 {
 	if len(l.timedPrefills) == 0 {
 		return l.prefillTokens
 	}
+
 	oldest := l.timedPrefills[0]
 	// done = the oldest prefill's tokens × elapsed time ÷ its estimated time, with a product of 128 bits.
 	hi, lo := bits.Mul64(uint64(oldest.prefillTokens), nanoseconds(nowMs-l.oldestStartMs))

@@ -8,21 +8,21 @@ import (
 
 // blockTree holds the prompts of active requests on all ranks as one radix tree, so that a prompt costs one node per
 // branch, not a map entry per block. The tree tells how many of a prompt's blocks a rank already uses for other
-// requests. Words are the hashes of a prompt's blocks; see [token.Packed].
+// requests. For the hashes of a prompt's blocks, see [token.Packed].
 //
-// An account counts a block once, however many of its requests share it. A run leaves the tree with its last holder.
+// A rank counts a block once, however many of its requests share it. A node leaves the tree with its last holder.
 type blockTree struct {
 	children  map[childKey]*blockNode
 	freeNodes []*blockNode
 }
 
-// childKey leads from a run, nil for the root, to the child that begins with a word.
+// childKey leads from a node, nil for the root, to the child whose first block has that hash.
 type childKey struct {
 	parent    *blockNode
 	firstHash uint64
 }
 
-// blockNode is a node: consecutive blocks that the same requests hold.
+// blockNode covers consecutive blocks that the same requests hold.
 type blockNode struct {
 	parent  *blockNode
 	lo, hi  int // it covers blocks [lo, hi) of the prompts
@@ -30,7 +30,7 @@ type blockNode struct {
 	holders []holder
 }
 
-// holder counts the requests of one account whose prompts contain a run.
+// holder counts the requests of one rank whose prompts contain a node.
 type holder struct {
 	load        *rankLoad
 	numRequests int32
@@ -48,7 +48,8 @@ func (t *blockTree) child(parent *blockNode, hashes token.Packed, block int) (no
 	return node, hashes.Mismatch(node.hashes, block, min(hashes.Len(), node.hi))
 }
 
-// countSharedBlocks sets account.shared to the number of the prompt's leading blocks that the account holds, unless it holds none.
+// countSharedBlocks sets each rank's sharedBlocks to the number of the prompt's leading blocks that the rank holds,
+// unless it holds none.
 func (t *blockTree) countSharedBlocks(hashes token.Packed) {
 	var node *blockNode
 	for depth := 0; depth < hashes.Len(); {
@@ -65,7 +66,7 @@ func (t *blockTree) countSharedBlocks(hashes token.Packed) {
 	}
 }
 
-// addPrompt adds a prompt to an account and returns the run in which it ends.
+// addPrompt adds a prompt to a rank and returns the node in which it ends.
 func (t *blockTree) addPrompt(hashes token.Packed, load *rankLoad) (last *blockNode) {
 	for depth := 0; depth < hashes.Len(); depth = last.hi {
 		node, end := t.child(last, hashes, depth)
@@ -74,6 +75,7 @@ func (t *blockTree) addPrompt(hashes token.Packed, load *rankLoad) (last *blockN
 		} else if end < node.hi {
 			node = t.split(node, end)
 		}
+
 		if i := node.holderIndex(load); i >= 0 {
 			node.holders[i].numRequests++
 		} else {
@@ -85,7 +87,7 @@ func (t *blockTree) addPrompt(hashes token.Packed, load *rankLoad) (last *blockN
 	return last
 }
 
-// removePrompt undoes the call of hold that returned node, from that run up to the root.
+// removePrompt undoes the call of addPrompt that returned node, from there up to the root.
 func (t *blockTree) removePrompt(node *blockNode, load *rankLoad) {
 	for ; node != nil; node = node.parent {
 		i := node.holderIndex(load)
@@ -93,6 +95,7 @@ func (t *blockTree) removePrompt(node *blockNode, load *rankLoad) {
 		if node.holders[i].numRequests > 0 {
 			continue
 		}
+
 		load.activeBlocks -= int64(node.hi - node.lo)
 		node.holders = slices.Delete(node.holders, i, i+1)
 		if len(node.holders) == 0 {
@@ -102,7 +105,7 @@ func (t *blockTree) removePrompt(node *blockNode, load *rankLoad) {
 	}
 }
 
-// addNode stores blocks [lo, hi) of words as a child of parent.
+// addNode stores blocks [lo, hi) of hashes as a child of parent.
 func (t *blockTree) addNode(parent *blockNode, hashes token.Packed, lo, hi int) *blockNode {
 	node := popOrNew(&t.freeNodes)
 	node.parent = parent

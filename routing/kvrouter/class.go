@@ -26,6 +26,7 @@ func newClasses(s *routing.KVSettings, batchTokens int) []*classQueue {
 	if !slices.ContainsFunc(configs, func(c routing.Class) bool { return c.Name == routing.DefaultClass }) {
 		configs = append(slices.Clone(configs), routing.Class{Name: routing.DefaultClass})
 	}
+
 	var classes []*classQueue
 	for _, settings := range configs {
 		c := &classQueue{Class: settings, quantum: 1, busyAbove: math.Inf(1)}
@@ -33,6 +34,7 @@ func newClasses(s *routing.KVSettings, batchTokens int) []*classQueue {
 		if c.Quantum != nil {
 			c.quantum = int64(*c.Quantum)
 		}
+
 		if c.BusyTokens != nil {
 			c.busyAbove = float64(*c.BusyTokens)
 		} else if c.BusyFraction == nil {
@@ -46,7 +48,8 @@ func newClasses(s *routing.KVSettings, batchTokens int) []*classQueue {
 	return classes
 }
 
-// isFull reports whether the class's queue has reached one of its limits, which are per rank, and so rejects an arrival.
+// isFull reports whether the class's queue has reached one of its limits, which are per rank, and so rejects an
+// arrival.
 func (c *classQueue) isFull(numRanks int) bool {
 	reached := func(limit *int, n int64) bool { return limit != nil && n >= int64(*limit)*int64(numRanks) }
 	return reached(c.RequestLimit, int64(len(c.waiting))) || reached(c.TokenLimit, c.promptTokens) || reached(c.CachedTokenLimit, c.cachedTokens)

@@ -9,7 +9,7 @@ import (
 	"github.com/reprise-sim/reprise/routing"
 )
 
-// chooseTarget picks the target of a request, whose block hashes must be in k.words, by the cost
+// chooseTarget picks the target of a request, whose block hashes must be in k.blockHashes, by the cost
 //
 //	cost = prefill_load_scale × max(prefill blocks − credit, 0) + decode blocks
 //	       + decode_active_request_weight × active requests
@@ -17,10 +17,11 @@ func (k *router) chooseTarget(req *request, nowMs float64) (*rankLoad, string) {
 	candidates := k.candidates(req.rank)
 	minPrefillTokens := int64(math.MaxInt64)
 	for _, load := range candidates {
-		load.sharedBlocks = 0 // match sets it only where blocks are shared
+		load.sharedBlocks = 0 // countSharedBlocks sets the count only where blocks are shared
 		minPrefillTokens = min(minPrefillTokens, load.prefillTokensAt(nowMs))
 	}
 	k.blockTree.countSharedBlocks(k.blockHashes)
+
 	k.costs = k.costs[:0]
 	for _, load := range candidates {
 		t := k.costTerms(req, load, load.prefillTokensAt(nowMs), minPrefillTokens)
@@ -29,14 +30,15 @@ func (k *router) chooseTarget(req *request, nowMs float64) (*rankLoad, string) {
 		k.costs = append(k.costs, cost)
 		req.decision.Weigh(int(load.target), cost, t)
 	}
+
 	if k.Temperature > 0 {
 		return candidates[k.sampleByCost()], "sampled_by_cost"
 	}
 	return candidates[k.lowestCostIndex()], "lowest_cost"
 }
 
-// costTerms returns the cost terms of a target. active is its prefill load in tokens, and least is the
-// minimum over all candidates.
+// costTerms returns the cost terms of a target. prefillTokens is its prefill load, and minPrefillTokens is the minimum
+// over all candidates.
 func (k *router) costTerms(req *request, load *rankLoad, prefillTokens, minPrefillTokens int64) routing.Terms {
 	blockSize := int64(k.env.BlockSize)
 	terms := routing.Terms{PrefillTokens: prefillTokens, Requests: load.activeRequests}
@@ -49,19 +51,22 @@ func (k *router) costTerms(req *request, load *rankLoad, prefillTokens, minPrefi
 	if k.OverlapScoreCredit > 0 {
 		terms.Overlap = req.overlapOn(load)
 	}
+
+	// A rank with a longer prefill backlog gets less credit.
 	decay := 1.0
-	if k.OverlapScoreCreditDecay > 0 && terms.Overlap > 0 { // a rank with a longer prefill backlog gets less credit
+	if k.OverlapScoreCreditDecay > 0 && terms.Overlap > 0 {
 		promptBlocks := (req.promptTokens + blockSize - 1) / blockSize
 		excess := float64(prefillTokens-minPrefillTokens) / float64(blockSize) / float64(promptBlocks)
 		decay = 1 / (1 + float64(k.OverlapScoreCreditDecay*excess))
 	}
+
 	terms.HostOverlap = req.hostOverlapOn(load)
 	terms.Credit = float64(k.OverlapScoreCredit*decay*float64(terms.Overlap)) + float64(k.HostCacheHitWeight*float64(terms.HostOverlap))
 	return terms
 }
 
-// lowestCostIndex returns the index of the lowest cost. Unless ties go to the lowest id, the n-th equal cost replaces the best
-// with probability 1/n (reservoir sampling), so that each is equally likely.
+// lowestCostIndex returns the index of the lowest cost. Unless ties go to the lowest id, the n-th equal cost replaces
+// the best with probability 1/n (reservoir sampling), so that each is equally likely.
 func (k *router) lowestCostIndex() int {
 	best := 0
 	numTied := uint64(1)

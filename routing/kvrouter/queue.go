@@ -12,8 +12,8 @@ import (
 // round robin (Shreedhar and Varghese, 1996), where a request costs its uncached tokens.
 type admissionQueue struct {
 	classes     []*classQueue
-	cursor      int   // class whose turn is next
-	numWaiting  int   // waiting requests
+	cursor      int // class whose turn is next
+	numWaiting  int
 	numPushed   int64 // requests ever queued
 	underfunded []int // scratch for pop: the classes that have room but too small a deficit
 }
@@ -22,8 +22,8 @@ type admissionQueue struct {
 type queueEntry struct {
 	class              *classQueue // nil: not queued
 	heapIndex          int         // in the class's heap
-	arrivalOrder       int64       // order of arrival, which breaks ties
-	strictPriority     int32       // strict priority, which goes before the score
+	arrivalOrder       int64       // breaks ties
+	strictPriority     int32       // goes before the score
 	score              float64     // see [classQueue.score]
 	cost, cachedTokens int64       // uncached and cached prompt tokens, on arrival
 }
@@ -44,6 +44,7 @@ func (q *admissionQueue) push(c *classQueue, req *request, r *routing.Request, c
 		class: c, heapIndex: len(c.waiting), arrivalOrder: q.numPushed,
 		strictPriority: r.StrictPriority, score: c.score(r.Priority, cost, nowMs), cost: cost, cachedTokens: cached,
 	}
+
 	heap.Push(&c.waiting, req)
 	c.promptTokens += req.promptTokens
 	c.cachedTokens += cached
@@ -75,12 +76,14 @@ func (q *admissionQueue) pop(hasRoom func(*classQueue) bool) *request {
 		if len(c.waiting) == 0 || !hasRoom(c) {
 			continue
 		}
+
 		if !c.canAffordNext() {
 			c.deficit += c.quantum
 		}
 		if c.canAffordNext() {
 			return q.popFromClass(i)
 		}
+
 		q.underfunded = append(q.underfunded, i)
 		shortfall := c.waiting[0].cost - c.deficit
 		rounds = min(rounds, (shortfall+c.quantum-1)/c.quantum)
@@ -88,6 +91,7 @@ func (q *admissionQueue) pop(hasRoom func(*classQueue) bool) *request {
 	if len(q.underfunded) == 0 {
 		return nil
 	}
+
 	for _, i := range q.underfunded {
 		q.classes[i].deficit += rounds * q.classes[i].quantum
 	}

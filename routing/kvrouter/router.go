@@ -2,7 +2,7 @@
 // Import it to register the mode.
 //
 // The router never queries instances. It learns what they cache from KV events
-// ([routing.Overlapping]) and keeps its own account of the load it has sent them. It picks the rank
+// ([routing.Overlapping]) and keeps its own record of the load it has sent them. It picks the rank
 // with the lowest cost, or queues the request while all ranks are busy.
 package kvrouter
 
@@ -39,9 +39,9 @@ func init() {
 	})
 }
 
-// router is the placement of kv_router. It owns a record of each request from Place until its end, and an account of
-// the load on each rank. A request is either in the queue or booked on one account, and an account is the sum of its
-// bookings.
+// router is the placement of kv_router. It owns a record of each request from Place until its end, and tracks the load
+// on each rank. A request is either in the queue or placed on one rank, and a rank's load is the sum of its requests'
+// loads.
 type router struct {
 	routing.KVSettings
 	env routing.Environment
@@ -50,13 +50,13 @@ type router struct {
 	readyRanks    []*rankLoad // ranks that take requests, by ascending target
 	blockTree     blockTree
 	queue         admissionQueue
-	requestsByRow map[int32]*request // queued and active ones, by row
+	requestsByRow map[int32]*request // queued and active ones
 
 	freeRequests []*request
 	scratch      token.Scratch
 	blockHashes  token.Packed // scratch: the block hashes of the prompt that is being admitted
 	eligible     []*rankLoad  // scratch space for candidates
-	costs        []float64    // scratch space for choose
+	costs        []float64    // scratch space for chooseTarget
 }
 
 // request is a request from its arrival at the router to its end.
@@ -125,7 +125,7 @@ func (k *router) Prepare(env routing.Environment) {
 	k.queue = admissionQueue{classes: newClasses(&k.KVSettings, cmp.Or(env.BatchTokens, unknownBudget))}
 }
 
-// Place implements [routing.Placement]. Placing a row again replaces its booking.
+// Place implements [routing.Placement]. Placing a row again replaces its earlier placement.
 func (k *router) Place(r *routing.Request, v routing.View, nowMs float64) (routing.Choice, bool, error) {
 	if old := k.requestsByRow[r.Row]; old != nil {
 		k.removeRequest(old, nowMs)
@@ -133,11 +133,13 @@ func (k *router) Place(r *routing.Request, v routing.View, nowMs float64) (routi
 	if len(k.candidates(r.Rank)) == 0 {
 		return routing.Choice{}, false, fmt.Errorf("request %d: no instance takes requests", r.Row)
 	}
+
 	req := k.newRequest(r, v)
 	class := k.queue.classByName(r.Class)
 	if k.PolicyClasses != nil {
 		r.Decision.Classify(class.Name)
 	}
+
 	switch {
 	case len(class.waiting) == 0 && k.hasRoom(class, req, nowMs): // an arrival must not overtake its class's queue
 		return k.admit(req, nowMs), false, nil
@@ -145,6 +147,8 @@ func (k *router) Place(r *routing.Request, v routing.View, nowMs float64) (routi
 		k.removeRequest(req, nowMs)
 		return routing.Choice{Row: r.Row, Target: -1, Reason: metrics.QueueFull, Rejected: true}, false, nil
 	}
+
+	// The request's cost in the queue assumes the best cache hit among its candidates.
 	cached := int64(0)
 	for _, load := range k.candidates(req.rank) {
 		cached = max(cached, k.cachedTokens(req, load))
@@ -153,24 +157,27 @@ func (k *router) Place(r *routing.Request, v routing.View, nowMs float64) (routi
 	return routing.Choice{}, true, nil
 }
 
-// newRequest records an arriving request with its overlap on each target. The overlap is not refreshed while the request
-// waits.
+// newRequest records an arriving request with its overlap on each target. The overlap is not refreshed while the
+// request waits.
 func (k *router) newRequest(r *routing.Request, v routing.View) *request {
 	if k.env.BlockSize == 0 {
 		k.env.BlockSize = max(v.BlockSize(), 1)
 	}
+
 	req := popOrNew(&k.freeRequests)
 	req.row = r.Row
 	req.rank = r.Rank
 	req.promptTokens = int64(r.InputTokens)
 	req.prompt = r.Prompt
 	req.decision = r.Decision
+
 	if o, ok := v.(routing.Overlapping); ok {
 		req.overlap = append(req.overlap, o.Overlap()...)
 	}
 	if o, ok := v.(routing.Offloading); ok && k.HostCacheHitWeight > 0 {
 		req.overlapWithHost = append(req.overlapWithHost, o.OverlapWithHost()...)
 	}
+
 	k.requestsByRow[req.row] = req
 	return req
 }
@@ -186,7 +193,7 @@ func popOrNew[T any](freeList *[]*T) *T {
 	return v
 }
 
-// removeRequest removes a request from the queue or from its account.
+// removeRequest removes a request from the queue or from its rank.
 func (k *router) removeRequest(req *request, nowMs float64) {
 	if req.class != nil {
 		k.queue.remove(req)
@@ -194,6 +201,7 @@ func (k *router) removeRequest(req *request, nowMs float64) {
 	if req.placedOn != nil {
 		k.removeLoad(req, nowMs)
 	}
+
 	delete(k.requestsByRow, req.row)
 	*req = request{overlap: req.overlap[:0], overlapWithHost: req.overlapWithHost[:0]}
 	k.freeRequests = append(k.freeRequests, req)
@@ -225,12 +233,13 @@ func (k *router) hasRoom(c *classQueue, req *request, nowMs float64) bool {
 	return slices.ContainsFunc(k.candidates(req.rank), func(load *rankLoad) bool { return float64(load.prefillTokensAt(nowMs)) <= c.busyAbove })
 }
 
-// admit chooses the target of a request and books its load there.
+// admit chooses the target of a request and adds its load there.
 func (k *router) admit(req *request, nowMs float64) routing.Choice {
 	k.blockHashes = k.blockHashes[:0]
 	if k.sharesBlocks() && req.prompt != nil {
 		k.blockHashes = req.prompt.Pack(&k.scratch, k.blockHashes, k.env.BlockSize)
 	}
+
 	load, reason := k.chooseTarget(req, nowMs)
 	if req.decision != nil {
 		req.decision.Overlaps(req.overlapOn(load), k.bestOverlap(req))
@@ -261,6 +270,7 @@ func (k *router) Topology(c routing.Change, _ float64, released []routing.Choice
 		k.readyRanks = slices.DeleteFunc(k.readyRanks, func(load *rankLoad) bool { return load.worker == c.Worker })
 		return released
 	}
+
 	for rank, target := range c.Targets {
 		i, known := slices.BinarySearchFunc(k.readyRanks, target, func(load *rankLoad, t int32) int { return cmp.Compare(load.target, t) })
 		if !known {
@@ -270,7 +280,7 @@ func (k *router) Topology(c routing.Change, _ float64, released []routing.Choice
 	return released
 }
 
-// rankLoadFor returns a new account, or the existing one if the target rejoins with active requests.
+// rankLoadFor returns a new rankLoad, or the existing one if the target rejoins with active requests.
 func (k *router) rankLoadFor(worker, rank, target int32) *rankLoad {
 	for _, req := range k.requestsByRow {
 		if req.placedOn != nil && req.placedOn.target == target {

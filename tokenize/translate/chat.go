@@ -27,7 +27,6 @@ type functionCall struct {
 	Arguments string `json:"arguments"` // JSON
 }
 
-// textPart is a text content part.
 type textPart struct {
 	Type string `json:"type"`
 	Text string `json:"text"`
@@ -66,7 +65,6 @@ func (u *union[T]) UnmarshalJSON(raw []byte) error {
 	return nil
 }
 
-// newChat assembles a Chat.
 func newChat(messages []chatMessage, tools []chatTool, arguments json.RawMessage, effort string) *Chat {
 	c := &Chat{Messages: mustMarshal(messages), Arguments: Arguments(arguments, effort, nil)}
 	if tools != nil {
@@ -82,10 +80,12 @@ func Arguments(kwargs json.RawMessage, effort string, documents json.RawMessage)
 	if effort == "" && !hasDocuments {
 		return kwargs
 	}
+
 	merged := map[string]json.RawMessage{}
 	if json.Unmarshal(kwargs, &merged) != nil || merged == nil {
 		merged = map[string]json.RawMessage{}
 	}
+
 	if hasDocuments {
 		merged["documents"] = documents
 	}

@@ -61,6 +61,7 @@ func (q *Messages) Chat(systemFirst bool) (*Chat, error) {
 	} else {
 		system = systemText(&q.System)
 	}
+
 	var messages []chatMessage
 	for i := range q.Turns {
 		m := &q.Turns[i]
@@ -72,6 +73,7 @@ func (q *Messages) Chat(systemFirst bool) (*Chat, error) {
 			messages = append(messages, converted...)
 			continue
 		}
+
 		switch text := systemText(&m.Content); {
 		case systemFirst:
 			system += text
@@ -79,16 +81,19 @@ func (q *Messages) Chat(systemFirst bool) (*Chat, error) {
 			messages = append(messages, chatMessage{Role: "system", Content: text})
 		}
 	}
+
 	if system != "" {
 		messages = append([]chatMessage{{Role: "system", Content: system}}, messages...)
 	}
 	if messages == nil {
 		return nil, fieldError("messages", " must hold at least one message")
 	}
+
 	tools, err := q.chatTools()
 	if err != nil {
 		return nil, err
 	}
+
 	effort := q.Output.Effort
 	if q.Thinking.Type == "disabled" {
 		effort = "none"
@@ -115,11 +120,13 @@ func (m *message) toChatMessages() (messages []chatMessage, err error) {
 	if m.Role != "user" && m.Role != "assistant" {
 		return nil, fmt.Errorf("role must be user, assistant or system, but is %q", m.Role)
 	}
+
 	converted := chatMessage{Role: m.Role}
 	if m.Content.text != nil {
 		converted.Content = *m.Content.text
 		return []chatMessage{converted}, nil
 	}
+
 	var parts []textPart
 	for i := range m.Content.list {
 		switch b := &m.Content.list[i]; {
@@ -146,6 +153,8 @@ func (m *message) toChatMessages() (messages []chatMessage, err error) {
 			return nil, fmt.Errorf("content has a block of type %q, which the role %s does not support here; send it as text", b.Type, m.Role)
 		}
 	}
+
+	// A single text part becomes a plain string. A user message without text yields only its tool results.
 	switch len(parts) {
 	case 0:
 		if m.Role == "user" {
@@ -164,6 +173,7 @@ func (b *block) resultText() (string, error) {
 	if b.Content.text != nil {
 		return *b.Content.text, nil
 	}
+
 	for _, part := range b.Content.list {
 		if part.Type != "text" {
 			return "", fmt.Errorf("a tool result has a block of type %s, but only text is supported", part.Type)

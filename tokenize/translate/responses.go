@@ -42,6 +42,7 @@ func (q *Responses) Chat() (*Chat, error) {
 	if input.text != nil {
 		messages = append(messages, chatMessage{Role: "user", Content: *input.text})
 	}
+
 	for i := range input.list {
 		next, err := input.list[i].toChatMessage()
 		if err != nil {
@@ -51,6 +52,7 @@ func (q *Responses) Chat() (*Chat, error) {
 			messages = append(messages, next)
 		}
 	}
+
 	if n := len(input.list); n > 0 {
 		if s := input.list[n-1].Status; s == "in_progress" || s == "incomplete" {
 			return nil, fieldError("input", "[%d] has the status %s, but an output cannot be continued", n-1, s)
@@ -59,6 +61,7 @@ func (q *Responses) Chat() (*Chat, error) {
 	if messages == nil {
 		return nil, fieldError("input", " must hold at least one message")
 	}
+
 	tools, err := appendTools(nil, "", q.Tools)
 	if err != nil {
 		return nil, err
@@ -66,7 +69,7 @@ func (q *Responses) Chat() (*Chat, error) {
 	return newChat(messages, tools, q.Arguments, q.Reasoning.Effort), nil
 }
 
-// merge merges the assistant message next into m and reports whether that was possible.
+// merge merges the assistant message next into the receiver and reports whether that was possible.
 func (m *chatMessage) merge(next *chatMessage) bool {
 	switch {
 	case m.Role != "assistant" || next.Role != "assistant":
@@ -99,6 +102,8 @@ func (it *item) toChatMessage() (msg chatMessage, err error) {
 		if it.Encrypted != "" {
 			return msg, errors.New("encrypted_content is not supported")
 		}
+
+		// The first part of the content is the reasoning, or else that of the summary.
 		thoughts := ""
 		for _, parts := range [][]textPart{it.Summary, it.Content.list} {
 			if len(parts) > 0 {
@@ -129,6 +134,7 @@ func convertContent(content *union[textPart]) (any, error) {
 	if content.text != nil {
 		return *content.text, nil
 	}
+
 	parts := make([]textPart, len(content.list))
 	for i, p := range content.list {
 		switch p.Type {

@@ -31,10 +31,12 @@ func (s *copyingSink) Write(t *trace.Task) error {
 		if d == nil || d.Experts == nil {
 			continue
 		}
+
 		_, known := s.source.tables[d.Experts.Key]
 		if _, written := s.writer.tensors[d.Experts.Key]; !known || written {
 			continue
 		}
+
 		table, err := s.source.Table(d.Experts.Key)
 		if err == nil {
 			err = s.writer.Add(d.Experts.Key, table)
@@ -46,7 +48,7 @@ func (s *copyingSink) Write(t *trace.Task) error {
 	return s.Sink.Write(t)
 }
 
-// Close commits both files or neither. Earlier ones stay until both are whole.
+// Close commits both files or neither. Earlier ones stay until both are complete.
 func (s *copyingSink) Close() error {
 	if err := errors.Join(s.writer.Close(), s.source.Close()); err != nil {
 		return errors.Join(err, s.Sink.Abort())

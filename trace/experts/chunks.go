@@ -22,6 +22,7 @@ func Join(chunks []Chunk, first, prompt int) (*Table, error) {
 	if len(chunks) == 0 {
 		return nil, errors.New("the response has no expert ids")
 	}
+
 	parts := make([]*Table, len(chunks))
 	ends := make([]int, len(chunks))
 	rows := first
@@ -37,16 +38,20 @@ func Join(chunks []Chunk, first, prompt int) (*Table, error) {
 		rows += parts[i].Rows
 		ends[i] = rows
 	}
+
+	// The rows match if they cover the prompt and the output, with or without its last token.
 	if numOutputs := chunks[len(chunks)-1].Outputs; len(chunks) > 1 && prompt > 0 && numOutputs > 0 && rows != prompt+numOutputs-1 && rows != prompt+numOutputs {
 		for i, c := range chunks {
 			ends[i] = max(parts[i].Rows, prompt+c.Outputs-1)
 		}
 		rows = slices.Max(ends)
 	}
+
 	const maxIDs = 1 << 29
 	if rows > maxIDs/max(1, parts[0].rowLen()) {
 		return nil, fmt.Errorf("the experts of %d positions exceed the limit of %s ids", rows, human.Count(maxIDs))
 	}
+
 	joined := NewTable(rows, parts[0].Layers, parts[0].TopK)
 	for i, part := range parts {
 		if err := joined.Fill(part, ends[i]-part.Rows, rows); err != nil {
@@ -67,6 +72,7 @@ func (t *Table) DropImpossible() {
 			isMoELayer[i/t.TopK%t.Layers] = true
 		}
 	}
+
 	hasMoELayer, choiceIndex := slices.Contains(isMoELayer, true), 0
 	for choice := range t.Choices() {
 		if (isMoELayer[choiceIndex%t.Layers] || !hasMoELayer) && hasDuplicate(choice) {
@@ -87,6 +93,7 @@ func (t *Table) zeroEmptyLayers() {
 			hasID[i/t.TopK%t.Layers] = true
 		}
 	}
+
 	for row := range slices.Chunk(t.IDs, max(1, t.rowLen())) {
 		computed := slices.Min(row) != Hole
 		for layer := range t.Layers {

@@ -14,16 +14,19 @@ func DecodeFlat(text string, rows, topK int) (*Table, error) {
 	if err != nil {
 		return nil, fmt.Errorf("the expert ids cannot be decoded: %w", err)
 	}
+
 	count := len(data) / width
 	hasWholeIDs := len(data) > 0 && len(data)%width == 0
 	if rows <= 0 || topK < 0 || !hasWholeIDs || count%rows != 0 || count/rows%max(1, topK) != 0 {
 		return nil, fmt.Errorf("%d bytes of expert ids do not divide into %d positions with whole layers", len(data), rows)
 	}
+
 	t := &Table{Rows: rows, TopK: topK}
 	t.IDs, err = decodeIDs(data, "<i4")
 	if err != nil {
 		return nil, err
 	}
+
 	if topK == 0 {
 		t.TopK = inferTopK(t.IDs, rows)
 	}
@@ -38,10 +41,12 @@ func inferTopK(ids []uint16, rows int) int {
 	const maxTopK, maxSampledRows = 64, 256
 	width := len(ids) / rows
 	rows = min(rows, maxSampledRows)
+
 	for k := min(width, maxTopK); k > 1; k-- {
 		if width%k != 0 {
 			continue
 		}
+
 		rowsWithRepeats := 0
 		for row := range slices.Chunk(ids[len(ids)-rows*width:], width) {
 			for group := range slices.Chunk(row, k) {

@@ -37,6 +37,7 @@ func DecodeNPY(file []byte) (*Table, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	width := int(dtype[2] - '0')
 	count := 1
 	for _, dim := range shape {
@@ -48,6 +49,7 @@ func DecodeNPY(file []byte) (*Table, error) {
 	if len(data) != count*width {
 		return nil, fmt.Errorf("the .npy array has %d bytes of data, but its shape %v needs %d", len(data), shape, count*width)
 	}
+
 	ids, err := decodeIDs(data, dtype)
 	if err != nil {
 		return nil, err
@@ -78,6 +80,8 @@ func splitNPY(file []byte) (header, data []byte, err error) {
 	if !ok || len(rest) < 4 {
 		return nil, nil, fmt.Errorf("the %d bytes do not begin with the magic string of an .npy file", len(file))
 	}
+
+	// The header's length takes 2 bytes in version 1, and 4 bytes in later versions.
 	version, rest := rest[0], rest[2:]
 	size := uint64(binary.LittleEndian.Uint16(rest))
 	switch {
@@ -88,6 +92,7 @@ func splitNPY(file []byte) (header, data []byte, err error) {
 	default:
 		size, rest = uint64(binary.LittleEndian.Uint32(rest)), rest[4:]
 	}
+
 	if size > uint64(len(rest)) {
 		return nil, nil, fmt.Errorf("the .npy file states a header of %d bytes, but has only %d in all", size, len(file))
 	}
@@ -102,6 +107,7 @@ func parseNPYHeader(header string) (dtype string, shape []int, err error) {
 		}
 		return ""
 	}
+
 	dtype = find(npyType)
 	switch dtype {
 	case "|u1", "|i1", "<u2", "<i2", "<u4", "<i4":
@@ -111,6 +117,7 @@ func parseNPYHeader(header string) (dtype string, shape []int, err error) {
 	if order := find(npyOrder); order != "False" {
 		return "", nil, fmt.Errorf("the .npy array has fortran_order %q, but needs False", order)
 	}
+
 	text := find(npyShape)
 	for dim := range strings.SplitSeq(strings.TrimSuffix(strings.TrimSpace(text), ","), ",") {
 		n, err := strconv.Atoi(strings.TrimSpace(dim))
@@ -152,11 +159,14 @@ func (t *Table) AppendNPY(dst []byte) []byte {
 			width = 4
 		}
 	}
+
+	// The header is padded with spaces, so that the data starts at a multiple of 64 bytes.
 	header := fmt.Sprintf("{'descr': '<i%d', 'fortran_order': False, 'shape': (%d, %d, %d), }", width, t.Rows, t.Layers, t.TopK)
 	const align, prefixBytes = 64, len(npyMagic) + 4
 	header += strings.Repeat(" ", align-1-(prefixBytes+len(header))%align) + "\n"
 	dst = append(append(dst, npyMagic...), 1, 0)
 	dst = append(binary.LittleEndian.AppendUint16(dst, uint16(len(header))), header...)
+
 	for choice := range t.Choices() {
 		isComplete := !slices.Contains(choice, Hole)
 		for _, id := range choice {

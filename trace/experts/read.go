@@ -32,7 +32,7 @@ type storedTable struct {
 	tensorEntry
 	path       string
 	data       io.ReaderAt
-	dataOffset int64 // offset of the data section
+	dataOffset int64 // of the data section
 }
 
 // OpenAll opens several expert files as one. marks holds their id prefixes ([trace.File]).
@@ -59,6 +59,7 @@ func Open(path string) (*File, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var magic [4]byte
 	if n, _ := f.ReadAt(magic[:], 0); bytes.Equal(magic[:n], []byte{0x28, 0xb5, 0x2f, 0xfd}) {
 		f, err = decompress(f)
@@ -66,6 +67,7 @@ func Open(path string) (*File, error) {
 			return nil, fmt.Errorf("%s: %w", path, err)
 		}
 	}
+
 	info, err := f.Stat()
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
@@ -84,6 +86,7 @@ func decompress(f *os.File) (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	t, err := os.CreateTemp("", "reprise-*")
 	if err != nil {
 		return nil, err
@@ -105,6 +108,7 @@ func readHeader(path string, r io.ReaderAt, size int64) (map[string]storedTable,
 	if headerBytes > maxHeaderBytes || int64(headerBytes) > size-8 {
 		return nil, usererr.New("the safetensors file is damaged, because it states a header of %d bytes and has %d in all", headerBytes, size)
 	}
+
 	text := make([]byte, headerBytes)
 	if _, err := r.ReadAt(text, 8); err != nil {
 		return nil, err
@@ -113,6 +117,7 @@ func readHeader(path string, r io.ReaderAt, size int64) (map[string]storedTable,
 	if err := jsonfield.UnmarshalText(text, &members); err != nil {
 		return nil, usererr.New("the safetensors header is damaged: %w", err)
 	}
+
 	delete(members, metadataKey)
 	tables, base := map[string]storedTable{}, 8+int64(headerBytes)
 	for _, key := range slices.Sorted(maps.Keys(members)) {
@@ -137,6 +142,8 @@ func parseTensor(text []byte, dataBytes int64) (t tensorEntry, err error) {
 	if len(t.Shape) != 3 {
 		return t, usererr.Invalid("shape", t.Shape, "[positions, layers, experts]")
 	}
+
+	// Compare by division, because the product of the dimensions could overflow.
 	size := width
 	for _, dim := range t.Shape {
 		if dim < 0 || dim > 0 && size > dataBytes/int64(dim) {
@@ -144,13 +151,13 @@ func parseTensor(text []byte, dataBytes int64) (t tensorEntry, err error) {
 		}
 		size *= int64(dim)
 	}
+
 	if from, to := t.Offsets[0], t.Offsets[1]; from < 0 || to > dataBytes || to-from != size {
 		return t, usererr.Invalid("data_offsets", t.Offsets, fmt.Sprintf("a range of %d bytes within the file's %d", size, dataBytes))
 	}
 	return t, nil
 }
 
-// bytesByDType maps a dtype to its size in bytes.
 var bytesByDType = map[string]int64{"U8": 1, "U16": 2, "U32": 4}
 
 // Close closes the file.
@@ -165,10 +172,12 @@ func (f *File) Table(key string) (*Table, error) {
 	if !ok {
 		return nil, usererr.New("the file of experts has no table %q", key)
 	}
+
 	data := make([]byte, stored.Offsets[1]-stored.Offsets[0])
 	if _, err := stored.data.ReadAt(data, stored.dataOffset+stored.Offsets[0]); err != nil {
 		return nil, usererr.New("the experts of %q cannot be read: %w", key, err).At(stored.path)
 	}
+
 	t := &Table{Rows: stored.Shape[0], Layers: stored.Shape[1], TopK: stored.Shape[2]}
 	t.IDs = make([]uint16, t.Rows*t.rowLen())
 	dtype := map[string]string{"U8": "|u1", "U16": "<u2", "U32": "<u4"}[stored.DType]
@@ -193,6 +202,7 @@ func (f *File) Own(n *trace.Node) (*Table, error) {
 	if end := int(e.From) + t.Rows; end > Positions(n) {
 		return nil, usererr.New("node %s has experts for positions %d to %d, but only %d positions", n.ID, e.From, end, Positions(n))
 	}
+
 	for _, h := range e.Holes {
 		for p := max(h[0], e.From); p < min(h[1], e.From+int32(t.Rows)); p++ {
 			for i := range t.Row(int(p - e.From)) {
@@ -223,6 +233,7 @@ func (f *File) Whole(t *trace.Task, node int) (*Table, error) {
 				return nil, fmt.Errorf("node %s: %w", n.ID, err)
 			}
 		}
+
 		if n.Extends >= 0 {
 			upTo = min(upTo, int(n.Keep))
 		}

@@ -65,7 +65,7 @@ type Writer struct {
 	buf      *bufio.Writer
 	size     int64
 	tensors  map[string]tensorEntry
-	shape    *Table // shape shared by all tables
+	shape    *Table // shared by all tables
 }
 
 // Create starts a file. A path that ends in .zst is compressed.
@@ -83,12 +83,14 @@ func (w *Writer) Add(key string, t *Table) error {
 	if _, ok := w.tensors[key]; ok || key == metadataKey {
 		return fmt.Errorf("the key %q is taken in the file of experts", key)
 	}
+
 	if w.shape == nil {
 		w.shape = &Table{Layers: t.Layers, TopK: t.TopK}
 	}
 	if err := w.shape.checkSameShape(t); err != nil {
 		return fmt.Errorf("key %q: %w", key, err)
 	}
+
 	dtype, width := "U8", 1
 	for _, id := range t.IDs {
 		if id > 255 && id != Hole {
@@ -96,6 +98,7 @@ func (w *Writer) Add(key string, t *Table) error {
 			break
 		}
 	}
+
 	for _, id := range t.IDs {
 		if id == Hole {
 			id = 0
@@ -105,6 +108,7 @@ func (w *Writer) Add(key string, t *Table) error {
 			w.buf.WriteByte(byte(id >> 8))
 		}
 	}
+
 	end := w.size + int64(len(t.IDs)*width)
 	w.tensors[key] = tensorEntry{dtype, []int{t.Rows, t.Layers, t.TopK}, [2]int64{w.size, end}}
 	w.size = end
@@ -180,6 +184,7 @@ func pack(dst io.Writer, src io.Reader, compress bool) error {
 		_, err := io.Copy(dst, src)
 		return err
 	}
+
 	z, err := zstd.NewWriter(dst)
 	if err != nil {
 		return err

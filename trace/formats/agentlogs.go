@@ -44,11 +44,12 @@ func isAgentLog(in *trace.Input) bool {
 
 // openAgentFolders opens folders of session logs without the indexes, settings and saved tool results
 // that agents keep beside them: the .json files and the files of no known format. It returns nil if the
-// folders hold no logs or nothing else. given are the paths that the user named.
+// folders hold no logs or nothing else. userPaths are the paths that the user named.
 func openAgentFolders(inputs []*trace.Input, userPaths []string, o Options) (trace.Trace, error) {
 	if !slices.ContainsFunc(inputs, isAgentLog) {
 		return nil, nil
 	}
+
 	var logs []*trace.Input
 	var skipped []string
 	for _, in := range inputs {
@@ -61,6 +62,7 @@ func openAgentFolders(inputs []*trace.Input, userPaths []string, o Options) (tra
 	if len(skipped) == 0 {
 		return nil, nil
 	}
+
 	f, err := chooseFormat(logs, o.Format)
 	if err != nil {
 		return nil, err
@@ -69,6 +71,7 @@ func openAgentFolders(inputs []*trace.Input, userPaths []string, o Options) (tra
 	if err != nil {
 		return nil, err
 	}
+
 	note := fmt.Sprintf("%s beside the session logs skipped, such as %s", human.Plural(len(skipped), "other file"), skipped[0])
 	t.Report().AddNote(trace.Note{Text: note, Minor: true})
 	return t, nil

@@ -22,15 +22,17 @@ const (
 )
 
 // withoutCopies leaves out each file of a folder that has the text of an earlier one, as a.csv.gz beside
-// a.csv may. It keeps those in paths, which the user named. The note is empty if there are no copies.
+// a.csv may. It keeps those in userPaths, which the user named. The note is empty if there are no copies.
 func withoutCopies(inputs []*trace.Input, userPaths []string) (distinct []*trace.Input, note trace.Note) {
 	if len(inputs) == len(userPaths) { // no folder with several files
 		return inputs, trace.Note{}
 	}
+
 	type headKey struct {
 		head       uint64
 		partitions string // under another NAME=VALUE, the same text means other rows
 	}
+
 	seed := maphash.MakeSeed()
 	earlierByHead := map[headKey][]*trace.Input{}
 	example := ""
@@ -41,15 +43,19 @@ func withoutCopies(inputs []*trace.Input, userPaths []string) (distinct []*trace
 			distinct = append(distinct, in)
 			continue
 		}
+
+		// Only files with the same head are compared in full.
 		key := headKey{maphash.Bytes(seed, head), fmt.Sprint(readerkit.PartitionsOf(in.Path()))}
 		isOriginal := func(other *trace.Input) bool { return !slices.Contains(userPaths, in.Path()) && sameText(other, in) }
 		if i := slices.IndexFunc(earlierByHead[key], isOriginal); i >= 0 {
 			example = fmt.Sprintf("%s repeats %s", in.Name(), earlierByHead[key][i].Name())
 			continue
 		}
+
 		earlierByHead[key] = append(earlierByHead[key], in)
 		distinct = append(distinct, in)
 	}
+
 	if example == "" {
 		return distinct, trace.Note{}
 	}
@@ -68,6 +74,7 @@ func textDigest(in *trace.Input) []byte {
 	if in.Path() == "-" {
 		return nil
 	}
+
 	f, err := linefile.Open(in.Path())
 	if err != nil {
 		return nil
@@ -77,6 +84,7 @@ func textDigest(in *trace.Input) []byte {
 		return nil
 	}
 	defer text.Close()
+
 	h := sha256.New()
 	if _, err := io.Copy(h, text); err != nil {
 		return nil

@@ -55,7 +55,7 @@
 //     text, no answers. Task: a session.
 //   - aiperf-dag: turns[]: forks, spawns, join_at; orchestrator, rounds. Times: ms. Prompt: text, no
 //     answers. Task: a session with its children.
-//   - servegen: NAME-trace.csv and NAME-dataset.json, in windows of 600 s. trace generate --servegen draws
+//   - servegen: NAME-trace.csv and NAME-dataset.json, in windows of 600 s. trace generate --servegen samples
 //     text requests from them.
 //
 // Mooncake rows may have created_time for timestamp, input_tokens and output_tokens for the lengths, and
@@ -89,7 +89,7 @@
 //  4. A sub-agent waits for its parent's latest call; in dynamo, for that call's dispatch.
 //  5. The parent's next call waits for its sub-agents, except background ones. Only in dynamo does
 //     it keep its own pause too.
-//  6. Tools of one call run in parallel. A tool that started early waits for the matching share of
+//  6. Tools of one call run in parallel. A tool that started early waits for the matching fraction of
 //     the output.
 //
 // A Weka sub-agent's t is its end, unless its nested times are on the conversation's clock.

@@ -49,6 +49,7 @@ func expandFolders(paths []string) (files, skipped []string, err error) {
 			files = append(files, path)
 			continue
 		}
+
 		numBefore, root := len(files), path+string(filepath.Separator)
 		err := filepath.WalkDir(root, func(file string, e os.DirEntry, err error) error {
 			switch {
@@ -69,6 +70,7 @@ func expandFolders(paths []string) (files, skipped []string, err error) {
 		if err != nil {
 			return nil, nil, err
 		}
+
 		if len(files) == numBefore {
 			return nil, nil, usererr.New("the folder %s holds no trace%s", path, hiddenFoldersClause(skipped)).
 				Remedy("Name a trace file, or a folder with .json, .jsonl, .traj, .csv or .parquet files.")
@@ -92,9 +94,12 @@ func noteFolders(t trace.Trace, skipped []string) {
 		note := fmt.Sprintf("%s skipped, such as %s", human.Plural(len(skipped), "hidden or temporary folder"), human.Printable(filepath.Base(skipped[0])))
 		r.AddNote(trace.Note{Text: note, Minor: true})
 	}
+
+	// Only a request log has a summary.
 	if r.Summary != "" {
 		return
 	}
+
 	models := map[string]bool{}
 	for _, f := range r.Files {
 		for _, p := range readerkit.PartitionsOf(f.Path) {
@@ -103,6 +108,7 @@ func noteFolders(t trace.Trace, skipped []string) {
 			}
 		}
 	}
+
 	if len(r.Files) > 1 && len(models) > 1 {
 		r.Notes = append(r.Notes, readerkit.SeveralModels+readerkit.Brief(slices.Sorted(maps.Keys(models)), ", ")+"; give the folder of one")
 	}

@@ -99,6 +99,7 @@ func Open(paths []string, o Options) (trace.Trace, error) {
 	if len(paths) == 0 {
 		return nil, usererr.Missing("trace file")
 	}
+
 	files, skipped, err := expandFolders(paths)
 	if err != nil {
 		return nil, err
@@ -107,6 +108,7 @@ func Open(paths []string, o Options) (trace.Trace, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	t, err := detectAndOpen(inputs, paths, o)
 	if err == nil {
 		noteFolders(t, skipped)
@@ -122,6 +124,8 @@ func detectAndOpen(inputs []*trace.Input, paths []string, o Options) (trace.Trac
 	if o.columnsImplyLog(f, err) {
 		f, err = formatByName(sheet.Name)
 	}
+
+	// The side files in an agent's folder make detection fail, and the agent's reader cannot read them.
 	if err != nil || o.Format == agentlog.Claude || o.Format == agentlog.Codex {
 		if t, err := openAgentFolders(inputs, paths, o); t != nil || err != nil {
 			return t, err
@@ -130,10 +134,13 @@ func detectAndOpen(inputs []*trace.Input, paths []string, o Options) (trace.Trac
 	if err != nil {
 		return nil, err
 	}
+
+	// Leave out copied files, except for agent logs, whose readers already count a repeated call once.
 	var copiesNote trace.Note
-	if f.Name != agentlog.Claude && f.Name != agentlog.Codex { // these count a repeated call once
+	if f.Name != agentlog.Claude && f.Name != agentlog.Codex {
 		inputs, copiesNote = withoutCopies(inputs, paths)
 	}
+
 	t, err := openAs(f, inputs, o)
 	if err == nil && copiesNote.Text != "" {
 		t.Report().AddNote(copiesNote)
@@ -151,6 +158,8 @@ func openAs(f *Format, inputs []*trace.Input, o Options) (t trace.Trace, err err
 		f, _ = formatByName(sheet.JSONName)
 		o.timesInMs = true
 	}
+
+	// The note on the choice of reader goes to whichever trace is returned.
 	var note trace.Note
 	defer func() {
 		if err == nil && note.Text != "" {
@@ -163,15 +172,18 @@ func openAs(f *Format, inputs []*trace.Input, o Options) (t trace.Trace, err err
 			return t, nil
 		}
 	}
+
+	// Validate the options, except the block size and the id rules, which f.Open checks.
 	toValidate := o
 	if f.Name == mooncake.Name { // [sheet.WithTimes] reads these columns
 		toValidate.Columns.TTFT = ""
 		toValidate.Columns.Latency = ""
 		toValidate.Columns.Instance = ""
 	}
-	if err := (f.acceptedOptions | optBlockSize | optIDRules).validate(f.Name, toValidate); err != nil { // f.Open checks these two
+	if err := (f.acceptedOptions | optBlockSize | optIDRules).validate(f.Name, toValidate); err != nil {
 		return nil, err
 	}
+
 	if f.Name == delta.Name && o.guessesPrompts() && !slices.ContainsFunc(inputs, declaresMode) {
 		return openGuessedDeltas(inputs, o)
 	}
@@ -208,6 +220,7 @@ func chooseFormat(inputs []*trace.Input, requested string) (*Format, error) {
 	if requested != "" && requested != Auto {
 		return formatByName(requested)
 	}
+
 	var chosen *Format
 	var first *trace.Input
 	for _, in := range inputs {
@@ -228,6 +241,7 @@ func chooseFormat(inputs []*trace.Input, requested string) (*Format, error) {
 			chosen = general
 		}
 	}
+
 	if chosen == nil {
 		return nil, usererr.New("the trace has %w", trace.ErrNoRequests).At(inputNames(inputs)).
 			Remedy("Name a file that has a row for each request, or check the export that wrote this one.")

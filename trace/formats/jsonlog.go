@@ -44,6 +44,7 @@ func (o Options) readsAsLog(inputs []*trace.Input) bool {
 	if o.Format != "" && o.Format != Auto {
 		return false
 	}
+
 	needed := withoutAuto(o.Sharing) != "" || o.Columns != sheet.Columns{} || o.SharedPrefix > 0 || o.OnlyModel != "" || o.ClassColumn != ""
 	for _, in := range inputs {
 		head, _ := in.Head() // format detection has reported any error
@@ -56,14 +57,15 @@ func (o Options) readsAsLog(inputs []*trace.Input) bool {
 	return needed
 }
 
-// tryLogWithGaps reads rows with input_tokens, a name that both Mooncake's reader and gateways use, as a request log. It
-// returns nil unless they are one with gaps to fill or with failed requests. Rows with sessions are Mooncake's
-// dependent turns unless they have Unix times, and a log in any case if those are seconds.
-// Any single row can decide this, so a note says where the choice changes how the others are read.
+// tryLogWithGaps reads rows with input_tokens, a name that both Mooncake's reader and gateways use, as a request log.
+// It returns nil unless they are one with gaps to fill or with failed requests. Rows with sessions are Mooncake's
+// dependent turns unless they have Unix times, and a log in any case if those are seconds. Any single row can decide
+// this, so a note says where the choice changes how the others are read.
 func (o Options) tryLogWithGaps(inputs []*trace.Input) (t trace.Trace, note trace.Note) {
 	if withoutAuto(o.Format) != "" || withoutAuto(o.Rows) != "" || logOptions.validate(sheet.JSONName, o) != nil {
 		return nil, trace.Note{}
 	}
+
 	const earliestUnixS, latestUnixS = 1e9, 1e10
 	inSeconds := false
 	for _, in := range inputs {
@@ -78,16 +80,20 @@ func (o Options) tryLogWithGaps(inputs []*trace.Input) (t trace.Trace, note trac
 			return nil, trace.Note{}
 		}
 	}
+
 	o.timesInMs = !inSeconds
 	t, err := sheet.OpenWith(inputs, o.forLog())
 	if err != nil {
 		const text = "the rows are read as Mooncake's, with times in ms and without their status, because they are no valid request log"
 		return nil, trace.Note{Text: text + askWhyAdvice.Text, Advice: askWhyAdvice}
 	}
+
+	// Unless the times are in seconds, rows without gaps or failed requests are left to Mooncake's reader.
 	hasFailed := func(l trace.LeftOut) bool { return l.Reason == tasks.FailedRequest || l.Reason == tasks.ClientError }
 	if r := t.Report(); !inSeconds && !r.Filled && !slices.ContainsFunc(r.LeftOut, hasFailed) {
 		return nil, trace.Note{}
 	}
+
 	if !inSeconds && hasSessions(t) {
 		const text = "some rows failed or have gaps, so all are read as a request log: " +
 			"the turns of a session start at their logged times, and do not wait for each other"

@@ -39,6 +39,7 @@ func openMooncake(inputs []*trace.Input, o Options) (trace.Trace, error) {
 	if o.guessesPrompts() {
 		options.Prompts = Auto
 	}
+
 	t, err := mooncake.Open(inputs, options)
 	if errors.Is(err, mooncake.ErrDeltas) {
 		return openGuessedDeltas(inputs, o)

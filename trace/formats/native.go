@@ -31,6 +31,7 @@ func openNative(inputs []*trace.Input, o Options) (trace.Trace, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	for _, note := range unreadFieldNotes(inputs) {
 		t.Report().AddNote(note)
 	}
@@ -40,7 +41,7 @@ func openNative(inputs []*trace.Input, o Options) (trace.Trace, error) {
 // nativeFields matches the fields of the format that are, or may hold, counts of tokens, models or sessions.
 var nativeFields = regexp.MustCompile(`^(session|model|tokenizer|source|server|drafts|input|output|sampling|args|result|messages|recorded|experts)$`)
 
-// unreadFieldNotes returns the doubts about fields that another program added to the first rows.
+// unreadFieldNotes returns the warnings about fields that another program added to the first rows.
 func unreadFieldNotes(inputs []*trace.Input) []trace.Note {
 	unread := readerkit.Unread{Known: nativeFields, Sampled: true}
 	numRows := 0

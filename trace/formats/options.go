@@ -91,6 +91,7 @@ func registerOpener(f Format, open func([]*trace.Input, Options) (trace.Trace, e
 	if sniffTable := f.Sniff; f.matchFields != nil {
 		f.Sniff = func(head []byte) bool { return f.isTable && sniffTable(head) || f.matchFields(scanLeadingFields(head)) }
 	}
+
 	f.Open = func(inputs []*trace.Input, o Options) (trace.Trace, error) {
 		if o.BlockSize < 0 {
 			return nil, &setting.Error{Field: "block_size", Value: o.BlockSize, Want: "a number of tokens above 0"}

@@ -26,9 +26,11 @@ func detectFormat(in *trace.Input, likely *Format) (*Format, error) {
 	if err != nil || len(head) == 0 {
 		return nil, err
 	}
+
 	if short := head[:min(len(head), 1<<14)]; likely != nil && slices.Equal(matchingFormats(short, scanLeadingFields(short)), []*Format{likely}) {
 		return likely, nil
 	}
+
 	fields := scanLeadingFields(head)
 	matches := matchingFormats(head, fields)
 	inFileName := slices.DeleteFunc(slices.Clone(matches), func(f *Format) bool {
@@ -42,6 +44,7 @@ func detectFormat(in *trace.Input, likely *Format) (*Format, error) {
 	case len(inFileName) == 1:
 		return inFileName[0], nil
 	}
+
 	var names []string
 	for _, f := range matches {
 		names = append(names, f.Name)
@@ -60,21 +63,30 @@ func matchingFormats(head []byte, fields *leadingFields) (matches []*Format) {
 		f, _ := formatByName(sheet.JSONName)
 		return []*Format{f}
 	}
-	if fields.has("aiperf_version", ".avg") || fields.has("load_summary", "successes") { // a summary, whose averages have the names of token counts
+
+	// A benchmark's summary is no trace, although its averages have the names of token counts.
+	if fields.has("aiperf_version", ".avg") || fields.has("load_summary", "successes") {
 		return nil
 	}
+
 	isOverridden := func(f *Format) bool {
 		return slices.ContainsFunc(matches, func(other *Format) bool { return slices.Contains(other.Over, f.Name) })
 	}
+
+	// Try the formats that match by field names first, because those names are already collected.
 	for i := range registry {
 		if f := &registry[i]; f.matchFields != nil && f.matchFields(fields) {
 			matches = append(matches, f)
 		}
 	}
+
+	// If a match overrides Mooncake, the general formats need not parse the head.
 	isJSON := len(fields.topLevel) > 0 && (head[0] == '{' || head[0] == '[')
 	if isJSON && slices.ContainsFunc(matches, func(f *Format) bool { return slices.Contains(f.Over, mooncake.Name) }) {
-		return slices.DeleteFunc(slices.Clone(matches), isOverridden) // the general formats need not parse the head
+		return slices.DeleteFunc(slices.Clone(matches), isOverridden)
 	}
+
+	// Sniff the remaining formats. Those of tables are tried only if the file is not JSON.
 	for i := range registry {
 		f := &registry[i]
 		needsSniff := f.matchFields == nil
@@ -152,6 +164,8 @@ func explainUnknownFormat(file string, firstLine int, head []byte, fields *leadi
 	}
 
 	message := usererr.New("the file has no known format").At(file)
+
+	// Suggest a format of which only one required field is missing, unless that is its most distinctive one.
 	for _, f := range registry {
 		if missing := fields.missing(f.Needs); len(missing) == 1 && len(f.Needs) > 1 && missing[0] != f.Needs[0] {
 			field := strings.NewReplacer("|", " or ", ".", "").Replace(missing[0])
@@ -163,6 +177,7 @@ func explainUnknownFormat(file string, firstLine int, head []byte, fields *leadi
 	if columnAdvice := strings.TrimSpace(sheet.Found(head)); columnAdvice != "" {
 		message = message.Advise("trace.column", "%s", strings.ReplaceAll(columnAdvice, "\n", "\n  "))
 	}
+
 	if message.Remedies() == nil {
 		if broken := brokenJSON(file, firstLine, head); broken != nil {
 			return broken

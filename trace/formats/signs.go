@@ -13,7 +13,7 @@ import (
 // tolerates malformed and truncated rows.
 type leadingFields struct {
 	topLevel map[string]string // top-level fields with their first string value; any other context mode replaces WholeTurns
-	nested   map[string]string // nested fields
+	nested   map[string]string
 	head     []byte
 }
 
@@ -22,6 +22,7 @@ func scanLeadingFields(head []byte) *leadingFields {
 	if !bytes.Contains(head, []byte("{")) {
 		return fields
 	}
+
 	var shape, prevShape []byte
 	for row := range trace.HeadRows(head) {
 		prevShape, shape = shape, withoutNumbers(prevShape[:0], row)
@@ -40,7 +41,9 @@ func scanLeadingFields(head []byte) *leadingFields {
 func withoutNumbers(dst, row []byte) []byte {
 	n := len(dst)
 	dst = slices.Grow(dst, len(row))[:n+len(row)]
-	for _, c := range row { // without a branch, which digits would defeat
+
+	// The loop has no branch, because digits would defeat branch prediction.
+	for _, c := range row {
 		dst[n] = c
 		n += int(keepsByte[c])
 	}
@@ -63,6 +66,7 @@ func (f *leadingFields) scanRow(row []byte) {
 		if i < 0 {
 			return
 		}
+
 		switch c := row[i]; c {
 		case '{', '[':
 			depth, row = depth+1, row[i+1:]
@@ -75,6 +79,7 @@ func (f *leadingFields) scanRow(row []byte) {
 			if depth == 1 {
 				fields = f.topLevel
 			}
+
 			value, isKey := bytes.CutPrefix(bytes.TrimSpace(row), []byte(":"))
 			// A field keeps its first value that is not null, except that any later one replaces readerkit.WholeTurns.
 			earlier, seen := fields[string(key)]

@@ -28,6 +28,7 @@ func init() {
 	}, func(inputs []*trace.Input, o Options) (trace.Trace, error) {
 		return openSheetAs("azure", "first row", inputs, o)
 	})
+
 	registerOpener(Format{
 		Name: burstgpt.Name, Over: overCSV, dialectOf: sheet.Name, isTable: true, acceptedOptions: logOptions, Sniff: burstgpt.Sniff,
 		About: "BurstGPT's tables, with or without sessions",
@@ -41,17 +42,20 @@ func init() {
 		}
 		return openSheetAs(burstgpt.Name, burstgpt.Origin, inputs, o)
 	})
+
 	registerReader(Format{
 		Name: tracelab.Name, Over: overCSV, isTable: true, Sniff: tracelab.SniffTable, Needs: []string{"timing_events", "round_index"},
 		About: "TraceLab's coding-agent sessions, as JSON Lines or as a CSV workload",
 		Looks: "rows with round_index and timing_events, or the columns round_idx and prefix_len",
 	}, tracelab.Open)
+
 	registerReader(Format{
 		Name: tracev2.Name, Over: overCSV, isTable: true, Sniff: tracev2.Sniff, acceptedOptions: optBlockSize | optPrompts,
 		Create: tracev2.Create, Write: toStream(tracev2.NewWriter),
 		About: "BLIS TraceV2: a YAML header and a table of requests, sessions and prefix groups",
 		Looks: "trace_version, or the columns arrival_time_us, round_index and prefix_group",
 	}, tracev2.Open)
+
 	registerReader(Format{
 		Name: "servegen", Over: overCSV, isTable: true,
 		About: "ServeGen's client statistics, from which trace generate --servegen draws a trace",
@@ -72,6 +76,7 @@ func openSheetAs(name, origin string, inputs []*trace.Input, o Options) (trace.T
 	if err != nil {
 		return nil, err
 	}
+
 	h := t.Header()
 	h.Format = name
 	h.Source.Format = name

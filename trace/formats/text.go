@@ -8,13 +8,14 @@ import (
 	"github.com/reprise-sim/reprise/trace/internal/readers/trajectory"
 )
 
-// Formats with messages in place of token counts. In the patterns of signs.has, "a|b" is either field, and ".a" a
-// nested one.
+// Formats with messages in place of token counts. In the patterns of [leadingFields.has], "a|b" is either field, and
+// ".a" a nested one.
 func init() {
 	// Mooncake rows may carry their text in additional fields.
 	hasTokenCounts := func(fields *leadingFields) bool {
 		return fields.has("input_length|input_tokens|hash_ids", "output_length|output_tokens")
 	}
+
 	registerReader(Format{
 		Name:  trajectory.SWEAgent,
 		About: "SWE-agent trajectories: messages and durations of tools",
@@ -23,6 +24,7 @@ func init() {
 			return fields.has("history|trajectory", ".role|.observation") && !fields.has("messages") && !hasTokenCounts(fields)
 		},
 	}, trajectory.OpenSWEAgent)
+
 	registerReader(Format{
 		Name: trajectory.MiniSWEAgent, Over: []string{chat.Name},
 		About: "mini-SWE-agent trajectories: messages with shell commands",
@@ -31,6 +33,7 @@ func init() {
 			return (fields.has("role", "content") || fields.has("trajectory_format|.mini_version")) && !hasTokenCounts(fields)
 		},
 	}, trajectory.OpenMiniSWEAgent)
+
 	registerReader(Format{
 		Name:  chat.Name,
 		About: "chat logs: conversations as OpenAI messages or in ShareGPT's form",
@@ -41,11 +44,13 @@ func init() {
 			return isConversation || isBareList
 		},
 	}, chat.Open)
+
 	registerReader(Format{
 		Name: batch.Name, Needs: []string{"custom_id", "body"}, acceptedOptions: optOutputTokens,
 		About: "input files of OpenAI's Batch API",
 		Looks: "rows with custom_id and body",
 	}, batch.Open)
+
 	registerReader(Format{
 		Name: aiperf.Name, Over: []string{chat.Name}, acceptedOptions: optOutputTokens,
 		Create: toFile(aiperf.NewWriter), Write: toStream(aiperf.NewWriter),
@@ -58,6 +63,7 @@ func init() {
 			return !hasTokenCounts(fields) && (isMultiTurn || isSingleTurn || isPayload)
 		},
 	}, aiperf.Open)
+
 	registerReader(Format{
 		Name: aiperf.DAG, Over: []string{aiperf.Name}, acceptedOptions: optOutputTokens,
 		Create: toFile(aiperf.NewDAGWriter), Write: toStream(aiperf.NewDAGWriter),

@@ -41,6 +41,7 @@ func (r *reader) Build(rows []row, t *trace.Task, slab *trace.Slab) error {
 		r.stats.numStandalone++
 		return nil
 	}
+
 	r.sortTurns(rows)
 	first := &rows[r.turnOrder[0]]
 	if first.delayMs > 0 {
@@ -50,6 +51,7 @@ func (r *reader) Build(rows []row, t *trace.Task, slab *trace.Slab) error {
 	if standaloneTaskID.MatchString(t.ID) {
 		r.stats.reservedNameRow = &row{place: first.place, sessionID: t.ID}
 	}
+
 	edges := slab.Edges(len(rows) - 1)
 	lastMs := math.NaN() // last known start
 	for turn, i := range r.turnOrder {
@@ -68,6 +70,7 @@ func (r *reader) Build(rows []row, t *trace.Task, slab *trace.Slab) error {
 			lastMs = request.timeMs
 		}
 	}
+
 	r.countSplitSession(rows)
 	r.deltas.addSession(rows, r.turnOrder)
 	return nil
@@ -116,6 +119,7 @@ func (r *reader) fillNode(request *row, n *trace.Node, task string, turn int, sl
 	n.NoPriority = !request.hasPriority
 	n.Input = r.buildPrompt(request, n.ID, task, slab)
 	r.stats.noteClock(request)
+
 	if request.outputIDs != nil {
 		n.Output = slab.Seq(token.IDs(request.outputIDs))
 	}
@@ -149,12 +153,14 @@ func (r *reader) buildPrompt(request *row, id, task string, slab *trace.Slab) *t
 		r.stats.withoutIDs++
 		return nil
 	}
+
 	r.stats.withIDs++
 	size, length := r.format.blockSize, int(request.inputTokens)
 	covered := length
 	if r.format.idsCover == trace.CoverFull {
 		covered = len(request.blockIDs) * size
 	}
+
 	prompt := slab.Seq(token.Blocks(request.blockIDs, size, covered, r.scope(request, task)))
 	if covered < length {
 		return prompt.Extend(covered, trace.PrivatePrompt(id, length-covered))
@@ -210,6 +216,7 @@ func (r *reader) Describe(h *trace.Header, report *trace.Report) error {
 	note := func(format string, args ...any) {
 		report.Notes = append(report.Notes, fmt.Sprintf(format, args...))
 	}
+
 	switch {
 	case stats.withIDs > 0:
 		h.Depth = trace.Blocks
@@ -224,11 +231,13 @@ func (r *reader) Describe(h *trace.Header, report *trace.Report) error {
 			return err
 		}
 	}
+
 	if stats.numStandalone > 0 && stats.reservedNameRow != nil {
 		message := usererr.New("session_id is %q, a form that is reserved for rows without a session", stats.reservedNameRow.sessionID).
 			Remedy("Rename the session.")
 		return stats.reservedNameRow.place.Fault("session_id", stats.reservedNameRow.sessionID, "another name").Worded(message)
 	}
+
 	h.Reading = trace.Reading{Unit: cmp.Or(format.userOptions.TimeUnit, "ms"), Origin: "0", Prompts: trace.PromptsWhole}
 	if relative, unix := &stats.firstRowByClock[0], &stats.firstRowByClock[1]; unix.place.File != nil {
 		h.Reading.Origin = "1970"
@@ -240,6 +249,8 @@ func (r *reader) Describe(h *trace.Header, report *trace.Report) error {
 	if format.userOptions.TimeUnit == "" {
 		warnAboutTimeUnit(report, stats.withIDs > 0)
 	}
+
+	// Unless the file or the user says that prompts are whole, the rows may hold only each turn's new tokens.
 	switch d := &r.deltas; {
 	case d.declaresWholePrompts || format.userOptions.Prompts == trace.PromptsWhole:
 	case format.userOptions.Prompts == "auto" && format.blockSize == DefaultBlockSize && d.conclusive():
@@ -248,6 +259,7 @@ func (r *reader) Describe(h *trace.Header, report *trace.Report) error {
 		text := fmt.Sprintf("%d of %d later turns share no prefix with the previous turn: %s", d.numUnrelatedTurns, stats.numPauses, promptsAddedAdvice)
 		report.AddNote(trace.Note{Text: text, Advice: promptsAddedAdvice})
 	}
+
 	pick := readerkit.PickModel // which reads the rows as a request log
 	if stats.withIDs > 0 || stats.numPauses > 0 {
 		pick = readerkit.SplitByModel
@@ -256,6 +268,7 @@ func (r *reader) Describe(h *trace.Header, report *trace.Report) error {
 		report.AddNote(warning)
 	}
 	readerkit.NoteNotRead(report, r.unreadFields.Names())
+
 	if stats.numInferredPauses > 0 {
 		note("%d of %d think times come from start times and include the service time of the turn before", stats.numInferredPauses, stats.numPauses)
 	}
@@ -269,6 +282,7 @@ func (r *reader) Describe(h *trace.Header, report *trace.Report) error {
 // warnAboutTimeUnit adds a note if the timestamps may be seconds. Other tools write these field names
 // with seconds, such as guidellm in its replay traces, and then mostly without block ids.
 func warnAboutTimeUnit(r *trace.Report, withIDs bool) {
+	// The rate that counts as suspicious is lower without block ids, and lower still with a fractional last timestamp.
 	perSecond := float64(readerkit.TooFast)
 	if !withIDs {
 		perSecond = 100
@@ -276,6 +290,7 @@ func warnAboutTimeUnit(r *trace.Report, withIDs bool) {
 	if !withIDs && r.LastMs != math.Trunc(r.LastMs) {
 		perSecond = 10
 	}
+
 	spanMs := r.LastMs - r.FirstMs
 	switch {
 	case trace.IsUnixMs(1000 * r.FirstMs):

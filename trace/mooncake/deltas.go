@@ -17,7 +17,7 @@ const minShortTurns = 2
 // session's history (its manual, "Conversation Context Mode"). Only files laid out like
 // AIPerf's qualify: blocks of 512 tokens, and later turns that are not paced by timestamps.
 type deltaEvidence struct {
-	declaresWholePrompts bool // some row declares whole prompts
+	declaresWholePrompts bool // in some row
 	hasCounterexample    bool // some later turn does not look like a delta from AIPerf
 	numShortTurns        int  // later turns too short to hold the previous turn, after a full block was sent
 	numUnrelatedTurns    int  // later turns that do not start with the previous turn's first block
@@ -40,6 +40,7 @@ func (d *deltaEvidence) addSession(rows []row, order []int) {
 	d.declaresWholePrompts = d.declaresWholePrompts || previous.declaresWholePrompt
 	isFirstBlock := map[uint64]bool{}
 	sawFullBlock := false // a partial block gets a new id when it grows, so it proves nothing
+
 	for _, i := range order[1:] {
 		current := &rows[i]
 		if len(previous.blockIDs) > 0 && !d.hasCounterexample {
@@ -48,6 +49,7 @@ func (d *deltaEvidence) addSession(rows []row, order []int) {
 		if len(previous.blockIDs) > 1 && len(current.blockIDs) > 0 && previous.blockIDs[0] != current.blockIDs[0] {
 			d.numUnrelatedTurns++
 		}
+
 		sawFullBlock = sawFullBlock || len(previous.blockIDs) > 0 && previous.inputTokens >= DefaultBlockSize
 		switch {
 		case current.hasWriterLayout, len(current.blockIDs) == 0, isFirstBlock[current.blockIDs[0]], math.IsNaN(current.delayMs) && !math.IsNaN(current.timeMs):
@@ -55,6 +57,7 @@ func (d *deltaEvidence) addSession(rows []row, order []int) {
 		case sawFullBlock && current.inputTokens-previous.inputTokens < previous.outputTokens:
 			d.numShortTurns++
 		}
+
 		d.declaresWholePrompts, previous = d.declaresWholePrompts || current.declaresWholePrompt, current
 	}
 }

@@ -43,12 +43,15 @@ func Open(inputs []*trace.Input, o Options) (trace.Trace, error) {
 	if f.unitMs == 0 {
 		return nil, usererr.Invalid("time_unit", o.TimeUnit, "s, ms, us or ns")
 	}
+
 	var declared mooncaketable.Declared
 	for _, in := range inputs {
 		if err := f.peekFirstRow(in, &declared); err != nil {
 			return nil, err
 		}
 	}
+
+	// An option takes precedence over what the files declare, and the defaults come last.
 	f.blockSize = cmp.Or(f.blockSize, declared.BlockSize)
 	if f.blockSize == 0 {
 		f.blockSize = DefaultBlockSize
@@ -56,18 +59,21 @@ func Open(inputs []*trace.Input, o Options) (trace.Trace, error) {
 	if f.blockSize < 0 {
 		return nil, usererr.Invalid("block_size", o.BlockSize, "a number of tokens above 0")
 	}
+
 	if isAuto(o.IDs) {
 		f.idScope = trace.IDsGlobal
 	}
 	if isAuto(f.idsCover) {
 		f.idsCover = trace.CoverStarted
 	}
+
 	if err := validateOneOf("ids", f.idScope, trace.IDsGlobal, trace.IDsFile, trace.IDsSession); err != nil {
 		return nil, err
 	}
 	if err := validateOneOf("ids_cover", f.idsCover, trace.CoverStarted, trace.CoverFull); err != nil {
 		return nil, err
 	}
+
 	t, err := trace.OpenRows(inputs, f)
 	if err != nil && f.validationReader != nil && f.validationReader.sizeSearch.misfitRows > 0 {
 		err = f.validationReader.sizeSearch.withRemedy(err)
@@ -76,7 +82,7 @@ func Open(inputs []*trace.Input, o Options) (trace.Trace, error) {
 }
 
 // peekFirstRow detects a table and reads block_size and ids_cover from the first row. Options take
-// precedence; a row that contradicts them is refused later.
+// precedence; a row that contradicts them is rejected later.
 func (f *rowFormat) peekFirstRow(in *trace.Input, declared *mooncaketable.Declared) error {
 	row, err := f.sheets.Add(in)
 	if isAuto(f.idsCover) && gjson.GetBytes(row, "ids_cover").Str == trace.CoverFull {
@@ -133,6 +139,7 @@ func Sniff(head []byte) bool {
 	if mooncaketable.Sniff(head) {
 		return true
 	}
+
 	var scanner jsonrow.Scanner
 	hasMalformedRow := false
 	for line := range trace.HeadRows(head) {
@@ -155,6 +162,7 @@ func Sniff(head []byte) bool {
 			}
 			scanner.Skip()
 		}
+
 		if hasPrompt && hasOutput {
 			return true
 		}

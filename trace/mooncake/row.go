@@ -30,8 +30,8 @@ type row struct {
 	class               string
 	dpRank              *int32
 	images, imageTokens int32
-	hasWriterLayout     bool // the row has the layout of Writer
-	declaresWholePrompt bool // the row declares that it holds a whole prompt
+	hasWriterLayout     bool
+	declaresWholePrompt bool
 }
 
 // Expected values, for error messages.
@@ -106,9 +106,11 @@ func (r *reader) Parse(line []byte, at trace.Place, request *row, slab *trace.Sl
 	if err != nil {
 		return err
 	}
+
 	request.place = at
 	request.timeMs = trace.Untimed()
 	request.delayMs = math.NaN()
+
 	s := &r.scanner
 	s.Reset(line)
 	seen := fieldSet(0)
@@ -117,6 +119,8 @@ func (r *reader) Parse(line []byte, at trace.Place, request *row, slab *trace.Sl
 		if !ok {
 			break
 		}
+
+		// A null counts as an absent field, except for the two lengths.
 		f := fieldForKey(key)
 		if f&(inputField|outputField) == 0 && s.Null() {
 			continue
@@ -125,12 +129,14 @@ func (r *reader) Parse(line []byte, at trace.Place, request *row, slab *trace.Sl
 			r.skipUnknown(string(key), request)
 			continue
 		}
+
 		if seen&f != 0 {
 			s.Duplicate()
 		}
 		seen |= f
 		r.parseValue(f, request, slab)
 	}
+
 	s.Close()
 	request.hasWriterLayout = !math.IsNaN(request.delayMs) && convertedByReprise(line)
 	r.validate(seen, request)
@@ -190,6 +196,7 @@ func (r *reader) parseTimeMs() float64 {
 	if unitMs == 1 {
 		return r.scanner.Time(wantTime)
 	}
+
 	text := r.scanner.Raw()
 	v, err := strconv.ParseFloat(string(text), 64)
 	if err != nil || !(v >= 0 && v*unitMs <= trace.MaxMs) {
@@ -243,6 +250,8 @@ func (r *reader) validate(seen fieldSet, request *row) {
 		message := jsonrow.WrongLength(len(request.outputIDs), "id", int(request.outputTokens), "as output_length says")
 		s.Refuse("output_token_ids", human.Plural(len(request.outputIDs), "id"), human.Plural(request.outputTokens, "id"), message)
 	}
+
+	// Without input_length, the prompt fills all of its blocks.
 	if seen&inputField == 0 {
 		if len(request.blockIDs) == 0 {
 			s.Missing("input_length", wantTokens+", unless the row has hash_ids")
@@ -255,6 +264,7 @@ func (r *reader) validate(seen fieldSet, request *row) {
 		}
 		request.inputTokens = int32(tokens)
 	}
+
 	if seen&idsField != 0 {
 		r.checkBlockCount(request)
 	}
@@ -268,12 +278,14 @@ func (r *reader) checkBlockCount(request *row) {
 	if r.format.idsCover == trace.CoverFull {
 		blocks, blockKind = int64(request.inputTokens)/size, "full"
 	}
+
 	if request.inputTokens == 0 && len(request.blockIDs) == 1 {
 		request.blockIDs = request.blockIDs[:0]
 	}
 	if r.scanner.Fault() != nil {
 		return
 	}
+
 	r.sizeSearch.addRow(request.place.File, int64(request.inputTokens), int64(len(request.blockIDs)))
 	if int64(len(request.blockIDs)) != blocks {
 		r.sizeSearch.misfitRows++

@@ -25,7 +25,7 @@ type Writer struct {
 	fullBlocksOnly bool // only full blocks get ids
 	derivesIDs     bool // ids are hashes of the content, not the trace's own ids
 
-	writesZeroPriority bool // a priority of 0 is written
+	writesZeroPriority bool
 
 	numRows int64
 	line    jsonrow.Line
@@ -66,6 +66,7 @@ func (w *Writer) Write(t *trace.Task) error {
 	if err := flat.CheckIDs(t, w.blockSize); err != nil {
 		return err
 	}
+
 	declaresMode := w.resemblesDeltas(t)
 	for turn := range w.flat.Flatten(t) {
 		w.numRows++
@@ -85,6 +86,7 @@ func (w *Writer) resemblesDeltas(t *trace.Task) bool {
 	if w.blockSize != DefaultBlockSize || len(t.Nodes) == 1 {
 		return false
 	}
+
 	lastBySession, sawFullBlock := map[string]*trace.Node{}, false
 	for i := range t.Nodes {
 		n := &t.Nodes[i]
@@ -112,6 +114,8 @@ func (w *Writer) buildRow(turn *flat.Turn) {
 	w.line.Int("input_length", int64(n.InputTokens))
 	w.line.Int("output_length", int64(n.OutputTokens))
 	w.writeIDs(n)
+
+	// The request id is written only if a reader would derive another one.
 	impliedID := "request_" + strconv.FormatInt(w.numRows, 10)
 	if turn.Session != "" {
 		w.line.Text("session_id", turn.Session)
@@ -120,12 +124,14 @@ func (w *Writer) buildRow(turn *flat.Turn) {
 	if n.ID != impliedID {
 		w.line.Text("request_id", n.ID)
 	}
+
 	if turn.Previous != nil && !turn.Implied {
 		w.line.Time("delay", turn.PauseMs)
 	}
 	if n.Priority != 0 || w.writesZeroPriority && !n.NoPriority {
 		w.line.Int("priority", int64(n.Priority))
 	}
+
 	if d := n.Details; d != nil {
 		images, imageTokens := n.Images()
 		w.line.Count("num_images", int64(images))
@@ -145,6 +151,7 @@ func (w *Writer) writeIDs(n *trace.Node) {
 		w.flat.Lose(n.Input.Leaf().Tokens != nil, "input.tokens")
 		w.flat.Lose(n.Extends >= 0 || !w.derivesIDs, "input.extends")
 	}
+
 	if len(ids) > 0 {
 		jsonrow.List(&w.line, "hash_ids", ids)
 	}
@@ -154,6 +161,7 @@ func (w *Writer) writeIDs(n *trace.Node) {
 	if w.fullBlocksOnly {
 		w.line.Text("ids_cover", trace.CoverFull)
 	}
+
 	if n.Output == nil {
 		return
 	}
@@ -178,6 +186,8 @@ func (w *Writer) originalIDs(n *trace.Node) ([]uint64, bool) {
 	if n.Input == nil {
 		return nil, true
 	}
+
+	// A tail of private tokens has no ids, so only the part before it counts.
 	covered, length := n.Input, int(n.InputTokens)
 	if covered.Leaf().Stream == trace.PrivatePrompt(n.ID, 0).Leaf().Stream {
 		covered, _ = n.Input.Parent()
@@ -185,10 +195,12 @@ func (w *Writer) originalIDs(n *trace.Node) ([]uint64, bool) {
 			return nil, true
 		}
 	}
+
 	l := covered.Leaf()
 	if parent, _ := covered.Parent(); parent != nil || l.BlockIDs == nil || l.Scope != 0 || l.BlockSize != w.blockSize {
 		return nil, length == 0
 	}
+
 	if w.fullBlocksOnly {
 		length -= length % w.blockSize
 	}

@@ -19,11 +19,13 @@ func (f *logFormat) filterByModel(row *logRow) error {
 	if only == "" {
 		return nil
 	}
+
 	hadRuns := row.modelRuns != nil
 	row.modelRuns = slices.DeleteFunc(row.modelRuns, func(run usage.Run) bool { return run.Model != only })
 	if len(row.modelRuns) > 0 || !hadRuns && row.model == only {
 		return nil
 	}
+
 	if !f.isValidated {
 		f.otherModels.Add(row.model)
 	}
@@ -48,8 +50,8 @@ func (f *logFormat) filterDuplicate(row *logRow) error {
 type logStats struct {
 	identityHashes, sessionHashes []uint64 // a hash for each row that has one
 	models                        readerkit.Models
-	evidenceByModel               map[string]*usage.Evidence // by model
-	traceIDs                      []uint64                   // the first different ones, up to manyTraces
+	evidenceByModel               map[string]*usage.Evidence
+	traceIDs                      []uint64 // the first different ones, up to manyTraces
 	overlaps                      overlapCounts
 	exports                       exportsByFile
 	images                        imageStats
@@ -60,7 +62,7 @@ type logStats struct {
 	numLackingCounts              int // rows
 	numCalls                      int
 	unknownCacheStatus            string // a value that says neither hit nor miss
-	hasNonIntegerPriority         bool   // some priority is no whole number
+	hasNonIntegerPriority         bool
 
 	numAddedCached, numAddedReasoning, numReasoningFromTotal int // rows, as in [logRow]
 	numMultiRunRows                                          int // rows with several runs of a model
@@ -85,6 +87,7 @@ func (s *logStats) add(row *logRow) {
 	if row.session != "" {
 		s.sessionHashes = append(s.sessionHashes, token.Identity(row.session))
 	}
+
 	s.numCalls++
 	s.models.Add(row.model)
 	s.overlaps.add(row)
@@ -92,12 +95,14 @@ func (s *logStats) add(row *logRow) {
 	if row.traceID != 0 && len(s.traceIDs) < manyTraces && !slices.Contains(s.traceIDs, row.traceID) {
 		s.traceIDs = append(s.traceIDs, row.traceID)
 	}
+
 	if row.cacheEvidence.Cached > 0 {
 		if s.evidenceByModel[row.model] == nil {
 			s.evidenceByModel[row.model] = &usage.Evidence{}
 		}
 		s.evidenceByModel[row.model].Add(row.cacheEvidence)
 	}
+
 	if row.cachedTokens >= 0 {
 		s.numWithCachedCount, s.cachedTokens = s.numWithCachedCount+1, s.cachedTokens+int64(min(row.cachedTokens, row.inputTokens))
 	}
@@ -107,6 +112,7 @@ func (s *logStats) add(row *logRow) {
 	} else if row.cachedTokens >= 0 {
 		s.firstHits.add(row)
 	}
+
 	if row.result.finish == trace.FinishFailed {
 		s.numFailedAnswers++
 	}
@@ -135,14 +141,17 @@ func countDuplicates(hashes []uint64) map[uint64]int32 {
 // applyStats applies what only all rows together show, and asks for another pass if that changes any.
 func (f *logFormat) applyStats(stats *logStats) {
 	f.detectEndStamps(stats.timings)
+
+	// If a model's input counts turn out to lack the cached tokens, its remaining rows need that correction too.
 	for model, evidence := range stats.evidenceByModel {
 		if evidence.CacheApart() && evidence.Corrected < evidence.Cached && !f.inputLacksCached[model] {
 			f.inputLacksCached[model] = true
-			f.firstRowByIdentity = nil // identities hold the counts
+			f.firstRowByIdentity = nil // the identity hashes include the counts
 			f.needsReread = true
 		}
 	}
 	f.distrustTotals(&stats.overlaps)
+
 	if stats.hasNonIntegerPriority {
 		for _, file := range f.files {
 			file.hasNonIntegerPriority = true
@@ -150,10 +159,14 @@ func (f *logFormat) applyStats(stats *logStats) {
 		}
 		f.needsReread = true
 	}
-	if f.crossFileCopies == nil && !f.needsReread { // the counts and the times are final
+
+	// Copies in other files can be sought only once the counts and the times are final.
+	if f.crossFileCopies == nil && !f.needsReread {
 		f.findCopies(stats.exports)
 		f.needsReread = len(f.crossFileCopies) > 0
 	}
+
+	// One session id on all rows of many traces names the whole log, and not a conversation.
 	oneSession := len(stats.sessionHashes) == stats.numCalls && slices.Min(stats.sessionHashes) == slices.Max(stats.sessionHashes)
 	if oneSession && len(stats.traceIDs) == manyTraces && f.options.Sharing != SharingSessions {
 		for _, file := range f.files {
@@ -162,6 +175,7 @@ func (f *logFormat) applyStats(stats *logStats) {
 		}
 		f.needsReread = true
 	}
+
 	f.advanceLenderPasses(stats)
 }
 
@@ -174,6 +188,7 @@ func (s *logStats) noteCacheEvidence(report *trace.Report) {
 			numCorrected += int(evidence.Corrected)
 			continue
 		}
+
 		whose := "the log"
 		if model != "" {
 			whose = "the model " + human.Printable(model)
@@ -184,6 +199,7 @@ func (s *logStats) noteCacheEvidence(report *trace.Report) {
 		addNote(report, noteList, fmt.Sprintf("cached tokens are added to the prompt in %s of %s, since the counts in %s show that the input lacks them",
 			human.Plural(evidence.Cached, "row"), whose, human.Plural(evidence.Corrected, "row")))
 	}
+
 	if numCorrected > 0 {
 		report.NoteOnRows(numCorrected, fmt.Sprintf("cached tokens are added to the prompt in %s whose counts show that it lacks them, but not in other rows", human.Plural(numCorrected, "row")))
 	}
@@ -201,6 +217,7 @@ func (s *logStats) addNotes(report *trace.Report) {
 	case len(s.models) == 1:
 		addNote(report, &report.Minor, fmt.Sprintf("model: %v", s.models))
 	}
+
 	if s.numAddedCached > 0 {
 		addNote(report, &report.Minor, fmt.Sprintf("cached tokens are added to the prompt in %s, as the provider counts them separately", human.Plural(s.numAddedCached, "row")))
 	}
@@ -209,9 +226,11 @@ func (s *logStats) addNotes(report *trace.Report) {
 			Text: "the measured times suggest that the timestamps are the ends of the requests, whose bursts differ from those of the arrivals: " +
 				"subtract each latency, or rename the column to start_time if it holds starts"})
 	}
+
 	s.noteCacheEvidence(report)
 	s.overlaps.addNotes(report)
 	s.images.addNotes(report)
+
 	if s.numMultiRunRows > 0 {
 		addNote(report, &report.Minor, human.Plural(s.numMultiRunRows, "response")+" with several runs of a model: each run is a call")
 	}
@@ -221,6 +240,7 @@ func (s *logStats) addNotes(report *trace.Report) {
 	if s.unknownCacheStatus != "" {
 		addNote(report, nil, "the cache status "+s.unknownCacheStatus+" is not known, so its rows count as load: remove them if the gateway answered them itself")
 	}
+
 	if s.numReasoningFromTotal > 0 {
 		text := fmt.Sprintf("the total exceeds prompt and output in %s: the rest is added to the output as reasoning %s",
 			human.Plural(s.numReasoningFromTotal, "row"), keepCountsAdvice)

@@ -12,11 +12,10 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// timeUnit is a unit of time.
 type timeUnit struct {
 	names   []string // name, symbol, other spellings
 	ms      float64
-	log10Ms int // log10 of ms, for seconds and smaller units
+	log10Ms int // only for seconds and smaller units
 }
 
 var (
@@ -43,6 +42,7 @@ func unitNamed(word string) *timeUnit {
 func (u *timeUnit) parseMs(text string) float64 {
 	v, ok := parseShortDecimal(text, u.log10Ms)
 	if !ok {
+		// Scaling in the exponent avoids the second rounding of a multiplication.
 		digits, exponent, scientific := strings.Cut(strings.ToLower(text), "e")
 		power, err := strconv.ParseInt(exponent, 10, 16)
 		if scientific && err != nil {
@@ -53,6 +53,7 @@ func (u *timeUnit) parseMs(text string) float64 {
 			return math.NaN()
 		}
 	}
+
 	if u.ms > seconds.ms { // a fraction of a day is not exact below a millisecond
 		return math.Round(v * u.ms)
 	}
@@ -73,6 +74,7 @@ func parseShortDecimal(text string, power int) (float64, bool) {
 			return 0, false
 		}
 	}
+
 	if power < 0 {
 		return float64(n) / math.Pow10(-power), digits > 0
 	}
@@ -116,8 +118,11 @@ func (c *columnSet) parseNumericTime(text string) (ms float64, clock clockFormat
 	if strings.Contains(text, ":") {
 		return 0, clock, false
 	}
+
 	text, clock.unit = c.numberSyntax(c.roleColumn(roleArrival)).Plain(text), cmp.Or(c.explicitUnit, seconds)
 	ms = clock.unit.parseMs(text)
+
+	// A number too large for seconds from the start must be a Unix time. Find the unit in which it is one.
 	if c.explicitUnit == nil && ms > maxOffsetMs {
 		i := slices.IndexFunc(unixUnits, func(u *timeUnit) bool { return trace.IsUnixMs(ms / seconds.ms * u.ms) })
 		if i < 0 {
@@ -128,6 +133,7 @@ func (c *columnSet) parseNumericTime(text string) (ms float64, clock clockFormat
 			ms = clock.unit.parseMs(text)
 		}
 	}
+
 	clock.isUnix = trace.IsUnixMs(ms)
 	if !clock.isUnix && c.explicitUnit == nil && c.defaultUnit != seconds {
 		clock.unit, ms = c.defaultUnit, c.defaultUnit.parseMs(text)
@@ -156,6 +162,7 @@ func (c *columnSet) detectClock(head []byte) (sample arrivalSample) {
 	minMs := math.Inf(1)
 	maxMs := 0.0
 	hasManyDigits := false
+
 	for cells := range c.sampleRows(head) {
 		text := c.timeText(cells)
 		ms, clock, ok := c.parseNumericTime(text)
@@ -172,19 +179,24 @@ func (c *columnSet) detectClock(head []byte) (sample arrivalSample) {
 			sample.dateOrder = cmp.Or(sample.dateOrder, order)
 			sample.needsDateOrder = sample.needsDateOrder || needed
 		}
+
 		if c.numberSyntax(c.roleColumn(roleArrival)).Ambiguous(text, c.roleColumn(roleArrival)) {
 			sample.ambiguousNumber = text
 		}
+
+		// The clock of most rows wins.
 		firstTextByClock[clock] = cmp.Or(firstTextByClock[clock], text)
 		votes[clock]++
 		if votes[clock] > votes[sample.clock] {
 			sample.clock, sample.firstTimeText = clock, firstTextByClock[clock]
 		}
+
 		numRows++
 		if numRows == maxSampleRows {
 			break
 		}
 	}
+
 	// Days 43000 to 50000 are the years 2017 to 2036.
 	sample.mayBeSerialDates = c.explicitUnit == nil && !sample.clock.isDate && hasManyDigits && minMs > 43000e3 && maxMs < 50000e3 && maxMs-minMs < 400e3
 	return sample

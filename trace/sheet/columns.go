@@ -41,10 +41,10 @@ type columnSet struct {
 	jsonFields    []*jsonField // all others
 	objectColumns map[int]bool // the columns of fields that hold objects, and so no cells
 	isResolved    bool         // the meanings have been found
-	hasNewColumns bool         // and columns have turned up since
+	hasNewColumns bool         // columns have turned up since then
 
-	parentPrefix string // those of the prompt tokens, such as "ai.proxy.usage.", if no known name has them
-	lacksTime    bool   // only a field under those may hold the arrival
+	parentPrefix string // the parents of the prompt tokens' field, such as "ai.proxy.usage.", if no known name has them
+	lacksTime    bool   // only a field under parentPrefix may hold the arrival
 
 	exporter       *exporterSpec
 	userColumns    map[string]int  // by the keys of [Columns] that are set; -1 for none
@@ -55,7 +55,7 @@ type columnSet struct {
 	classColumn    int             // column of the requests' classes, or -1
 	spanIDColumn   int             // column of the ids that parents are named by, or -1
 	explicitUnit   *timeUnit       // arrival unit from the header or the user, or nil
-	defaultUnit    *timeUnit       // unit of times from the start, unless one is stated
+	defaultUnit    *timeUnit       // unit of times from the start, unless explicitUnit is set
 
 	byMeaning             [numMeanings][]int // columns of each meaning, best first
 	hasSingleSession      bool               // the column of sessions names the whole log, and is not read
@@ -67,7 +67,7 @@ type columnSet struct {
 	measures              *measureColumns // nil without measured times and outcomes
 
 	suspectColumns     []suspectColumn
-	confirmedSuspects  map[int]bool   // by column: a value fits the suspicion
+	confirmedSuspects  map[int]bool   // by column: some value fits what the column's name suggests
 	candidatesDisagree [numRoles]bool // the best two columns differ in some row
 }
 
@@ -86,6 +86,7 @@ func findColumns(head []byte, options *Options, partitions []readerkit.Partition
 			return nil
 		}
 	}
+
 	for _, name := range c.Header.Names {
 		c.tableFields = append(c.tableFields, &jsonField{name: name, column: c.addColumn(name, inRow), depth: 1})
 	}
@@ -93,6 +94,7 @@ func findColumns(head []byte, options *Options, partitions []readerkit.Partition
 		c.addColumn(p.Name, inPath)
 		c.pathCells = append(c.pathCells, p.Value)
 	}
+
 	c.discoverFields(head)
 	c.elapsedColumn = c.findElapsed(head)
 	c.resolveColumns()
@@ -143,12 +145,15 @@ func (c *columnSet) resolveColumns() {
 	if c.jsonRoot == nil && c.Column("task_id") >= 0 && c.Column("arrival_ms") >= 0 {
 		c.resultIDColumn = c.Column("request_id")
 	}
+
 	c.byRole[roleInput] = c.findRole(roleInput)
 	c.byRole[roleOutput] = c.findRole(roleOutput)
 	if !c.isResolved { // the clock is found once
 		c.findArrival()
 	}
 	c.findMeanings()
+
+	// Splitters fill only the JSON cells that may be needed: those that are read, may be read later, or are watched.
 	c.suspectColumns = nil
 	wanted := c.usedColumns()
 	for i, key := range c.Keys {
@@ -159,6 +164,7 @@ func (c *columnSet) resolveColumns() {
 			wanted = append(wanted, i)
 		}
 	}
+
 	for _, s := range c.suspectColumns {
 		wanted = append(wanted, s.column)
 	}
@@ -186,13 +192,19 @@ func (c *columnSet) findRole(r columnRole) []int {
 	if columns == nil {
 		columns = c.rankedColumns(func(i int) int { return c.roleRank(r, i) })
 	}
-	if len(columns) > 0 && (r == roleArrival || c.origins[columns[0]] != inPath) { // a folder's name holds at most the day
+
+	// A column of the path is a last resort, and never the arrival, because a folder's name holds at most the day.
+	if len(columns) > 0 && (r == roleArrival || c.origins[columns[0]] != inPath) {
 		columns = slices.DeleteFunc(columns, func(i int) bool { return c.origins[i] == inPath })
 	}
+
+	// verl counts tokens under the name response_length, but access logs do not, so any other candidate wins.
 	isBytes := func(i int) bool { return strings.Contains(c.Keys[i], "responselen") }
-	if slices.ContainsFunc(columns, func(i int) bool { return !isBytes(i) }) { // verl counts tokens under that name, but access logs do not
+	if slices.ContainsFunc(columns, func(i int) bool { return !isBytes(i) }) {
 		columns = slices.DeleteFunc(columns, isBytes)
 	}
+
+	// The exporter's counts may first appear in a later row, so reserve their column.
 	if name := c.exporter.expectedCounts[r]; len(columns) == 0 && name != "" {
 		if c.lookUpColumn(name) < 0 {
 			c.addColumn(name, notYetSeen)
@@ -209,7 +221,9 @@ func (c *columnSet) findArrival() {
 		c.byRole[roleArrival] = c.endColumns()
 	}
 	c.dateColumn = -1
-	if sent := c.Column("submit_ms"); sent >= 0 && c.Column("lag_ms") >= 0 && !c.isUserNamed("time") { // per_request.csv of a live run
+
+	// The per_request.csv of a live run has the real send times.
+	if sent := c.Column("submit_ms"); sent >= 0 && c.Column("lag_ms") >= 0 && !c.isUserNamed("time") {
 		c.byRole[roleArrival] = slices.Insert(c.byRole[roleArrival], 0, sent)
 		c.explicitUnit = milliseconds
 		return
@@ -217,12 +231,15 @@ func (c *columnSet) findArrival() {
 	if !c.hasRole(roleArrival) {
 		return
 	}
+
 	i := c.roleColumn(roleArrival)
 	_, c.explicitUnit = matchRole(roleArrival, c.Keys[i])
 	if c.isUserNamed("time") || isEndTimeKey(c.Keys[i]) {
 		c.explicitUnit = cmp.Or(c.explicitUnit, unitOfName(c.Names[i]))
 	}
 	c.explicitUnit = cmp.Or(c.explicitUnit, c.unitBelow(i))
+
+	// A separate column of dates completes the time of day, and is no candidate for the arrival itself.
 	if days := c.applyUserChoice("date", []int{c.Column("date")}); len(days) > 0 && days[0] != i {
 		c.dateColumn = days[0]
 		c.byRole[roleArrival] = slices.DeleteFunc(c.byRole[roleArrival], func(i int) bool { return i == c.dateColumn })
@@ -320,6 +337,7 @@ func Sniff(head []byte) bool {
 	if c == nil || mooncaketable.Matches(c.Header) {
 		return false
 	}
+
 	for r := range numRoles {
 		if c.hasRole(r) {
 			numFound++
@@ -328,11 +346,12 @@ func Sniff(head []byte) bool {
 	return numFound >= 2
 }
 
-// validateHeader refuses a header that lacks token counts or is ambiguous.
+// validateHeader rejects a header that lacks token counts or is ambiguous.
 func (c *columnSet) validateHeader(place trace.Place, head []byte) error {
 	if c.Column("hash_ids") >= 0 && !c.options.timesOnly {
 		return place.Fault("hash_ids", "block ids", "no such column").Worded(readerkit.OfOtherFormat("mooncake"))
 	}
+
 	for r := range numRoles {
 		switch candidates := c.byRole[r]; {
 		case len(candidates) == 0 && r != roleArrival:
@@ -352,8 +371,8 @@ func (c *columnSet) validateHeader(place trace.Place, head []byte) error {
 	return nil
 }
 
-// noteChoices reports missing times and the choices between candidate columns. A choice is a doubt
-// unless the exporter defines it or the columns agree.
+// noteChoices reports missing times and the choices between candidate columns. A choice gets a warning, or only a minor
+// note if the exporter defines it or the columns agree.
 func (f *fileLayout) noteChoices(report *trace.Report) {
 	subjects := [numRoles]string{"arrival times", "input tokens", "output tokens"}
 	switch {
@@ -365,6 +384,7 @@ func (f *fileLayout) noteChoices(report *trace.Report) {
 	case !f.isUserNamed("time"):
 		addNote(report, &report.OnArrivals, fmt.Sprintf("no arrival times: the columns are %s; known names include %s, and %s names another", f.nameList(), roleNameExamples[roleArrival], f.suggestedTimeFlag))
 	}
+
 	for r, candidates := range f.byRole {
 		if len(candidates) < 2 || columnRole(r) == roleArrival && f.measures != nil && f.measures.stampsAreEnds {
 			continue

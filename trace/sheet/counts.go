@@ -36,6 +36,7 @@ func (c *columnSet) findUsageColumns() {
 			}
 		}
 	}
+
 	c.inputField = plainPromptField
 	if c.hasRole(roleInput) && c.partColumns[roleInput] == nil {
 		c.inputField = inputField(c.Keys[c.roleColumn(roleInput)])
@@ -87,6 +88,7 @@ func (r *rowReader) readCounts(file *fileLayout, row *logRow) (hasCounts bool, e
 	if isMissing(r.cells[inputColumn]) && isMissing(r.cells[outputColumn]) {
 		return false, nil
 	}
+
 	lenient := !file.isCallKind(r.cells) // such as an embedding, which has no output
 	row.inputTokens, err = r.readLength(file, roleInput, inputColumn, row.place)
 	if err != nil && !lenient {
@@ -96,6 +98,7 @@ func (r *rowReader) readCounts(file *fileLayout, row *logRow) (hasCounts bool, e
 	if err != nil && !lenient {
 		return true, err
 	}
+
 	r.dropOverlap(file, row)
 	if file.usageColumns != nil {
 		if err := r.applyUsage(file, row); err != nil {
@@ -161,9 +164,10 @@ func isUnknownCount(count string) bool { return count == "-1" || isMissing(count
 func (r *rowReader) applyUsage(file *fileLayout, row *logRow) error {
 	report := usage.Report{CacheApart: r.format.inputLacksCached[row.model]}
 	lacksPrompt := file.partColumns[roleInput] == nil && isMissing(r.cells[file.nonEmptyColumn(roleInput, r.cells)])
-	if lacksPrompt && file.options.fillsGaps() { // the other counts would pass for it
+	if lacksPrompt && file.options.fillsGaps() { // the other counts would be mistaken for the prompt
 		return nil
 	}
+
 	report.Set(file.inputField, row.inputTokens)
 	report.Set(outputField, row.outputTokens)
 	for _, c := range file.usageColumns {
@@ -176,6 +180,7 @@ func (r *rowReader) applyUsage(file *fileLayout, row *logRow) error {
 		}
 		report.Set(c.field, n)
 	}
+
 	tokens := report.Tokens()
 	row.cachedTokens = tokens.Cached
 	if !r.format.options.Plain {
@@ -197,7 +202,7 @@ func (r *rowReader) readRuns(file *fileLayout, row *logRow) {
 	}
 }
 
-// checkLengths leaves out a row without a prompt or an output, and refuses one that no model can have served.
+// checkLengths leaves out a row without a prompt or an output, and rejects one that no model can have served.
 func (r *rowReader) checkLengths(file *fileLayout, row *logRow) error {
 	longest, role := max(row.inputTokens, row.outputTokens), roleInput
 	if row.outputTokens > row.inputTokens {
@@ -209,6 +214,8 @@ func (r *rowReader) checkLengths(file *fileLayout, row *logRow) error {
 			longest = max(longest, run.Prompt, run.Output)
 		}
 	}
+
+	// A count that is too large for one request is no error if the row sums up other rows.
 	switch isTooLong := longest > jsonrow.MaxTokens; {
 	case isTooLong && row.hasTotalLabel:
 		return trace.LeaveOut(reasonRowOfTotals)
@@ -246,6 +253,8 @@ func (c *columnSet) inferDecimalMark(head []byte) {
 	if c.Decimal != 0 || c.options.Logged {
 		return
 	}
+
+	// Find each column's ambiguous mark. Token counts are integers, and so is a column with a cell like 470.
 	isInteger := map[int]bool{c.roleColumn(roleInput): true, c.roleColumn(roleOutput): true}
 	marks := make([]byte, len(c.tableFields))
 	for _, cells := range c.Rows(head) {
@@ -257,6 +266,8 @@ func (c *columnSet) inferDecimalMark(head []byte) {
 			}
 		}
 	}
+
+	// The mark in a column of integers separates thousands, so the other mark is the decimal one.
 	for i, mark := range marks {
 		measure, _, unit := measureOf(c.Keys[i])
 		isMs := unit == milliseconds && measure != measureTPOT && c.Separator == ';'
@@ -275,6 +286,7 @@ func (r *rowReader) parseTokens(file *fileLayout, column int, place trace.Place)
 	if ok && n >= 0 && n <= math.MaxInt32 {
 		return int32(n), nil
 	}
+
 	want := "a whole number of tokens from 0 to 2,147,483,647"
 	if mark := strings.LastIndexAny(text, ".,"); mark > 0 && mark == len(text)-4 {
 		want = "a whole number of tokens without a thousands separator, from 0 to 2147483647"

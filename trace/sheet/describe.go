@@ -26,23 +26,30 @@ func (r *rowReader) Describe(h *trace.Header, report *trace.Report) (err error) 
 			Remedy("Choose a column with 1 to %d different values.", trace.MaxClasses)
 		return invalid.Setting("class_column", format.options.ClassColumn, message)
 	}
-	if r.earliestDate < format.zeroOffset { // shifting all dates keeps their order
+
+	// Time 0 moves to the earliest date. That keeps the order of the dates, but not their place among times from 0.
+	if r.earliestDate < format.zeroOffset {
 		format.zeroOffset = r.earliestDate
-		format.needsReread = format.hasMixedClocks // but not their place among times from 0
+		format.needsReread = format.hasMixedClocks
 		report.FirstMs, report.LastMs = 0, float64(r.latestDate-r.earliestDate)/1e6
 	}
-	if format.keepIDs && len(r.seenIDs) < report.Calls { // several runs were joined
+
+	// Repeated ids mean that the results of several runs were joined.
+	if format.keepIDs && len(r.seenIDs) < report.Calls {
 		format.keepIDs, format.needsReread = false, true
 	}
 	if format.hasMixedClocks {
 		report.Notes = append(report.Notes, "some files have dates and others times from 0: the earliest date is taken as 0")
 	}
+
+	// The next pass fills in the first row of each repeated identity, and leaves out the others.
 	if format.firstRowByIdentity == nil {
 		format.firstRowByIdentity = map[uint64]trace.Place{}
 		for identity := range countDuplicates(r.stats.identityHashes) {
 			format.firstRowByIdentity[identity], format.needsReread = trace.Place{}, true
 		}
 	}
+
 	var notRead []string
 	for _, in := range format.inputs {
 		if s := r.sumsByFile[in]; s != nil && s.numRows > 0 {
@@ -51,17 +58,20 @@ func (r *rowReader) Describe(h *trace.Header, report *trace.Report) (err error) 
 		}
 	}
 	readerkit.NoteNotRead(report, notRead)
+
 	format.applyStats(&r.stats)
 	if format.numIDCollisions > 0 {
 		report.NoteOnRows(format.numIDCollisions, "another file has the id and the counts of "+human.Plural(format.numIDCollisions, "row")+" at another time, and both count (exports that overlap need the same clock and time zone)")
 	}
 	r.stats.addNotes(report)
+
 	h.Reading = format.reading()
 	report.Failed = format.failedNodes()
 	format.numFailedAnswers = r.stats.numFailedAnswers
 	format.filler.numLackingCounts = r.stats.numLackingCounts
 	format.filler.arrivalSpread = format.chooseSpreading(r.stats.ticks, report)
 	format.filler.sharingRules, err = r.stats.chooseSharing(&format.options, report)
+
 	if file := format.files[r.currentInput]; file != nil && file.measures != nil && file.measures.stampsAreEnds {
 		addToSummary(report, "arrivals are the logged ends less the latencies")
 	}
@@ -81,18 +91,23 @@ func (f *logFormat) describeFile(file *fileLayout, sums *fileSums, report *trace
 		const text = "all rows have one session but many traces, so that session is not treated as a conversation "
 		report.AddNote(trace.Note{Text: text + oneSessionAdvice.Text, Advice: oneSessionAdvice})
 	}
+
 	file.noteChoices(report)
 	documented := f.options.Seconds && file.explicitUnit == nil && file.clock.unit == seconds
 	file.noteTimeGuesses(report, f.options.TimeUnit != "" || documented)
 	if file.resultIDColumn >= 0 && !f.keepIDs {
 		addNote(report, &report.Minor, "request_id has duplicates: requests are named after their lines")
 	}
+
+	// The largest row is a row of totals if it alone is labelled so and has at least half of the input tokens. Any
+	// other exact sum only gets a note.
 	switch top := &sums.largestRow; {
 	case top.hasTotalLabel && sums.numTotalLabels == 1 && 2*int64(top.inputTokens) >= sums.inputTokens:
 		f.totalsRows[top.place], f.needsReread = true, true
 	case sums.numRows > 3 && 2*int64(top.inputTokens) == sums.inputTokens && 2*int64(top.outputTokens) == sums.outputTokens:
 		addNote(report, nil, fmt.Sprintf("%v is the sum of all other rows: delete it if it is a row of totals", top.place))
 	}
+
 	file.noteEnds(report)
 	file.noteMeasures(report)
 	file.warnOfUnreadColumns(report)
@@ -110,7 +125,7 @@ func (f *fileLayout) partition() string {
 	return strings.Join(folders, "/")
 }
 
-// noteTimeGuesses adds a note for each assumption about the file's times. chosen says that the user or
+// noteTimeGuesses adds a note for each assumption about the file's times. isUnitKnown says that the user or
 // the publisher stated their unit.
 func (f *fileLayout) noteTimeGuesses(report *trace.Report, isUnitKnown bool) {
 	if f.clock.unit != nil && !isUnitKnown && report.LastMs > report.FirstMs {
@@ -127,6 +142,7 @@ func (f *fileLayout) noteTimeGuesses(report *trace.Report, isUnitKnown bool) {
 			report.AddNote(trace.Note{Text: text, Advice: stateUnitAdvice, OnArrivals: true})
 		}
 	}
+
 	if f.ambiguousNumber != "" {
 		addNote(report, nil, fmt.Sprintf("%s: %s is read as a decimal fraction, not as thousands", f.roleColumnName(roleArrival), f.ambiguousNumber))
 	}

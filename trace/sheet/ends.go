@@ -17,7 +17,8 @@ import (
 // endNames are the times that nginx (ngx_http_log_module) and Vertex AI write when the answer has ended.
 var endNames = columnKeys(`time_local time_iso8601 msec logging_time`)
 
-// requestTimePattern matches nginx's $request_time, which is a duration. Other logs have their arrivals under that name.
+// requestTimePattern matches nginx's $request_time, which is a duration. Other logs have their arrivals under that
+// name.
 var requestTimePattern = regexp.MustCompile(`^requesttime(in)?(s|sec|seconds|ms)?$`)
 
 // isEndTimeKey reports whether a column's key says that it holds the ends of the requests.
@@ -43,11 +44,13 @@ func (c *columnSet) findElapsed(head []byte) int {
 	if column < 0 || !c.options.fillsGaps() || sameName(c.Names[column], c.options.Columns.Time) {
 		return -1
 	}
+
 	hasClock := false
 	for i, cell := range c.firstValues(head) {
 		isStamp := c.roleRank(roleArrival, i) >= 0 || isEndTimeKey(c.Keys[i]) || sameName(c.Names[i], c.options.Columns.Time)
 		hasClock = hasClock || i != column && isStamp && c.isWallClock(cell, i)
 	}
+
 	var numbers []float64
 	for cells := range c.headRows(head, &rowSplitter{fillsAllCells: true}) {
 		if c.isWallClock(cells[column], column) {
@@ -60,6 +63,7 @@ func (c *columnSet) findElapsed(head []byte) int {
 			break
 		}
 	}
+
 	const minRows = 10
 	countsUp := len(numbers) >= minRows && slices.IsSorted(numbers) && numbers[0] < numbers[len(numbers)-1]
 	if !hasClock || numbers == nil || countsUp {
@@ -97,6 +101,7 @@ func (f *fileLayout) timestampsAreEnds(m *measureColumns, rows [][]string, endCo
 	case startTimePattern.MatchString(key) || !m.has(measureLatency):
 		return false
 	}
+
 	// liesAt reports whether a column's times usually lie so many latencies after the stamps.
 	liesAt := func(latencies float64) func(column int) bool {
 		return func(column int) bool {
@@ -105,6 +110,7 @@ func (f *fileLayout) timestampsAreEnds(m *measureColumns, rows [][]string, endCo
 			}) < 0.5
 		}
 	}
+
 	otherTimeColumns := f.byRole[roleArrival][1:]
 	if slices.ContainsFunc(endColumns, liesAt(1)) {
 		return false
@@ -119,6 +125,7 @@ func (f *fileLayout) clockStepMs(rows [][]string) (stepMs float64) {
 	if !isCoarse {
 		return 0
 	}
+
 	hasSeconds := func(cells []string) bool {
 		ms, _, _ := f.parseNumericTime(f.timeText(cells))
 		t, _ := table.Date(f.timeText(cells), f.sampleDateOrder())
@@ -138,6 +145,7 @@ func (f *fileLayout) backdate(row *logRow, latencyMs float64) {
 	if !m.stampsAreEnds || !(latencyMs > 0 && latencyMs < maxOffsetMs) {
 		return
 	}
+
 	if m.stepMs > 0 {
 		latencyMs = math.Round(latencyMs/m.stepMs) * m.stepMs
 	}
@@ -145,6 +153,7 @@ func (f *fileLayout) backdate(row *logRow, latencyMs float64) {
 		row.timeMs = max(0, row.timeMs-latencyMs)
 		return
 	}
+
 	latency := time.Duration(math.Round(latencyMs * 1e6))
 	row.dateOffset -= latency
 	row.timeMs = (math.Round(row.timeMs*1e6) - float64(latency)) / 1e6

@@ -13,7 +13,7 @@ import (
 // say it or mislead. Its patterns match the [table.Key] of a column.
 type exporterSpec struct {
 	name string
-	// signatures recognize it: a file has all keys of one list. The first is a field of the row itself.
+	// signatures identify the exporter: a file has all keys of one list. The first is a field of the row itself.
 	signatures [][]string
 	// columns lists its columns by the keys of [Columns], best first. They win over the general names.
 	columns map[string][]string
@@ -181,7 +181,7 @@ func (e *exporterSpec) knowsKey(key string) bool {
 	return matchesKey(e.partKeys[roleInput], key) || matchesKey(e.partKeys[roleOutput], key)
 }
 
-// exporterColumns returns the columns that the exporter has for a thing, best first.
+// exporterColumns returns the columns that the exporter has for a key of [Columns], best first.
 func (c *columnSet) exporterColumns(settingKey string) (columns []int) {
 	for _, key := range c.exporter.columns[settingKey] {
 		for i := range c.Keys {

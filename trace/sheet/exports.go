@@ -27,7 +27,7 @@ type fileExport struct {
 var clockStepsMs = []float64{60_000, 1000, 1, 0.001}
 
 type exportedRow struct {
-	contentHash, requestHash uint64 // hashes; the second is [logRow].request
+	contentHash, requestHash uint64 // the second is [logRow].requestHash
 	timeMs                   float64
 	line                     int32
 	export                   *fileExport
@@ -35,28 +35,33 @@ type exportedRow struct {
 
 func (r exportedRow) place() trace.Place { return trace.Place{File: r.export.file, Line: r.line} }
 
-// exportsByFile holds those of the files of a trace, during validation.
+// exportsByFile holds the exports of a trace's files, during validation.
 type exportsByFile map[*trace.Input]*fileExport
 
 func (e exportsByFile) add(row *logRow) {
 	if math.IsNaN(row.timeMs) {
 		return
 	}
+
 	export := e[row.place.File]
 	if export == nil {
 		export = &fileExport{file: row.place.File, firstMs: row.timeMs, lastMs: row.timeMs, stepMs: clockStepsMs[0]}
 		e[row.place.File] = export
 	}
+
 	hash := token.Key(uint64(row.inputTokens)<<32 | uint64(row.outputTokens))
 	for _, name := range []string{row.session, row.model, row.class, row.result.instance} {
 		hash = token.Chain(hash, token.Identity(name))
 	}
 	export.rows = append(export.rows, exportedRow{uint64(hash), row.requestHash, row.timeMs, row.place.Line, export})
+
+	// Refine the clock's step until this row's time falls on a step.
 	for _, stepMs := range clockStepsMs[1:] {
 		if export.stepMs > stepMs && math.Abs(math.Remainder(row.timeMs-export.firstMs, export.stepMs)) > 0.0005 {
 			export.stepMs = stepMs
 		}
 	}
+
 	export.firstMs = min(export.firstMs, row.timeMs)
 	export.lastMs = max(export.lastMs, row.timeMs)
 	export.hasIDs = export.hasIDs || row.requestHash != 0
@@ -72,8 +77,10 @@ func (f *logFormat) findCopies(exports exportsByFile) {
 			slices.SortFunc(export.rows, func(a, b exportedRow) int { return cmp.Compare(a.timeMs, b.timeMs) })
 		}
 	}
+
 	slices.SortStableFunc(files, func(a, b *fileExport) int { return cmp.Compare(a.stepMs, b.stepMs) })
 	f.findCopiesByID(files)
+
 	for i, export := range files {
 		for _, preferred := range files[:i] {
 			lines := export.commonLines(preferred)
@@ -90,7 +97,7 @@ func (f *logFormat) findCopies(exports exportsByFile) {
 }
 
 // findCopiesByID finds the rows that have the id and the counts of a row in another file. They are copies if
-// rounding explains the difference of their times, and are otherwise counted as namesakes.
+// rounding explains the difference of their times, and are otherwise counted in numIDCollisions.
 func (f *logFormat) findCopiesByID(files []*fileExport) {
 	var rows []exportedRow
 	for _, export := range files {
@@ -99,6 +106,8 @@ func (f *logFormat) findCopiesByID(files []*fileExport) {
 	slices.SortStableFunc(rows, func(a, b exportedRow) int {
 		return cmp.Or(cmp.Compare(a.requestHash, b.requestHash), cmp.Compare(a.timeMs, b.timeMs))
 	})
+
+	// The rows of one request are now adjacent. Of two copies, the one with the finer clock stays.
 	f.numIDCollisions = 0
 	var original exportedRow
 	for _, r := range rows {
@@ -128,6 +137,8 @@ func (e *fileExport) commonLines(other *fileExport) (lines []int32) {
 	if fromMs > toMs+slackMs {
 		return nil
 	}
+
+	// Both lists are sorted by content and time, so one merge pass finds the equal rows.
 	rows, otherRows := e.rowsBetween(fromMs-slackMs, toMs+slackMs, other), other.rowsBetween(fromMs-slackMs, toMs+slackMs, e)
 	maxMatches := min(len(e.rowsBetween(fromMs, toMs, other)), len(other.rowsBetween(fromMs, toMs, e)))
 	contents := map[uint64]bool{}
@@ -147,6 +158,7 @@ func (e *fileExport) commonLines(other *fileExport) (lines []int32) {
 			otherRows = otherRows[1:]
 		}
 	}
+
 	const minMatches = 3 // fewer may agree by chance, unless their times are exact
 	isExact := math.Mod(fromMs, 1000) != 0 || math.Mod(toMs, 1000) != 0
 	isConclusive := len(lines) >= minMatches || isExact

@@ -60,6 +60,7 @@ func (c *columnSet) splitRow(row []byte, state *rowSplitter) ([]string, *table.M
 		}
 		return state.cells, mismatch
 	}
+
 	state.cells = state.cells[:0]
 	c.appendDerivedCells(state)
 	s := &state.scanners[0]
@@ -81,6 +82,7 @@ func (c *columnSet) appendDerivedCells(state *rowSplitter) {
 	} else if !state.discoversFields {
 		return
 	}
+
 	for i, f := range c.tableFields {
 		if cell := state.cells[i]; strings.HasPrefix(cell, "{") && (state.discoversFields || state.fillsAllCells || f.hasWantedMember) {
 			c.readEmbeddedObject(cell, f, state)
@@ -95,6 +97,7 @@ func (c *columnSet) readObject(s *jsonrow.Scanner, parent *jsonField, inText boo
 		if !ok {
 			return
 		}
+
 		field := parent.members[string(key)]
 		if field == nil && state.discoversFields {
 			field = c.addField(parent, string(key), inText)
@@ -104,6 +107,7 @@ func (c *columnSet) readObject(s *jsonrow.Scanner, parent *jsonField, inText boo
 			s.Skip()
 			continue
 		}
+
 		descends := field.depth < maxJSONDepth && (state.discoversFields || state.fillsAllCells || field.hasWantedMember)
 		if descends && s.AtObject() {
 			if state.discoversFields && !field.isObject {
@@ -113,6 +117,8 @@ func (c *columnSet) readObject(s *jsonrow.Scanner, parent *jsonField, inText boo
 			c.readObject(s, field, inText, state)
 			continue
 		}
+
+		// A string that starts with a brace may itself hold an object.
 		raw := s.Raw()
 		if descends && bytes.HasPrefix(raw, []byte(`"{`)) {
 			c.readEmbeddedObject(cellOf(raw), field, state)
@@ -147,10 +153,13 @@ func (c *columnSet) readEmbeddedObject(text string, f *jsonField, state *rowSpli
 		s.Close()
 		return s.Fault() == nil
 	}
+
 	state.textBufs[f.depth] = append(state.textBufs[f.depth][:0], text...)
 	if read(state.textBufs[f.depth]) || read(fromPython(textfile.UTF8(state.textBufs[f.depth]))) || !state.discoversFields || f.malformedHasCounts {
 		return
 	}
+
+	// Remember the first malformed line, but prefer the first one that mentions token counts.
 	f.malformedHasCounts = mentionsTokens.MatchString(text)
 	if f.malformedLine == 0 || f.malformedHasCounts {
 		f.malformedLine = state.line
@@ -162,6 +171,7 @@ func (c *columnSet) addField(parent *jsonField, key string, inText bool) *jsonFi
 	if len(c.jsonFields) >= maxFields || len(parent.members) >= maxMembers && parent != c.jsonRoot {
 		return nil
 	}
+
 	field := &jsonField{name: key, depth: parent.depth + 1}
 	if parent != c.jsonRoot {
 		field.name = parent.name + "." + key
@@ -179,7 +189,7 @@ func (c *columnSet) addField(parent *jsonField, key string, inText bool) *jsonFi
 		origin = inLaterRow
 	}
 	field.column = c.assignColumn(field.name, origin)
-	field.isWanted = field.column >= 0 && c.isResolved // until the next resolve, which knows better
+	field.isWanted = field.column >= 0 && c.isResolved // until the next resolveColumns, which knows better
 	return field
 }
 
@@ -195,12 +205,15 @@ func (c *columnSet) assignColumn(name string, origin columnOrigin) int {
 			return i
 		}
 	}
+
+	// Beyond the limit, and after the first rows, only a field with a promising name gets a column.
 	if len(c.Names) >= maxJSONColumns || c.isResolved {
 		if len(c.Names) >= 2*maxJSONColumns || !c.isPromising(name) {
 			return -1
 		}
 		c.hasNewColumns = true
 	}
+
 	i := c.addColumn(name, origin)
 	if c.isResolved {
 		c.watchIfSuspect(i)
@@ -219,6 +232,7 @@ func (c *columnSet) markWanted(columns []int) {
 		}
 		return f.isWanted || f.hasWantedMember
 	}
+
 	if c.jsonRoot != nil {
 		mark(c.jsonRoot)
 	}
@@ -259,6 +273,7 @@ func (c *columnSet) discoverFields(head []byte) {
 	if !bytes.Contains(head, []byte("{")) {
 		return
 	}
+
 	numRows := 0
 	for range c.headRows(head, &rowSplitter{discoversFields: true}) {
 		numRows++
@@ -266,7 +281,9 @@ func (c *columnSet) discoverFields(head []byte) {
 			break
 		}
 	}
-	for _, f := range slices.Concat(c.tableFields, c.jsonFields) { // the head may end inside a row
+
+	// The head may end inside a row, so a malformed text there proves nothing.
+	for _, f := range slices.Concat(c.tableFields, c.jsonFields) {
 		f.malformedLine = 0
 		f.malformedHasCounts = false
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
 )
 
-// gapFiller holds the guesses that turn the rows of a log into traffic. The opposite of a guess is a copy with
-// one field changed.
+// gapFiller holds the guesses that turn the rows of a log into traffic. A guess's sensitivity case is a copy with one
+// field changed.
 type gapFiller struct {
 	rows trace.Trace
 	sharingRules
@@ -31,6 +31,7 @@ func (g *gapFiller) open(prompts *promptBuilder) (trace.Source, error) {
 	if g.arrivalSpread != (arrivalSpread{}) {
 		src = &spreadSource{Source: src, arrivalSpread: g.arrivalSpread}
 	}
+
 	return tasks.Map(src, func(task *trace.Task) bool {
 		for i := range task.Nodes {
 			n := &task.Nodes[i]
@@ -52,11 +53,14 @@ func (g gapFiller) apply() (traffic *tasks.Derived, hits hitCounts, err error) {
 		h.IDs = trace.IDsFile
 		h.IDsCover = trace.CoverStarted
 	}
+
 	changesTotals := g.arrivalSpread != (arrivalSpread{}) || g.numLackingCounts > 0 || g.triplesFailedOutputs
 	followsSessions := g.limitsHits || g.fillsGaps && g.sharingSource == SharingSessions
 	if changesTotals || followsSessions {
 		hits, err = g.recountTotals(&traffic.Counts)
 	}
+
+	// Find the sessions that began before the log. Without logged hits, their histories must be guessed.
 	if followsSessions && traffic.Counts.Untimed == 0 && len(hits.earlyCalls) > 0 {
 		if g.startsWarm {
 			hits.earlyCalls = hits.earlyCalls.withWarmStart()
@@ -68,6 +72,7 @@ func (g gapFiller) apply() (traffic *tasks.Derived, hits hitCounts, err error) {
 	if hits.numOngoingSessions > 0 {
 		g.earlyCalls = hits.earlyCalls
 	}
+
 	g.infersSessions = hits.numInferredTurns > 0
 	traffic.Open = func() (trace.Source, error) { return g.open(newPromptBuilder(g.sharingRules)) }
 	return traffic, hits, err
@@ -83,6 +88,7 @@ func (g *gapFiller) recountTotals(report *trace.Report) (hitCounts, error) {
 		return hitCounts{}, err
 	}
 	defer src.Close()
+
 	report.InputTokens = 0
 	report.OutputTokens = 0
 	for i := 0; ; i++ {
@@ -93,6 +99,8 @@ func (g *gapFiller) recountTotals(report *trace.Report) (hitCounts, error) {
 		if err != nil {
 			return hitCounts{}, err
 		}
+
+		// The tasks without a time come first, so this is the first task with one.
 		if i == report.Untimed {
 			report.FirstMs = task.ReleaseMs
 		}
@@ -106,7 +114,7 @@ func (g *gapFiller) recountTotals(report *trace.Report) (hitCounts, error) {
 	}
 }
 
-// addAssumption lists an assumption. oppose turns the guesses into its opposite.
+// addAssumption lists an assumption in the report. invert changes a copy of the guesses into its sensitivity case.
 func (g gapFiller) addAssumption(report *trace.Report, name, note string, invert func(*gapFiller)) {
 	invert(&g)
 	report.Assumptions = append(report.Assumptions, trace.Assumption{Name: name, Note: note, Opposite: func() (trace.Trace, error) {
@@ -124,6 +132,7 @@ func (f *logFormat) fillGaps(rows trace.Trace) (trace.Trace, error) {
 	if err != nil || !f.options.fillsGaps() {
 		return traffic, err
 	}
+
 	report := traffic.Report()
 	filler.describeHits(report, hits)
 	if filler.sharingSource == SharingSessions && report.Untimed == 0 && hits.mayStartWarm() {
@@ -157,11 +166,13 @@ func (g *gapFiller) describeRows(report *trace.Report) {
 		addToSummary(report, "arrivals spread over their whole minutes")
 		report.AddNote(trace.Note{Text: wholeMinutesNote, Advice: keepTimesAdvice, OnArrivals: true})
 	}
+
 	if g.numLackingCounts > 0 {
 		rows := human.Plural(g.numLackingCounts, "row")
 		addToSummary(report, "lengths borrowed for "+rows)
 		report.NoteOnRows(g.numLackingCounts, "token counts are missing in "+rows+" that did not fail, so each borrows the lengths of another row")
 	}
+
 	for _, left := range report.LeftOut {
 		if left.Reason == reasonTornLine {
 			addToSummary(report, human.Plural(left.Rows, "cut-off line")+" left out")
@@ -180,6 +191,7 @@ func (g *gapFiller) describeHits(report *trace.Report, hits hitCounts) {
 		report.NoteOnRows(hits.numInferredTurns, note)
 		g.addAssumption(report, tasks.InferredSessions, note, func(g *gapFiller) { g.prefersOldest = true })
 	}
+
 	if hits.numAssumedHits > 0 {
 		rows := human.Plural(hits.numAssumedHits, "row")
 		addToSummary(report, "hits assumed for "+rows)
@@ -193,6 +205,7 @@ func (g *gapFiller) describeHits(report *trace.Report, hits hitCounts) {
 			addNote(report, &report.Minor, note)
 		}
 	}
+
 	lostFraction := float64(hits.lostTokens) / float64(report.InputTokens)
 	note := fmt.Sprintf("%s of the prompt tokens were hits on prompts that the log does not hold, and count as misses", human.Percent(lostFraction))
 	if hits.numOngoingSessions > 0 {
@@ -202,15 +215,17 @@ func (g *gapFiller) describeHits(report *trace.Report, hits hitCounts) {
 		report.AddNote(trace.Note{Text: text + startColdAdvice.Text, Advice: startColdAdvice, Minor: true})
 		note += " unless the fleet would have kept them from before its start"
 	}
+
 	const minLostFraction = 0.005
 	switch {
-	case 10*hits.warmLostTokens > hits.warmMissedTokens && lostFraction >= minLostFraction: // they add a tenth to the prefills
+	case 10*hits.warmLostTokens > hits.warmMissedTokens && lostFraction >= minLostFraction: // the lost hits add a tenth to the prefills
 		note += "; that goes on after ten minutes, as in a sample of rows, so export whole sessions"
 		addNote(report, nil, note)
 		g.addAssumption(report, tasks.LostHits, note, func(g *gapFiller) { g.sharingRules = sharingRules{sharingSource: SharingLogged} })
 	case hits.lostTokens > 0:
 		addNote(report, &report.Minor, note)
 	}
+
 	if lostFraction >= minLostFraction && hits.numOngoingSessions == 0 {
 		addToSummary(report, fmt.Sprintf("hits on prompts outside the log (%s) count as misses", human.Percent(lostFraction)))
 	}

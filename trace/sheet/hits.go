@@ -23,17 +23,22 @@ type firstHit struct {
 
 func (h *firstHits) add(row *logRow) {
 	h.hasZeros = h.hasZeros || row.cachedTokens == 0
-	if row.cachedTokens < row.inputTokens-1 { // a hit on a whole prompt ends at or before its last token, and not with a block
+
+	// Update the greatest common divisor. A hit on a whole prompt does not count, because it ends at or before the last
+	// token, and not with a block.
+	if row.cachedTokens < row.inputTokens-1 {
 		for n := row.cachedTokens; n > 0; {
 			rest := h.gcdTokens % n
 			h.gcdTokens = n
 			n = rest
 		}
 	}
+
 	if row.session == "" {
 		h.sessionlessByHit[row.cachedTokens]++
 		return
 	}
+
 	session := token.Identity(row.session)
 	first, seen := h.bySession[session]
 	isEarlier := cmp.Or(cmp.Compare(row.timeMs, first.timeMs), cmp.Compare(row.inputTokens, first.inputTokens)) < 0
@@ -55,6 +60,7 @@ func (h *firstHits) isUnreported(session string) bool {
 // systemPromptTokens returns the longest hit with which a twentieth of the sessions start, and at least ten. If no
 // hit is that common, it returns the shortest first hit above 0.
 func (h *firstHits) systemPromptTokens() int32 {
+	// Count the sessions by their first hit in whole blocks. A row without a session counts as one session.
 	sessionsByHit, numSessions := map[int32]int{}, len(h.bySession)
 	for _, first := range h.bySession {
 		sessionsByHit[first.cachedTokens-first.cachedTokens%blockSize]++
@@ -66,6 +72,7 @@ func (h *firstHits) systemPromptTokens() int32 {
 		sessionsByHit[cached-cached%blockSize] += rows
 		numSessions += rows
 	}
+
 	var longest, shortest int32
 	for cached, n := range sessionsByHit {
 		isCommon := n >= 10 && 20*n >= numSessions
@@ -79,7 +86,7 @@ func (h *firstHits) systemPromptTokens() int32 {
 	return cmp.Or(longest, shortest)
 }
 
-// historyHits counts the first hits, in whole blocks, that can only be those of sessions under way. They exceed the hits
+// historyHits counts the first hits, in whole blocks, that can only be those of ongoing sessions. They exceed the hits
 // of the last ten sessions, and most sessions start with one until they cease, within ten minutes. Unlike the hits
 // on a system prompt that has gone out of use, they differ.
 func (h *firstHits) historyHits() map[int32]int {
@@ -90,6 +97,7 @@ func (h *firstHits) historyHits() map[int32]int {
 	for _, first := range hits[max(0, len(hits)-minOngoingSessions):] {
 		maxLateBlocks = max(maxLateBlocks, first.cachedTokens/blockSize)
 	}
+
 	sessionsByHit := map[int32]int{}
 	var numSessions, maxWithSameHit, lastIndex int
 	for i, first := range hits {
@@ -100,6 +108,7 @@ func (h *firstHits) historyHits() map[int32]int {
 			lastIndex = i
 		}
 	}
+
 	clusterAtStart := numSessions >= minOngoingSessions && 2*numSessions > lastIndex && hits[lastIndex].timeMs < hits[0].timeMs+hitWindowMs
 	if !clusterAtStart || 2*maxWithSameHit >= numSessions {
 		return nil
@@ -119,7 +128,7 @@ type sessionTip struct {
 	isContinued bool
 }
 
-// tipBucket holds the calls whose prompt or answer has so many whole blocks, oldest first.
+// tipBucket holds the calls whose prompt or answer has numBlocks whole blocks, oldest first.
 type tipBucket struct {
 	numBlocks int32
 	tips      []*sessionTip
@@ -165,21 +174,25 @@ func (index *tipIndex) take(cached, step int32, nowMs float64, prefersOldest boo
 		if endsLater && best != nil {
 			break
 		}
+
 		bucket.trim(nowMs)
 		if len(bucket.tips) == 0 {
 			*index = slices.Delete(*index, i, i+1)
 			continue
 		}
+
 		t := bucket.tips[len(bucket.tips)-1]
 		if prefersOldest {
 			t = bucket.tips[0]
 		}
+		// Ids rise in the order of the calls, so a smaller id is an older call.
 		isBetter := best == nil || (prefersOldest && t.id < best.id) || (!prefersOldest && t.id > best.id)
 		if isBetter {
 			best = t
 		}
 		i++
 	}
+
 	if best != nil {
 		best.isContinued = true
 	}

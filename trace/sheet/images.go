@@ -33,6 +33,7 @@ func (r *rowReader) readImages(file *fileLayout, row *logRow) {
 		}
 		return int32(n)
 	}
+
 	row.images.count = readCount(colImageCount)
 	row.images.tokens = readCount(colImageTokens)
 	if row.images.tokens > row.inputTokens && !row.lacksCounts {

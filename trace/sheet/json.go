@@ -19,10 +19,12 @@ func SniffJSON(head []byte) bool {
 	if !isJSON(head) || gjson.GetBytes(first, "hash_ids").IsArray() {
 		return false
 	}
+
 	c := findColumns(head, &Options{}, nil)
 	if !c.hasRole(roleInput) || !c.hasRole(roleOutput) || c.Column("hash_ids") >= 0 {
 		return false
 	}
+
 	hasEither := func(a, b string) bool { return slices.Contains(c.Names, a) || slices.Contains(c.Names, b) }
 	switch {
 	case !hasEither("input_length", "input_tokens") || !hasEither("output_length", "output_tokens"):
@@ -32,6 +34,8 @@ func SniffJSON(head []byte) bool {
 	case !c.hasRole(roleArrival) || hasEither("delay", "delay_ms"):
 		return false
 	}
+
+	// The counts have Mooncake's names, so the clock and the remaining names decide.
 	clock := c.detectClock(head).clock
 	switch {
 	case clock.isDate:

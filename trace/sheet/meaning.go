@@ -33,7 +33,7 @@ const (
 	colEndpoint  // the method, the path or the type of a call
 	colSpanKind  // the kind of a span; only an exporter's description names it
 	colModelRuns // the entries of Anthropic's usage.iterations
-	numMeanings  // number of meanings
+	numMeanings
 )
 
 // meaningNames lists the known column names of each meaning, best first. They come from model APIs,
@@ -78,6 +78,7 @@ func meaningOf(key string) (columnMeaning, int) {
 		} else if columnMeaning(m) == colImageCount || columnMeaning(m) == colImageTokens {
 			prefix = imageNamespace
 		}
+
 		for rank, name := range names {
 			before, found := strings.CutSuffix(key, name)
 			if found && prefix.MatchString(before) {
@@ -94,6 +95,7 @@ func (c *columnSet) candidates(m columnMeaning) []int {
 	if m == colSpanKind {
 		return c.exporterColumns("kind")
 	}
+
 	columns := c.rankedColumns(func(i int) int {
 		meaning, rank := meaningOf(c.Keys[i])
 		mayBeInPath := m == colSession || m == colModel || m == colWarmUp
@@ -102,9 +104,12 @@ func (c *columnSet) candidates(m columnMeaning) []int {
 		}
 		return rank
 	})
-	if len(columns) > 0 && c.origins[columns[0]] < inCell { // what a row says itself, a logged body only repeats
+
+	// The row's own columns win, because a logged body only repeats them.
+	if len(columns) > 0 && c.origins[columns[0]] < inCell {
 		columns = slices.DeleteFunc(columns, func(i int) bool { return c.origins[i] >= inCell })
 	}
+
 	if fromExporter := c.exporterColumns(settingKey); fromExporter != nil {
 		columns = fromExporter
 	}
@@ -119,6 +124,7 @@ func (c *columnSet) findMeanings() {
 			c.byMeaning[m] = c.candidates(m)
 		}
 	}
+
 	c.spanIDColumn = -1
 	if c.hasMeaning(colParentID) || c.hasMeaning(colSpanKind) {
 		c.spanIDColumn = c.findSpanIDColumn()
@@ -160,7 +166,7 @@ func (c *columnSet) cellFor(m columnMeaning, cells []string) string {
 	return ""
 }
 
-// checkIsRequest leaves out or refuses a row that is not one request to the chosen model.
+// checkIsRequest leaves out or rejects a row that is not one request to the chosen model.
 func (r *rowReader) checkIsRequest(file *fileLayout, row *logRow) error {
 	if text := file.cellFor(colRequestCount, r.cells); text != "" {
 		n, ok := file.Whole(text, file.byMeaning[colRequestCount][0])
@@ -171,6 +177,7 @@ func (r *rowReader) checkIsRequest(file *fileLayout, row *logRow) error {
 			return row.place.Fault(file.meaningColumnName(colRequestCount), text, "1").Worded(message)
 		}
 	}
+
 	if file.hasMeaning(colWarmUp) {
 		text := file.cellFor(colWarmUp, r.cells)
 		isFlag := strings.HasSuffix(file.Keys[file.byMeaning[colWarmUp][0]], "warmup") || file.isUserNamed(meaningSettingKeys[colWarmUp])
@@ -178,6 +185,7 @@ func (r *rowReader) checkIsRequest(file *fileLayout, row *logRow) error {
 			return trace.LeaveOut(trace.WarmUp)
 		}
 	}
+
 	if file.hasMeaning(colResponseCache) && file.isResponseHit(row, r.cells) {
 		return trace.LeaveOut(trace.ResponseCache)
 	}
@@ -190,6 +198,7 @@ func (r *rowReader) readPriority(file *fileLayout, row *logRow) error {
 	if text == "" {
 		return nil
 	}
+
 	n, ok := file.Whole(text, file.byMeaning[colPriority][0])
 	switch {
 	case ok && n == int64(int32(n)):
@@ -230,6 +239,7 @@ func (f *fileLayout) isResponseHit(row *logRow, cells []string) bool {
 	case slices.Contains(f.exporter.columns["cache_hit"], f.Keys[f.byMeaning[colResponseCache][0]]):
 		return f.exporter.isHit(text)
 	}
+
 	// With a part of the prompt cached, the hit is one of the server's prefix cache.
 	return isHit && (row.cachedTokens <= 0 || strings.Contains(f.cellFor(colRequestID, cells), "_cache_hit"))
 }
@@ -238,7 +248,8 @@ func isTrue(cell string) bool {
 	return cell != "" && slices.Contains([]string{"true", "t", "yes", "1", "hit"}, strings.ToLower(table.Truth(cell)))
 }
 
-// addNote adds a note to the report once, and also to one of its lists of lesser notes unless that is nil.
+// addNote adds a note to the report once. Unless noteList is nil, it also adds the note to that list, such as
+// report.Minor.
 func addNote(report *trace.Report, noteList *[]string, note string) {
 	if slices.Contains(report.Notes, note) {
 		return

@@ -16,7 +16,7 @@ import (
 )
 
 // measureKind is what a column says about how a request was served. Such columns change no simulation,
-// so a cell that cannot be read is unknown instead of a fault.
+// so a cell that cannot be read is unknown instead of an error.
 type measureKind int
 
 const (
@@ -30,7 +30,7 @@ const (
 	measureError     // anything but nothing means a failure
 	measureSucceeded // true or false
 	measureCancelled // true or false
-	numMeasures      // number of measures
+	numMeasures
 )
 
 // measureNames lists the known column names of each measure, best first. They come from benchmark
@@ -91,7 +91,7 @@ func (m *measureColumns) isTimed() bool {
 	return m.has(measureTTFT) || m.has(measureLatency) || m.has(measureFirstToken) || m.has(measureEnd)
 }
 
-// hasAnyValue reports whether a row has a value for one of some measures. m may be nil.
+// hasAnyValue reports whether a row has a value for one of the measures. m may be nil.
 func (m *measureColumns) hasAnyValue(cells []string, measures ...measureKind) bool {
 	isFilled := func(column int) bool { return !isMissing(cells[column]) && cells[column] != "0" }
 	return m != nil && slices.ContainsFunc(measures, func(measure measureKind) bool { return slices.ContainsFunc(m.columns[measure], isFilled) })
@@ -108,6 +108,8 @@ func (c *columnSet) findMeasureColumns() *measureColumns {
 			ranks[i] = rank
 		}
 	}
+
+	// Order each measure's columns, best first. The user's choice wins, and then the exporter's.
 	for measure := range numMeasures {
 		slices.SortStableFunc(m.columns[measure], func(a, b int) int { return cmp.Or(cmp.Compare(c.origins[a], c.origins[b]), ranks[a]-ranks[b]) })
 		if measure == measureLatency && c.elapsedColumn >= 0 {
@@ -115,6 +117,7 @@ func (c *columnSet) findMeasureColumns() *measureColumns {
 		}
 		m.columns[measure] = c.applyUserChoice(measureSettingKeys[measure], append(c.exporterColumns(measureSettingKeys[measure]), m.columns[measure]...))
 	}
+
 	if c.options.fillsGaps() {
 		m.columns[measureStatus] = append(m.columns[measureStatus], c.exporterColumns("status")...)
 	}
@@ -136,6 +139,7 @@ func (f *fileLayout) findMeasures(head []byte) *measureColumns {
 	if f.firstTimeText == "" || !m.isTimed() {
 		return f.keepOnlyOutcomes(m)
 	}
+
 	var rows [][]string
 	for cells := range f.sampleRows(head) {
 		rows = append(rows, slices.Clone(cells))
@@ -143,6 +147,8 @@ func (f *fileLayout) findMeasures(head []byte) *measureColumns {
 			break
 		}
 	}
+
+	// Drop the columns of times that cannot be read, or that usually lie before the arrival.
 	endColumns := slices.Clone(m.columns[measureEnd])
 	for _, measure := range []measureKind{measureFirstToken, measureEnd} {
 		m.columns[measure] = slices.DeleteFunc(m.columns[measure], func(column int) bool {
@@ -152,6 +158,7 @@ func (f *fileLayout) findMeasures(head []byte) *measureColumns {
 	if !m.isTimed() {
 		return f.keepOnlyOutcomes(m)
 	}
+
 	f.findUnits(m, rows)
 	m.stampsAreEnds = f.options.fillsGaps() && f.timestampsAreEnds(m, rows, endColumns)
 	m.stampsMayBeEnds = !m.stampsAreEnds && !m.has(measureFirstToken) && !m.has(measureEnd) && !startTimePattern.MatchString(f.Keys[f.roleColumn(roleArrival)])
@@ -164,6 +171,7 @@ func (f *fileLayout) sampleDateOrder() table.DateOrder { return cmp.Or(f.dateOrd
 
 // keepOnlyOutcomes returns only the columns that say whether a request failed, or nil.
 func (f *fileLayout) keepOnlyOutcomes(m *measureColumns) *measureColumns {
+	// The measures before measureStatus are the times and the instance.
 	clear(m.columns[:measureStatus])
 	if len(m.usedColumns()) == 0 || !f.options.fillsGaps() {
 		return nil
@@ -231,6 +239,7 @@ func (f *fileLayout) findUnits(m *measureColumns, rows [][]string) {
 			return number
 		})
 	}
+
 	for _, measure := range []measureKind{measureLatency, measureTPOT, measureTTFT} {
 		if !m.has(measure) {
 			continue
@@ -241,6 +250,7 @@ func (f *fileLayout) findUnits(m *measureColumns, rows [][]string) {
 		if m.units[measure] != nil {
 			continue
 		}
+
 		number := medianOf(measure, measure == measureLatency)
 		m.units[measure] = unitFor(number, minUsualTPOTMs)
 		if !math.IsNaN(number) { // otherwise the cells have units, or nothing
@@ -269,6 +279,7 @@ func (f *fileLayout) msSinceArrival(cells []string, column int, order table.Date
 		}
 		return to - from
 	}
+
 	from, _ := table.Date(f.timeText(cells), order)
 	to, ok := table.Date(cells[column], order)
 	if !ok {
@@ -282,6 +293,7 @@ func (m *measureColumns) durationMs(file *fileLayout, measure measureKind, cells
 	if !m.has(measure) {
 		return math.NaN()
 	}
+
 	cell := unwrapList(cells[m.columns[measure][0]])
 	if !strings.HasSuffix(cell, "s") {
 		return m.units[measure].parseMs(file.Plain(cell))
@@ -306,6 +318,8 @@ func (r *rowReader) readServingResult(file *fileLayout, row *logRow, slab *trace
 	if m == nil {
 		return
 	}
+
+	// readMs reads a duration from its own column, or else from the column of the time at which it ended.
 	readMs := func(duration, timestamp measureKind) float64 {
 		ms := m.durationMs(file, duration, r.cells)
 		if !(ms > 0) && m.has(timestamp) {
@@ -316,17 +330,20 @@ func (r *rowReader) readServingResult(file *fileLayout, row *logRow, slab *trace
 		}
 		return ms
 	}
+
 	result := &row.result
 	result.ttftMs = readMs(measureTTFT, measureFirstToken)
 	result.latencyMs = readMs(measureLatency, measureEnd)
 	if tpotMs := m.durationMs(file, measureTPOT, r.cells); math.IsNaN(result.latencyMs) && tpotMs > 0 && tpotMs < maxOffsetMs {
 		result.latencyMs = result.ttftMs + float64(tpotMs*float64(row.outputTokens-1))
 	}
+
 	file.backdate(row, result.latencyMs)
 	if row.lacksCounts { // the times are not those of the borrowed lengths
 		result.ttftMs = math.NaN()
 		result.latencyMs = math.NaN()
 	}
+
 	result.finish = m.finishReason(r.cells)
 	if m.has(measureInstance) && !slices.Contains(nullSpellings, r.cells[m.columns[measureInstance][0]]) {
 		result.instance = slab.Text(textfile.UTF8([]byte(lastUpstream(r.cells[m.columns[measureInstance][0]]))))
@@ -345,6 +362,7 @@ func (r *logRow) attachResult(n *trace.Node, isTimed bool, slab *trace.Slab) {
 	if !isTimed && r.result.finish == "" {
 		return
 	}
+
 	if n.Details == nil {
 		n.Details = slab.Details()
 	}
@@ -352,6 +370,7 @@ func (r *logRow) attachResult(n *trace.Node, isTimed bool, slab *trace.Slab) {
 	if !isTimed {
 		return
 	}
+
 	result, recorded := &r.result, slab.Recorded()
 	*recorded = trace.Recorded{
 		StartMs: r.timeMs, FirstTokenMs: r.timeMs + result.ttftMs, EndMs: r.timeMs + result.latencyMs,
@@ -366,6 +385,7 @@ func (m *measureColumns) usedColumns() (columns []int) {
 		return nil
 	}
 	for what, list := range m.columns {
+		// Of a time or the instance only the best column is read, but of an outcome all columns are.
 		if measureKind(what) < measureStatus {
 			list = list[:min(1, len(list))]
 		}
@@ -380,7 +400,9 @@ func (f *fileLayout) noteMeasures(report *trace.Report) {
 	if m == nil || !m.isTimed() {
 		return
 	}
+
 	var names []string
+	// The measures before measureInstance are the times.
 	for measure := range measureInstance {
 		if !m.has(measure) {
 			continue

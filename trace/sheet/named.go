@@ -104,7 +104,7 @@ func (c *columnSet) lookUpColumn(userName string) int {
 	})
 }
 
-// findUserColumns finds the columns that the user named. One that a later row may bring is awaited.
+// findUserColumns finds the columns that the user named. It reserves a column for a name that a later row may bring.
 func (c *columnSet) findUserColumns() {
 	c.userColumns = map[string]int{}
 	for _, s := range c.options.Columns.settings() {
@@ -119,7 +119,7 @@ func (c *columnSet) findUserColumns() {
 	}
 }
 
-// applyUserChoice returns the column that the user named for a thing, or else the candidates that are not
+// applyUserChoice returns the column that the user named for a key of [Columns], or else the candidates that are not
 // named for another.
 func (c *columnSet) applyUserChoice(settingKey string, candidates []int) []int {
 	i, named := c.userColumns[settingKey]
@@ -129,6 +129,7 @@ func (c *columnSet) applyUserChoice(settingKey string, candidates []int) []int {
 	case named:
 		return []int{i}
 	}
+
 	return slices.DeleteFunc(candidates, func(candidate int) bool {
 		for _, taken := range c.userColumns {
 			if taken == candidate {
@@ -144,7 +145,8 @@ func (c *columnSet) isUserNamed(settingKey string) bool {
 	return named
 }
 
-// validateUserColumns refuses the names that a file lacks. found reports whether an awaited one has turned up.
+// validateUserColumns rejects the names that a file lacks. hasAppeared reports whether a name that was not yet seen has
+// turned up.
 func (f *fileLayout) validateUserColumns(hasAppeared func(name string) bool) error {
 	var problems setting.Problems
 	for _, s := range f.options.Columns.settings() {
@@ -159,7 +161,7 @@ func (f *fileLayout) validateUserColumns(hasAppeared func(name string) bool) err
 	return problems.Err()
 }
 
-// unknownColumnError refuses a setting that names a column which the file lacks.
+// unknownColumnError returns the error for a setting that names a column which the file lacks.
 func (f *fileLayout) unknownColumnError(field, name string) *setting.Error {
 	message := usererr.New("%s names the column %q, which %s does not have", usererr.This, name, f.headerPlace.File.Name()).
 		Remedy("Use one of its columns: %s", f.nameList())
@@ -193,6 +195,7 @@ func (c *columnSet) suggestFlags(head []byte) string {
 		if c.hasRole(r) && c.origins[c.roleColumn(r)] != notYetSeen {
 			continue
 		}
+
 		name := "FIELD"
 		if i := c.guessColumn(r, values); i >= 0 {
 			name = c.Names[i]
@@ -226,6 +229,7 @@ func (c *columnSet) guessColumn(r columnRole, values []string) int {
 		_, isInteger := c.Whole(values[i], i)
 		_, isNumber := c.numberSyntax(i).Number(values[i])
 		_, isDate := table.Date(values[i], table.DayFirst)
+
 		score := 0
 		switch nameFits := roleHintPatterns[r].MatchString(words); {
 		case r == roleArrival && isDate:
@@ -235,6 +239,7 @@ func (c *columnSet) guessColumn(r columnRole, values []string) int {
 		case r != roleArrival && isInteger && nameFits && !notTokensPattern.MatchString(words):
 			score = 1 + strings.Count(words, "tok")
 		}
+
 		if score > bestScore {
 			best = i
 			bestScore = score
@@ -267,6 +272,7 @@ func Found(head []byte) string {
 	if c == nil || len(table.Shown(c.Names)) < 2 {
 		return ""
 	}
+
 	remedy := "If this is a request log, name its columns timestamp, input_tokens and output_tokens."
 	if flags := c.suggestFlags(head); flags != "" {
 		remedy = "If this is a request log with token counts, say which column is which: " + flags
@@ -300,11 +306,13 @@ func Unknown(head []byte) (names, lacking []string) {
 	if c == nil || !c.mayHaveTokenCounts(head) { // no choice would make it a request log
 		return nil, nil
 	}
+
 	for r := range numRoles {
 		if !c.hasRole(r) || c.origins[c.roleColumn(r)] == notYetSeen {
 			lacking = append(lacking, roleSettingKeys[r])
 		}
 	}
+
 	for i, name := range c.Names {
 		if lacking != nil && c.hasCells(i) {
 			names = append(names, name)

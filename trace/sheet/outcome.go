@@ -51,6 +51,7 @@ func (r *rowReader) leaveOutFailure(file *fileLayout, row *logRow) error {
 	if err := r.checkIsRequest(file, row); err != nil {
 		return err
 	}
+
 	reason := file.failureReason(r.cells)
 	isListed := reason == tasks.FailedRequest && file.options.fillsGaps() && file.resultIDColumn < 0 && file.measures.isTimed() && !math.IsNaN(row.timeMs)
 	if isListed && r.isFirstPass {
@@ -78,6 +79,7 @@ func (f *fileLayout) failureReason(cells []string) string {
 	if !f.options.fillsGaps() || f.resultIDColumn >= 0 {
 		return tasks.FailedRequest
 	}
+
 	isClientError := m.finishReason(cells) == trace.FinishCancelled
 	for _, column := range slices.Concat(m.columns[measureStatus], m.columns[measureError]) {
 		code := leadingStatusCode(cells[column])
@@ -86,6 +88,7 @@ func (f *fileLayout) failureReason(cells []string) string {
 		}
 		isClientError = isClientError || code >= 400 || invalidRequestPattern.MatchString(cells[column])
 	}
+
 	if isClientError {
 		return tasks.ClientError
 	}

@@ -23,26 +23,34 @@ func (r *rowReader) dropOverlap(file *fileLayout, row *logRow) {
 	if file.partColumns[roleInput] == nil || !file.hasMeaning(colTotal) {
 		return
 	}
+
 	countIn := func(column int) int64 {
 		n, _ := file.Whole(r.cells[column], column)
 		return max(n, 0)
 	}
+
 	loggedTotal := countIn(file.byMeaning[colTotal][0])
 	excess := int64(row.inputTokens) + int64(row.outputTokens) - loggedTotal
 	if loggedTotal == 0 || excess <= 0 {
 		return
 	}
+
+	// The details are the parts beside the main column, such as cached or reasoning tokens. Those of the output were
+	// counted twice only if they explain the excess exactly, alone or with those of the input.
 	in, out := countIn(file.roleColumn(roleInput)), countIn(file.roleColumn(roleOutput))
 	inDetails, outDetails := int64(row.inputTokens)-in, int64(row.outputTokens)-out
 	var fromOutput int64
 	if outDetails <= out && (excess == outDetails || excess == inDetails+outDetails) {
 		fromOutput = outDetails
 	}
+
+	// The rest of the excess must lie in both the main input count and its details. Otherwise the total is wrong.
 	fromInput := excess - fromOutput
 	if fromInput > min(in, inDetails) || r.format.hasLowTotals[row.model] {
 		row.overlap = totalTooLow
 		return
 	}
+
 	row.overlap = countedTwice
 	row.inputTokens -= int32(fromInput)
 	row.outputTokens -= int32(fromOutput)
@@ -67,7 +75,7 @@ func (f *logFormat) distrustTotals(o *overlapCounts) {
 	for model := range o.totalTooLow {
 		if o.countedTwice[model] > 0 {
 			f.hasLowTotals[model] = true
-			f.firstRowByIdentity = nil // identities hold the counts
+			f.firstRowByIdentity = nil // the identity hashes include the counts
 			f.needsReread = true
 		}
 	}
@@ -81,6 +89,7 @@ func (o *overlapCounts) addNotes(report *trace.Report) {
 		}
 		return human.Plural(sum, "row")
 	}
+
 	if len(o.countedTwice) > 0 {
 		addNote(report, &report.Minor, fmt.Sprintf("the total of %s shows that the input or the output already holds cached or reasoning tokens: they count once", rows(o.countedTwice)))
 	}

@@ -14,12 +14,15 @@ import (
 // leafKey returns the key of a nested field's own name.
 func leafKey(name string) string { return table.Key(name[strings.LastIndexByte(name, '.')+1:]) }
 
-// findParentPrefix adopts the parents of the column of prompt tokens, if the user named it or only one ends in a known name.
+// findParentPrefix adopts the parents of the column of prompt tokens, if the user named it or only one ends in a known
+// name.
 func (c *columnSet) findParentPrefix() {
 	if c.parentPrefix != "" || c.options.Logged || c.exporter != genericExporter {
 		return
 	}
+
 	columns := c.findRole(roleInput)
+	// Without a known full name, try the last part of each nested name.
 	if len(columns) == 0 {
 		columns = c.rankedColumns(func(i int) int {
 			rank, _ := matchRole(roleInput, leafKey(c.Names[i]))
@@ -32,6 +35,7 @@ func (c *columnSet) findParentPrefix() {
 	if len(columns) != 1 || isRoleKey(c.Keys[columns[0]]) {
 		return
 	}
+
 	name := c.Names[columns[0]]
 	c.parentPrefix = name[:strings.LastIndexByte(name, '.')+1]
 	c.lacksTime = len(c.findRole(roleArrival)) == 0
@@ -45,6 +49,7 @@ func (c *columnSet) keyOf(name string) string {
 	if leafKey(name) == "cachestatus" && !c.options.Logged {
 		return leafKey(name)
 	}
+
 	rest := name
 	for _, parent := range slices.Concat(strings.SplitAfter(c.parentPrefix, "."), []string{"meta.", "cache."}) {
 		rest = strings.TrimPrefix(rest, parent)
@@ -52,6 +57,8 @@ func (c *columnSet) keyOf(name string) string {
 	if c.parentPrefix == "" || rest == name {
 		return table.Key(name)
 	}
+
+	// The shortened key applies only if the reader knows it.
 	key := table.Key(rest)
 	_, meaningRank := meaningOf(key)
 	timeRank, _ := matchRole(roleArrival, key)

@@ -21,8 +21,8 @@ const maxRecentContexts = 32
 type callContext struct {
 	parent                   *callContext
 	id                       uint64
-	parentBlocks             int32 // blocks of the parent
-	inputTokens, totalTokens int32 // tokens of the prompt, and with the output
+	parentBlocks             int32 // leading blocks that come from the parent
+	inputTokens, totalTokens int32 // the second includes the output
 	arrivalMs                float64
 }
 
@@ -43,7 +43,7 @@ type sessionHistory struct {
 	recent   []*callContext // oldest first
 }
 
-// latestMatching returns the last of the contexts that fits, or nil.
+// latestMatching returns the last of the contexts that passes accept, or nil.
 func latestMatching(contexts []*callContext, accept func(*callContext) bool) *callContext {
 	for _, c := range slices.Backward(contexts) {
 		if accept(c) {
@@ -92,10 +92,13 @@ func (b *promptBuilder) fillCall(node *trace.Node, arrivalMs float64) {
 	if !b.hasContent() {
 		return
 	}
+
 	parent, keepTokens := b.commonContext, min(b.sharedPrefixTokens, node.InputTokens)
 	lacksSession := node.Session == "" || history == nil && b.madeUpSessions
 	infersSession := b.limitsHits && b.infersSessions && lacksSession
 	source := b.sharingSource
+
+	// A negative count means that the row has none: either its hit was not reported, or it had no hit.
 	if cached < 0 {
 		cached = 0
 		if node.Turn > 0 && b.reportedHits.isUnreported(node.Session) {
@@ -105,6 +108,8 @@ func (b *promptBuilder) fillCall(node *trace.Node, arrivalMs float64) {
 			b.hits.numAssumedMisses++
 		}
 	}
+
+	// Find the earlier context that the prompt extends, and how many of its tokens the prompt keeps.
 	switch source {
 	case SharingLogged:
 		cached -= cached % blockSize
@@ -120,22 +125,28 @@ func (b *promptBuilder) fillCall(node *trace.Node, arrivalMs float64) {
 			parent, keepTokens = c, tokens
 		}
 	}
+
 	if b.onlyCounts && arrivalMs < b.warmFromMs {
 		b.addEarlyCall(node, parent, keepTokens, cached, arrivalMs)
 	}
 	b.earlyCalls.attachHistory(node, int(b.lastID))
+
 	b.lastID++
 	context := &callContext{
 		arrivalMs: arrivalMs, parent: parent, id: b.lastID, parentBlocks: keepTokens / blockSize, inputTokens: node.InputTokens,
 		totalTokens: max(node.InputTokens, node.InputTokens+node.OutputTokens),
 	}
-	for context.parent != nil && context.parent.parentBlocks >= context.parentBlocks { // it adds nothing to the kept blocks
+	// Skip the ancestors that add nothing to the kept blocks.
+	for context.parent != nil && context.parent.parentBlocks >= context.parentBlocks {
 		context.parent = context.parent.parent
 	}
+
 	if !b.onlyCounts {
 		node.Input = token.Blocks(context.blockIDs(), blockSize, int(node.InputTokens), 0)
 		node.Output = trace.BlockOutput(context.id, int(node.OutputTokens), 0)
 	}
+
+	// Remember the context as a possible source of later hits.
 	if infersSession {
 		b.tips.add(&sessionTip{callContext: context, session: strings.Clone(node.Session), turn: node.Turn, timeMs: arrivalMs})
 	}
@@ -148,7 +159,8 @@ func (b *promptBuilder) fillCall(node *trace.Node, arrivalMs float64) {
 	b.longestContexts = append(b.longestContexts, context)
 }
 
-// addEarlyCall adds a call to the log's opening. It keeps some tokens of a context, and had others cached in the log.
+// addEarlyCall records a call of the log's first ten minutes. The call shares keepTokens with parent, and cached is its
+// logged hit.
 func (b *promptBuilder) addEarlyCall(n *trace.Node, parent *callContext, keepTokens, cached int32, arrivalMs float64) {
 	c := earlyCall{offsetMs: arrivalMs - (b.warmFromMs - hitWindowMs), inputTokens: n.InputTokens}
 	c.History = trace.History{Tokens: keepTokens, Common: max(b.sharedPrefixTokens, b.systemPromptTokens), BeforeLog: n.Turn == 0, AgeMs: arrivalMs - parent.arrivalMs}
@@ -170,11 +182,13 @@ func (b *promptBuilder) enterSession(n *trace.Node) *sessionHistory {
 	if b.turnsBySession[key] == 0 {
 		return nil
 	}
+
 	h := b.openSessions[key]
 	if h == nil {
 		h = &sessionHistory{}
 		b.openSessions[key] = h
 	}
+
 	n.Turn = h.numTurns
 	h.numTurns++
 	if h.numTurns == b.turnsBySession[key] {
@@ -183,13 +197,14 @@ func (b *promptBuilder) enterSession(n *trace.Node) *sessionHistory {
 	return h
 }
 
-// inferSession puts a call into the session of the call that its hit continues, and returns that call. If there is none,
-// it starts a session, and returns nil.
+// inferSession puts a call into the session of the call that its hit continues, and returns that call. If there is
+// none, it starts a session, and returns nil.
 func (b *promptBuilder) inferSession(n *trace.Node, cached int32, arrivalMs float64) *callContext {
 	n.Session = cmp.Or(n.Session, n.ID)
 	if cached <= b.systemPromptTokens {
 		return nil
 	}
+
 	t := b.tips.take(cached, b.cacheStep, arrivalMs, b.prefersOldest)
 	if t == nil {
 		return nil
@@ -200,7 +215,7 @@ func (b *promptBuilder) inferSession(n *trace.Node, cached int32, arrivalMs floa
 	return t.callContext
 }
 
-// countLostTokens notes how many of a call's cached tokens it has kept.
+// countLostTokens counts the logged cached tokens that a call's rebuilt prompt does not share.
 func (b *promptBuilder) countLostTokens(input, cached, keepTokens int32, arrivalMs float64) {
 	if !b.limitsHits {
 		return
@@ -213,8 +228,8 @@ func (b *promptBuilder) countLostTokens(input, cached, keepTokens int32, arrival
 	}
 }
 
-// resolveHit returns the context that a logged hit came from, and how many of the cached tokens it has. own is the
-// context of the call's session that explains the hit, or nil.
+// resolveHit returns the context that a logged hit came from, and how many of the cached tokens it has. sessionContext
+// is the context of the call's session that explains the hit, or nil.
 func (b *promptBuilder) resolveHit(h *sessionHistory, sessionContext *callContext, cached int32) (*callContext, int32) {
 	if sessionContext == nil && b.limitsHits && h != nil { // the rows between are missing
 		sessionContext = latestMatching(h.recent, func(c *callContext) bool { return c.totalTokens > b.systemPromptTokens })
@@ -222,6 +237,8 @@ func (b *promptBuilder) resolveHit(h *sessionHistory, sessionContext *callContex
 	if sessionContext != nil {
 		return sessionContext, min(cached, sessionContext.totalTokens)
 	}
+
+	// No session explains the hit, so it falls on the common context, which is replaced if it is too short.
 	if b.limitsHits {
 		cached = min(cached, b.systemPromptTokens)
 	}

@@ -18,6 +18,7 @@ func fromPython(text []byte) (json []byte) {
 		case c == '\'' || c == '"':
 			json, pos = appendPythonString(json, text, pos)
 		case c|0x20-'a' < 26 && !inNumber:
+			// A letter starts a name, unless it follows a digit, as in 1e5.
 			word := pythonNamePattern.Find(text[pos:])
 			pos += len(word)
 			switch string(bytes.ToLower(word)) {
@@ -66,7 +67,7 @@ func appendPythonString(json, text []byte, pos int) ([]byte, int) {
 	return json, pos
 }
 
-// endOfCall returns the position after the bracket that closes the arguments at at.
+// endOfCall returns the position after the bracket that closes the arguments at pos.
 func endOfCall(text []byte, pos int) int {
 	for depth := 1; depth > 0 && pos < len(text); {
 		switch text[pos] {

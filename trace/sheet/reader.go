@@ -80,7 +80,7 @@ func isMissing(cell string) bool {
 	return (cell == "" || cell[0]-'0' > 9) && slices.Contains(nullSpellings, cell)
 }
 
-// nullClassSpellings lists those of them that cannot be the name of a region or a tier.
+// nullClassSpellings lists the null spellings that cannot be the name of a region or a tier.
 var nullClassSpellings = []string{"", "null", "NULL", `\N`}
 
 // switchFile switches to the given file.
@@ -106,6 +106,7 @@ func (r *rowReader) Parse(line []byte, place trace.Place, row *logRow, slab *tra
 	if place.Line == file.tornLine {
 		return trace.LeaveOut(reasonTornLine)
 	}
+
 	r.line = place.Line
 	cells, mismatch := file.splitRow(line, &r.rowSplitter)
 	if mismatch != nil {
@@ -115,6 +116,7 @@ func (r *rowReader) Parse(line []byte, place trace.Place, row *logRow, slab *tra
 	if len(cells) == 0 {
 		return trace.ErrNoRow
 	}
+
 	row.place = place
 	row.timeMs = trace.Untimed()
 	row.hasTotalLabel = table.IsTotal(file.cellsInRow(cells))
@@ -127,6 +129,8 @@ func (r *rowReader) Parse(line []byte, place trace.Place, row *logRow, slab *tra
 	if file.classColumn >= 0 && !slices.Contains(nullClassSpellings, cells[file.classColumn]) {
 		row.class = cellAsName(cells[file.classColumn], slab)
 	}
+
+	// A bad time is an error only in a call's row. A row of totals or a span of another kind is left out instead.
 	timeErr := r.readArrival(file, row)
 	r.trackTornLine(timeErr != nil && file.endsInTornDate(cells))
 	if row.hasTotalLabel && (timeErr != nil || r.format.totalsRows[place]) {
@@ -141,6 +145,7 @@ func (r *rowReader) Parse(line []byte, place trace.Place, row *logRow, slab *tra
 	if timeErr != nil { // --rows plain keeps rows of any kind
 		return timeErr
 	}
+
 	if r.discoversFields {
 		file.inspectUnreadCells(cells)
 		r.noteUnknownCacheStatus(file)
@@ -163,15 +168,18 @@ func (r *rowReader) readCall(file *fileLayout, row *logRow, line []byte) error {
 	if err != nil {
 		return err
 	}
+
 	if file.hasMeaning(colParentID) || file.hasMeaning(colSpanKind) {
 		if err := r.checkSpanIsCall(file, row); err != nil {
 			return err
 		}
 	}
+
 	unanswered := !hasCounts || row.outputTokens == 0
 	if unanswered && file.measures != nil && file.measures.finishReason(r.cells) != "" {
 		return r.leaveOutFailure(file, row)
 	}
+
 	if hasCounts && file.hasMeaning(colModelRuns) {
 		r.readRuns(file, row)
 	}
@@ -179,6 +187,7 @@ func (r *rowReader) readCall(file *fileLayout, row *logRow, line []byte) error {
 	if !hasCounts && !row.lacksCounts {
 		return trace.LeaveOut("no token counts")
 	}
+
 	if file.hasMeaning(colImageCount) || file.hasMeaning(colImageTokens) {
 		r.readImages(file, row)
 	}
@@ -193,6 +202,7 @@ func (r *rowReader) readIdentity(file *fileLayout, row *logRow, slab *trace.Slab
 			return row.place.Fault(file.meaningColumnName(colSession), quoteCell(row.session), table.WantDigits).Worded(table.RoundedNumber(row.session))
 		}
 	}
+
 	if id := file.cellFor(colTraceID, r.cells); id != "" && file.exporter == genericExporter && !file.isUserNamed(meaningSettingKeys[colSession]) {
 		row.traceID = token.Identity(id)
 	}
@@ -201,14 +211,17 @@ func (r *rowReader) readIdentity(file *fileLayout, row *logRow, slab *trace.Slab
 			return err
 		}
 	}
+
 	if err := r.checkIsRequest(file, row); err != nil {
 		return err
 	}
+
 	if id := file.cellFor(colRequestID, r.cells); id != "" {
 		row.idHash = token.Identity(id)
 		row.requestHash = uint64(token.Chain(token.Key(row.idHash), uint64(row.inputTokens)<<32|uint64(row.outputTokens)))
 		row.identityHash = uint64(token.Chain(token.Key(row.requestHash), token.Identity(file.timeText(r.cells))))
 	}
+
 	if r.format.crossFileCopies[row.place] {
 		return trace.LeaveOut(trace.Duplicate)
 	}
@@ -224,6 +237,8 @@ func (r *rowReader) readArrival(file *fileLayout, row *logRow) error {
 	if table.Shortened(text) {
 		return row.place.Fault(file.roleColumnName(roleArrival), quoteCell(text), table.WantDigits).Worded(table.RoundedNumber(text))
 	}
+
+	// An arrival that is no number must be a date.
 	ms, clock, ok := file.parseNumericTime(text)
 	if !ok {
 		t, ok := table.Date(text, r.format.dateOrder)
@@ -236,6 +251,7 @@ func (r *rowReader) readArrival(file *fileLayout, row *logRow) error {
 			return readerkit.MixedClocks(row.place, file.roleColumnName(roleArrival), quoteCell(text), "a date within ten years of "+file.firstTimeText)
 		}
 	}
+
 	if file.firstTimeText == "" { // no clock: the rows above are bad too
 		message := usererr.New("%s is %s, but no row in the first MiB of the file has a valid time", usererr.This, quoteCell(text))
 		return row.place.Fault(file.roleColumnName(roleArrival), quoteCell(text), "a valid time in the first MiB of the file").Worded(message)
@@ -270,9 +286,12 @@ func (r *rowReader) Build(rows []logRow, task *trace.Task, slab *trace.Slab) err
 		r.idBuf = row.place.AppendTaskID(r.idBuf[:0])
 		task.ID = slab.Text(r.idBuf)
 	}
+
 	if r.format.keepIDs && !r.format.isValidated {
 		r.seenIDs[token.Identity(task.ID)] = true
 	}
+
+	// Gather what validation needs for copies in other files, time 0 and coarse clocks.
 	r.switchFile(row.place.File)
 	if f := r.format; f.crossFileCopies == nil && len(f.inputs) > 1 && !f.options.Plain && !f.keepIDs {
 		r.stats.exports.add(row)
@@ -281,6 +300,7 @@ func (r *rowReader) Build(rows []logRow, task *trace.Task, slab *trace.Slab) err
 	if !r.format.isValidated {
 		r.stats.ticks.add(r.file, r.clockMs(row))
 	}
+
 	r.collectOrBorrowLengths(row)
 	if row.modelRuns == nil {
 		r.fillNode(row, task.ID, &task.Nodes[0], slab)
@@ -292,7 +312,9 @@ func (r *rowReader) Build(rows []logRow, task *trace.Task, slab *trace.Slab) err
 		}
 		return nil
 	}
-	for i, run := range row.modelRuns { // each waits for the one before
+
+	// A response with several runs becomes a chain of calls, each of which waits for the one before.
+	for i, run := range row.modelRuns {
 		runRow := logRow{
 			place: row.place, timeMs: row.timeMs, session: row.session, class: row.class, priority: row.priority,
 			hasPriority: row.hasPriority, model: run.Model, inputTokens: run.Prompt, outputTokens: run.Output, cachedTokens: run.Cached,
@@ -319,6 +341,7 @@ func (r *rowReader) fillNode(row *logRow, id string, node *trace.Node, slab *tra
 	node.Session = row.session
 	node.Priority = row.priority
 	node.NoPriority = !row.hasPriority
+
 	if row.class != "" {
 		node.Details = slab.Details()
 		node.Details.Class = row.class
@@ -327,6 +350,7 @@ func (r *rowReader) fillNode(row *logRow, id string, node *trace.Node, slab *tra
 	if r.format.filler.sharingSource == SharingLogged {
 		node.Keep = min(row.cachedTokens, row.inputTokens) // for [promptBuilder.fillCall], which clears it
 	}
+
 	if !r.format.isValidated {
 		r.stats.add(row)
 	}

@@ -7,14 +7,15 @@ import (
 	"github.com/reprise-sim/reprise/internal/files/table"
 )
 
-// columnRole is the meaning of a column.
+// columnRole is one of the three main things that a column may hold: the arrival, the input tokens or the output
+// tokens.
 type columnRole int
 
 const (
 	roleArrival columnRole = iota
 	roleInput
 	roleOutput
-	numRoles // number of roles
+	numRoles
 )
 
 // sendTimeNames are the columns that hold real send times; they win over planned times.
@@ -36,7 +37,7 @@ var roleNames = [numRoles][]string{
 		response_length response_len output_token completion_token`),
 }
 
-// roleNameExamples is the short form of names for messages.
+// roleNameExamples is the short form of roleNames for messages.
 var roleNameExamples = [numRoles]string{
 	roleArrival: "timestamp, arrival_time, start_time, created_at or timestamp_ms",
 	roleInput:   "ContextTokens, Request tokens, num_prefill_tokens, input_tokens, input_length or prompt_tokens",

@@ -13,16 +13,16 @@ import (
 // sharingRules says how the prompts of a log get their content.
 type sharingRules struct {
 	sharingSource      string           // one of the Sharing constants
-	sharedPrefixTokens int32            // tokens with which all prompts start
+	sharedPrefixTokens int32            // all prompts start with these
 	turnsBySession     map[uint64]int32 // rows by hashed session, if there are several
 	// reportedHits is nil unless some rows lack their cached tokens, and may follow the rule of [SharingSessions].
 	reportedHits *firstHits
 	fillsGaps    bool       // see [Options.fillsGaps]
-	earlyCalls   earlyCalls // nil unless the log starts with sessions under way
+	earlyCalls   earlyCalls // nil unless the log starts with ongoing sessions
 
 	// With limitsHits, only a system prompt is common to all sessions. The other fields apply only then.
 	limitsHits         bool
-	systemPromptTokens int32 // tokens
+	systemPromptTokens int32
 	cacheStep          int32 // tokens, to whose multiples the logged cache rounds its hits
 	infersSessions     bool  // a row without a session continues the call that its hit fits
 	prefersOldest      bool  // if several fit, it takes the oldest instead of the latest
@@ -39,6 +39,7 @@ func (s *logStats) chooseSharing(options *Options, report *trace.Report) (sharin
 	if rules.sharingSource == SharingLogged && options.fillsGaps() {
 		s.limitHits(&rules)
 	}
+
 	isGuess := options.fillsGaps() && options.Sharing == ""
 	hitRate := human.Percent(float64(s.cachedTokens) / float64(report.InputTokens))
 	switch {
@@ -72,6 +73,7 @@ func (s *logStats) chooseSharing(options *Options, report *trace.Report) (sharin
 			report.Assumptions = append(report.Assumptions, trace.Assumption{Name: tasks.LengthsOnly})
 		}
 	}
+
 	if rules.sharedPrefixTokens > 0 {
 		note := fmt.Sprintf("all prompts start with the same %s", human.Plural(rules.sharedPrefixTokens, "token"))
 		report.Summary = human.Join("; ", report.Summary, note)
@@ -93,7 +95,7 @@ func (s *logStats) limitHits(rules *sharingRules) {
 	rules.madeUpSessions = 100*len(rules.turnsBySession) <= len(s.firstHits.bySession) // a few retries repeat even the ids of requests
 }
 
-// bestSharingSource returns the source of shared prefixes that a log has. turns says that some session has
+// bestSharingSource returns the source of shared prefixes that a log has. hasTurns says that some session has
 // several rows.
 func (s *logStats) bestSharingSource(o *Options, hasTurns bool, report *trace.Report) string {
 	switch {

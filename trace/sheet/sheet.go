@@ -33,9 +33,11 @@ func OpenWith(inputs []*trace.Input, o Options) (trace.Trace, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if f.ambiguousDateFile == nil || f.dateOrder != table.UnknownOrder {
 		return f.open(f.dateOrder)
 	}
+
 	// A later row may rule one order out. Within one day the order does not matter.
 	byDay, dayErr := f.open(table.DayFirst)
 	byMonth, monthErr := f.open(table.MonthFirst)
@@ -45,6 +47,7 @@ func OpenWith(inputs []*trace.Input, o Options) (trace.Trace, error) {
 	case monthErr != nil || max(byDay.Report().LastMs, byMonth.Report().LastMs) < 86400e3:
 		return byDay, nil
 	}
+
 	message := usererr.New("%s has dates like %q, and no row shows whether the day or the month comes first",
 		usererr.This, f.ambiguousDateFile.firstTimeText).Remedy("Write the dates like 2024-03-01.")
 	return nil, f.ambiguousDateFile.timeColumnError("dates like 2024-03-01", message)
@@ -57,14 +60,14 @@ type fileLayout struct {
 	headerPlace    trace.Place
 	lastHeaderLine int32 // the last line that is not data
 
-	suggestedTimeFlag string // proposes a column of times, if it has none
+	suggestedTimeFlag string // the flag that would name a column of times, if the file has none
 
 	hasRows           bool  // validation has met a whole row
 	tornLineCandidate int32 // the last line that validation has met, if it is torn
-	tornLine          int32 // the line that is left out for that
+	tornLine          int32 // the line that is left out as torn
 }
 
-// timeColumnError refuses the file's arrival column as a whole.
+// timeColumnError rejects the file's arrival column as a whole.
 func (f *fileLayout) timeColumnError(want string, message *usererr.Error) error {
 	return f.headerPlace.Fault(f.roleColumnName(roleArrival), strconv.Quote(f.firstTimeText), want).Worded(message)
 }
@@ -120,24 +123,29 @@ func (f *logFormat) addFile(in *trace.Input) error {
 	if err != nil || len(head) == 0 {
 		return err
 	}
+
 	columns := findColumns(head, &f.options, readerkit.PartitionsOf(in.Path()))
 	if columns == nil {
 		const header = "a header like timestamp,input_tokens,output_tokens"
 		message := usererr.New("the file has no column names").Remedy("Begin it with %s.", header)
 		return trace.Place{File: in, Line: skippedLines + 1}.Fault("", "no column names", header).Worded(message)
 	}
+
 	file := &fileLayout{columnSet: columns, headerPlace: trace.Place{File: in, Line: skippedLines + int32(max(columns.Line, 1))}, lastHeaderLine: skippedLines + int32(columns.LastLine)}
 	f.keepIDs = f.keepIDs || columns.resultIDColumn >= 0
 	f.files[in] = file
 	if columns.jsonRoot != nil {
 		f.name, file.lastHeaderLine = JSONName, 0
 	}
+
+	// A named field may still appear in a later row, so checkOptions checks for that after validation.
 	if err := file.validateUserColumns(func(string) bool { return true }); err != nil {
 		return err
 	}
 	if err := columns.validateHeader(file.headerPlace, head); err != nil {
 		return err
 	}
+
 	columns.explicitUnit = cmp.Or(unitNamed(f.options.TimeUnit), columns.explicitUnit)
 	if f.options.Milliseconds {
 		columns.defaultUnit = milliseconds
@@ -149,11 +157,15 @@ func (f *logFormat) addFile(in *trace.Input) error {
 		file.suggestedTimeFlag = columns.suggestFlags(head)
 	}
 	columns.measures = file.findMeasures(head)
-	if len(columns.jsonFields) == 0 && !bytes.Contains(head, []byte("{")) { // otherwise a later row may have what an option needs
+
+	// In a file with JSON, a later row may have what an option needs, so only other files are checked now.
+	if len(columns.jsonFields) == 0 && !bytes.Contains(head, []byte("{")) {
 		if err := f.options.validateFor(file); err != nil {
 			return err
 		}
 	}
+
+	// A file that has times must fit the clock of the other files.
 	if file.firstTimeText == "" {
 		return nil
 	}
@@ -188,6 +200,7 @@ func (f logFormat) open(order table.DateOrder) (trace.Trace, error) {
 	if f.clockFile != nil {
 		f.firstDate, _ = table.Date(f.clockFile.firstTimeText, order)
 	}
+
 	for {
 		f.needsReread = false
 		f.hasFirstReader = false
@@ -195,6 +208,8 @@ func (f logFormat) open(order table.DateOrder) (trace.Trace, error) {
 		f.filler = gapFiller{}
 		f.failures = nil
 		rows, err := trace.OpenRows(f.inputs, &f)
+
+		// Read again if this pass found new columns, rows of sums or a torn last line, or disproved an assumption.
 		if f.resolveNewColumns() {
 			f.resetLearnedState()
 			continue
@@ -202,12 +217,14 @@ func (f logFormat) open(order table.DateOrder) (trace.Trace, error) {
 		if f.spans.findSums() || f.needsReread || f.dropTornLines() {
 			continue
 		}
+
 		if err := cmp.Or(f.checkOptions(), f.explainError(err)); err != nil {
 			return nil, err
 		}
 		for _, note := range f.spans.warnings() {
 			rows.Report().AddNote(note)
 		}
+
 		f.isValidated = true
 		f.pendingLenders = nil
 		return f.fillGaps(rows)
@@ -238,7 +255,7 @@ func (f *logFormat) resetLearnedState() {
 	clear(f.hasLowTotals)
 }
 
-// checkOptions refuses the options that have nothing to act on, once all columns are known.
+// checkOptions rejects the options that have nothing to act on, once all columns are known.
 func (f *logFormat) checkOptions() error {
 	hasAppeared := func(name string) bool {
 		for _, file := range f.files {
@@ -248,6 +265,7 @@ func (f *logFormat) checkOptions() error {
 		}
 		return false
 	}
+
 	for _, in := range f.inputs {
 		if file := f.files[in]; file != nil {
 			if err := cmp.Or(file.validateUserColumns(hasAppeared), f.options.validateFor(file)); err != nil {

@@ -51,16 +51,20 @@ func (f *fileLayout) isCallKind(cells []string) bool {
 // checkSpanIsCall leaves out a row of a tree that is no call. Its counts must have been read.
 func (r *rowReader) checkSpanIsCall(file *fileLayout, row *logRow) error {
 	tree, isCall := &r.format.spans, file.isCallKind(r.cells) || r.format.options.Plain
+
+	// A row without an id is identified by its file and line.
 	id := uint64(token.Chain(token.Key(token.Identity(row.place.File.Path())), uint64(row.place.Line)))
 	if file.spanIDColumn >= 0 && r.cells[file.spanIDColumn] != "" {
 		id = file.spanID(r.cells[file.spanIDColumn], r.cells)
 	}
+
 	if !r.format.isValidated {
 		tree.byID[id] = &spanNode{
 			parent: file.spanID(file.cellFor(colParentID, r.cells), r.cells), inputTokens: row.inputTokens,
 			outputTokens: row.outputTokens, isCall: isCall, alwaysSums: file.exporter.parentsSum,
 		}
 	}
+
 	switch {
 	case row.outputTokens == 0 && (!isCall || tree.sumRowIDs[id]):
 		return trace.LeaveOut(trace.NoCall)
@@ -73,6 +77,8 @@ func (r *rowReader) checkSpanIsCall(file *fileLayout, row *logRow) error {
 // findSums finds the rows that pass for calls and sum others. It reports whether that changes any.
 func (s *spanTree) findSums() (changed bool) {
 	sumRowIDs := map[uint64]bool{}
+
+	// Add each row's counts to its nearest ancestor that has output tokens.
 	for id, n := range s.byID {
 		ancestorID := n.parent
 		for steps := 0; n.outputTokens > 0 && ancestorID != id && s.byID[ancestorID] != nil && steps < maxAncestors; steps++ {
@@ -82,12 +88,14 @@ func (s *spanTree) findSums() (changed bool) {
 				parent.outputBelow += int64(n.outputTokens)
 				break
 			}
-			if parent.isCall && parent.inputTokens == 0 { // it only groups calls, and is no failed one
+			if parent.isCall && parent.inputTokens == 0 { // the parent only groups calls, and is no failed call
 				sumRowIDs[ancestorID] = true
 			}
 			ancestorID = parent.parent
 		}
 	}
+
+	// Classify each row by how its counts compare with those below it.
 	s.numChildlessSums = 0
 	s.numPossibleSums = 0
 	for id, n := range s.byID {
@@ -103,13 +111,14 @@ func (s *spanTree) findSums() (changed bool) {
 			s.numPossibleSums++
 		}
 	}
+
 	changed = len(sumRowIDs) != len(s.sumRowIDs)
 	s.sumRowIDs = sumRowIDs
 	s.byID = map[uint64]*spanNode{}
 	return changed
 }
 
-// warnings returns what the tree leaves open.
+// warnings returns notes on the rows that may make the load wrong.
 func (s *spanTree) warnings() (notes []trace.Note) {
 	if s.numChildlessSums > 0 {
 		text := fmt.Sprintf("the log lacks the calls below %s with their sums, so the load is too low: export all runs, not only the roots", human.Plural(s.numChildlessSums, "row"))

@@ -17,7 +17,8 @@ import (
 // startTimePattern matches the keys of the time columns that say which moment they hold.
 var startTimePattern = regexp.MustCompile(`start|arriv|sen[dt]|submit|receiv|schedul|plan|request`)
 
-// timingSample is a streamed or whole answer. Its tokens came between firstMs and lastMs after its start.
+// timingSample is the timing of a streaming or non-streaming answer. Its tokens came between firstMs and lastMs after
+// its start.
 type timingSample struct {
 	stampMs, firstMs, lastMs     float64
 	instance                     uint64 // hashed
@@ -33,6 +34,8 @@ func (s *timingSamples) add(row *logRow) {
 	if len(*s) == maxSamples || !(times.latencyMs > 0) || times.finish != "" || row.outputTokens < 2 {
 		return
 	}
+
+	// An answer whose TTFT is unknown, or nearly all of its latency, counts as decoding from its start.
 	sample := timingSample{row.timeMs, 0, times.latencyMs, token.Identity(times.instance), row.inputTokens - max(0, min(row.cachedTokens, row.inputTokens)), row.outputTokens}
 	if times.ttftMs < 0.99*times.latencyMs {
 		sample.firstMs = times.ttftMs
@@ -47,6 +50,7 @@ func (s timingSamples) suggestEndStamps() bool {
 	if len(s) < minSamples {
 		return false
 	}
+
 	backdated := slices.Clone(s)
 	for i := range backdated {
 		backdated[i].stampMs -= backdated[i].lastMs
@@ -62,16 +66,20 @@ func (s timingSamples) correlation() float64 {
 		return cmp.Or(cmp.Compare(a.instance, instance), cmp.Compare(a.stampMs+a.firstMs, ms))
 	}
 	slices.SortStableFunc(s, func(a, b timingSample) int { return compare(a, b.instance, b.stampMs+b.firstMs) })
-	tokensBefore := make([]int64, len(s)+1) // prompt tokens
+
+	// Prefix sums give the uncached prompt tokens of any range of requests.
+	tokensBefore := make([]int64, len(s)+1)
 	for i, sample := range s {
 		tokensBefore[i+1] = tokensBefore[i] + int64(sample.uncachedTokens)
 	}
+
 	var prefillRates, tpotsMs []float64
 	for i, sample := range s {
 		next := sort.Search(len(s), func(j int) bool { return j > i && compare(s[j], sample.instance, sample.stampMs+sample.lastMs) >= 0 })
 		prefillRates = append(prefillRates, float64(tokensBefore[next]-tokensBefore[i+1])/(sample.lastMs-sample.firstMs))
 		tpotsMs = append(tpotsMs, (sample.lastMs-sample.firstMs)/float64(sample.outputTokens-1))
 	}
+
 	x, y := centredRanks(prefillRates), centredRanks(tpotsMs)
 	var xy, xx, yy int64
 	for i := range x {

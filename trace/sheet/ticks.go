@@ -57,6 +57,7 @@ func (t tickCounts) stepMs(inSeconds bool) float64 {
 		stepMs = secondMs
 		minConsecutive = minSecondTicks
 	}
+
 	numRows := 0
 	numConsecutive := 0
 	numSameSize := 0
@@ -69,6 +70,7 @@ func (t tickCounts) stepMs(inSeconds bool) float64 {
 			numSameSize++
 		}
 	}
+
 	isDense := numConsecutive >= minConsecutive && 10*(numRows-len(times)) >= numRows
 	mayBeSteady := inSeconds && stepMs == secondMs
 	isDeliberate := 4*numSameSize >= 3*numConsecutive && !mayBeSteady
@@ -103,6 +105,7 @@ func (f *logFormat) chooseSpreading(byFile fileTicks, report *trace.Report) arri
 	if file == nil || file.resultIDColumn >= 0 || !f.options.fillsGaps() || f.options.Seconds {
 		return arrivalSpread{}
 	}
+
 	isWallClock := file.clock.isDate || file.clock.isUnix
 	isFine := subsecondPattern.MatchString(file.firstTimeText) || file.clock.isUnix && file.clock.unit != seconds
 	stepMs := ticks.stepMs(isWallClock && !isFine)
@@ -110,6 +113,7 @@ func (f *logFormat) chooseSpreading(byFile fileTicks, report *trace.Report) arri
 	if stepMs == 0 || isMooncake {
 		return arrivalSpread{}
 	}
+
 	stepsBack := report.OutOfOrder // a log that is sorted from its end has one for each tick
 	newestFirst := 2*stepsBack > len(ticks) && stepsBack < len(ticks)
 	return arrivalSpread{widthMs: stepMs, stepMs: stepMs, phaseMs: math.Mod(f.zeroMs(file), stepMs), newestFirst: newestFirst}
@@ -161,6 +165,7 @@ func (s *spreadSource) readGroup() (err error) {
 			return nil
 		}
 	}
+
 	if len(s.group) == 0 {
 		return io.EOF
 	}
@@ -176,9 +181,12 @@ func (s *spreadSource) isGroupComplete() bool {
 	return next != current
 }
 
-// spreadGroup draws whole milliseconds. The draws have no seed, so that all commands read a log alike.
+// spreadGroup moves the group's tasks to random whole milliseconds. It uses no seed, so that all commands read a log
+// alike.
 func (s *spreadSource) spreadGroup() {
 	fromMs := s.group[0].ReleaseMs
+
+	// The tasks after the tick come from files with a finer clock, and keep their times.
 	moved := s.group
 	for len(moved) > 0 {
 		if _, isCoarse := s.tick(moved[len(moved)-1]); isCoarse {
@@ -189,12 +197,14 @@ func (s *spreadSource) spreadGroup() {
 	if s.newestFirst {
 		slices.Reverse(moved)
 	}
+
 	times := make([]float64, len(moved))
 	for i := range times {
 		s.numSamples++
 		times[i] = fromMs + float64(uint64(token.Chain(1, s.numSamples))%max(1, uint64(s.widthMs)))
 	}
 	slices.Sort(times)
+
 	for i, task := range moved {
 		tasks.Move(task, times[i]-task.ReleaseMs)
 		task.ReleaseMs = times[i] // Move rounds, which could swap equal times

@@ -17,6 +17,7 @@ func (f *fileLayout) isTorn(line []byte) bool {
 	if f.jsonRoot != nil {
 		return errors.Is(json.NewDecoder(bytes.NewReader(line)).Decode(new(json.RawMessage)), io.ErrUnexpectedEOF)
 	}
+
 	cells, closed := table.Split(line, f.Separator, nil)
 	holdsOtherRows := !closed && bytes.Contains(bytes.TrimSpace(line), []byte("\n"))
 	endsEarly := len(cells) < len(f.tableFields) || !closed && len(cells) == len(f.tableFields)

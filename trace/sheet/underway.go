@@ -22,8 +22,8 @@ type earlyCalls []earlyCall
 
 // firstRows holds the first rows of the sessions in a log without cached tokens.
 type firstRows struct {
-	p95ThinkMs      float64      // the p95 think time
-	meanAddedTokens int32        // the tokens that the mean later turn adds
+	p95ThinkMs      float64
+	meanAddedTokens int32        // of a later turn
 	early           []*earlyCall // within that think time
 	laterInputs     []int32      // of the others, sorted
 }
@@ -41,9 +41,11 @@ func (e earlyCalls) firstRows() (rows firstRows) {
 	if len(gapsMs) == 0 {
 		return rows
 	}
+
 	slices.Sort(gapsMs)
 	rows.p95ThinkMs = gapsMs[len(gapsMs)*95/100]
 	rows.meanAddedTokens = int32(addedTokens / int64(len(gapsMs)))
+
 	for i, c := range e {
 		if c.BeforeLog && c.offsetMs <= rows.p95ThinkMs {
 			rows.early = append(rows.early, &e[i])
@@ -55,13 +57,14 @@ func (e earlyCalls) firstRows() (rows firstRows) {
 	return rows
 }
 
-// guessHistories finds the sessions under way in a log without cached tokens. They appear within one think time,
+// guessHistories finds the ongoing sessions in a log without cached tokens. They appear within one think time,
 // and have longer prompts than the sessions that begin later. Each adds as many tokens as the mean later turn.
 func (e earlyCalls) guessHistories() {
 	rows := e.firstRows()
 	if len(rows.laterInputs) < minOngoingSessions {
 		return
 	}
+
 	long := slices.DeleteFunc(rows.early, func(c *earlyCall) bool { return c.inputTokens <= rows.laterInputs[len(rows.laterInputs)*9/10] })
 	if 3*len(long) < len(rows.early) { // a tenth of new sessions are that long too
 		return
@@ -71,9 +74,9 @@ func (e earlyCalls) guessHistories() {
 	}
 }
 
-// withWarmStart returns a copy in which sessions begin at a steady rate, if they appear at least twice as often in the first
-// think time as later. The surplus, those with the longest prompts, is then under way. A load test that starts all
-// its users looks the same, so this is only the opposite of a guess.
+// withWarmStart returns a copy in which sessions begin at a steady rate, if they appear at least twice as often in the
+// first think time as later. The surplus, those with the longest prompts, then began before the log. A load test that
+// starts all its users looks the same, so this is only a sensitivity case.
 func (e earlyCalls) withWarmStart() earlyCalls {
 	e = slices.Clone(e)
 	rows := e.firstRows()
@@ -84,6 +87,7 @@ func (e earlyCalls) withWarmStart() earlyCalls {
 	if 2*expectedNew > len(rows.early) {
 		return e
 	}
+
 	slices.SortStableFunc(rows.early, func(a, b *earlyCall) int { return cmp.Compare(a.inputTokens, b.inputTokens) })
 	for _, c := range rows.early[expectedNew:] {
 		c.Tokens = c.inputTokens - rows.meanAddedTokens
@@ -92,7 +96,7 @@ func (e earlyCalls) withWarmStart() earlyCalls {
 }
 
 // ongoingSessions returns how many sessions began before the log, and [trace.Report].OpeningMs. Both are 0 unless their
-// histories crowd the first half of the opening, and add a tenth to its prefills.
+// histories crowd the first half of the early calls' period, and add a tenth to its prefills.
 func (e earlyCalls) ongoingSessions() (sessions int, openingMs float64) {
 	const thinkTimes = 4
 	var excessTokens, prefillTokens int64
@@ -105,6 +109,8 @@ func (e earlyCalls) ongoingSessions() (sessions int, openingMs float64) {
 			sessions++
 			openingMs = min(spanMs, thinkTimes*c.offsetMs)
 		}
+
+		// Only the surplus of the first half's histories over those of the second half counts.
 		if 2*c.offsetMs < spanMs {
 			excessTokens += historyTokens
 			prefillTokens += int64(c.inputTokens - c.Tokens)
@@ -112,13 +118,14 @@ func (e earlyCalls) ongoingSessions() (sessions int, openingMs float64) {
 			excessTokens -= historyTokens
 		}
 	}
+
 	if sessions < minOngoingSessions || 10*excessTokens <= prefillTokens || openingMs == 0 {
 		return 0, 0
 	}
 	return sessions, openingMs
 }
 
-// mayStartWarm reports whether the times of the first rows suggest sessions under way, although their lengths do not.
+// mayStartWarm reports whether the times of the first rows suggest ongoing sessions, although their lengths do not.
 func (h *hitCounts) mayStartWarm() bool {
 	if h.numOngoingSessions > 0 || len(h.earlyCalls) == 0 {
 		return false
@@ -132,6 +139,7 @@ func (e earlyCalls) attachHistory(n *trace.Node, i int) {
 	if i >= len(e) || e[i].Tokens <= e[i].Common {
 		return
 	}
+
 	details := trace.Details{}
 	if n.Details != nil {
 		details = *n.Details

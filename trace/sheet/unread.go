@@ -25,7 +25,7 @@ var meaningByLook = map[readerkit.Look]columnMeaning{
 	readerkit.LikeModel: colModel, readerkit.LikeSession: colSession,
 }
 
-// isPromising reports whether the reader may have a use for a field, or a doubt about it.
+// isPromising reports whether the reader may have a use for a field, or a warning about it.
 func (c *columnSet) isPromising(name string) bool {
 	key := c.keyOf(name)
 	_, rank := meaningOf(key)
@@ -41,6 +41,7 @@ func (c *columnSet) watchIfSuspect(column int) {
 	m, hasMeaning := meaningByLook[look]
 	sharingChosen := c.options.Sharing != "" && (m == colSession || m == colCacheRead)
 	_, rank := meaningOf(key)
+
 	switch {
 	case look == readerkit.LikeNothing || c.options.Plain || c.resultIDColumn >= 0: // a per_request.csv has counts of its run
 	case look.ChangesWork():
@@ -71,6 +72,7 @@ func (c *columnSet) inspectUnreadCells(cells []string) {
 			c.confirmedSuspects[s.column] = true
 		}
 	}
+
 	for _, r := range []columnRole{roleInput, roleOutput} {
 		if candidates := c.byRole[r]; len(candidates) > 1 && !c.candidatesDisagree[r] && !slices.Contains(nullSpellings, cells[candidates[1]]) {
 			c.candidatesDisagree[r] = cells[candidates[0]] != cells[candidates[1]]
@@ -84,12 +86,14 @@ func (c *columnSet) usedColumns() []int {
 		[]int{c.dateColumn, c.resultIDColumn, c.classColumn, c.spanIDColumn}, c.measures.usedColumns())
 }
 
-// unreadNames lists the columns and fields that were not read. An object of which nothing is read stands for its fields.
+// unreadNames lists the columns and fields that were not read. An object of which nothing is read stands for its
+// fields.
 func (f *fileLayout) unreadNames() (names []string) {
 	used := slices.DeleteFunc(f.usedColumns(), func(i int) bool { // an endpoint only tells what a row without counts is
 		return i != f.classColumn && slices.Contains(f.byMeaning[colEndpoint], i)
 	})
-	// inner returns the unread names in a field, and whether anything in it is read.
+
+	// unreadIn returns the unread names in a field, and whether anything in it is read.
 	var unreadIn func(field *jsonField) (unread []string, isRead bool)
 	unreadIn = func(field *jsonField) (unread []string, isRead bool) {
 		isRead = field.column >= 0 && slices.Contains(used, field.column)
@@ -103,12 +107,14 @@ func (f *fileLayout) unreadNames() (names []string) {
 		}
 		return unread, isRead
 	}
+
 	for _, field := range slices.Concat(f.tableFields, f.jsonFields) {
 		if field.depth == 1 {
 			unread, _ := unreadIn(field)
 			names = append(names, unread...)
 		}
 	}
+
 	for i, name := range f.Names {
 		if f.origins[i] == inPath && !slices.Contains(used, i) {
 			names = append(names, name)
@@ -135,9 +141,11 @@ func (f *fileLayout) warnOfUnreadColumns(report *trace.Report) {
 		}
 		proposed[s.look] = true
 	}
+
 	if workWarnings != nil {
 		report.AddNote(readerkit.WorkNote(workWarnings, proposed[readerkit.LikeSampling]))
 	}
+
 	remedy := nameColumnsAdvice
 	if flags != nil {
 		remedy = advice.On("trace.column", "(use %s, or none in place of a name)", strings.Join(flags, " "))
@@ -146,6 +154,8 @@ func (f *fileLayout) warnOfUnreadColumns(report *trace.Report) {
 		text := fmt.Sprintf("some columns are not read: %s %s", readerkit.Brief(warnings, ", "), remedy)
 		report.AddNote(trace.Note{Text: text, Advice: remedy})
 	}
+
+	// Malformed JSON matters only if a field in it is read, or if it mentions token counts.
 	for _, field := range slices.Concat(f.tableFields, f.jsonFields) {
 		if field.malformedLine > 0 && (field.hasWantedMember || field.malformedHasCounts) && !f.options.Plain {
 			place := trace.Place{File: f.headerPlace.File, Line: field.malformedLine}

@@ -18,7 +18,8 @@ import (
 // nonGenerationPattern matches the methods, paths and call types of the rows that no model answers with tokens.
 var nonGenerationPattern = regexp.MustCompile(`(?i)^(get|head|options|delete)\b|health|metrics|/models/?$|embed|rerank|moderation|mcp|tokenize|count_?tokens|image|audio|speech|transcription`)
 
-// requestLinePattern matches a whole field that holds the method and the path of an HTTP request, as nginx's $request does.
+// requestLinePattern matches a whole field that holds the method and the path of an HTTP request, as nginx's $request
+// does.
 var requestLinePattern = regexp.MustCompile(`(?:^|[^\\]"|[,;\t|] ?)([A-Z]{3,7} \\?/\S*) HTTP\\?/[\d.]+(?:[",;\t|]|\s*$)`)
 
 // isNonGenerationCall reports whether a row names a method, a path or a call type that generates nothing.
@@ -40,11 +41,13 @@ func (r *rowReader) wasServedWithoutCounts(file *fileLayout, row *logRow, line [
 	if !r.format.mayBorrowLengths(file) || row.modelRuns != nil {
 		return false
 	}
+
 	needsModel := file.hasMeaning(colModel) || file.hasMeaning(colParentID) // the rows of tools and of messages name none
 	lacksModel := needsModel && row.model == "" && row.inputTokens == 0 && row.outputTokens == 0
 	if row.hasTotalLabel || lacksModel || r.isNonGenerationCall(file, line) {
 		return false
 	}
+
 	wasAnswered := file.measures.hasAnyValue(r.cells, measureStatus, measureSucceeded, measureTTFT, measureFirstToken)
 	isBlank := func(role columnRole) bool { return isUnknownCount(r.cells[file.nonEmptyColumn(role, r.cells)]) }
 	switch {
@@ -55,6 +58,8 @@ func (r *rowReader) wasServedWithoutCounts(file *fileLayout, row *logRow, line [
 	case wasAnswered:
 		return true
 	}
+
+	// A JSON log may mix in lines that are about no request at all.
 	isOtherLine := file.jsonRoot != nil && row.model == "" &&
 		!bytes.Contains(bytes.ToLower(line), []byte("token")) && !file.measures.hasAnyValue(r.cells, measureLatency, measureEnd)
 	return isBlank(roleInput) && (row.outputTokens > 0 || !isOtherLine)
@@ -63,7 +68,7 @@ func (r *rowReader) wasServedWithoutCounts(file *fileLayout, row *logRow, line [
 // tokenCounts holds the token counts of a row. Its cached tokens are -1 if they are unknown.
 type tokenCounts struct{ input, output, cached int32 }
 
-// peerGroup are the rows that resemble each other. The zero value stands for all rows.
+// peerGroup identifies rows that resemble each other. The zero value stands for all rows.
 type peerGroup struct {
 	model, class string
 	isLaterTurn  bool
@@ -78,7 +83,7 @@ func peerGroupsOf(row *logRow, isLaterTurn bool) [2]peerGroup {
 // Limits on the lengths that are kept to be borrowed.
 const (
 	maxPeerGroups = 1000
-	reservoirSize = 4096 // sizes kept for each group of peers
+	reservoirSize = 4096 // for each peer group
 )
 
 // reservoir holds a uniform sample of some rows (algorithm R of Vitter, ACM TOMS 11, 1985).
@@ -96,11 +101,12 @@ func (r *reservoir) add(counts tokenCounts) {
 	}
 }
 
-// lenderPool holds the rows with counts. Only a log with unsized rows collects them, in a further pass.
+// lenderPool holds the rows with counts, which lend their lengths. Only a log in which some rows lack counts collects
+// them, in a further pass.
 type lenderPool struct {
 	samples             map[peerGroup]*reservoir
-	hasCountsByID       map[uint64]bool // by the hashed id of an unsized row: a row with counts has that id too
-	modelsWithoutOutput map[string]bool // by the model of an unsized row: no row has its output, as for embeddings
+	hasCountsByID       map[uint64]bool // by the hashed id of a row that lacks counts: a row with counts has that id too
+	modelsWithoutOutput map[string]bool // by the model of a row that lacks counts: no row has its output, as for embeddings
 	isEmpty             bool            // no row has counts
 }
 
@@ -122,6 +128,7 @@ func (l *lenderPool) add(row *logRow, isLaterTurn bool) {
 	if _, isAwaited := l.hasCountsByID[row.idHash]; isAwaited {
 		l.hasCountsByID[row.idHash] = true
 	}
+
 	for _, group := range peerGroupsOf(row, isLaterTurn) {
 		sample := l.samples[group]
 		if sample == nil && len(l.samples) < maxPeerGroups {
@@ -136,8 +143,8 @@ func (l *lenderPool) add(row *logRow, isLaterTurn bool) {
 	}
 }
 
-// advanceLenderPasses asks for a pass that collects the lenders, and after that for one which leaves out the rows that they
-// show to be no requests.
+// advanceLenderPasses asks for a pass that collects the lenders, and after that for one which leaves out the rows that
+// they show to be no requests.
 func (f *logFormat) advanceLenderPasses(stats *logStats) {
 	switch {
 	case f.needsReread || stats.numLackingCounts == 0 || f.lenders.samples != nil:
@@ -167,6 +174,7 @@ func (r *rowReader) collectOrBorrowLengths(row *logRow) {
 	if f.pendingLenders == nil && f.lenders.samples == nil {
 		return
 	}
+
 	session := token.Identity(row.session)
 	contextTokens, isLaterTurn := r.contextTokens[session]
 	switch {
@@ -176,6 +184,7 @@ func (r *rowReader) collectOrBorrowLengths(row *logRow) {
 		groups := peerGroupsOf(row, isLaterTurn)
 		r.borrowLengths(row, cmp.Or(f.lenders.samples[groups[0]], f.lenders.samples[groups[1]]), contextTokens)
 	}
+
 	if row.session != "" {
 		r.contextTokens[session] = row.inputTokens + row.outputTokens
 	}
@@ -187,16 +196,21 @@ func (b *borrowState) borrowLengths(row *logRow, lenders *reservoir, contextToke
 	b.numLoans[lenders]++
 	_, quantile := math.Modf(float64(math.Phi * float64(b.numLoans[lenders])))
 	lender := lenders.counts[int(quantile*float64(len(lenders.counts)))]
+
 	row.outputTokens = cmp.Or(row.outputTokens, lender.output)
 	if row.inputTokens > 0 {
 		return
 	}
+
 	row.inputTokens = lender.input
 	row.cachedTokens = lender.cached
 	newTokens := int32(1)
 	if lender.cached > 0 {
 		newTokens = max(1, lender.input-lender.cached)
 	}
+
+	// The prompt continues its session unless the lender's was mostly uncached. It is no longer than the longest
+	// lender's.
 	isHit := lender.cached < 0 || lender.cached >= newTokens
 	if contextTokens > 0 && isHit {
 		row.inputTokens = min(contextTokens+newTokens, lenders.counts[len(lenders.counts)-1].input)

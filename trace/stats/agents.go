@@ -49,7 +49,7 @@ type agentCounter struct {
 
 type sessionState struct {
 	numCalls, depth int
-	lastInputTokens int32 // prompt length of its latest call
+	lastInputTokens int32
 }
 
 // addPrompt counts the prompt of a call.
@@ -75,6 +75,8 @@ func (c *agentCounter) addSessions(t *trace.Task) {
 		if n.Kind != trace.LLM {
 			continue
 		}
+
+		// A session whose first call has a parent is a sub-agent of the parent's session.
 		s, known := sessions[n.Session]
 		switch parent := parentCall(t, n); {
 		case parent < 0:
@@ -86,11 +88,14 @@ func (c *agentCounter) addSessions(t *trace.Task) {
 			s.lastInputTokens = t.Nodes[parent].InputTokens
 			continued[parent]++
 		}
+
 		if known {
 			c.growth.add(float64(n.InputTokens - s.lastInputTokens))
 		}
 		sessions[n.Session], depth = sessionState{s.numCalls + 1, s.depth, n.InputTokens}, max(depth, s.depth)
 	}
+
+	// A call's successors in its own session count as branches only if there are several.
 	for i, n := range spawned {
 		if continued[i] > 1 {
 			n += continued[i]
@@ -99,6 +104,7 @@ func (c *agentCounter) addSessions(t *trace.Task) {
 			c.fanOut.add(float64(n))
 		}
 	}
+
 	for _, s := range sessions {
 		c.turns.add(float64(s.numCalls))
 	}
@@ -134,6 +140,7 @@ func (c *agentCounter) addDurations(t *trace.Task) {
 			c.toolMsByName[n.Name].add(ms)
 		}
 	}
+
 	c.serialMs.add(serialMs)
 	c.criticalPathMs.add(scheduleEndMs(tasks.Schedule(t, false)))
 	if endMs := t.ReleaseMs + scheduleEndMs(tasks.Schedule(t, true)); endMs > t.ReleaseMs {
@@ -156,12 +163,14 @@ func (c *agentCounter) result(textOnly bool) *Agents {
 	a.CriticalPath = c.criticalPathMs.distribution()
 	a.Serial = c.serialMs.distribution()
 	a.InFlight = inFlight(c.flightEvents)
+
 	if !textOnly {
 		a.Growth = c.growth.distribution()
 		a.New = c.newTokens.distribution()
 		a.Reused = c.reusedTokens.distribution()
 		a.ByTurn = slices.DeleteFunc(c.byTurn[:], func(t Turn) bool { return t.Calls == 0 })
 	}
+
 	a.Tools = map[string]*Distribution{}
 	for name, s := range c.toolMsByName {
 		a.Tools[name] = s.distribution()

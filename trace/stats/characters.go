@@ -17,14 +17,18 @@ func countCharacters(t *trace.Task) (total int) {
 		for _, e := range n.After {
 			inPrompt[e.From] = true
 		}
+
 		if n.Details == nil {
 			continue
 		}
 		if !inPrompt[i] {
 			total += contentLength(gjson.ParseBytes(n.Details.Result))
 		}
+
 		call := gjson.ParseBytes(n.Details.Messages)
 		total += contentLength(call.Get("prompt")) + contentLength(call.Get("reply.content"))
+
+		// If a call extends another, a leading assistant message repeats the reply that is counted there.
 		for k, m := range call.Get("messages").Array() {
 			if repeated := k == 0 && call.Get("extends").Exists() && m.Get("role").Str == "assistant"; !repeated {
 				total += contentLength(m.Get("content"))

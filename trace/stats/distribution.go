@@ -74,11 +74,13 @@ func (s *sampleSet) distribution() *Distribution {
 	if len(v) == 0 {
 		return nil
 	}
+
 	mean := lists.Sum(v) / float64(len(v))
 	squares := 0.0
 	for _, x := range v {
 		squares += float64((x - mean) * (x - mean))
 	}
+
 	return &Distribution{
 		Count: len(v), Mean: mean, Std: math.Sqrt(squares / float64(len(v))),
 		Min: v[0], P25: percentile(v, 25), Median: percentile(v, 50), P75: percentile(v, 75),

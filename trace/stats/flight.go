@@ -25,16 +25,20 @@ func inFlight(events []flightEvent) *InFlight {
 	if len(events) == 0 {
 		return nil
 	}
+
+	// At equal times, tasks end before others start.
 	slices.SortFunc(events, func(a, b flightEvent) int { return cmp.Or(cmp.Compare(a.ms, b.ms), a.change-b.change) })
 	span := events[len(events)-1].ms - events[0].ms
 	f := &InFlight{FromMs: events[0].ms, WindowMs: windowLengthMs(span)}
 	f.Windows = make([]float64, int(math.Ceil(span/f.WindowMs)))
+
 	running := 0
 	for i, e := range events[:len(events)-1] {
 		running += e.change
 		if running > f.Peak {
 			f.Peak, f.PeakAtMs = running, e.ms
 		}
+
 		from, to := e.ms-f.FromMs, events[i+1].ms-f.FromMs
 		f.Mean += float64(running) * (to - from) / span
 		for w := int(from / f.WindowMs); from < to && float64(w) < to/f.WindowMs; w++ {

@@ -47,6 +47,8 @@ func (c *collector) addPrompts(t *trace.Task) {
 		}
 		return
 	}
+
+	// Tasks come in order of release, so the prompts that start before this release are all queued.
 	c.flushPromptsBefore(t.ReleaseMs)
 	for i, due := range tasks.ScheduleAt(t, true, assumedTPOTMs) {
 		p := queuedPrompt{t.ReleaseMs + due.StartMs, t, &t.Nodes[i], c.Calls + c.Tools + c.Waits - len(t.Nodes) + i}

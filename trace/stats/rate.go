@@ -42,6 +42,7 @@ func newRateCounter(r *trace.Report) *rateCounter {
 	if r.Tasks-r.Untimed < 2 || span <= 0 {
 		return nil
 	}
+
 	c := &rateCounter{numTasks: r.Tasks - r.Untimed, spanMs: span, fromMs: r.FirstMs, windowMs: windowLengthMs(span)}
 	c.counts = make([]int, int(span/c.windowMs)+1)
 	return c
@@ -58,6 +59,7 @@ func (c *rateCounter) result() *Rate {
 	if c == nil {
 		return nil
 	}
+
 	r := &Rate{Mean: 1000 * float64(c.numTasks-1) / c.spanMs, WindowMs: c.windowMs, FromMs: c.fromMs, Peak: math.Inf(-1)}
 	for i, n := range c.counts {
 		perS := 1000 * float64(n) / c.windowMs

@@ -10,7 +10,7 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// Stats describes a trace. Undefined figures are nil.
+// Stats describes a trace. Undefined metrics are nil.
 type Stats struct {
 	Tasks        int   `json:"tasks"`
 	Calls        int   `json:"calls"`
@@ -28,7 +28,7 @@ type Stats struct {
 	Wait   *Distribution `json:"wait_ms"`         // durations of waits
 	Gaps   *Distribution `json:"interarrival_ms"` // between tasks; needs two timed tasks
 
-	// Of the calls that have images and state that figure; nil without such calls.
+	// Of the calls that have images and state that number; nil without such calls.
 	Images      *Distribution `json:"images,omitempty"`
 	ImageTokens *Distribution `json:"image_tokens,omitempty"`
 
@@ -83,6 +83,7 @@ func Of(t trace.Trace, o Options) (*Stats, error) {
 		return nil, err
 	}
 	defer src.Close()
+
 	if o.CacheBlocks == nil {
 		o.CacheBlocks = DefaultCacheBlocks
 	}
@@ -92,6 +93,7 @@ func Of(t trace.Trace, o Options) (*Stats, error) {
 	if size := t.Header().BlockSize; size > 0 {
 		o.BlockSize = size
 	}
+
 	c := collector{rate: newRateCounter(t.Report()), lastMs: math.NaN(), textOnly: t.Header().TextOnly}
 	c.blockHasher.Size = o.BlockSize
 	c.sharing.BlockSize = o.BlockSize
@@ -100,6 +102,7 @@ func Of(t trace.Trace, o Options) (*Stats, error) {
 	if !t.Report().Independent {
 		c.agents = &agentCounter{toolMsByName: map[string]*sampleSet{}}
 	}
+
 	for {
 		task, err := src.Next()
 		if err == io.EOF {
@@ -138,11 +141,13 @@ func (c *collector) addTask(t *trace.Task) {
 		c.lastMs = t.ReleaseMs
 		c.rate.add(t.ReleaseMs)
 	}
+
 	for i := range t.Nodes {
 		c.addNode(t, &t.Nodes[i])
 	}
 	c.turns.add(float64(t.Calls()))
 	c.addPrompts(t)
+
 	if c.agents != nil {
 		c.agents.addSessions(t)
 		c.agents.addDurations(t)
@@ -157,6 +162,7 @@ func (c *collector) addNode(t *trace.Task, n *trace.Node) {
 	for _, e := range n.After {
 		c.Edges.add(e)
 	}
+
 	switch n.Kind {
 	case trace.Tool:
 		c.Tools++
@@ -170,11 +176,13 @@ func (c *collector) addNode(t *trace.Task, n *trace.Node) {
 		c.OutputTokens += int64(n.OutputTokens)
 		c.input.add(float64(n.InputTokens))
 		c.output.add(float64(n.OutputTokens))
+
 		for _, e := range n.After {
 			if e.Trigger == trace.Completion && t.Nodes[e.From].Kind == trace.LLM {
 				c.pauses.add(e.DelayMs)
 			}
 		}
+
 		images, imageTokens := n.Images()
 		if images > 0 {
 			c.images.add(float64(images))
@@ -189,6 +197,7 @@ func (c *collector) addNode(t *trace.Task, n *trace.Node) {
 // result returns the final statistics.
 func (c *collector) result(o Options) *Stats {
 	c.flushPromptsBefore(math.Inf(1))
+
 	s := c.Stats
 	s.Input = c.input.distribution()
 	s.Output = c.output.distribution()
@@ -199,11 +208,13 @@ func (c *collector) result(o Options) *Stats {
 	s.Tool = c.tool.distribution()
 	s.Wait = c.wait.distribution()
 	s.Gaps = c.gaps.distribution()
+
 	s.Rate = c.rate.result()
 	s.Sharing = c.sharing.result(o.CacheBlocks)
 	if c.agents != nil {
 		s.Agents = c.agents.result(c.textOnly)
 	}
+
 	if c.textOnly {
 		s.Input, s.Output = nil, nil
 	}

@@ -8,7 +8,7 @@ import (
 )
 
 // Bars draws the buckets of a distribution, one per line: edges, a bar of at most width characters,
-// count and share.
+// count and percentage.
 //
 //	500 –   1,000  ██████████▌           12  (6.2 %)
 func (d *Distribution) Bars(width int) string {
@@ -17,6 +17,7 @@ func (d *Distribution) Bars(width int) string {
 		maxCount = max(maxCount, b.Count)
 		edgeWidth = max(edgeWidth, len(formatThousands(b.To)))
 	}
+
 	var text strings.Builder
 	for _, b := range d.Buckets {
 		bar := renderBar(float64(b.Count)/float64(maxCount), width)
@@ -40,12 +41,13 @@ func sparkline(values []float64, peak float64) string {
 	return text.String()
 }
 
-// renderBar draws share × width characters, in eighths. A non-zero share is always visible.
+// renderBar draws fraction × width characters, in eighths. A non-zero fraction is always visible.
 func renderBar(fraction float64, width int) string {
 	eighths := int(math.Round(8 * fraction * float64(width)))
 	if fraction > 0 {
 		eighths = max(eighths, 1)
 	}
+
 	bar := strings.Repeat("█", eighths/8)
 	if rest := eighths % 8; rest > 0 {
 		bar += string([]rune(" ▏▎▍▌▋▊▉")[rest])

@@ -25,6 +25,7 @@ func (d *fitData) addUnmeasuredCells() error {
 				if err != nil {
 					return err
 				}
+
 				scope := s.Scope()
 				d.assignToCell(&s, scope, nil)
 				scope.Kind, scope.Format = "", "" // latency.calibration=engine
@@ -59,6 +60,8 @@ func (p *jointFit) findBounds() {
 			if p.Cells[c].clampsAtOne(g) {
 				continue
 			}
+
+			// Cells in which the same unknowns scale a group have the same factor, and so share one bound.
 			ceiling := cmp.Or(p.Cells[c].Ceilings[g], math.Inf(1))
 			key = append(key[:0], byte(g))
 			for _, i := range p.cellUnknowns[c] {
@@ -66,6 +69,7 @@ func (p *jointFit) findBounds() {
 					key = append(key, byte(i), byte(i>>8))
 				}
 			}
+
 			if i, ok := indexByKey[string(key)]; ok {
 				p.bounds[i].floor, p.bounds[i].ceiling = max(p.bounds[i].floor, floor), min(p.bounds[i].ceiling, ceiling)
 			} else {
@@ -83,9 +87,12 @@ const barrierHeight, barrierWidth = 3, 0.01
 // addBarrier adds the quadratic approximation of the barrier at a floor (sign 1) or a ceiling (sign -1).
 // Beyond the limit it continues as a parabola.
 func (p *jointFit) addBarrier(e *normalEquations, b *factorBound, limit, sign float64) {
+	// Far inside the limit, the barrier is negligible.
 	if !(sign*math.Log(p.factors[b.cell][b.group]/limit) < 10*barrierWidth) {
 		return
 	}
+
+	// With this single part, lnTime returns sign × ln(factor / limit), which is positive inside the limit.
 	alone := groupTimes{Cell: b.cell}
 	alone.Parts[b.group] = 1 / limit
 	inside, slopes := p.lnTime(&alone, sign)

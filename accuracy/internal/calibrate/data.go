@@ -83,7 +83,7 @@ func (d *fitData) cellIndex(c scopeCell) int {
 	return len(d.Cells) - 1
 }
 
-// sigmaByMetric holds the expected standard deviation of ln(time) by figure.
+// sigmaByMetric holds the expected standard deviation of ln(time) by metric.
 var sigmaByMetric = map[string]float64{calibration.TPOT: 0.05, calibration.TTFT: 0.14, calibration.Run: 0.06, results.Saturation: 0.15}
 
 // simulateCases simulates cases under the given terms, with their publishers' own, and replaces their samples.
@@ -97,12 +97,14 @@ func (d *fitData) simulateCases(cases []*accuracy.Case, terms []calibration.Term
 	if d.Rows == nil {
 		d.Rows = results.Of(outcomes)
 	}
+
 	byID := map[string]*accuracy.Outcome{}
 	for i := range outcomes {
 		if o := &outcomes[i]; o.Split != nil && o.Calibrated {
 			byID[o.Value.ID] = o
 		}
 	}
+
 	d.Samples = slices.DeleteFunc(d.Samples, func(s timeSample) bool { return byID[d.Rows[s.Row].ID] != nil })
 	for i := range d.Rows {
 		if o := byID[d.Rows[i].ID]; o != nil {
@@ -119,13 +121,14 @@ const maxLnDrift = 0.08
 const maxClients = 1500
 
 // driftedCases returns the cases whose prediction by a fit is far from their last simulation. Runs at
-// saturation keep their order of passes at any price.
+// saturation keep their order of passes under any calibration.
 func (d *fitData) driftedCases(cases []*accuracy.Case, p *jointFit) []*accuracy.Case {
 	isFarByID := map[string]bool{}
 	for i := range d.Samples {
 		s := &d.Samples[i]
 		isFarByID[d.Rows[s.Row].ID] = s.Sigma > 0 && math.Abs(math.Log(p.predictMs(s, true)/s.SimulatedMs)) > maxLnDrift
 	}
+
 	return slices.DeleteFunc(slices.Clone(cases), func(c *accuracy.Case) bool {
 		isFar := func(v accuracy.Value) bool { return isFarByID[v.ID] }
 		return c.Saturated() || c.Concurrency > maxClients || !slices.ContainsFunc(c.Values, isFar)
@@ -140,6 +143,8 @@ func (d *fitData) addSample(row int, o *accuracy.Outcome) {
 		SimulatedMs: split.FrontMs + split.OtherMs + split.PassMs, OtherMs: split.OtherMs, PassMs: split.PassMs,
 	}
 	sample.Ms = sample.SimulatedMs / o.Slower()
+
+	// Each pool's parts lose their calibration, and are scaled so that they sum to 1 under the simulated factors.
 	for _, pool := range split.Pools {
 		parts, scope := pool.Parts, pool.Setup.Scope()
 		for g := range parts {
@@ -152,6 +157,7 @@ func (d *fitData) addSample(row int, o *accuracy.Outcome) {
 	if split.FrontMs > 0 {
 		sample.Front.Parts[numGroups-1] = split.FrontMs / split.Pools[0].Setup.FrontMs * roofline.FrontMs
 	}
+
 	if metric != "" {
 		d.Measured = append(d.Measured, o.Deployments...)
 	}
@@ -174,7 +180,7 @@ func (d *fitData) loadCache(cache string) error {
 	return cmp.Or(err, gob.NewDecoder(bytes.NewReader(text)).Decode(d))
 }
 
-// saveCache writes them to a cache file, unless it is "".
+// saveCache writes the simulations to a cache file, unless it is "".
 func (d *fitData) saveCache(cache string) error {
 	var text bytes.Buffer
 	if err := gob.NewEncoder(&text).Encode(d); err != nil || cache == "" {

@@ -12,7 +12,7 @@ import (
 
 const numFolds = 5
 
-// recordPredictions enters the predictions of the fit that each sample gets, from its recorded parts.
+// recordPredictions enters into the rows what each sample's fit predicts from the sample's recorded parts.
 func (d *fitData) recordPredictions(fitVariant int, fitOf func(*timeSample) *jointFit) {
 	var outcomes []accuracy.Outcome
 	for i := range d.Samples {
@@ -35,6 +35,7 @@ func (d *fitData) crossValidateDeployments(fullFit *jointFit) {
 	for i, name := range slices.Sorted(maps.Keys(foldByDeployment)) {
 		foldByDeployment[name] = i % numFolds
 	}
+
 	var fits [numFolds]*jointFit
 	for fold := range fits {
 		fits[fold] = fullFit.refitWithout(func(r *results.Row) bool { return foldByDeployment[r.Group] == fold })
@@ -52,6 +53,7 @@ func (d *fitData) crossValidatePublishers(fullFit *jointFit, cases []*accuracy.C
 		}
 	}
 	d.recordPredictions(results.WithoutPublisher, func(s *timeSample) *jointFit { return fits[d.Rows[s.Row].Source] })
+
 	cases = slices.DeleteFunc(slices.Clone(cases), func(c *accuracy.Case) bool { return fits[c.Origin()] == nil || c.Saturated() })
 	outcomes, err := accuracy.Predict(context.Background(), cases, accuracy.Options{Weigh: func(c *accuracy.Case, s *roofline.Setup) {
 		s.Weigh(fits[c.Origin()].terms(), s.Scope())

@@ -37,6 +37,7 @@ func (e *normalEquations) add(residual, weight float64, slopes ...cellSlopes) {
 				sum = &cellPairBlock{cells: cells}
 				e.byCells[cells], e.blocks = sum, append(e.blocks, sum)
 			}
+
 			for g, slope := range a.byGroup {
 				if i == j {
 					sum.gradient[g] += weight * slope * residual
@@ -49,7 +50,7 @@ func (e *normalEquations) add(residual, weight float64, slopes ...cellSlopes) {
 	}
 }
 
-// lnTime returns times × ln(time) and its derivatives.
+// lnTime returns power × ln(time) and its derivatives.
 func (p *jointFit) lnTime(t *groupTimes, power float64) (float64, cellSlopes) {
 	s, ms := cellSlopes{cell: t.Cell}, 0.0
 	for g, f := range &p.factors[t.Cell] {
@@ -60,6 +61,7 @@ func (p *jointFit) lnTime(t *groupTimes, power float64) (float64, cellSlopes) {
 		s.byGroup[g] = f * t.Parts[g]
 		ms += s.byGroup[g]
 	}
+
 	for g := range s.byGroup {
 		s.byGroup[g] *= power / ms
 	}
@@ -74,6 +76,7 @@ func (p *jointFit) lnSample(s *timeSample) (float64, []cellSlopes) {
 		ln, slopes[i] = p.lnTime(&s.Pools[i], s.Powers[i])
 		passMs *= math.Exp(ln)
 	}
+
 	frontMs := p.factors[s.Front.Cell][numGroups-1] * s.Front.Parts[numGroups-1]
 	ms := passMs + frontMs + s.OtherMs
 	for i := range slopes {
@@ -85,12 +88,14 @@ func (p *jointFit) lnSample(s *timeSample) (float64, []cellSlopes) {
 	return math.Log(ms), slopes
 }
 
-// linearise makes the normal equations of priors, samples, bounds and orders.
+// linearise makes the normal equations of priors, samples, bounds and order constraints.
 func (p *jointFit) linearise(sigmaScale float64) {
 	p.normalMatrix, p.gradient = linear.Square(len(p.unknowns)), make([]float64, len(p.unknowns))
 	for i, term := range p.unknowns {
 		p.normalMatrix[i][i], p.gradient[i] = 1/(term.priorWidth*term.priorWidth), term.lnFactor/(term.priorWidth*term.priorWidth)
 	}
+
+	// A sample is reweighted as under Student's t: the larger its residual, the less it counts.
 	e := &normalEquations{byCells: map[[2]int]*cellPairBlock{}}
 	for i, s := range p.usedSamples {
 		ln, slopes := p.lnSample(s)
@@ -98,11 +103,14 @@ func (p *jointFit) linearise(sigmaScale float64) {
 		z := residual / s.Sigma / sigmaScale
 		e.add(residual, p.weights[i]*(degreesOfFreedom+1)/(degreesOfFreedom+z*z)/(s.Sigma*s.Sigma), slopes...)
 	}
+
 	for i := range p.bounds {
 		b := &p.bounds[i]
 		p.addBarrier(e, b, b.floor, 1)
 		p.addBarrier(e, b, b.ceiling, -1)
 	}
+
+	// An order constraint adds to the loss only while it is violated.
 	for i := range p.orderConstraints {
 		o := &p.orderConstraints[i]
 		lnFast, fastSlopes := p.lnTime(&o.Fast, 1)
@@ -111,6 +119,7 @@ func (p *jointFit) linearise(sigmaScale float64) {
 			e.add(residual, 1/(orderSoftness*orderSoftness), fastSlopes, slowSlopes)
 		}
 	}
+
 	for _, b := range e.blocks {
 		p.expandBlock(b)
 	}
@@ -125,6 +134,7 @@ func (p *jointFit) expandBlock(b *cellPairBlock) {
 			continue
 		}
 		for _, j := range p.cellUnknowns[b.cells[1]] {
+			// Only the lower half of the symmetric matrix is filled.
 			if j > i {
 				break
 			}

@@ -47,6 +47,7 @@ func run(d *fitData, rounds int, cache string, quick, allowMissing bool) error {
 	if missing := results.Lacking(lastRows, cases); missing != "" && !allowMissing {
 		return fmt.Errorf("%s; -fewer fits without them", missing)
 	}
+
 	priors, err := readFile(priorsFile, readPriors)
 	if err != nil {
 		return err
@@ -55,11 +56,14 @@ func run(d *fitData, rounds int, cache string, quick, allowMissing bool) error {
 	if err != nil {
 		return err
 	}
+
 	fullFit, err := d.fit(cases, priors, terms, rounds, cache)
 	if err != nil {
 		return err
 	}
 	d.recordPredictions(results.Shipped, func(*timeSample) *jointFit { return fullFit })
+
+	// Without cases, the cross-validation uses the recorded parts and simulates nothing.
 	if quick {
 		cases = nil
 	}
@@ -67,6 +71,7 @@ func run(d *fitData, rounds int, cache string, quick, allowMissing bool) error {
 	if err := d.crossValidatePublishers(fullFit, cases); err != nil {
 		return err
 	}
+
 	return errors.Join(
 		os.WriteFile(termsFile, fullFit.termsTable(), 0o666),
 		os.WriteFile(results.TableFolder+"region.csv", regionTable(d.Measured), 0o666),
@@ -74,12 +79,13 @@ func run(d *fitData, rounds int, cache string, quick, allowMissing bool) error {
 }
 
 // fit records all cases under the terms, unless the cache has them, and fits. Each further round
-// simulates the cases that have moved, and fits again.
+// simulates the cases that have drifted, and fits again.
 func (d *fitData) fit(cases []*accuracy.Case, priors []prior, terms []calibration.Term, rounds int, cache string) (fullFit *jointFit, err error) {
 	err = d.loadCache(cache)
 	if err == nil && d.Rows == nil {
 		err = d.simulateCases(cases, terms)
 	}
+
 	for round := 1; ; round++ {
 		if err := errors.Join(err, d.saveCache(cache), d.addOrderConstraints(terms), d.addUnmeasuredCells()); err != nil {
 			return nil, err

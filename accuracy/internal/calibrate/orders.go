@@ -43,12 +43,15 @@ func (d *fitData) addOrderConstraints(terms []calibration.Term) (err error) {
 			}
 			return list
 		}
+
 		for _, p := range probes {
 			h100, b200 := times(p, "h100-sxm"), times(p, "b200-sxm")
 			d.constrainRatio(h100, times(p, "a100-sxm-80"), 0.95)
 			d.constrainRatio(b200, times(p, "h200-sxm"), 0.95)
 			d.constrainNearEngine(append(h100, b200...))
 		}
+
+		// The first three probes are the dense models in bf16.
 		for _, p := range probes[:3] {
 			for _, gpu := range []string{"h200-sxm", "b200-sxm"} {
 				d.constrainRatio(times(probeDeployment{p.model, "fp8", p.tp}, gpu), times(p, gpu), 1.15)
@@ -74,7 +77,7 @@ func (d *fitData) constrainRatio(fast, slow []groupTimes, maxRatio float64) {
 	}
 }
 
-// probePassTimes prices a prompt, one decode and 32 decodes at four lengths.
+// probePassTimes returns the times of a prompt, one decode and 32 decodes at four lengths.
 func (d *fitData) probePassTimes(terms []calibration.Term, engine, gpu string, p probeDeployment) (list []groupTimes, err error) {
 	s, err := p.setup(engine, gpu)
 	if err != nil {
@@ -85,6 +88,7 @@ func (d *fitData) probePassTimes(terms []calibration.Term, engine, gpu string, p
 	if err != nil {
 		return nil, err
 	}
+
 	for _, length := range []int64{1 << 10, 1 << 13, 1 << 15, 1 << 17} {
 		for _, numDecodes := range []int64{0, 1, 32} {
 			pass := latency.Pass{DecodeSeqs: numDecodes, DecodeNew: numDecodes, DecodeContext: numDecodes * length, Sampled: max(numDecodes, 1)}

@@ -20,6 +20,7 @@ func readPriors(file string, text []byte) (priors []prior, err error) {
 	if err != nil {
 		return nil, err
 	}
+
 	for r := range t.Rows() {
 		g := 0
 		for g < numGroups && groupName(g) != r.Text("group") {
@@ -28,6 +29,8 @@ func readPriors(file string, text []byte) (priors []prior, err error) {
 		if g == numGroups {
 			r.Fail("group", r.Text("group"), "a group of the roofline, or front")
 		}
+
+		// Each column after the first is a level.
 		for _, level := range t.Header()[1:] {
 			if width := r.Optional(level); width > 0 {
 				priors = append(priors, prior{g, level, width})

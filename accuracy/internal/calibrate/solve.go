@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	degreesOfFreedom = 3    // degrees of freedom of Student's t, which downweights outliers
+	degreesOfFreedom = 3    // of Student's t, which downweights outliers
 	orderSoftness    = 0.02 // softness of the order constraints, in ln(time)
 	maxStep          = 0.7
 	minTerm          = 0.02 // smaller terms are dropped, unless their prior is narrow too
@@ -29,7 +29,7 @@ type fitTerm struct {
 type jointFit struct {
 	*fitData
 	usedSamples  []*timeSample
-	weights      []float64 // one weight for each element of used
+	weights      []float64 // one for each of usedSamples
 	unknowns     []fitTerm
 	cellUnknowns [][]int              // unknowns of each cell
 	factors      [][numGroups]float64 // calibration factors of each cell, without bounds
@@ -42,6 +42,8 @@ type jointFit struct {
 func solve(d *fitData, priors []prior) *jointFit {
 	p := &jointFit{fitData: d}
 	hasTime := p.selectSamples(func(*results.Row) bool { return false })
+
+	// Each prior gives one unknown for every scope in which some sample has time in the prior's group.
 	for _, prior := range priors {
 		for c := range d.Cells {
 			scope, ok := prior.scope(d.Cells[c].Pooled(groupName(prior.group)))
@@ -50,6 +52,7 @@ func solve(d *fitData, priors []prior) *jointFit {
 			}
 		}
 	}
+
 	p.confineToPublisher(func(*fitTerm) bool { return true })
 	p.descend(4, 12)
 	p.unknowns = slices.DeleteFunc(p.unknowns, func(term fitTerm) bool { return math.Abs(term.lnFactor) < min(minTerm, term.priorWidth/8) })
@@ -67,11 +70,13 @@ func (p *jointFit) refitWithout(leftOut func(*results.Row) bool) *jointFit {
 			supported[i] = supported[i] || hasTime[p.unknowns[i].group]
 		}
 	}
+
 	for i, term := range p.unknowns {
 		if supported[i] {
 			refit.unknowns = append(refit.unknowns, term)
 		}
 	}
+
 	// Two or three publishers have measured each old version. A new one gets its terms, so one left out does too.
 	refit.confineToPublisher(func(term *fitTerm) bool { return term.scope.Version() == 0 })
 	refit.descend(3, 20)
@@ -106,7 +111,7 @@ func (p *jointFit) weighSamples() {
 	}
 }
 
-// descend takes Gauss-Newton steps. It inflates the sigmas by wider and anneals them back, so that
+// descend takes Gauss-Newton steps. It inflates the sigmas by sigmaScale and anneals them back, so that
 // distant samples are not treated as outliers too early.
 func (p *jointFit) descend(sigmaScale float64, steps int) {
 	p.cellUnknowns = make([][]int, len(p.Cells))
@@ -119,9 +124,12 @@ func (p *jointFit) descend(sigmaScale float64, steps int) {
 	}
 	p.findBounds()
 	p.updateFactors()
+
 	for n := range steps {
 		p.linearise(sigmaScale)
 		step := linear.Factor(p.normalMatrix).Solve(p.gradient)
+
+		// Shorten the step so that no term moves by more than maxStep.
 		scale := min(1, maxStep/max(slices.Max(step), -slices.Min(step)))
 		if n >= steps/2 { // full steps would oscillate around the constraints
 			scale /= 2
@@ -149,7 +157,7 @@ func (p *jointFit) updateFactors() {
 }
 
 // predictMs returns a sample's time within the bounds, as the roofline does. Its publisher's own terms
-// apply if known is set.
+// apply if knownPublisher is set.
 func (p *jointFit) predictMs(s *timeSample, knownPublisher bool) float64 {
 	calibratedMs := func(t *groupTimes) (ms float64) {
 		c, f := &p.Cells[t.Cell], p.factors[t.Cell]
@@ -163,6 +171,7 @@ func (p *jointFit) predictMs(s *timeSample, knownPublisher bool) float64 {
 		}
 		return ms
 	}
+
 	passMs := s.PassMs
 	for i := range s.Pools {
 		passMs *= math.Pow(calibratedMs(&s.Pools[i]), s.Powers[i])
@@ -184,6 +193,7 @@ func (p *jointFit) termsTable() []byte {
 group,%s,factor,told,widths
 `, len(p.usedSamples), calibration.ScopeColumns)
 	for i, t := range p.terms() {
+		// A term's posterior variance is its diagonal element in the inverse of the normal matrix.
 		unit, term := make([]float64, len(p.unknowns)), p.unknowns[i]
 		unit[i] = 1
 		deviation := math.Sqrt(linear.Cholesky(p.normalMatrix).Solve(unit)[i])

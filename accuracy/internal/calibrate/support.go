@@ -1,6 +1,6 @@
 package main
 
-// minSupportFraction is the share of a run's time that a group must take for the run to tell of its terms.
+// minSupportFraction is the fraction of a run's time that a group must take for the run to support the group's terms.
 const minSupportFraction = 0.02
 
 // confineToPublisher keeps each term that only one publisher supports to that publisher's runs. One publisher's
@@ -12,9 +12,10 @@ func (p *jointFit) confineToPublisher(isEligible func(*fitTerm) bool) {
 		if term.scope.Source != "" || !isEligible(term) {
 			continue
 		}
+
 		publishers := map[string]bool{}
 		var maxFraction float64
-		var mainPublisher string // the publisher with the largest share
+		var mainPublisher string // the publisher with maxFraction
 		for c := range p.Cells {
 			fraction := support[c][term.group]
 			if fraction == 0 || !term.scope.Scales(p.Cells[c].Pooled(groupName(term.group))) {
@@ -28,13 +29,14 @@ func (p *jointFit) confineToPublisher(isEligible func(*fitTerm) bool) {
 				mainPublisher = p.Cells[c].Source
 			}
 		}
+
 		if len(publishers) < 2 {
 			term.scope.Source = mainPublisher
 		}
 	}
 }
 
-// maxTimeFractions returns the largest share of a used sample's uncalibrated time that each group has, by cell.
+// maxTimeFractions returns the largest fraction of a used sample's uncalibrated time that each group has, by cell.
 func (p *jointFit) maxTimeFractions() [][numGroups]float64 {
 	support := make([][numGroups]float64, len(p.Cells))
 	for _, s := range p.usedSamples {

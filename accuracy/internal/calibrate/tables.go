@@ -9,7 +9,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/models/calibration"
 )
 
-// regionTable formats region.csv: the most GPUs and the longest prompt of each kind of deployment.
+// regionTable formats region.csv: the largest GPU count and the longest prompt of each kind of deployment.
 func regionTable(measured []calibration.Deployment) []byte {
 	largest := map[string]calibration.Deployment{}
 	for _, d := range measured {
@@ -19,6 +19,7 @@ func regionTable(measured []calibration.Deployment) []byte {
 		kind.GPUs, kind.Prompt = max(d.GPUs, largest[key].GPUs), max(d.Prompt, largest[key].Prompt)
 		largest[key] = kind
 	}
+
 	text := results.Generated("calibrate", "Deployment", calibration.DeploymentColumns)
 	for _, key := range slices.Sorted(maps.Keys(largest)) {
 		text = fmt.Appendln(text, largest[key].Cells())

@@ -59,6 +59,7 @@ func convert(in io.Reader, out io.Writer) error {
 	if err := json.NewDecoder(in).Decode(&results); err != nil {
 		return err
 	}
+
 	lines := []string{header}
 	for _, r := range results {
 		for _, metric := range []string{"ttft", "tpot"} {
@@ -70,6 +71,7 @@ func convert(in io.Reader, out io.Writer) error {
 	if len(lines) == 1 {
 		return usererr.New("the file has no run on AMD GPUs").Remedy("Give InferenceX's benchmarks.json.")
 	}
+
 	_, err := fmt.Fprintln(out, strings.Join(lines, "\n"))
 	return err
 }

@@ -42,6 +42,7 @@ func printTableErrors(path string) error {
 		return err
 	}
 	defer f.Close()
+
 	name := strings.TrimSuffix(filepath.Base(path), ".csv.gz")
 	match := regexp.MustCompile(`^(.*)_(vllm|sglang|trtllm|cudnn)_`).FindStringSubmatch(name)
 	if match == nil {
@@ -51,6 +52,7 @@ func printTableErrors(path string) error {
 	if err != nil {
 		return err
 	}
+
 	errors, err := accuracy.CompareKernels(path, f, &gpu, match[2])
 	if err != nil {
 		return err

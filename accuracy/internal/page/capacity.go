@@ -41,7 +41,7 @@ func (c candidate) capacities(metric string) (list []sloCapacity) {
 	return list
 }
 
-// capacityErrors returns the median error of a capacity, and the share of the servers that take less than
+// capacityErrors returns the median error of a capacity, and the fraction of the servers that take less than
 // slower passes predict. Each publisher has the same weight.
 func capacityErrors(byPublisher map[string][]sloCapacity) (median, belowSlower float64) {
 	var errors, below []publisherValue
@@ -64,13 +64,13 @@ func (t *loopTimes) add(tpot, ttft float64, tokens int) {
 	t.perToken += tpot + ttft/float64(tokens)
 }
 
-// point has the inverse of a figure as its speed.
+// point returns the point whose speed is the inverse of a metric, TPOT or TTFT.
 func (t *loopTimes) point(clients int, metric string) curvePoint {
 	ms := map[string]float64{calibration.TPOT: t.tpot, calibration.TTFT: t.ttft}[metric]
 	return curvePoint{1000 * t.numRuns / ms, t.perToken / t.numRuns / float64(clients)}
 }
 
-// metricOf returns the measured and the held-out value of a figure of a run, with its row, or zeros.
+// metricOf returns the measured and the held-out value of a metric of a run, with its row, or zeros.
 func metricOf(c *accuracy.Case, rowsByID map[string]*results.Row, metric string) (measured, predicted float64, row *results.Row) {
 	for _, v := range c.Values {
 		if r := rowsByID[v.ID]; r != nil && r.Figure == metric {
@@ -81,8 +81,8 @@ func metricOf(c *accuracy.Case, rowsByID map[string]*results.Row, metric string)
 }
 
 // closedLoops returns the plain servers whose TPOT was measured with three or more numbers of clients. Unlike
-// [candidates], they need no price, and a TTFT only if that is the figure. The table of AMD's GPUs has to be made separately, and
-// is left out so that the figures do not depend on whether it is there.
+// [candidates], they need no price, and a TTFT only if that is the metric. The table of AMD's GPUs has to be made
+// separately, and is left out so that the results do not depend on whether it is there.
 func closedLoops(cases []*accuracy.Case, rows []results.Row, metric string) (list []candidate) {
 	rowsByID := indexByID(results.Held(rows))
 	loops := map[loadedDeployment]map[int][2]loopTimes{} // by clients: measured and predicted
@@ -96,6 +96,7 @@ func closedLoops(cases []*accuracy.Case, rows []results.Row, metric string) (lis
 		if metric == calibration.TTFT && ttft == 0 {
 			continue
 		}
+
 		deployment := loadedDeployment{
 			workload{r.Source, c.Model, c.Input, c.Output},
 			servingStack{r.GPU, c.Engine + c.Version, c.Weights + c.Cache},
@@ -109,7 +110,8 @@ func closedLoops(cases []*accuracy.Case, rows []results.Row, metric string) (lis
 		times[1].add(predictedTPOT, predictedTTFT, c.Output)
 		loops[deployment][c.Concurrency] = times
 	}
-	for deployment, loop := range loops { // the figures do not depend on the order
+
+	for deployment, loop := range loops { // the results do not depend on the order
 		server := candidate{loadedDeployment: deployment}
 		for _, clients := range slices.Sorted(maps.Keys(loop)) {
 			times := loop[clients]
@@ -123,7 +125,7 @@ func closedLoops(cases []*accuracy.Case, rows []results.Row, metric string) (lis
 	return list
 }
 
-// addCapacity adds the figures on the error of a capacity, with the publisher left out.
+// addCapacity adds the template parts on the error of a capacity, with the publisher left out.
 func addCapacity(parts map[string]string, cases []*accuracy.Case, rows []results.Row, metric string) {
 	byPublisher := map[string][]sloCapacity{}
 	numQuestions := 0
@@ -133,6 +135,7 @@ func addCapacity(parts map[string]string, cases []*accuracy.Case, rows []results
 			numQuestions++
 		}
 	}
+
 	median, belowSlower := capacityErrors(byPublisher)
 	name := strings.ToUpper(metric)
 	parts[name+"Capacity"] = formatPercent(median)

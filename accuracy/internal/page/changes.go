@@ -19,7 +19,7 @@ const minClearChange = 1.1
 type changeScore struct {
 	numPairs, numPublishers int
 	numClear                int     // pairs that have a direction
-	rightFraction           float64 // the share of those with the right one
+	rightFraction           float64 // of those pairs, the fraction whose direction is predicted rightly
 	median, p90             float64 // the factor between the predicted and the measured ratio, less 1
 	singleRunError          float64 // the median error of a side by itself
 }
@@ -27,6 +27,7 @@ type changeScore struct {
 func scoreChanges(pairs []runPair) changeScore {
 	var errors, directions, singleRunErrors []publisherValue
 	for _, p := range pairs {
+		// On a log scale, the sign of a change is its direction.
 		measured := math.Log(p.measured[1] / p.measured[0])
 		predicted := math.Log(p.predicted[1] / p.predicted[0])
 		errors = append(errors, publisherValue{p.publisher, math.Expm1(math.Abs(predicted - measured))})
@@ -37,6 +38,7 @@ func scoreChanges(pairs []runPair) changeScore {
 			singleRunErrors = append(singleRunErrors, publisherValue{p.publisher, math.Abs(p.predicted[side]/p.measured[side] - 1)})
 		}
 	}
+
 	return changeScore{
 		numPairs: len(pairs), numPublishers: len(publisherWeights(errors)), numClear: len(directions), rightFraction: meanByPublisher(directions),
 		median: quantileByPublisher(errors, 0.5), p90: quantileByPublisher(errors, 0.9), singleRunError: quantileByPublisher(singleRunErrors, 0.5),
@@ -78,6 +80,7 @@ func addChanges(parts map[string]string) error {
 	if err != nil {
 		return err
 	}
+
 	speeds, ttfts := splitByMetric(pairs)
 	byKind := map[string][]runPair{}
 	for _, pair := range speeds {
@@ -88,6 +91,7 @@ func addChanges(parts map[string]string) error {
 		lines = append(lines, scoreChanges(byKind[kind]).tableRow(cmp.Or(kindNames[kind], kind)))
 	}
 	lines = append(lines, scoreChanges(speeds).tableRow("**all**"), scoreChanges(ttfts).tableRow("all, by TTFT"))
+
 	pairs, err = simulatePairs(filepath.Join(externaldata.Folder(externaldata.HeldOutVariable), "pairs.csv"))
 	if err != nil {
 		return err
@@ -95,6 +99,7 @@ func addChanges(parts map[string]string) error {
 	speeds, _ = splitByMetric(pairs)
 	heldOut := scoreChanges(speeds)
 	lines = append(lines, heldOut.tableRow("**held-out pairs**"))
+
 	parts["Changes"] = markdownTable("| what changed | pairs | sources | right direction | ratio: median error | ratio: P90 | one run: median error |", lines)
 	parts["ChangeDirection"] = formatPercent(heldOut.rightFraction)
 	parts["ChangeError"] = formatPercent(heldOut.median)

@@ -26,8 +26,8 @@ func featureName(r *results.Row) string {
 	return featureNames[r.Feature]
 }
 
-// splitScoredRows returns the values by which a feature is judged, and its TTFTs. Pools count by request
-// latency, and the others by all that they have besides TTFT, if anything.
+// splitScoredRows returns the values by which a feature is scored, and its TTFTs. P/D disaggregation is scored by
+// request latency, and the other features by everything but TTFT. If that leaves nothing, the TTFTs are scored.
 func splitScoredRows(rows []*results.Row) (scored, ttfts []*results.Row) {
 	for _, r := range rows {
 		if strings.HasPrefix(r.Metric, "ttft") {
@@ -64,6 +64,7 @@ func gainTable(rows []results.Row) string {
 	gain := func(r *results.Row, fitVariant int) float64 {
 		return rowsByID[r.Baseline].Slower(fitVariant) / r.Slower(fitVariant)
 	}
+
 	const header = "| feature | error of the gain as shipped | error, source left out | right direction as shipped | right direction, source left out |"
 	return markdownTable(header, groupedLines(rows, featureName, func(group []*results.Row) string {
 		scored, _ := splitScoredRows(group)
@@ -80,6 +81,7 @@ func medianCells(rows []*results.Row, ratio func(*results.Row, int) float64) str
 	if len(rows) == 0 {
 		return "– | –"
 	}
+
 	median := func(fitVariant int) float64 {
 		var errors []float64
 		for _, r := range rows {
@@ -90,7 +92,8 @@ func medianCells(rows []*results.Row, ratio func(*results.Row, int) float64) str
 	return fmt.Sprintf("%.0f %% | %.0f %%", median(results.Shipped), median(results.WithoutPublisher))
 }
 
-// directionCells formats two cells: how many pairs have the right direction as shipped, and with the publisher left out.
+// directionCells formats two cells: how many pairs have the right direction as shipped, and with the publisher left
+// out.
 func directionCells(pairs []*results.Row) string {
 	var numRight [results.Ways]int
 	numClear := 0
@@ -102,6 +105,7 @@ func directionCells(pairs []*results.Row) string {
 			numRight[fitVariant] += max(v, 0)
 		}
 	}
+
 	if numClear == 0 {
 		return "– | –"
 	}

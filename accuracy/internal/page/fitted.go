@@ -11,7 +11,7 @@ import (
 // fittedFile holds the errors after a fit, as bench/curve writes them.
 const fittedFile = "accuracy/fitted.csv"
 
-// addFitted adds the table of those errors, and that of a capacity.
+// addFitted adds the table of the errors in fittedFile, and the median error of a capacity.
 func addFitted(parts map[string]string) error {
 	text, err := os.ReadFile(fittedFile)
 	if err != nil {
@@ -21,6 +21,7 @@ func addFitted(parts map[string]string) error {
 	if err != nil {
 		return err
 	}
+
 	parts["Fitted"] = "| predicted after the fit | sweeps | sources | median error | P90 |\n|---|--:|--:|--:|--:|"
 	for r := range rows.Rows() {
 		median := r.Number("median_percent")

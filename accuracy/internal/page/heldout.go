@@ -58,6 +58,7 @@ func groupedLines(rows []results.Row, name func(*results.Row) string, cells func
 		groups[name(&rows[i])] = append(groups[name(&rows[i])], &rows[i])
 	}
 	delete(groups, "")
+
 	for _, name := range slices.Sorted(maps.Keys(groups)) {
 		if text := cells(groups[name]); text != "" {
 			lines = append(lines, fmt.Sprintf("| %s | %s |", name, text))
@@ -94,7 +95,7 @@ func heldOutTable(rows []results.Row, header string, name func(*results.Row) str
 	return markdownTable("| "+header+" | "+heldOutColumns+" |", groupedLines(rows, name, heldOutCells))
 }
 
-// summaryTable formats the errors by figure, also with each publisher counted once.
+// summaryTable formats the errors by metric, also with each publisher counted once.
 func summaryTable(rows []results.Row) string {
 	cells := func(group []*results.Row) string {
 		medians := publisherMedians(group)
@@ -113,7 +114,7 @@ func thinlyMeasuredKind(r *results.Row) string {
 	return "TPOT, only " + calibration.ThinlyMeasuredModels
 }
 
-// coverageCells returns the cells that say how often the printed range of a figure holds.
+// coverageCells returns the cells that say how often the printed range of a metric holds.
 func coverageCells(heldOut []results.Row, metric string) string {
 	var total, inside int
 	var fractions []float64
@@ -134,11 +135,14 @@ func rankingAccuracy(outcomes []accuracy.Outcome, heldOut []results.Row) string 
 	setup := func(c *accuracy.Case) string { return fmt.Sprint(c.Hardware, c.Weights, c.TP, c.DP, c.PP, c.ExpertEP) }
 	var numPairs float64
 	var numRight [results.Ways]float64
+
 	for i := range outcomes {
 		a, c := &outcomes[i], outcomes[i].Case
 		if r := rowsByID[a.Value.ID]; r == nil || r.Figure != calibration.TPOT {
 			continue
 		}
+
+		// Pair the outcome with each earlier one of the same engine, model and load.
 		key := fmt.Sprint(c.Engine, c.Model, c.Input, c.Output, c.Concurrency, c.Rate)
 		for _, b := range outcomesByLoad[key] {
 			x, y := a.Value.Value, b.Value.Value
@@ -154,5 +158,6 @@ func rankingAccuracy(outcomes []accuracy.Outcome, heldOut []results.Row) string 
 		}
 		outcomesByLoad[key] = append(outcomesByLoad[key], a)
 	}
+
 	return fmt.Sprintf("%.1f %% of %.0f pairs (%.1f %% with the source left out)", 100*numRight[results.Shipped]/numPairs, numPairs, 100*numRight[results.WithoutPublisher]/numPairs)
 }

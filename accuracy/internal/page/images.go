@@ -17,7 +17,7 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// imageMetric holds the predicted over the measured values of one figure of the published runs with images.
+// imageMetric holds the predicted over the measured values of one metric of the published runs with images.
 type imageMetric struct {
 	name, column string
 	fromSummary  func(*metrics.Summary) float64
@@ -45,11 +45,13 @@ func imageMetrics(asText bool) ([]*imageMetric, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	compared := []*imageMetric{
 		{name: "mean TTFT", column: "ttft_mean_ms", fromSummary: func(summary *metrics.Summary) float64 { return summary.Latencies.TTFT.Mean }},
 		{name: "mean TPOT under load", column: "tpot_mean_ms", fromSummary: func(summary *metrics.Summary) float64 { return summary.Latencies.TPOT.Mean }},
 		{name: "throughput", column: "throughput_rps", fromSummary: func(summary *metrics.Summary) float64 { return summary.RequestRate }},
 	}
+
 	for r := range t.Rows() {
 		if r.Int("images") == 0 {
 			continue
@@ -93,6 +95,7 @@ func simulateSummary(sources config.Sources, t trace.Trace, row func(*metrics.Ro
 	if err != nil {
 		return nil, err
 	}
+
 	s, err := config.Prepare(context.Background(), c, config.Options{Trace: t, Workers: 1, Row: row})
 	if err != nil {
 		return nil, err
@@ -110,6 +113,8 @@ func imageRequests(r *table.Row, asText bool) trace.Trace {
 	lengths := func(column string) []int32 {
 		random := arrival.NewRand(1, column)
 		shuffled := make([]int32, count)
+
+		// An inside-out Fisher-Yates shuffle places each of the evenly spaced lengths.
 		for i := range shuffled {
 			k := random.Below(uint64(i + 1))
 			shuffled[i] = shuffled[k]
@@ -117,6 +122,7 @@ func imageRequests(r *table.Row, asText bool) trace.Trace {
 		}
 		return shuffled
 	}
+
 	images := &trace.Details{Images: int32(r.Int("images")), ImageTokens: int32(r.Int("images") * r.Int("image_tokens"))}
 	outputs := lengths("output_tokens")
 	var tasks []*trace.Task

@@ -40,10 +40,11 @@ func main() {
 }
 
 func run(dir string, check bool) error {
-	// The figures must not depend on the models that this user has downloaded.
+	// The results must not depend on the models that this user has downloaded.
 	if err := errors.Join(os.Setenv("HF_HUB_CACHE", os.DevNull), os.Setenv("REPRISE_MODELS", os.DevNull)); err != nil {
 		return err
 	}
+
 	rows, err := results.Read(results.File)
 	if err != nil {
 		return err
@@ -53,6 +54,7 @@ func run(dir string, check bool) error {
 			return err
 		}
 	}
+
 	variables := []string{externaldata.DataVariable, externaldata.MeasurementsVariable, externaldata.HeldOutVariable, externaldata.TimedRunsVariable}
 	if unset := slices.DeleteFunc(variables, func(name string) bool { return externaldata.Folder(name) != "" }); len(unset) > 0 {
 		why := "the page needs the folders of published runs: set " + strings.Join(unset, ", ")
@@ -62,12 +64,14 @@ func run(dir string, check bool) error {
 		fmt.Println("accuracy: skipped:", why)
 		return nil
 	}
+
 	if !check {
 		rows, err = updateResults(rows)
 		if err != nil {
 			return err
 		}
 	}
+
 	files, err := generateFiles(dir, rows)
 	if err != nil {
 		return err
@@ -91,12 +95,14 @@ func resimulate(rows []results.Row, keep func(n int, c *accuracy.Case) bool) err
 	if missing := results.Lacking(rows, allCases); missing != "" {
 		fmt.Printf("accuracy: skipped: %s: their errors stand as they were last simulated\n", missing)
 	}
+
 	var cases []*accuracy.Case
 	for n, c := range allCases {
 		if keep(n, c) {
 			cases = append(cases, c)
 		}
 	}
+
 	outcomes, err := accuracy.Predict(context.Background(), cases, accuracy.Options{Calibrated: true})
 	results.Renew(rows, outcomes)
 	return err
@@ -120,12 +126,16 @@ func withStandIns(rows []results.Row) ([]results.Row, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	cases = slices.DeleteFunc(cases, func(c *accuracy.Case) bool { return !results.StandsIn(c) })
 	outcomes, err := accuracy.Predict(context.Background(), cases, accuracy.Options{Calibrated: true})
 	fresh := results.Of(outcomes)
+
+	// These runs are in no fit, so all fit variants get the same prediction.
 	for fitVariant := range results.Ways {
 		results.Enter(fresh, fitVariant, outcomes)
 	}
+
 	renewed := indexByID(fresh)
 	return append(slices.DeleteFunc(rows, func(r results.Row) bool { return renewed[r.ID] != nil }), fresh...), err
 }
@@ -144,6 +154,7 @@ func checkSample(rows []results.Row) error {
 	}); err != nil {
 		return err
 	}
+
 	for i := range rows {
 		if oldRatio, newRatio := rows[i].Ratios[results.Shipped], resimulated[i].Ratios[results.Shipped]; oldRatio != newRatio {
 			return fmt.Errorf("%s is not up to date: %s is predicted at %g times its value, not %g: make accuracy", results.File, rows[i].ID, newRatio, oldRatio)
@@ -152,7 +163,6 @@ func checkSample(rows []results.Row) error {
 	return nil
 }
 
-// generatedFile is a generated file.
 type generatedFile struct {
 	name string
 	text []byte
@@ -164,12 +174,14 @@ func generateFiles(docs string, rows []results.Row) ([]generatedFile, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	outcomes := bundledOutcomes(cases, rows)
 	parts, err := templateParts(rows, outcomes)
 	if err != nil {
 		return nil, err
 	}
 	parts["Regret"], parts["RegretHeadline"] = regretTable(cases, rows)
+
 	published, err := results.Cases()
 	if err != nil {
 		return nil, err
@@ -180,6 +192,7 @@ func generateFiles(docs string, rows []results.Row) ([]generatedFile, error) {
 	if err := errors.Join(addFitted(parts), addChanges(parts), addMemory(parts)); err != nil {
 		return nil, err
 	}
+
 	section, err := renderTemplate("readme", parts)
 	if err != nil {
 		return nil, err
@@ -188,6 +201,7 @@ func generateFiles(docs string, rows []results.Row) ([]generatedFile, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	summary, err := renderTemplate("accuracy.md", parts)
 	if err != nil {
 		return nil, err

@@ -33,7 +33,7 @@ r9700,cdna3,191,383,640,32,34.21e9,64,64,8
 
 // memoryScore compares the memory plan with what real servers logged at their start.
 type memoryScore struct {
-	// The sizes of the errors, in per cent except for cacheErrorsGiB.
+	// The absolute errors, in per cent except for cacheErrorsGiB.
 	weightErrors, cacheErrorsGiB, cacheErrors, smallCacheErrors, tokenErrors []float64
 
 	publishers                             map[string]bool
@@ -47,13 +47,15 @@ type plannedStart struct {
 	weightsGiB, cacheGiB, cacheTokens float64
 }
 
-// scoreMemory plans the servers of a folder's startups.csv. With sizes, it is told those of their checkpoints.
+// scoreMemory plans the servers of a folder's startups.csv. With knowsSizes, the plan gets the logged sizes of their
+// checkpoints.
 func scoreMemory(folder string, knowsSizes bool) (*memoryScore, error) {
 	path := filepath.Join(folder, "startups.csv")
 	t, err := readTable(path)
 	if err != nil {
 		return nil, err
 	}
+
 	dir, err := os.MkdirTemp("", "reprise")
 	if err != nil {
 		return nil, err
@@ -62,6 +64,7 @@ func scoreMemory(folder string, knowsSizes bool) (*memoryScore, error) {
 	if err := os.WriteFile(filepath.Join(dir, radeonFile), []byte(radeonCSV), 0o666); err != nil {
 		return nil, err
 	}
+
 	s := &memoryScore{publishers: map[string]bool{}}
 	for r := range t.Rows() {
 		planned, err := planStart(r, dir, knowsSizes)
@@ -87,6 +90,7 @@ func planStart(r *table.Row, dir string, knowsSizes bool) (plannedStart, error) 
 	if knowsSizes {
 		sources.Set = append(sources.Set, fmt.Sprintf("latency.checkpoint_bytes=%.0f", r.Optional("checkpoint_gib")*gib))
 	}
+
 	c, err := config.Load(sources)
 	if shortage, ok := errors.AsType[*memory.Shortage](err); ok {
 		return plannedStart{weightsGiB: (shortage.Memory.Weights + shortage.Memory.Positions) / gib}, nil
@@ -94,6 +98,7 @@ func planStart(r *table.Row, dir string, knowsSizes bool) (plannedStart, error) 
 	if err != nil {
 		return plannedStart{}, err
 	}
+
 	pool := &c.Plan().Pools[0]
 	m := pool.MemoryUse()
 	return plannedStart{
@@ -107,6 +112,7 @@ func planStart(r *table.Row, dir string, knowsSizes bool) (plannedStart, error) 
 // add enters a server. A cache below 1 GiB has no error in per cent.
 func (s *memoryScore) add(r *table.Row, planned plannedStart) {
 	errorPercent := func(planned, logged float64) float64 { return 100 * math.Abs(planned/logged-1) }
+
 	s.numServers++
 	s.publishers[r.Text("publisher")] = true
 	if r.Text("outcome") != "started" {
@@ -117,12 +123,14 @@ func (s *memoryScore) add(r *table.Row, planned plannedStart) {
 	} else if !planned.starts {
 		s.falseRefusals++
 	}
+
 	if weights := r.Optional("weights_gib"); weights > 0 {
 		s.weightErrors = append(s.weightErrors, errorPercent(planned.weightsGiB, weights))
 	}
 	if r.Word("tokens_mean") == "slots" { // for hybrid models, vLLM prints other counts
 		s.tokenErrors = append(s.tokenErrors, errorPercent(planned.cacheTokens, r.Number("cache_tokens")))
 	}
+
 	if r.Word("cache_gib") == "" {
 		return
 	}
@@ -136,7 +144,6 @@ func (s *memoryScore) add(r *table.Row, planned plannedStart) {
 	}
 }
 
-// tableRow formats the score as a row of a table.
 func (s *memoryScore) tableRow(label string) string {
 	text := "| " + label
 	for _, absErrors := range [][]float64{s.weightErrors, s.cacheErrorsGiB, s.cacheErrors, s.smallCacheErrors, s.tokenErrors} {
@@ -159,6 +166,7 @@ func addMemory(parts map[string]string) error {
 	if err := cmp.Or(errNamed, errSized, errHeldOut); err != nil {
 		return err
 	}
+
 	parts["Memory"] = markdownTable("| given | weights, % | cache, GiB | cache, % | caches below 10 GiB, % | tokens, % | false starts | false refusals |",
 		[]string{named.tableRow("the model's name"), sized.tableRow("also its size, where logged"), heldOut.tableRow("**held-out starts**, the model's name")})
 	parts["Starts"] = fmt.Sprintf("%d starts from %d publishers", named.numServers, len(named.publishers))

@@ -11,7 +11,7 @@ import (
 	"github.com/reprise-sim/reprise/config"
 )
 
-// runPair is a figure of two published runs that differ in one thing, before and after that change.
+// runPair is a metric of two published runs that differ in one thing, before and after that change.
 type runPair struct {
 	name, publisher, kind string
 	metric                string // a key of the summary
@@ -25,6 +25,7 @@ func simulatePairs(path string) (pairs []runPair, err error) {
 	if err != nil {
 		return nil, err
 	}
+
 	summaryByArgs := map[string][]byte{}
 	for r := range t.Rows() {
 		pair := runPair{name: r.Text("pair"), publisher: r.Text("publisher"), kind: r.Text("kind"), metric: r.Text("figure")}
@@ -37,12 +38,14 @@ func simulatePairs(path string) (pairs []runPair, err error) {
 			if err := t.Err(); err != nil {
 				return nil, err
 			}
+
 			if summaryByArgs[args] == nil {
 				summaryByArgs[args], err = simulateArguments(args)
 			}
 			if err != nil {
 				return nil, fmt.Errorf("%s:%d: %s: %w", path, r.Line(), side, err)
 			}
+
 			pair.predicted[i] = gjson.GetBytes(summaryByArgs[args], pair.metric).Float()
 			if pair.predicted[i] <= 0 {
 				r.Fail("figure", pair.metric, "a key of the summary with a value above 0")
@@ -65,6 +68,7 @@ func parseSimulateArgs(args string) (s config.Sources, err error) {
 	if err != nil {
 		return s, err
 	}
+
 	flags := pflag.NewFlagSet("simulate", pflag.ContinueOnError)
 	flags.StringVar(&s.ServerCommand, "server-command", "", "")
 	flags.StringArrayVar(&s.Set, "set", nil, "")
@@ -74,6 +78,7 @@ func parseSimulateArgs(args string) (s config.Sources, err error) {
 			return nil
 		})
 	}
+
 	err = flags.Parse(argv)
 	if err == nil && flags.NArg() > 0 {
 		err = fmt.Errorf("%q is not a flag", flags.Arg(0))

@@ -34,14 +34,16 @@ func filterRows(rows []results.Row, keep func(*results.Row) bool) (matches []*re
 	return matches
 }
 
-// addHeadlines adds the figures that the texts quote, from the held-out runs without a feature.
+// addHeadlines adds the numbers that the texts quote, from the held-out runs without a feature.
 func addHeadlines(parts map[string]string, plain []results.Row) {
 	for _, name := range []string{"TPOT, dense", "TPOT, MoE"} {
 		rows := filterRows(plain, func(r *results.Row) bool { return summaryRowName(r) == name })
 		parts[name] = fmt.Sprintf("%.0f %%", fit.Median(publisherMedians(rows)))
 	}
+
 	corrected := calibration.Corrected(false)
 	parts["Corrected"] = fmt.Sprintf("%.2f to %.2f", corrected.Low, corrected.High)
+
 	for name, source := range map[string]string{"LongSpotChecks": "vllm-spot-checks", "LongGPUStack": "gpustack"} {
 		var ratios []float64
 		for _, r := range filterRows(plain, func(r *results.Row) bool { return summaryRowName(r) == "prompts above 8,192 tokens: TTFT" }) {
@@ -59,6 +61,7 @@ func withSection(path string, section []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	heading, _, _ := bytes.Cut(section, []byte("\n"))
 	before, rest, _ := bytes.Cut(text, heading)
 	end := bytes.Index(rest, []byte("\n## "))

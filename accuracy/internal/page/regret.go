@@ -46,11 +46,14 @@ func (c deploymentChoice) regrets(deployments []candidate) (regrets []float64) {
 		workload
 		servingStack
 	}
+
+	// Deployments are rivals if they agree in the workload and in all parts that are not chosen.
 	rivals := map[question][]candidate{}
 	for _, deployment := range deployments {
 		q := question{deployment.workload, c.fixedParts(deployment.servingStack)}
 		rivals[q] = append(rivals[q], deployment)
 	}
+
 	for group := range maps.Values(rivals) {
 		for _, speed := range targetSpeeds {
 			r, counts := c.regret(group, speed)
@@ -63,7 +66,7 @@ func (c deploymentChoice) regrets(deployments []candidate) (regrets []float64) {
 	return regrets
 }
 
-// regret returns how much more the deployment with the least predicted cost really costs than the cheapest,
+// regret returns how much more the deployment with the lowest predicted cost really costs than the cheapest,
 // or infinity if it does not reach the speed. A question counts if two deployments reach the speed, if they
 // differ in what is chosen, and if the speed limits the load of one.
 func (c deploymentChoice) regret(rivals []candidate, speed float64) (regret float64, counts bool) {
@@ -73,9 +76,12 @@ func (c deploymentChoice) regret(rivals []candidate, speed float64) (regret floa
 	stacks := map[servingStack]bool{}
 	numFastEnough := 0
 	speedLimitsLoad := false
+
 	for _, r := range rivals {
 		cost := r.measuredCurve.minCostAt(speed)
 		predicted := r.predictedCurve.minCostAt(speed)
+
+		// The prediction chooses the deployment, but the measured cost is what the user pays.
 		if predicted < minPredicted {
 			minPredicted = predicted
 			chosenCost = cost
@@ -88,6 +94,7 @@ func (c deploymentChoice) regret(rivals []candidate, speed float64) (regret floa
 		minCost = min(minCost, cost)
 		speedLimitsLoad = speedLimitsLoad || slices.ContainsFunc(r.measuredCurve, func(p curvePoint) bool { return p.speed < speed })
 	}
+
 	onlyLayout := !c.gpu && !c.engine && !c.format
 	varied := onlyLayout || len(stacks) > 1
 	return chosenCost/minCost - 1, numFastEnough > 1 && chosenCost > 0 && varied && speedLimitsLoad
@@ -98,7 +105,7 @@ func percentile(sorted []float64, fraction float64) float64 {
 	return sorted[int(math.RoundToEven(fraction*float64(len(sorted)-1)))]
 }
 
-// formatPercent formats a regret.
+// formatPercent formats a fraction. Infinity is the regret of a deployment that does not reach the speed.
 func formatPercent(regret float64) string {
 	if math.IsInf(regret, 1) {
 		return "too slow"
@@ -113,8 +120,11 @@ func regretTable(cases []*accuracy.Case, rows []results.Row) (table, headline st
 	var lines []string
 	for _, c := range choices {
 		shippedRegrets, heldOutRegrets := c.regrets(shipped), c.regrets(heldOut)
+
+		// The regrets are sorted, so the search counts those of 0, where the cheapest deployment was chosen.
 		numBest, _ := slices.BinarySearch(heldOutRegrets, math.SmallestNonzeroFloat64)
 		bestPercent := 100 * float64(numBest) / float64(len(heldOutRegrets))
+
 		lines = append(lines, fmt.Sprintf("| %s | %d | %s | %.0f %% | %s | %s |", c.name, len(shippedRegrets), formatPercent(percentile(shippedRegrets, 0.9)),
 			bestPercent, formatPercent(percentile(heldOutRegrets, 0.5)), formatPercent(percentile(heldOutRegrets, 0.9))))
 		if c.gpu && !c.engine {

@@ -22,7 +22,6 @@ import (
 //go:embed *.tmpl
 var templates embed.FS
 
-// renderTemplate executes a page template.
 func renderTemplate(name string, parts map[string]string) ([]byte, error) {
 	t, err := template.ParseFS(templates, name+".tmpl")
 	if err != nil {
@@ -50,10 +49,12 @@ func templateParts(rows []results.Row, outcomes []accuracy.Outcome) (map[string]
 		"CoveredTPOT": coverageCells(inRegion, calibration.TPOT), "CoveredTTFT": coverageCells(inRegion, calibration.TTFT),
 		"Totals": totalTable(report.Totals), "LeftOut": leftOutTable(report.LeftOut),
 	}
+
 	addHeadlines(parts, plain)
 	if err := addTTFT(parts, plain); err != nil {
 		return nil, err
 	}
+
 	for name, folder := range map[string]string{"RTX4090": "rtx4090-llama-3.1-8b", "RTXPRO6000": "rtxpro6000-qwen3-32b-tp2"} {
 		outcomes, err := accuracy.Recorded(filepath.Join(externaldata.Folder(externaldata.DataVariable), "accuracy", "testdata", folder))
 		if err != nil {
@@ -61,11 +62,13 @@ func templateParts(rows []results.Row, outcomes []accuracy.Outcome) (map[string]
 		}
 		parts[name] = recordedTable(outcomes)
 	}
+
 	images, err := imageTable()
 	if err != nil {
 		return nil, err
 	}
 	parts["Images"] = images
+
 	leftOut, err := os.ReadFile("accuracy/leaveout.csv")
 	if err == nil {
 		parts["Kernels"], parts["LongKernels"], err = kernelTable(leftOut)
@@ -73,7 +76,6 @@ func templateParts(rows []results.Row, outcomes []accuracy.Outcome) (map[string]
 	return parts, err
 }
 
-// markdownTable formats a Markdown table.
 func markdownTable(header string, lines []string) string {
 	columns := strings.Count(header, "|") - 1
 	return header + "\n|" + strings.Repeat("---|", columns) + "\n" + strings.Join(lines, "\n")
@@ -86,7 +88,6 @@ func modelKind(experts bool) string {
 	return "dense"
 }
 
-// errorCells formats the error columns.
 func errorCells(e *fit.Errors) string {
 	return fmt.Sprintf("%d | %.1f | %.1f | %.1f | %+.1f", e.Count, e.MAPE, e.Median, e.P90, e.Bias)
 }
@@ -100,7 +101,7 @@ func totalTable(list []accuracy.Group) string {
 	return markdownTable("| figure | source | models | trust | figures | mean % | median % | P90 % | bias % |", lines)
 }
 
-// groups formats the selected groups by engine, model and GPU.
+// recordedTable formats the measured and the simulated latencies of a recorded run.
 func recordedTable(outcomes []accuracy.Outcome) string {
 	var lines []string
 	for i := range outcomes {
@@ -119,6 +120,7 @@ func kernelTable(leaveOut []byte) (table, long string, err error) {
 	if err != nil {
 		return "", "", fmt.Errorf("leaveout.csv: %w", err)
 	}
+
 	var lines []string
 	for _, r := range records[1:] {
 		cells := slices.Clone(r[:2])

@@ -22,12 +22,14 @@ func addTTFT(parts map[string]string, plain []results.Row) error {
 	if err != nil {
 		return err
 	}
+
 	medians := publisherMedians(filterRows(plain, func(r *results.Row) bool {
 		return r.Figure == calibration.TTFT && r.Prompt <= calibration.LongPrompt
 	}))
 	for _, errors := range errorsBySource {
 		medians = append(medians, fit.Median(errors))
 	}
+
 	rounded := func(percent float64) float64 { return 5 * math.Round(percent/5) }
 	low, high := medianInterval(medians)
 	parts["TTFT"] = fmt.Sprintf("about %.0f %%", rounded(fit.Median(medians)))
@@ -63,18 +65,21 @@ func timedErrors(folder string) (map[string][]float64, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	errors := map[string][]float64{}
 	for r := range t.Rows() {
 		sources := config.Sources{ServerCommand: r.Text("server_command"), Set: []string{"latency.gpu=" + r.Text("gpu"), "engine.rules=vllm-0.32"}, Traceless: true}
 		if clients := r.Word("clients"); clients != "" {
 			sources.Set = append(sources.Set, "arrival.mode=concurrency", "arrival.concurrency="+clients)
 		}
+
 		var ttfts []float64 // the published medians are interpolated, unlike the summary's
 		collectTTFT := func(row *metrics.Row) { ttfts = append(ttfts, row.TTFTMs()) }
 		_, err := simulateSummary(sources, trace.Of(trace.Header{}, requests[r.Text("run")]...), collectTTFT)
 		if err != nil {
 			return nil, fmt.Errorf("%s:%d: %w", path, r.Line(), err)
 		}
+
 		source := r.Text("source")
 		errors[source] = append(errors[source], 100*math.Abs(fit.Median(ttfts)/r.Number("median_ttft_ms")-1))
 	}
@@ -87,6 +92,7 @@ func timedRequests(path string) (map[string][]*trace.Task, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	runs := map[string][]*trace.Task{}
 	for r := range t.Rows() {
 		n := trace.Node{ID: fmt.Sprint(r.Line()), InputTokens: int32(r.Int("input")), OutputTokens: int32(r.Int("output")), Extends: -1}

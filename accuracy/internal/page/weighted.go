@@ -6,13 +6,13 @@ import (
 	"slices"
 )
 
-// publisherValue is a figure of one publisher's run.
+// publisherValue is a value from one publisher's run.
 type publisherValue struct {
 	publisher string
 	value     float64
 }
 
-// publisherWeights returns the weight of each figure of a publisher, such that all publishers count equally.
+// publisherWeights returns the weight of each value of a publisher, such that all publishers count equally.
 func publisherWeights(list []publisherValue) map[string]float64 {
 	weights := map[string]float64{}
 	for _, v := range list {
@@ -45,7 +45,7 @@ func quantileByPublisher(list []publisherValue, q float64) float64 {
 	return math.NaN()
 }
 
-// oneIf returns 1 or 0, so that a mean is a share.
+// oneIf returns 1 or 0, so that a mean is a fraction.
 func oneIf(condition bool) float64 {
 	if condition {
 		return 1

@@ -20,17 +20,19 @@ func Held(rows []Row) []Row {
 // Ranged returns the [Held] rows inside the region that the other publishers have measured, and those
 // outside it.
 func Ranged(rows []Row) (inside, outside []Row) {
-	isOutside := map[calibration.Deployment]bool{} // its scope names the publisher
+	isOutside := map[calibration.Deployment]bool{} // a deployment's scope names its publisher
 	for i := range rows {
 		if rows[i].Figure != "" {
 			isOutside[rows[i].Deployment] = true
 		}
 	}
+
 	deployments := slices.Collect(maps.Keys(isOutside))
 	for _, d := range deployments {
 		others := slices.DeleteFunc(slices.Clone(deployments), func(o calibration.Deployment) bool { return o.Source == d.Source })
 		isOutside[d] = calibration.Region(others).Lacks(d) != ""
 	}
+
 	for _, r := range Held(rows) {
 		if isOutside[r.Deployment] {
 			outside = append(outside, r)
@@ -44,7 +46,7 @@ func Ranged(rows []Row) (inside, outside []Row) {
 // minPublishers is the number of publishers that a class needs for a range of its own.
 const minPublishers = 4
 
-// tailFraction returns the share of the ratios that lies outside each end of a range. It is below a tenth because
+// tailFraction returns the fraction of the ratios that lies outside each end of a range. It is below a tenth because
 // a few publishers spread less than all do. TPOT differs by publisher, so a further one counts as lying
 // outside all known ones (hierarchical conformal prediction: Lee, Barber and Willett, arXiv:2306.06342).
 // TTFT scatters from run to run, and that rule would make its range hold well over 9 of 10.
@@ -62,6 +64,8 @@ func RangeOf(rows []Row, metric string, class calibration.Class) calibration.Ran
 	anyLayout, anyVendor := class, class
 	anyLayout.Layout = ""
 	anyVendor.Layout, anyVendor.Vendor = "", ""
+
+	// Widen the class by dropping its layout, its vendor, its kind of model and last its prompt length.
 	for _, c := range []calibration.Class{class, anyLayout, anyVendor, {Long: class.Long}, {}} {
 		ratios, numValues := map[string][]float64{}, 0
 		for i := range rows {
@@ -73,6 +77,7 @@ func RangeOf(rows []Row, metric string, class calibration.Class) calibration.Ran
 		if numValues < 10 {
 			continue
 		}
+
 		low, high := ratioRange(ratios, tailFraction(metric, len(ratios)))
 		r.Low = min(r.Low, low)
 		r.High = max(r.High, high)
@@ -97,7 +102,7 @@ func OutsideRange(rows []Row, metric string) calibration.Range {
 	return calibration.Range{Figure: metric, Class: calibration.Outside, Low: low, High: high, Publishers: len(ratios), Like: "setups of one benchmark source"}
 }
 
-// countsFor reports whether a row's error counts for a figure. TPOT decides the time of a whole run, unless
+// countsFor reports whether a row's error counts for a metric. TPOT decides the time of a whole run, unless
 // that is at saturation or tests a feature such as a router.
 func (r *Row) countsFor(metric string) bool {
 	followsTPOT := r.Figure == calibration.Run && r.Feature == ""
@@ -109,11 +114,12 @@ func isSubclass(c, wider calibration.Class) bool {
 	return matches(wider.Vendor, c.Vendor) && matches(wider.Kind, c.Kind) && matches(wider.Layout, c.Layout) && wider.Long == c.Long
 }
 
-// ratioRange returns the ends of the ratios. Each publisher has the same weight, unless it has fewer than
-// ten values.
+// ratioRange returns the quantiles tail and 1 − tail of the ratios. Each publisher has the same weight, unless it has
+// fewer than ten values.
 func ratioRange(byPublisher map[string][]float64, tail float64) (low, high float64) {
 	var pooled []float64
 	for _, ratios := range byPublisher {
+		// A publisher contributes up to 100 evenly spaced quantiles of its ratios.
 		slices.Sort(ratios)
 		n := 10 * min(10, len(ratios))
 		for i := range n {
@@ -123,7 +129,7 @@ func ratioRange(byPublisher map[string][]float64, tail float64) (low, high float
 	return fit.Quantile(pooled, tail), fit.Quantile(pooled, 1-tail)
 }
 
-// Coverage counts, by publisher, the values of a figure and those of them that lie in their range. Both
+// Coverage counts, by publisher, the values of a metric and those of them that lie in their range. Both
 // the fit and the range are made without that publisher. Thinly measured models get a wider range, and do not count.
 func Coverage(rows []Row, metric string) map[string][2]int {
 	counts := map[string][2]int{}
@@ -132,6 +138,7 @@ func Coverage(rows []Row, metric string) map[string][2]int {
 			counts[rows[i].Source] = [2]int{}
 		}
 	}
+
 	for _, publisher := range slices.Collect(maps.Keys(counts)) {
 		others := slices.DeleteFunc(slices.Clone(rows), func(r Row) bool { return r.Source == publisher })
 		ranges, n := map[calibration.Class]calibration.Range{}, [2]int{}
@@ -140,6 +147,7 @@ func Coverage(rows []Row, metric string) map[string][2]int {
 			if row.Source != publisher || row.Figure != metric || row.IsThinlyMeasured() {
 				continue
 			}
+
 			if _, known := ranges[class]; !known {
 				ranges[class] = RangeOf(others, metric, class)
 			}

@@ -1,5 +1,5 @@
 // Package results holds the errors of the roofline on every published value, bundled or not. The
-// table has no measured figures, only ratios. calibrate writes it, and page updates and prints it.
+// table has no measured values, only ratios. calibrate writes it, and page updates and prints it.
 package results
 
 import (
@@ -32,6 +32,7 @@ func Cases() ([]*accuracy.Case, error) {
 	if err != nil || folder == "" {
 		return cases, err
 	}
+
 	topFiles, _ := filepath.Glob(filepath.Join(folder, "*.csv")) // the patterns are valid
 	tierFiles, _ := filepath.Glob(filepath.Join(folder, "tiers", "tiers.csv"))
 	moreFiles, _ := filepath.Glob(filepath.Join(folder, "more", "*.csv"))
@@ -39,6 +40,7 @@ func Cases() ([]*accuracy.Case, error) {
 	if len(topFiles)+len(nestedFiles) == 0 {
 		return nil, usererr.Invalid(externaldata.MeasurementsVariable, folder, "a folder with tables of measurements")
 	}
+
 	external, err := accuracy.ReadFiles(slices.Concat(topFiles, nestedFiles, tierFiles, moreFiles))
 	isBundled := map[string]bool{}
 	for _, c := range cases {
@@ -55,6 +57,7 @@ func Lacking(rows []Row, cases []*accuracy.Case) string {
 			hasID[v.ID] = true
 		}
 	}
+
 	for i := range rows {
 		if r := &rows[i]; !hasID[r.ID] && r.LeftOut == "" {
 			missingByTable[r.Table]++
@@ -63,6 +66,7 @@ func Lacking(rows []Row, cases []*accuracy.Case) string {
 	if len(missingByTable) == 0 {
 		return ""
 	}
+
 	var list []string
 	for _, source := range slices.Sorted(maps.Keys(missingByTable)) {
 		list = append(list, fmt.Sprintf("%s (%d)", source, missingByTable[source]))
@@ -70,7 +74,7 @@ func Lacking(rows []Row, cases []*accuracy.Case) string {
 	return fmt.Sprintf("%s lacks the values of %s, whose sources NOTICE names", externaldata.MeasurementsVariable, strings.Join(list, ", "))
 }
 
-// The ways to predict a value.
+// The fit variants: the ways to predict a value.
 const (
 	Shipped           = iota // as a user's run
 	WithoutDeployment        // by a fit to the other deployments, with its publisher's own terms
@@ -78,7 +82,7 @@ const (
 	Ways
 )
 
-// Saturation is the figure of maximum-throughput runs.
+// Saturation is the Figure of maximum-throughput runs.
 const Saturation = "saturation"
 
 // Row holds the errors of one value. Source in its scope is the publisher.
@@ -109,11 +113,13 @@ func (r *Row) Slower(fitVariant int) float64 {
 
 // Of describes the values of some outcomes, without their errors.
 func Of(outcomes []accuracy.Outcome) []Row {
+	// Index the IDs by run, metric and stage, to find each value's baseline.
 	rows, ids := make([]Row, len(outcomes)), map[[3]string]string{}
 	for i := range outcomes {
 		o := &outcomes[i]
 		ids[[3]string{o.Case.Run, o.Value.Name(), o.Value.Stage}] = o.Value.ID
 	}
+
 	for i := range outcomes {
 		o := &outcomes[i]
 		c := outcomes[i].Case
@@ -125,6 +131,7 @@ func Of(outcomes []accuracy.Outcome) []Row {
 		if o.LeftOut != "" {
 			continue
 		}
+
 		r.Deployment = o.Deployments[len(o.Deployments)-1]
 		r.Source = c.Origin()
 		if o.Calibrated && !StandsIn(c) {
@@ -138,10 +145,10 @@ func Of(outcomes []accuracy.Outcome) []Row {
 }
 
 // StandsIn reports whether a run's load and settings are partly guessed. Such a run is in no fit and no
-// range, so its errors are the same in all ways.
+// range, so its errors are the same in all fit variants.
 func StandsIn(c *accuracy.Case) bool { return c.Extra["stand_in"] != "" }
 
-// representedMetric returns the figure that v stands for, or "" if another value of its run does.
+// representedMetric returns the metric that v stands for, or "" if another value of its run does.
 func representedMetric(c *accuracy.Case, v *accuracy.Value) string {
 	firstMeasured := func(names ...string) string {
 		for _, name := range names {
@@ -151,10 +158,13 @@ func representedMetric(c *accuracy.Case, v *accuracy.Value) string {
 		}
 		return ""
 	}
+
+	// A throughput or an end-to-end time stands for the whole run only if the case has neither a TPOT nor a run time.
 	tpot, wholeRun := firstMeasured("tpot mean", "itl mean", "tpot median"), firstMeasured("run_time total")
 	if tpot == "" && wholeRun == "" {
 		wholeRun = firstMeasured("output_throughput total", "output_throughput_per_gpu total", "input_throughput total", "total_throughput value", "request_latency mean", "task_time mean")
 	}
+
 	switch v.Name() {
 	case tpot:
 		return calibration.TPOT
@@ -173,6 +183,7 @@ func Enter(rows []Row, fitVariant int, outcomes []accuracy.Outcome) {
 	for i := range outcomes {
 		byID[outcomes[i].Value.ID] = &outcomes[i]
 	}
+
 	for i := range rows {
 		r, o := &rows[i], byID[rows[i].ID]
 		if o == nil || o.Value.Value == 0 { // a measured 0 has no ratio
@@ -190,10 +201,12 @@ func Enter(rows []Row, fitVariant int, outcomes []accuracy.Outcome) {
 func Renew(rows []Row, outcomes []accuracy.Outcome) {
 	before := slices.Clone(rows)
 	Enter(rows, Shipped, outcomes)
+
 	reasons := map[string]string{}
 	for i := range outcomes {
 		reasons[outcomes[i].Value.ID] = outcomes[i].LeftOut
 	}
+
 	for i := range rows {
 		r, oldRatio := &rows[i], before[i].Ratios[Shipped]
 		if oldRatio == 0 || oldRatio == r.Ratios[Shipped] {
@@ -231,6 +244,7 @@ func Format(rows []Row) []byte {
 		fmt.Fprintf(w, ",%s,%[1]s_verdict", name)
 	}
 	fmt.Fprintln(w, ",left_out")
+
 	for _, r := range rows {
 		fmt.Fprint(w, strings.Join([]string{r.ID, r.Table, r.Group, r.Metric, r.Trust, r.Cells(), r.Figure, r.Feature, r.Baseline}, ","))
 		for fitVariant := range Ways {
@@ -238,6 +252,7 @@ func Format(rows []Row) []byte {
 		}
 		fmt.Fprintf(w, ",\"%s\"\n", strings.ReplaceAll(r.LeftOut, `"`, `""`))
 	}
+
 	w.Close()
 	return text.Bytes()
 }
@@ -252,6 +267,7 @@ func Read(path string) (rows []Row, err error) {
 	if err != nil {
 		return nil, err
 	}
+
 	for r := range t.Rows() {
 		row := Row{
 			ID: r.Text("id"), Table: r.Text("table"), Group: r.Text("group"), Metric: r.Text("metric"),

@@ -39,12 +39,14 @@ func ErrorTable(heldOut []Row) []byte {
 	classes := map[string][]*Row{}
 	for i := range heldOut {
 		if r := &heldOut[i]; slices.Contains(metricsWithRanges, r.Figure) && r.Prompt <= calibration.LongPrompt && r.Feature == "" {
+			// A row counts for its own GPU generation and for "*", which stands for all.
 			for _, generation := range []string{r.Generation, "*"} {
 				key := fmt.Sprintf("%s,%s,%s,%s", r.Figure, r.Family(), generation, r.Kind)
 				classes[key] = append(classes[key], r)
 			}
 		}
 	}
+
 	text := Generated("page", "Errors", "figure,engine,generation,kind,runs,deployments,mean,median,p90,source_mean,source_median,source_p90")
 	for _, key := range slices.Sorted(maps.Keys(classes)) {
 		var byDeployment, byPublisher []float64
@@ -54,6 +56,7 @@ func ErrorTable(heldOut []Row) []byte {
 			byPublisher = append(byPublisher, r.Ratios[WithoutPublisher]-1)
 			deployments[r.Group] = true
 		}
+
 		deploymentErrors, publisherErrors := fit.SumUp(byDeployment), fit.SumUp(byPublisher)
 		text = fmt.Appendf(text, "%s,%d,%d,%.1f,%.1f,%.1f,%.1f,%.1f,%.1f\n", key, deploymentErrors.Count, len(deployments), deploymentErrors.MAPE, deploymentErrors.Median, deploymentErrors.P90, publisherErrors.MAPE, publisherErrors.Median, publisherErrors.P90)
 	}

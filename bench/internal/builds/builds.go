@@ -19,12 +19,14 @@ func Program(version, out string) (string, error) {
 	if err := os.MkdirAll(out, 0o755); err != nil {
 		return "", err
 	}
+
 	if version == "" {
 		return compile(".", filepath.Join(out, "reprise"))
 	}
 	if IsFile(version) {
 		return filepath.Abs(version)
 	}
+
 	source, err := os.MkdirTemp("", "reprise-bench-")
 	if err != nil {
 		return "", err
@@ -49,6 +51,7 @@ func Extract(version, source string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("%q: want a commit or the path of a program: %w", version, err)
 	}
+
 	archive := filepath.Join(source, "source.tar")
 	if _, err := runTool(".", "git", "archive", "--output", archive, commit); err != nil {
 		return "", err

@@ -26,7 +26,7 @@ type Load struct {
 	BeganMs      float64
 	Prefetch     bool // it fills the host memory before the engine gets the request
 	Cancelled    bool // its request has been cancelled
-	pendingMoves int  // unfinished moves
+	pendingMoves int
 }
 
 // Got returns how many usable blocks of a source the load has moved, and how many it has skipped.
@@ -47,7 +47,7 @@ type Move struct {
 	AskedMs, StartMs, EndMs float64
 	holder                  int32 // the target that sends the blocks, which may be the load's own
 	seq                     int   // submission order
-	sourceIndex             int   // among the load's sources
+	sourceIndex             int   // in Load.Sources
 }
 
 // skip takes the first blocks out of a move.
@@ -93,12 +93,12 @@ type Network struct {
 	HangEndMs  func(target int32) float64 // earliest time of a move from or to a target
 	Started    func(*Move)                // may be nil
 	// Arrived counts the leading blocks of a source that have reached a load's target meanwhile, as through another
-	// request's load. decided says whether the instances have scheduled at nowMs.
+	// request's load. afterScheduling says whether the instances have scheduled at nowMs.
 	Arrived func(l *Load, s kvcache.Source, nowMs float64, afterScheduling bool) int32
 
 	lanes          [][tier.Count]lane // by target
 	storeLane      lane               // stands for the far end of a [Route.Link]; nobody waits for it
-	nextSeq        int                // moves ever queued
+	nextSeq        int                // counts the moves ever queued
 	running        []*Move
 	waitingTargets []int32 // targets whose lanes may have a queue, ascending
 }
@@ -134,6 +134,7 @@ func (n *Network) endMs(m *Move, startMs float64) float64 {
 	if route.Link == nil {
 		return startMs + n.Ms(m.Source.Tier(), m.Moved)
 	}
+
 	startMs = max(startMs, m.AskedMs+route.LatencyMs)
 	bytes := n.Bytes(m.Moved)
 	return max(startMs+bytes/(route.GBps*1e6), route.Link(m.Load.Target, bytes, startMs))
@@ -145,6 +146,7 @@ func (n *Network) Enqueue(l *Load, nowMs float64) {
 	if index, listed := slices.BinarySearch(n.waitingTargets, l.Target); !listed {
 		n.waitingTargets = slices.Insert(n.waitingTargets, index, l.Target)
 	}
+
 	for i, s := range l.Sources {
 		m := &Move{sourceIndex: i, Load: l, Source: s, AskedMs: nowMs, holder: s.Holder(l.Target), seq: n.nextSeq}
 		n.nextSeq++
@@ -161,6 +163,7 @@ func (n *Network) Backlog(from tier.Tier, holder int32, nowMs float64) float64 {
 	if m := n.lanes[holder][from].sending; m != nil {
 		ms = m.EndMs - nowMs
 	}
+
 	for _, target := range n.waitingTargets {
 		for _, m := range n.lanes[target][from].queue {
 			if m.holder == holder && m.Source.Tier() == from {
@@ -179,6 +182,8 @@ func (n *Network) Start(nowMs float64) {
 	for m := n.oldestReady(); m != nil; m = n.oldestReady() {
 		n.startMove(m, nowMs)
 	}
+
+	// Stop watching the targets whose queues are all empty.
 	n.waitingTargets = slices.DeleteFunc(n.waitingTargets, func(target int32) bool {
 		return !slices.ContainsFunc(n.lanes[target][:], func(p lane) bool { return len(p.queue) > 0 })
 	})
@@ -192,6 +197,7 @@ func (n *Network) oldestReady() (oldest *Move) {
 			if to.receiving != nil || len(to.queue) == 0 {
 				continue
 			}
+
 			m := to.queue[0]
 			from, _ := n.lanesOf(m)
 			free := from.sending == nil || from == &n.storeLane // a store serves many moves at once
@@ -203,8 +209,8 @@ func (n *Network) oldestReady() (oldest *Move) {
 	return oldest
 }
 
-// startMove starts a move, without the blocks that have reached its target meanwhile. If the holder has evicted a block,
-// the move ends before that block, and the request's later blocks are not fetched.
+// startMove starts a move, without the blocks that have reached its target meanwhile. If the holder has evicted a
+// block, the move ends before that block, and the request's later blocks are not fetched.
 func (n *Network) startMove(m *Move, nowMs float64) {
 	l := m.Load
 	from, to := n.lanesOf(m)
@@ -214,11 +220,13 @@ func (n *Network) startMove(m *Move, nowMs float64) {
 	m.StartMs = nowMs
 	m.EndMs = nowMs
 	n.running = append(n.running, m)
+
 	m.skip(n.Arrived(l, m.Source, nowMs, true))
 	s := m.Source
 	if s.Blocks == 0 {
 		return
 	}
+
 	m.Moved = n.Routes[s.Tier()].Holds(m.holder, l.Hashes, s.From, s.From+s.Blocks, nowMs)
 	m.EndMs = n.endMs(m, max(nowMs, n.HangEndMs(l.Target), n.HangEndMs(m.holder)))
 	if m.Moved < s.Blocks {
@@ -255,7 +263,7 @@ func (n *Network) NextMs() float64 {
 	return next
 }
 
-// Finish ends the moves that end at nowMs, by (target, row, submission), and calls over for each completed load.
+// Finish ends the moves that end at nowMs, by (target, row, submission), and calls onDone for each completed load.
 func (n *Network) Finish(nowMs float64, onDone func(*Load)) {
 	var ending []*Move
 	n.running = slices.DeleteFunc(n.running, func(m *Move) bool {
@@ -264,15 +272,19 @@ func (n *Network) Finish(nowMs float64, onDone func(*Load)) {
 		}
 		return m.EndMs <= nowMs
 	})
+
 	slices.SortFunc(ending, func(a, b *Move) int {
 		return cmp.Or(cmp.Compare(a.Load.Target, b.Load.Target), cmp.Compare(a.Load.Row, b.Load.Row), cmp.Compare(a.seq, b.seq))
 	})
+
 	for _, m := range ending {
 		from, to := n.lanesOf(m)
 		from.sending = nil
 		to.receiving = nil
 		m.Load.endMove(onDone)
 	}
+
+	// The blocks that have just arrived may make queued moves unnecessary.
 	for _, m := range ending {
 		_, to := n.lanesOf(m)
 		n.dropArrived(to, nowMs, onDone)
@@ -305,12 +317,12 @@ func (m *Move) involves(matches func(target int32) bool) bool {
 	return matches(m.Load.Target) || matches(m.holder)
 }
 
-// Uses reports whether a move from or to one of some targets is running.
+// Uses reports whether a move from or to a matching target is running.
 func (n *Network) Uses(matches func(target int32) bool) bool {
 	return slices.ContainsFunc(n.running, func(m *Move) bool { return m.involves(matches) })
 }
 
-// Delay makes the running moves from and to some targets end later.
+// Delay makes the running moves from and to the matching targets end later.
 func (n *Network) Delay(matches func(target int32) bool, ms float64) {
 	for _, m := range n.running {
 		if m.involves(matches) {
@@ -319,7 +331,7 @@ func (n *Network) Delay(matches func(target int32) bool, ms float64) {
 	}
 }
 
-// Abort ends the running moves from and to some targets at nowMs, without their blocks.
+// Abort ends the running moves from and to the matching targets at nowMs, without their blocks.
 func (n *Network) Abort(matches func(target int32) bool, nowMs float64) {
 	for _, m := range n.running {
 		if m.involves(matches) {

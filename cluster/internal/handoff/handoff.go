@@ -18,11 +18,11 @@ type Event uint8
 const (
 	Arrived     Event = 1 << iota
 	Held              // the prompt is computed, and the source keeps its blocks
-	Reserved          // the destination has blocks for it
+	Reserved          // the destination has blocks for the prompt
 	Transferred       // the transfer is complete
-	Activated         // the destination can admit it
+	Activated         // the destination can admit the request
 	Released          // the source has freed its blocks
-	Lost              // it ended before it was activated
+	Lost              // the request ended before it was activated
 )
 
 // Action is a step that the pools must perform.

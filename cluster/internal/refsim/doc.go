@@ -2,6 +2,6 @@
 // tests only. Blocks are objects, caches are maps, and every pass visits every request.
 //
 // It follows docs/design/buckets.md and docs/design/schedulers.md (without speculation) to the
-// letter. It shares only pass prices, block keys and routers with the real implementation.
+// letter. It shares only pass times, block keys and routers with the real implementation.
 // [Service.Run] plays a list of calls.
 package refsim

@@ -13,15 +13,15 @@ type request struct {
 	row             *Row
 	call            *Call
 	hashes          []string // content hashes of the full blocks of prompt and output
-	maxOutputs      int      // outputs it may generate
-	outputsReceived int      // outputs
-	outputsInFlight int      // outputs of passes in flight
+	maxOutputs      int
+	outputsReceived int
+	outputsInFlight int // outputs of passes in flight
 	computedTokens  int
-	tokensInFlight  int // tokens being computed by passes in flight
+	tokensInFlight  int // being computed by passes in flight
 	blocks          []*block
 	wasPreempted    bool
-	hasEnded        bool       // it has ended
-	lastLoad        *blockLoad // most recent
+	hasEnded        bool
+	lastLoad        *blockLoad
 }
 
 // knownTokens counts the prompt and the received output tokens.
@@ -35,8 +35,8 @@ type pass struct {
 	chunks         []chunk
 	endMs          float64
 	registrations  []registration
-	tokenBudget    int // remaining token budget
-	maxChunkTokens int // tokens that one request may get
+	tokenBudget    int // remaining
+	maxChunkTokens int // for one request
 }
 
 // chunk is a request's share of a pass.
@@ -81,12 +81,14 @@ func newInstance(s *Settings, b *bucket, id int) *instance {
 	if s.Engine.VLLM.AsyncScheduling {
 		in.maxInFlight = 2
 	}
+
 	in.host = hostCache{capacity: s.HostBlocks, pinsByHash: map[string]int{}}
 	in.host.onEvict = func(hash string) { // the meta store drops a block once neither the host nor the GPU has it
 		if !in.pool.hasComputed(hash) { // a copy that is still being computed does not count
 			b.metaStore.withdraw(hash, id, b.nowMs)
 		}
 	}
+
 	in.pool.onEvict = func(hash string) {
 		if !in.host.has(hash) {
 			b.metaStore.withdraw(hash, id, b.nowMs)
@@ -128,8 +130,8 @@ func (in *instance) chunkLimit() int {
 	return v.LongPrefillTokenThreshold
 }
 
-// runScheduler calls schedule until depth passes are in flight, a step is empty while a pass is in flight, or a step changes
-// nothing. It reports whether anything changed.
+// runScheduler calls schedule until maxInFlight passes are in flight, a step is empty while a pass is in flight, or a
+// step changes nothing. It reports whether anything changed.
 func (in *instance) runScheduler() bool {
 	changed := false
 	for in.schedulerDue && !in.emptyStepQueued && len(in.passesInFlight) < in.maxInFlight {
@@ -139,11 +141,13 @@ func (in *instance) runScheduler() bool {
 			in.startPass(p)
 			continue
 		}
+
 		in.emptyStepQueued = len(in.passesInFlight) > 0
 		if !stepChanged {
 			break
 		}
 	}
+
 	in.schedulerDue = false
 	return changed || in.failStuck()
 }
@@ -152,9 +156,13 @@ func (in *instance) runScheduler() bool {
 func (in *instance) schedule() (p *pass, changed bool) {
 	p = &pass{tokenBudget: in.settings.tokenBudget(), maxChunkTokens: in.chunkLimit()}
 	in.lastPass = p
+
+	// A step that has preempted a request admits none.
 	if in.scheduleRunning(p) {
 		return p, true
 	}
+
+	// Requests whose loads have ended are admitted before the waiting ones.
 	for p.tokenBudget > 0 && len(in.waiting)+len(in.finishedLoads) > 0 && len(in.running) < in.settings.maxSeqs() {
 		if len(in.finishedLoads) > 0 {
 			if !in.admitLoaded(p) {
@@ -182,6 +190,8 @@ func (in *instance) scheduleRunning(p *pass) (preempted bool) {
 		if newTokens == 0 {
 			continue
 		}
+
+		// Preempt requests until the new tokens fit.
 		for in.blocksFor(req.computedTokens+newTokens)-len(req.blocks) > in.pool.numFree() {
 			victim := in.pickVictim()
 			in.unschedule(p, victim)
@@ -193,6 +203,7 @@ func (in *instance) scheduleRunning(p *pass) (preempted bool) {
 			i = slices.Index(in.running, req)
 			newTokens = min(newTokens, p.tokenBudget)
 		}
+
 		in.scheduleTokens(p, req, newTokens)
 	}
 	return preempted
@@ -214,6 +225,7 @@ func (in *instance) unschedule(p *pass, req *request) {
 	if i < 0 {
 		return
 	}
+
 	c := p.chunks[i]
 	p.tokenBudget += c.newTokens
 	req.tokensInFlight -= c.newTokens
@@ -236,8 +248,8 @@ func (in *instance) preempt(req *request) {
 	in.enqueue(req, 0)
 }
 
-// enqueue queues a request at index at, or by priority under that policy (docs/design/schedulers.md
-// 3).
+// enqueue inserts a request into the waiting queue at index, or by priority under that policy
+// (docs/design/schedulers.md 3).
 func (in *instance) enqueue(req *request, index int) {
 	if in.settings.byPriority() {
 		for index = 0; index < len(in.waiting) && in.waiting[index].comparePriority(req) < 0; index++ {
@@ -258,11 +270,13 @@ func (in *instance) scheduleTokens(p *pass, req *request, n int) {
 	if need := in.blocksFor(req.computedTokens+n) - len(req.blocks); need > 0 {
 		req.blocks = append(req.blocks, in.pool.allocate(need)...)
 	}
+
 	yields := req.computedTokens+n == req.totalTokens() && req.outputsReceived+req.outputsInFlight < req.maxOutputs
 	p.chunks = append(p.chunks, chunk{req, n, req.computedTokens, yields})
 	req.computedTokens += n
 	req.tokensInFlight += n
 	p.tokenBudget -= n
+
 	if reg := in.register(req, min(req.computedTokens, req.knownTokens())); len(reg.hashes) > 0 {
 		p.registrations = append(p.registrations, reg)
 	}
@@ -271,12 +285,13 @@ func (in *instance) scheduleTokens(p *pass, req *request, n int) {
 	}
 }
 
-// register gives the full blocks among the first n tokens their names.
+// register gives the full blocks among the first n tokens their hashes.
 func (in *instance) register(req *request, n int) registration {
 	reg := registration{request: req}
 	if !in.settings.Engine.EnablePrefixCaching {
 		return reg
 	}
+
 	for i := range n / in.settings.Engine.BlockSize {
 		b := req.blocks[i]
 		if b.hash != "" {
@@ -301,6 +316,7 @@ func (in *instance) admitHead(p *pass) (began, ok bool) {
 	if in.settings.Engine.EnablePrefixCaching {
 		hits = in.pool.findPrefix(hashes)
 	}
+
 	// An admission needs its new blocks, the hits that leave the free queue, the watermark, and what loads still need.
 	reserved := in.reservedBlocks()
 	if runs := in.findRuns(hashes, len(hits)); len(runs) > 0 {
@@ -311,6 +327,7 @@ func (in *instance) admitHead(p *pass) (began, ok bool) {
 		in.beginLoad(req, hits, runs)
 		return true, true
 	}
+
 	n, ok := in.firstChunkSize(p, req, len(hits)*in.settings.Engine.BlockSize)
 	need := in.blocksFor(len(hits)*in.settings.Engine.BlockSize+n) - len(hits)
 	if in.settings.Engine.VLLM.ReserveFullISL {
@@ -319,6 +336,7 @@ func (in *instance) admitHead(p *pass) (began, ok bool) {
 	if !ok || need+countEvictable(hits)+in.watermark()+reserved > in.pool.numFree() {
 		return false, false
 	}
+
 	in.waiting = in.waiting[1:]
 	in.renewHits(req, hits, len(hits))
 	in.pool.addRefs(hits)
@@ -340,6 +358,7 @@ func (in *instance) admitLoaded(p *pass) bool {
 	if !ok || max(need, 0)+in.watermark() > in.pool.numFree() {
 		return false
 	}
+
 	in.finishedLoads = in.finishedLoads[1:]
 	in.admit(p, req, cached, n)
 	return true
@@ -368,6 +387,7 @@ func (in *instance) failStuck() bool {
 	if len(in.passesInFlight)+len(in.running)+len(in.activeLoads) > 0 || len(in.waiting)+len(in.finishedLoads) == 0 {
 		return false
 	}
+
 	var req *request
 	if len(in.finishedLoads) > 0 {
 		req = in.finishedLoads[0].request
@@ -377,6 +397,7 @@ func (in *instance) failStuck() bool {
 		req = in.waiting[0]
 		in.waiting = in.waiting[1:]
 	}
+
 	in.endRequest(req, "failed", in.bucket.nowMs)
 	in.schedulerDue = true
 	return true
@@ -394,6 +415,7 @@ func (in *instance) engineLoad() engine.Load {
 		Waiting: len(in.waiting) + len(in.activeLoads) + len(in.finishedLoads), Running: len(in.running),
 		BlocksUsed: in.pool.numUsed(), BlocksTotal: in.pool.capacity,
 	}
+
 	for _, req := range in.waiting {
 		l.PrefillTokens += req.call.Prompt
 	}

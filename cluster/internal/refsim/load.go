@@ -10,14 +10,14 @@ type blockLoad struct {
 	request      *request
 	instance     *instance
 	hitBlocks    int      // leading blocks that were on the device
-	hashes       []string // cache keys of all blocks through the last one to load
+	hashes       []string // of all blocks through the last one to load
 	runs         []*blockRun
 	usableBlocks int // leading blocks available after the load
 	staleBlocks  int // blocks that their owner had evicted
 	beganMs      float64
 }
 
-// blockRun is the blocks [from, from+n) from one source.
+// blockRun is the blocks [from, from+numBlocks) from one source.
 type blockRun struct {
 	load            *blockLoad
 	fromHost        bool
@@ -70,6 +70,7 @@ func (in *instance) findRuns(hashes []string, from int) []*blockRun {
 			r.fromHost = false
 			r.owner, r.numBlocks = in.pickOwner(hashes[offset:])
 		}
+
 		if r.numBlocks == 0 || in.settings.Cheaper && !in.isCheaperToLoad(r) {
 			break
 		}
@@ -101,6 +102,7 @@ func (in *instance) pickOwner(hashes []string) (owner, longest int) {
 		for n < len(hashes) && b.metaStore.visible(hashes[n], other.id, b.nowMs) && !(in.settings.hostOn() && in.host.has(hashes[n])) {
 			n++
 		}
+
 		backlog := b.backlogMs(other.id)
 		winsTie := n == longest && n > 0 && backlog < bestBacklog
 		if n > longest || winsTie {
@@ -112,8 +114,8 @@ func (in *instance) pickOwner(hashes []string) (owner, longest int) {
 	return owner, longest
 }
 
-// renewHits renews the meta store entries of the hits that are computed. It also marks the host copies of the request's first
-// found blocks as recently used, last block first.
+// renewHits renews the meta store entries of the hits that are computed. It also marks the host copies of the request's
+// first numFound blocks as recently used, last block first.
 func (in *instance) renewHits(req *request, hits []*block, numFound int) {
 	for _, b := range hits {
 		if in.pool.isComputed[b.hash] {
@@ -141,9 +143,11 @@ func (in *instance) beginLoad(req *request, hits []*block, runs []*blockRun) {
 	l := &blockLoad{request: req, instance: in, hitBlocks: len(hits), runs: runs, usableBlocks: last.from + last.numBlocks, beganMs: b.nowMs}
 	l.hashes = req.hashes[:l.usableBlocks]
 	req.lastLoad = l
+
 	in.renewHits(req, hits, l.usableBlocks)
 	in.pool.addRefs(hits)
 	req.blocks = append(slices.Clone(hits), in.pool.allocate(l.usableBlocks-l.hitBlocks)...)
+
 	for _, r := range runs {
 		r.load = l
 		r.seq = b.nextRunSeq
@@ -166,6 +170,7 @@ func (l *blockLoad) finish() {
 	b := l.instance.bucket
 	in.schedulerDue = true
 	in.activeLoads = slices.DeleteFunc(in.activeLoads, func(o *blockLoad) bool { return o == l })
+
 	for _, r := range l.runs {
 		for _, hash := range l.hashes[r.from : r.from+r.numBlocks] {
 			if r.fromHost {
@@ -173,6 +178,7 @@ func (l *blockLoad) finish() {
 			}
 		}
 	}
+
 	shared := l.hitBlocks
 	if slices.ContainsFunc(l.runs, func(r *blockRun) bool { return r.numSkipped > 0 }) {
 		in.pool.release(l.request.blocks)
@@ -181,6 +187,7 @@ func (l *blockLoad) finish() {
 		shared = len(hits)
 		l.request.blocks = append(hits, in.pool.allocate(len(l.request.blocks)-shared)...)
 	}
+
 	for i := l.hitBlocks; i < l.usableBlocks; i++ {
 		blk := l.request.blocks[i]
 		if i >= shared {
@@ -189,11 +196,13 @@ func (l *blockLoad) finish() {
 		in.pool.isComputed[blk.hash] = true
 		b.metaStore.publish(blk.hash, in.id, b.nowMs)
 	}
+
 	for _, r := range slices.Backward(l.runs) {
 		for i := min(r.from+r.numBlocks, l.usableBlocks) - 1; i >= r.from && !r.fromHost && in.host.capacity > 0; i-- {
 			in.host.put(l.hashes[i])
 		}
 	}
+
 	l.request.row.RemoteStale += l.staleBlocks
 	l.request.row.LoadWaitMs += b.nowMs - l.beganMs
 	in.finishedLoads = append(in.finishedLoads, l)
@@ -268,6 +277,8 @@ func (b *bucket) startTransfer(r *blockRun) {
 	if n == 0 {
 		return
 	}
+
+	// Blocks in the local host memory are pinned, so only a remote owner can have lost any.
 	if !r.fromHost {
 		owner := b.instances[r.owner]
 		l := r.load
@@ -285,6 +296,7 @@ func (b *bucket) startTransfer(r *blockRun) {
 			}
 		}
 	}
+
 	r.endMs = r.startMs + r.transferMs(r.numMoved)
 	b.Transfers = append(b.Transfers, Transfer{
 		Row: r.load.request.call.Row, Instance: r.load.instance.id, Host: r.fromHost, Owner: r.owner, From: from, Blocks: n, Moved: r.numMoved,
@@ -325,12 +337,14 @@ func (b *bucket) endTransfers() bool {
 	slices.SortFunc(ending, func(a, c *blockRun) int {
 		return cmp.Or(cmp.Compare(a.load.instance.id, c.load.instance.id), cmp.Compare(a.load.request.call.Row, c.load.request.call.Row), cmp.Compare(a.seq, c.seq))
 	})
+
 	for _, r := range ending {
 		r.end()
 	}
 	for _, r := range ending {
 		b.dropArrived(r)
 	}
+
 	b.runs = slices.DeleteFunc(b.runs, func(r *blockRun) bool { return r.state == runDone })
 	return len(ending) > 0
 }

@@ -10,6 +10,7 @@ import (
 func (in *instance) startPass(p *pass) {
 	cost := latency.Pass{PoolTokens: int64(in.settings.Engine.NumGPUBlocks * in.settings.Engine.BlockSize)}
 	for _, c := range p.chunks {
+		// Several tokens after the prompt are recomputed after a preemption, and count as a prefill too.
 		if c.priorTokens < c.request.call.Prompt || c.newTokens > 1 {
 			cost.AddPrefill(int64(c.newTokens), int64(c.priorTokens))
 		} else {
@@ -19,10 +20,12 @@ func (in *instance) startPass(p *pass) {
 			cost.Sampled++
 		}
 	}
+
 	d, err := in.settings.Model.Cost(&cost)
 	if err != nil {
 		panic(err)
 	}
+
 	in.endMs = max(in.endMs, in.bucket.nowMs) + d.PrefillMs
 	in.endMs += d.DecodeMs
 	in.endMs += in.settings.HostMs
@@ -31,13 +34,14 @@ func (in *instance) startPass(p *pass) {
 	in.bucket.Passes[in.id] = append(in.bucket.Passes[in.id], p.endMs)
 }
 
-// finishPass ends the oldest pass. It publishes the pass's blocks, copies them to the host memory, and delivers its tokens
-// (docs/design/buckets.md 7).
+// finishPass ends the oldest pass. It publishes the pass's blocks, copies them to the host memory, and delivers its
+// tokens (docs/design/buckets.md 7).
 func (in *instance) finishPass() {
 	p := in.passesInFlight[0]
 	in.passesInFlight = in.passesInFlight[1:]
 	in.schedulerDue = true
 	in.emptyStepQueued = false
+
 	for _, reg := range p.registrations {
 		in.publish(reg)
 	}
@@ -76,6 +80,8 @@ func (in *instance) deliverToken(req *request, atMs float64) {
 	if runningIndex >= 0 && in.maxInFlight > 1 { // with async scheduling, a token's content is known only from now on
 		in.publish(in.register(req, min(req.computedTokens-req.outputsInFlight, req.knownTokens())))
 	}
+
+	// The request completes with its last token, even if it was preempted while that token was in flight.
 	if len(req.row.TokenMs) < req.maxOutputs {
 		return
 	}

@@ -13,17 +13,20 @@ func (v *Service) place(c *Call) error {
 	row := &v.Rows[c.Row]
 	nan := math.NaN()
 	*row = Row{Bucket: -1, Instance: -1, SubmitMs: nan, AdmitMs: nan, EndMs: nan, Predicted: -1, L0: -1, L1: -1, Remote: -1, Miss: -1}
+
 	decision := &routing.Decision{
 		TimeMs: v.nowMs, RequestID: c.ID, SessionID: c.Session, InputLength: int32(c.Prompt),
 		GlobalMode: v.settings.Global.Mode, LocalMode: v.settings.Local.Mode,
 	}
 	r := &routing.Request{Row: int32(c.Row), InputTokens: int32(c.Prompt), Session: c.Session, Prompt: c.Content, Rank: -1, Decision: decision}
 	req := v.settings.newRequest(c, row)
+
 	var views []routing.BucketView
 	for _, b := range v.buckets {
 		views = append(views, b.globalView(req, v.nowMs))
 	}
 	decision.SeeBuckets(r, views)
+
 	home, err := routing.Home(r.InputTokens, views)
 	if err != nil {
 		return err
@@ -33,6 +36,7 @@ func (v *Service) place(c *Call) error {
 		return err
 	}
 	decision.ChooseBucket(choice, home)
+
 	if choice.Bucket < 0 {
 		row.Status = "rejected"
 		row.Reason = choice.Reason
@@ -53,6 +57,8 @@ func (v *Service) placeIn(b *bucket, globalView routing.BucketView, r *routing.R
 	if err != nil {
 		return err
 	}
+
+	// The log also records the longest cached prefix on any instance of any bucket.
 	bestPrefix := int32(0)
 	for _, o := range v.buckets {
 		for _, n := range (&prefixLookup{bucket: o, request: req}).prefixByInstance() {
@@ -60,6 +66,7 @@ func (v *Service) placeIn(b *bucket, globalView routing.BucketView, r *routing.R
 		}
 	}
 	r.Decision.ChooseInstance(choice, bestPrefix)
+
 	req.row.Instance = int(choice.Target)
 	if choice.DelayMs > 0 {
 		b.inTransit = append(b.inTransit, delayedRequest{req, int(choice.Target), v.nowMs + choice.DelayMs})
@@ -69,13 +76,14 @@ func (v *Service) placeIn(b *bucket, globalView routing.BucketView, r *routing.R
 	return nil
 }
 
-// newRequest returns the request for a call, with a name for each of its blocks. A name spells out all tokens up to the
-// end of its block, and a token that is unknown gets a text that no other call has.
+// newRequest returns the request for a call, with a hash for each of its blocks. A hash here spells out all tokens up
+// to the end of its block, and a token that is unknown gets a text that no other call has.
 func (s *Settings) newRequest(c *Call, row *Row) *request {
 	req := &request{row: row, call: c, maxOutputs: c.Output}
 	if m := s.Engine.MaxModelLen; m != nil {
 		req.maxOutputs = max(0, min(req.maxOutputs, *m-c.Prompt))
 	}
+
 	hash := ""
 	for i := range c.Prompt + c.Output {
 		if i < len(c.Tokens) {
@@ -128,11 +136,14 @@ func (r *Row) admit(nowMs float64, cached, blockSize int, req *request) {
 	if r.admissions > 1 {
 		return
 	}
+
 	r.AdmitMs = nowMs
 	r.Cached = cached
 	r.L0 = cached / blockSize
 	r.L1 = 0
 	r.Remote = 0
+
+	// Loaded blocks count for the tier that they came from. Skipped blocks were on the GPU already, and count as L0.
 	if l := req.lastLoad; l != nil {
 		r.L0 = l.hitBlocks
 		for _, run := range l.runs {
@@ -146,5 +157,6 @@ func (r *Row) admit(nowMs float64, cached, blockSize int, req *request) {
 			}
 		}
 	}
+
 	r.Miss = req.call.Prompt/blockSize - r.L0 - r.L1 - r.Remote
 }

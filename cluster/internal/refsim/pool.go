@@ -2,7 +2,7 @@ package refsim
 
 import "slices"
 
-// block is a KV block. Its name encodes the whole prefix through the block, and is empty until the
+// block is a KV block. Its hash encodes the whole prefix through the block, and is empty until the
 // block is registered.
 type block struct {
 	hash string
@@ -12,8 +12,8 @@ type block struct {
 // blockPool is the blocks of one instance (docs/design/schedulers.md 1).
 type blockPool struct {
 	freeQueue    []*block            // free blocks in eviction order
-	copiesByHash map[string][]*block // copies by name, in registration order
-	isComputed   map[string]bool     // whether the block has been computed
+	copiesByHash map[string][]*block // in registration order
+	isComputed   map[string]bool     // by hash
 	capacity     int
 	onEvict      func(hash string) // called when the last copy is evicted
 }
@@ -44,6 +44,7 @@ func (p *blockPool) evict(b *block) {
 	if b.hash == "" {
 		return
 	}
+
 	hash := b.hash
 	index := slices.Index(p.copiesByHash[b.hash], b)
 	p.copiesByHash[hash] = slices.Delete(p.copiesByHash[hash], index, index+1)
@@ -81,7 +82,7 @@ func (p *blockPool) release(blocks []*block) {
 	}
 }
 
-// findPrefix returns the longest cached prefix of names.
+// findPrefix returns the longest cached prefix of hashes.
 func (p *blockPool) findPrefix(hashes []string) []*block {
 	var run []*block
 	for _, hash := range hashes {

@@ -40,7 +40,7 @@ func (s *Settings) remoteOn() bool { return s.RemoteGBps > 0 }
 
 func (s *Settings) byPriority() bool { return s.Engine.VLLM.Policy == "priority" }
 
-// tokenBudget and seqs return the limits on tokens per pass and on running requests (vLLM's
+// tokenBudget and maxSeqs return the limits on tokens per pass and on running requests (vLLM's
 // SchedulerConfig).
 func (s *Settings) tokenBudget() int {
 	if n := s.Engine.VLLM.MaxNumScheduledTokens; n != nil {
@@ -176,6 +176,8 @@ func (v *Service) Run(calls []Call) error {
 		if v.nowMs == inf {
 			return nil
 		}
+
+		// Repeat the steps of the instant until nothing changes.
 		for changed := true; changed; {
 			var err error
 			changed, err = v.runRound()
@@ -183,6 +185,7 @@ func (v *Service) Run(calls []Call) error {
 				return err
 			}
 		}
+
 		for _, b := range v.buckets {
 			b.saveSnapshot()
 		}
@@ -195,6 +198,7 @@ func (v *Service) nextEventMs() float64 {
 	if len(v.pendingCalls) > 0 {
 		next = v.pendingCalls[0].AtMs
 	}
+
 	for _, b := range v.buckets {
 		for _, in := range b.instances {
 			if len(in.passesInFlight) > 0 {
@@ -227,6 +231,7 @@ func (v *Service) runRound() (changed bool, err error) {
 	for _, b := range v.buckets {
 		changed = b.endTransfers() || changed
 	}
+
 	for _, b := range v.buckets {
 		changed = b.submitProbed() || changed
 	}
@@ -237,6 +242,7 @@ func (v *Service) runRound() (changed bool, err error) {
 		v.pendingCalls = v.pendingCalls[1:]
 		changed = true
 	}
+
 	for _, b := range v.buckets {
 		for _, in := range b.instances {
 			changed = in.runScheduler() || changed

@@ -5,7 +5,7 @@ import "slices"
 // metaStore is the meta store of a bucket (docs/design/buckets.md 6.1).
 type metaStore struct {
 	ttlMs, withdrawMs float64
-	entries           map[string]map[int]metaEntry // by name and instance
+	entries           map[string]map[int]metaEntry // by hash and instance
 }
 
 type metaEntry struct{ publishedMs, withdrawnMs float64 } // when the entry was last renewed, and when it is withdrawn
@@ -90,6 +90,7 @@ func (h *hostCache) put(hash string) {
 		h.touch(hash)
 		return
 	}
+
 	if len(h.blocks) == h.capacity {
 		index := slices.IndexFunc(h.blocks, func(b string) bool { return h.pinsByHash[b] == 0 })
 		if index < 0 {

@@ -41,7 +41,7 @@ func (l *prefixLookup) resolveStore() *metaStore {
 	return l.store
 }
 
-// promptHashes returns the prompt's full blocks, excluding its last token. Unknown content matches
+// promptHashes returns the hashes of the prompt's full blocks, excluding its last token. Unknown content matches
 // nothing.
 func (l *prefixLookup) promptHashes() []string {
 	return l.request.hashes[:max(0, l.request.call.Prompt-1)/l.bucket.settings.Engine.BlockSize]
@@ -164,11 +164,13 @@ func (b *bucket) globalView(req *request, nowMs float64) *bucketView {
 		v.snapshot = b.currentState()
 		return v
 	}
+
 	v.snapshot = snapshot{store: &metaStore{ttlMs: b.settings.TTLMs}}
 	v.counts.Instances = int32(len(b.instances))
 	for _, in := range b.instances {
 		v.counts.BlocksTotal += int64(in.pool.capacity)
 	}
+
 	for _, s := range b.snapshots {
 		if s.atMs <= nowMs-delay {
 			v.snapshot = s

@@ -40,6 +40,8 @@ func (s *Stream) refill() {
 	k := &s.key
 	low := uint32(s.counter)
 	high := uint32(s.counter >> 32)
+
+	// The initial state consists of the constants, the key, the block counter and a nonce of 0.
 	x0 := c0
 	x1 := c1
 	x2 := c2
@@ -56,7 +58,9 @@ func (s *Stream) refill() {
 	x13 := high
 	x14 := uint32(0)
 	x15 := uint32(0)
-	for range 6 { // double rounds: the columns of the 4×4 state, then its diagonals
+
+	// Each double round mixes the columns of the 4×4 state, then its diagonals.
+	for range 6 {
 		x0, x4, x8, x12 = quarterRound(x0, x4, x8, x12)
 		x1, x5, x9, x13 = quarterRound(x1, x5, x9, x13)
 		x2, x6, x10, x14 = quarterRound(x2, x6, x10, x14)
@@ -66,6 +70,8 @@ func (s *Stream) refill() {
 		x2, x7, x8, x13 = quarterRound(x2, x7, x8, x13)
 		x3, x4, x9, x14 = quarterRound(x3, x4, x9, x14)
 	}
+
+	// The block is the mixed state plus the initial state.
 	s.block = [8]uint64{
 		join(x0+c0, x1+c1), join(x2+c2, x3+c3), join(x4+k[0], x5+k[1]), join(x6+k[2], x7+k[3]),
 		join(x8+k[4], x9+k[5]), join(x10+k[6], x11+k[7]), join(x12+low, x13+high), join(x14, x15),

@@ -29,9 +29,13 @@ func Factor(a [][]float64) Cholesky {
 // Solve returns the x for which L·Lᵀ·x = b.
 func (l Cholesky) Solve(b []float64) []float64 {
 	x := slices.Clone(b)
+
+	// Forward substitution solves L·y = b.
 	for i, row := range l {
 		x[i] = (x[i] - dot(row[:i], x)) / row[i]
 	}
+
+	// Back substitution solves Lᵀ·x = y.
 	for i, row := range slices.Backward(l) {
 		x[i] /= row[i]
 		for j, v := range row[:i] {

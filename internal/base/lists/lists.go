@@ -3,7 +3,7 @@ package lists
 
 import "slices"
 
-// Filter returns the items that have a property, or nil.
+// Filter returns the items for which keep is true, or nil.
 func Filter[S ~[]T, T any](list S, keep func(T) bool) (filtered S) {
 	for _, item := range list {
 		if keep(item) {

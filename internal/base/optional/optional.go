@@ -3,7 +3,7 @@ package optional
 
 import "math"
 
-// Or returns a value, or unset if it is missing.
+// Or returns a value, or fallback if it is missing.
 func Or[T any](value *T, fallback T) T {
 	if value == nil {
 		return fallback
@@ -19,7 +19,7 @@ func Finite(v float64) *float64 {
 	return &v
 }
 
-// IfNaN returns a number, or instead if it is NaN.
+// IfNaN returns a number, or fallback if it is NaN.
 func IfNaN(v, fallback float64) float64 {
 	if math.IsNaN(v) {
 		return fallback

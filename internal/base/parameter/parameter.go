@@ -30,6 +30,7 @@ func Of(v any) (list []Parameter) {
 	if s.Kind() != reflect.Struct {
 		panic(fmt.Sprintf("Parameters must be a struct, but is %T", v))
 	}
+
 	for i := range s.NumField() {
 		f := s.Type().Field(i)
 		name, _, _ := strings.Cut(f.Tag.Get("yaml"), ",")
@@ -56,6 +57,7 @@ func Section(list []Parameter) any {
 	if len(list) == 0 {
 		return nil
 	}
+
 	var fields []reflect.StructField
 	for i, p := range list {
 		if Find(list[:i], p.Name) == nil {
@@ -63,21 +65,24 @@ func Section(list []Parameter) any {
 			fields = append(fields, reflect.StructField{Name: fmt.Sprint("Key", i), Type: reflect.TypeOf(p.Value), Tag: reflect.StructTag(tag)})
 		}
 	}
+
 	section := reflect.New(reflect.StructOf(fields))
 	assignFields(section.Elem(), list)
 	return section.Interface()
 }
 
-// Fill returns a copy of declared in which each field has the value of the same name and type in given, if
+// Fill returns a copy of declared in which each field has the value of the same name and type in overrides, if
 // there is one. Both are arguments of [Of].
 func Fill(declared, overrides any) any {
 	if declared == nil {
 		return nil
 	}
+
 	defaults := reflect.ValueOf(declared)
 	filled := reflect.New(reflect.Indirect(defaults).Type())
 	filled.Elem().Set(reflect.Indirect(defaults))
 	assignFields(filled.Elem(), Of(overrides))
+
 	if defaults.Kind() == reflect.Pointer {
 		return filled.Interface()
 	}

@@ -22,12 +22,14 @@ func Ln(x float64) float64 {
 	if m < math.Sqrt2/2 {
 		m, k = 2*m, k-1
 	}
+
 	f := (m - 1) / (m + 1)
 	f2 := float64(f * f)
 	tail := 0.0
 	for i := 21; i >= 3; i -= 2 {
 		tail = float64(f2 * (1/float64(i) + tail))
 	}
+
 	lnMantissa := float64(2*f) + float64(2*f*tail)
 	return float64(float64(k)*ln2High) + (lnMantissa + float64(float64(k)*ln2Low))
 }
@@ -45,6 +47,7 @@ func Exp(x float64) float64 {
 	case x < -746:
 		return 0
 	}
+
 	k := math.Floor(x/math.Ln2 + 0.5)
 	r := x - float64(k*ln2High) - float64(k*ln2Low)
 	sum := 1.0

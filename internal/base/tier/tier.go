@@ -33,7 +33,7 @@ func Shown(hasStore bool) []Tier {
 // Key returns the name of the tier's blocks, as a column of per_request.csv and in summary.json.
 func (t Tier) Key() string { return names[t].key }
 
-// String returns the head of the tier's column on a screen.
+// String returns the header of the tier's column on a screen.
 func (t Tier) String() string { return names[t].label }
 
 // Place returns the words that follow "from" in a sentence.

@@ -1,4 +1,4 @@
-// Package tunable is the one home of the settings that people vary: their keys, flags and names, the
+// Package tunable lists the settings that people vary: their keys, flags and names, the
 // keys that a pool has for them, and the levers.
 //
 // It holds only text, so that commands, searches and reports can all import it.
@@ -41,7 +41,7 @@ const (
 type Setting struct {
 	Key    string
 	Flag   string // without its dashes
-	Short  string // as the head of a column
+	Short  string // as the header of a column
 	Topic  string
 	Phrase string // in which the value takes the place of the asterisk
 }
@@ -95,8 +95,8 @@ func Split(key string) (bucket, role, rest string) {
 	return m[1], m[2], m[3]
 }
 
-// In returns the key by which the pool of a section, such as cluster.prefill, has its own value of a key
-// for all pools. The only pool of a cluster has the section "cluster", and no keys of its own.
+// PoolKey returns the key that overrides a key for all pools in the pool of one section, such as cluster.prefill. The
+// only pool of a cluster has the section "cluster", and no keys of its own.
 func In(section, key string) string {
 	if section == "cluster" {
 		return key

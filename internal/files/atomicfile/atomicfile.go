@@ -45,10 +45,13 @@ func Write(path string, content func(io.Writer) error) error {
 	if err == nil && !info.Mode().IsRegular() { // such as /dev/stdout
 		return createFile(path, content, 0o666)
 	}
+
+	// Replace the target of a symbolic link and not the link itself, and reuse an existing file's permissions.
 	target, mode := path, fs.FileMode(0o666)
 	if resolved, err := filepath.EvalSymlinks(path); err == nil && info != nil {
 		target, mode = resolved, info.Mode().Perm()
 	}
+
 	tempPath := filepath.Join(filepath.Dir(target), ".reprise-"+rand.Text())
 	err = createFile(tempPath, content, mode)
 	if err == nil {
@@ -68,7 +71,7 @@ func createFile(path string, content func(io.Writer) error, mode fs.FileMode) er
 	return cmp.Or(content(f), f.Close())
 }
 
-// errorWithPath makes a file system error name path.
+// errorWithPath replaces the path in a file system error.
 func errorWithPath(path string, err error) error {
 	if e, ok := errors.AsType[*fs.PathError](err); ok {
 		return &fs.PathError{Op: e.Op, Path: path, Err: e.Err}
@@ -102,7 +105,9 @@ func (s *Set) Discard() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.discarded = true
-	_ = os.RemoveAll(s.dir) // it fails if a writer adds a file meanwhile
+
+	// The first attempt fails if a writer adds a file meanwhile.
+	_ = os.RemoveAll(s.dir)
 	return os.RemoveAll(s.dir)
 }
 
@@ -142,7 +147,7 @@ func Beside(path string) string {
 	return free
 }
 
-// NameUnfinished adds to the error for a missing file that a result lies [Beside] it, if one does.
+// HintAtUnfinished adds a hint to the error for a missing file, if a result was left at its [UnfinishedPath].
 func NameUnfinished(path string, err error) error {
 	latest, _ := unfinishedPaths(path)
 	if latest == "" || !errors.Is(err, fs.ErrNotExist) {
@@ -155,6 +160,7 @@ func NameUnfinished(path string, err error) error {
 func unfinishedPaths(path string) (latest, free string) {
 	stem := strings.TrimSuffix(strings.TrimSuffix(path, ".zst"), ".gz")
 	stem = strings.TrimSuffix(stem, filepath.Ext(stem))
+
 	for n := 1; ; n++ {
 		free = stem + "." + Unfinished(n) + path[len(stem):]
 		if !exists(free) {

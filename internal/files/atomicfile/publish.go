@@ -14,13 +14,14 @@ import (
 // are removed if the set lacks them.
 //
 // Several files cannot be renamed at once. But wherever the process is killed, a main file has all of its own
-// companions and no others. While an earlier file is gone from path, the new set is whole at the name [Beside] it.
+// companions and no others. While an earlier file is gone from path, the new set is complete at its [UnfinishedPath].
 func (s *Set) Publish(path string, suffixes ...string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.discarded {
 		return fs.ErrClosed
 	}
+
 	for _, suffix := range append(suffixes, "") {
 		if info, err := os.Stat(path + suffix); err == nil && info.IsDir() {
 			return &fs.PathError{Op: "replace", Path: path + suffix, Err: syscall.EISDIR}
@@ -45,7 +46,7 @@ type fileStep func() error
 
 // publishSteps lists the steps of [Set.Publish].
 func (s *Set) publishSteps(path, sparePath string, suffixes []string) []fileStep {
-	// The main file comes last, because it marks a whole set.
+	// The main file comes last, because it marks a complete set.
 	newFiles := append(existingSuffixes(s.Path(), suffixes), "")
 	hasCompanions := len(newFiles) > 1 || len(existingSuffixes(path, suffixes)) > 0
 	moveIn := transferSteps(os.Rename, s.Path(), path, newFiles)
@@ -58,6 +59,7 @@ func (s *Set) publishSteps(path, sparePath string, suffixes []string) []fileStep
 		return replace
 	}
 
+	// Keep a second copy of the new set at sparePath while the earlier set is being replaced.
 	hiddenSpare := s.Path() + "~"
 	return slices.Concat(
 		transferSteps(linkOrCopy, s.Path(), hiddenSpare, newFiles),

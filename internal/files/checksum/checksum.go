@@ -20,9 +20,9 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Writer seals the lines of a file.
+// Writer adds the checksum to the lines of a file.
 type Writer struct {
-	Rows     int // as the first line states; 0: the file gets no seal
+	Rows     int // as the first line states; 0: the file gets no checksum
 	numLines int
 	crc      uint32
 }
@@ -33,11 +33,14 @@ func (w *Writer) Line(line []byte) []byte {
 	if w.Rows == 0 {
 		return line
 	}
+
 	w.numLines++
 	if w.numLines <= w.Rows {
 		w.crc = crc32.Update(w.crc, castagnoli, line[:len(line)-1])
 		return line
 	}
+
+	// The last row gets the checksum as its final member.
 	unclosed := line[:len(line)-len("}\n")]
 	return fmt.Appendf(unclosed, "%s%08x\"}\n", checksumPrefix, crc32.Update(w.crc, castagnoli, unclosed))
 }
@@ -64,7 +67,7 @@ func (c *Check) Add(line []byte) {
 // Cut reports whether rows are missing.
 func (c *Check) Cut() bool { return c.numLines-1 < c.Rows }
 
-// Problem says how the file differs from what was written, or returns "". A file without a seal has
+// Problem says how the file differs from what was written, or returns "". A file without a checksum has
 // no problem.
 func (c *Check) Problem() string {
 	switch rows := c.numLines - 1; {

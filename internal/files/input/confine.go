@@ -7,11 +7,11 @@ import (
 	"strings"
 )
 
-// allowedPathsEnv lists the files and folders that a confined process may read.
+// allowedPathsEnv names the environment variable that lists the files and folders that a confined process may read.
 const allowedPathsEnv = "REPRISE_ONLY_FILES"
 
-// Confine returns the entry of the environment with which a child reads no input but some files, and those in some
-// folders. To that child no other file exists, whatever its inputs name.
+// Confine returns the environment entry that restricts the inputs of a child process to the given files and folders. To
+// that child no other file exists, whatever its inputs name.
 func Confine(paths ...string) string {
 	return allowedPathsEnv + "=" + strings.Join(paths, "\n")
 }
@@ -22,13 +22,14 @@ func (confinedError) Error() string { return "an uploaded file cannot name anoth
 
 func (confinedError) Is(target error) bool { return target == fs.ErrNotExist }
 
-// Check refuses a path or a URL that a confined process may not read. It does not touch the file. This package's
-// functions call it, and so must a reader that opens an input by other means.
+// Check returns an error for a path or a URL that a confined process may not read. It does not touch the file. This
+// package's functions call it, and so must a reader that opens an input by other means.
 func Check(path string) error {
 	list, confined := os.LookupEnv(allowedPathsEnv)
 	if !confined {
 		return nil
 	}
+
 	for allowed := range strings.SplitSeq(list, "\n") {
 		if allowed != "" && !strings.Contains(path, "://") && isWithin(path, allowed) {
 			return nil

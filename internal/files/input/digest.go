@@ -28,7 +28,7 @@ func Digest(path string) (string, error) {
 	return hashContent(func(w io.Writer) error { return copyFile(w, Open, path) })
 }
 
-// DigestOnDisk returns the digest of a file that is no input, and so is neither kept nor watched.
+// DigestOnDisk returns the digest of a file that is no input, and so is neither cached nor watched.
 func DigestOnDisk(path string) (string, error) {
 	return hashContent(func(w io.Writer) error { return copyFile(w, os.Open, path) })
 }
@@ -45,12 +45,14 @@ func writeFolderDigests(w io.Writer, dir string) error {
 	if err != nil {
 		return err
 	}
+
 	for _, e := range entries {
 		path := filepath.Join(dir, e.Name())
 		ignored := e.Name()[0] == '.' || slices.Contains(weightExtensions, strings.ToLower(filepath.Ext(path)))
 		if info, err := Stat(path); ignored || err != nil || !info.Mode().IsRegular() { // a model's folder may hold links
 			continue
 		}
+
 		digest, err := Digest(path)
 		if err != nil {
 			return err

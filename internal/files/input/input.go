@@ -18,7 +18,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
-// maxCachedBytes is the size from which a file is watched and not kept.
+// maxCachedBytes is the size from which a file is watched and not cached.
 const maxCachedBytes = 256 << 20
 
 // snapshot holds what has been seen of the file system.
@@ -40,6 +40,7 @@ func Freeze() (thaw func()) {
 		frozen.snapshot = &snapshot{}
 	}
 	frozen.holders++
+
 	return func() {
 		frozen.Lock()
 		defer frozen.Unlock()
@@ -58,7 +59,7 @@ func currentSnapshot() *snapshot {
 
 // readOnce returns what read returned when it was first called for a path.
 func readOnce[T any](cache *sync.Map, path string, read func(string) (T, error)) (T, error) {
-	if path == "" { // which is not "."
+	if path == "" { // filepath.Clean would turn it into "."
 		return read(path)
 	}
 	result, _ := cache.LoadOrStore(filepath.Clean(path), sync.OnceValues(func() (T, error) { return read(path) }))
@@ -92,16 +93,20 @@ func Open(path string) (io.ReadCloser, error) {
 	if err := Check(path); err != nil {
 		return nil, err
 	}
+
 	s := currentSnapshot()
 	if s == nil {
 		return os.Open(path)
 	}
+
+	// A file that is too large to cache is watched, and a watched file is always read from disk.
 	if info, err := Stat(path); err == nil && info.Size() >= maxCachedBytes {
 		Watch(path)
 	}
 	if _, watched := s.stamps.Load(filepath.Clean(path)); watched {
 		return os.Open(path)
 	}
+
 	content, err := readOnce(&s.contents, path, readLimited)
 	return io.NopCloser(bytes.NewReader(content)), err
 }
@@ -113,6 +118,7 @@ func readLimited(path string) ([]byte, error) {
 		return nil, err
 	}
 	defer f.Close()
+
 	content, err := io.ReadAll(io.LimitReader(f, maxCachedBytes))
 	if len(content) == maxCachedBytes {
 		return nil, usererr.New("the file must be smaller than %d MiB", maxCachedBytes>>20).At(path)

@@ -17,7 +17,7 @@ func streamKey(path string) any {
 	return path
 }
 
-// Stream opens a file that is read once and not kept, or standard input for "-".
+// Stream opens a file that is read once and not cached, or standard input for "-".
 func Stream(path string) (io.ReadCloser, error) {
 	if pipe, found := peekedPipes.LoadAndDelete(streamKey(path)); found {
 		return pipe.(io.ReadCloser), nil
@@ -38,12 +38,15 @@ func Peek(path string) []byte {
 		return nil
 	}
 	head, _ := io.ReadAll(io.LimitReader(f, 1<<20)) // the next reader meets the error again
+
 	info, err := Stat(path)
 	canReopen := path != "-" && err == nil && (info.Mode().IsRegular() || info.IsDir())
 	if canReopen {
 		f.Close()
 		return head
 	}
+
+	// A pipe cannot be read twice, so save it for Stream with the consumed bytes put back in front.
 	peekedPipes.Store(streamKey(path), struct {
 		io.Reader
 		io.Closer

@@ -40,7 +40,7 @@ func (s Stamp) Watch() {
 	}
 }
 
-// Watch is for a file that is too large to keep, or that another program reads. It must be called before
+// Watch is for a file that is too large to cache, or that another program reads. It must be called before
 // the file is first read.
 func Watch(path string) { StampOf(path).Watch() }
 

@@ -12,6 +12,7 @@ func OK(text []byte) bool {
 	if bytes.Count(text, []byte("["))+bytes.Count(text, []byte("{")) <= Max {
 		return true
 	}
+
 	depth := 0
 	for i := 0; i < len(text) && depth <= Max; i++ {
 		switch text[i] {
@@ -35,6 +36,8 @@ func ClosingQuote(text []byte, pos int) int {
 			return len(text)
 		}
 		pos += n + 1
+
+		// A quote is escaped if an odd number of backslashes precedes it.
 		backslashes := 0
 		for text[pos-1-backslashes] == '\\' {
 			backslashes++

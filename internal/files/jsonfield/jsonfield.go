@@ -1,4 +1,4 @@
-// Package jsonfield words the errors of decoding JSON.
+// Package jsonfield explains the errors of decoding JSON.
 //
 // It names the field of a value that has the wrong type in one form under every version of Go.
 // In [json.UnmarshalTypeError], Go 1.26 includes the names of embedded structs. Go 1.27 includes the
@@ -27,7 +27,7 @@ func Named(err error, text []byte, into any) error {
 	return err
 }
 
-// jsonPosition is a position in a document that holds nothing else.
+// jsonPosition is a position in a document that holds nothing else. before and after are the text around it.
 type jsonPosition struct {
 	rootType      reflect.Type
 	typeErr       *json.UnmarshalTypeError
@@ -41,11 +41,13 @@ func (p jsonPosition) typeErrorFor(value string) *json.UnmarshalTypeError {
 	return typeErr
 }
 
-// pathToError returns the way from v to the first value within it that causes the same error by itself.
+// pathToError returns the keys that lead from v to the first value within it that causes the same error by itself.
 func (p jsonPosition) pathToError(v gjson.Result) []string {
 	if v.Type != gjson.JSON {
 		return nil
 	}
+
+	// If even an empty array or object is an error here, v itself is the wrong value.
 	brackets := "[]"
 	if v.IsObject() {
 		brackets = "{}"
@@ -53,6 +55,8 @@ func (p jsonPosition) pathToError(v gjson.Result) []string {
 	if p.typeErrorFor(brackets) != nil {
 		return nil
 	}
+
+	// Decode each member alone, and descend into the first that reproduces the error.
 	for key, member := range v.ForEach {
 		var path []string
 		inner := p
@@ -64,6 +68,7 @@ func (p jsonPosition) pathToError(v gjson.Result) []string {
 		} else if member.Type != gjson.JSON { // it has no keys, and may be one of a million token ids
 			continue
 		}
+
 		if typeErr := inner.typeErrorFor(member.Raw); typeErr != nil && typeErr.Type == p.typeErr.Type {
 			return append(path, inner.pathToError(member)...)
 		}

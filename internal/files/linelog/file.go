@@ -31,13 +31,14 @@ func Create(path string, mode fs.FileMode) (*File, error) {
 	return &File{Disk: f}, nil
 }
 
-// Reopen continues a file that nobody is writing. damage is its damage: a cut last line is removed.
+// Reopen continues a file that nobody is writing. If damage reports an incomplete last line, that line is removed.
 func Reopen(path string, damage Damage) (*File, error) {
 	f, err := os.OpenFile(path, os.O_WRONLY, 0)
 	if err != nil {
 		return nil, err
 	}
 	lock(f)
+
 	file := &File{Disk: f}
 	if damage.Cut {
 		err = f.Truncate(damage.CutAt)

@@ -47,6 +47,7 @@ func (d Damage) String() string {
 	if len(d.Lines) == 0 {
 		return ""
 	}
+
 	list := strings.ReplaceAll(strings.Trim(fmt.Sprint(d.Lines[:min(maxListed, len(d.Lines))]), "[]"), " ", ", ")
 	if len(d.Lines) > maxListed {
 		list += ", …"
@@ -54,8 +55,8 @@ func (d Damage) String() string {
 	return fmt.Sprintf("the journal has %s: line %s", human.Plural(len(d.Lines), "damaged line"), list)
 }
 
-// Read calls take for every intact object, and for every other line with verified set to false.
-// take reports whether it accepted the text, which is valid only during the call.
+// Read calls accept for every intact object, and for every other line with verified set to false. accept reports
+// whether it could use the text, which is valid only during the call.
 func Read(r io.Reader, accept func(object []byte, verified bool) bool) (d Damage, err error) {
 	return Scan(r, func(object []byte, _ int64, verified bool) bool { return accept(object, verified) })
 }
@@ -69,16 +70,21 @@ func Scan(r io.Reader, accept func(object []byte, offset int64, verified bool) b
 		if err != nil && err != io.EOF {
 			return damage, err
 		}
+
 		line := bytes.TrimRight(rawLine, "\r\n")
 		if len(line) == 0 {
 			continue
 		}
+
+		// Each object is a subslice of the line, so the difference of their capacities is its offset in the line.
 		objects, acceptedBytes := intactObjects(line), 0
 		for _, object := range objects {
 			if accept(object, lineOffset+int64(cap(line)-cap(object)), true) {
 				acceptedBytes += len(object)
 			}
 		}
+
+		// A line that was not accepted in full is damaged, or merely incomplete if the file ends inside it.
 		switch {
 		case acceptedBytes == len(line) || objects == nil && accept(line, lineOffset, false):
 		case err == io.EOF:
@@ -109,10 +115,13 @@ func intactObjects(line []byte) (objects [][]byte) {
 			slices.Reverse(objects)
 			return objects
 		}
+
 		end = bodyEnd
 		if bodyEnd+Overhead > len(line) {
 			continue
 		}
+
+		// The 16 hex digits hold the length of the object's body, and then its checksum.
 		sizeAndCRC, err := strconv.ParseUint(string(line[bodyEnd+len(crcPrefix):][:16]), 16, 64)
 		if size := sizeAndCRC >> 32; err == nil && size <= uint64(bodyEnd) && Checksum(line[bodyEnd-int(size):bodyEnd]) == uint32(sizeAndCRC) {
 			end -= int(size)

@@ -46,21 +46,26 @@ const (
 // and pandas write plain numbers, and the unit only in their own schema. A damaged one has no units.
 func durationUnits(f *parquet.File) (units map[string]string) {
 	defer func() { _ = recover() }()
+
 	text, _ := f.Lookup("ARROW:schema")
 	data, err := base64.StdEncoding.DecodeString(text)
 	const prefixLen = 8 // a marker and the length
 	if err != nil || len(data) <= prefixLen {
 		return nil
 	}
+
 	message := flatTable{data: data[prefixLen:]}.follow(0)
 	schema := message.follow(message.field(messageHeader))
 	fields := schema.follow(schema.field(schemaFields))
+
+	// A vector or a string starts with its length in 4 bytes. The vector of fields then has a 4-byte offset for each.
 	units = map[string]string{}
 	for i := range fields.int32(fields.offset) {
 		field := fields.follow(fields.offset + 4 + 4*i)
 		if id := field.field(fieldTypeID); id == 0 || field.data[id] != durationID {
 			continue
 		}
+
 		name := field.follow(field.field(fieldName))
 		duration := field.follow(field.field(fieldType))
 		unit := "ms"

@@ -6,8 +6,8 @@ import (
 	"github.com/parquet-go/parquet-go/format"
 )
 
-// emptyPageCodec is a codec that takes no bytes as no values. Some writers store a version 2 page of nulls
-// so, although no compressor would (datapage_v2_empty_datapage in apache/parquet-testing).
+// emptyPageCodec is a codec that decodes empty input to empty output. Some writers store a version 2 page of nulls that
+// way, although no compressor would (datapage_v2_empty_datapage in apache/parquet-testing).
 type emptyPageCodec struct{ compress.Codec }
 
 func (c emptyPageCodec) Decode(dst, src []byte) ([]byte, error) {

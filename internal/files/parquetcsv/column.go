@@ -28,6 +28,7 @@ type columnReader struct {
 func columnsOf(record *parquet.Column, prefix string) (columns []*columnReader) {
 	for _, field := range record.Columns() {
 		name, leaf := prefix+field.Name(), field
+
 		// A list wraps its element in a repeated group (Parquet's logical types).
 		if inner := field.Columns(); len(inner) == 1 && inner[0].Repeated() {
 			leaf = inner[0]
@@ -35,6 +36,8 @@ func columnsOf(record *parquet.Column, prefix string) (columns []*columnReader) 
 				leaf = leaf.Columns()[0]
 			}
 		}
+
+		// A value, a flat list or a flat map is one column, and a record is flattened. Any other type gets empty cells.
 		switch depth := leaf.MaxRepetitionLevel(); {
 		case leaf.Leaf() && depth <= 1:
 			columns = append(columns, &columnReader{name: name, pages: leaf.Pages(), isList: depth == 1, format: formatterOf(leaf.Type())})
@@ -69,6 +72,7 @@ func (c *columnReader) loadValues() (err error) {
 			}
 			c.values = c.page.Values()
 		}
+
 		n, err := c.values.ReadValues(c.buffer[:])
 		if err != nil && err != io.EOF {
 			return err
@@ -93,12 +97,14 @@ func (c *columnReader) appendCell(text []byte) ([]byte, error) {
 			return nil, err
 		}
 	}
+
 	if c.mapValues != nil {
 		return c.appendMap(text)
 	}
 	if c.isList {
 		return c.appendList(text)
 	}
+
 	v := &c.unread[0]
 	c.unread = c.unread[1:]
 	if v.IsNull() {
@@ -116,6 +122,7 @@ func (c *columnReader) appendList(text []byte) ([]byte, error) {
 		} else {
 			c.cell = append(c.format(c.cell, v), ',')
 		}
+
 		c.unread = c.unread[1:]
 		err := c.loadValues()
 		if err != nil && err != io.EOF {
@@ -123,6 +130,7 @@ func (c *columnReader) appendList(text []byte) ([]byte, error) {
 		}
 		more = err == nil && c.unread[0].RepetitionLevel() > 0
 	}
+
 	if string(c.cell) == "[null," { // an absent or empty list
 		return text, nil
 	}
@@ -139,10 +147,13 @@ func (c *columnReader) appendMap(text []byte) ([]byte, error) {
 		} else if err != nil {
 			return nil, err
 		}
-		if key := &c.unread[0]; !key.IsNull() { // as that of an absent or empty map is
+
+		// An absent or empty map has a null key.
+		if key := &c.unread[0]; !key.IsNull() {
 			c.cell = append(c.appendJSON(c.cell, key, true), ':')
 			c.cell = append(c.mapValues.appendJSON(c.cell, &c.mapValues.unread[0], false), ',')
 		}
+
 		c.unread = c.unread[1:]
 		c.mapValues.unread = c.mapValues.unread[1:]
 		err := c.loadValues()
@@ -151,6 +162,7 @@ func (c *columnReader) appendMap(text []byte) ([]byte, error) {
 		}
 		more = err == nil && c.unread[0].RepetitionLevel() > 0
 	}
+
 	if len(c.cell) == 1 {
 		return text, nil
 	}
@@ -163,6 +175,7 @@ func (c *columnReader) appendJSON(text []byte, v *parquet.Value, asText bool) []
 	if v.IsNull() {
 		return append(text, "null"...)
 	}
+
 	var plain []byte
 	if v.Kind() == parquet.ByteArray {
 		plain = v.ByteArray()
@@ -172,6 +185,7 @@ func (c *columnReader) appendJSON(text []byte, v *parquet.Value, asText bool) []
 			return append(text, plain...)
 		}
 	}
+
 	quoted, _ := json.Marshal(string(plain)) // a string always marshals
 	return append(text, quoted...)
 }

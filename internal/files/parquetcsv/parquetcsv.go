@@ -25,7 +25,7 @@ const chunkBytes = 1 << 15
 
 type csvReader struct {
 	columns    []*columnReader
-	rowsLeft   int64 // still to be read
+	rowsLeft   int64
 	text       []byte
 	readOffset int // start of the unread text
 	err        error
@@ -34,10 +34,12 @@ type csvReader struct {
 // NewReader returns the text of a Parquet file of the given size.
 func NewReader(stored io.ReaderAt, size int64) (_ io.Reader, err error) {
 	defer recoverAndExplain(&err)
+
 	f, err := parquet.OpenFile(stored, size, parquet.SkipPageIndex(true), parquet.SkipBloomFilters(true), codecOption())
 	if err != nil {
 		return nil, briefCause(err)
 	}
+
 	r := &csvReader{columns: columnsOf(f.Root(), "")}
 	for _, group := range f.RowGroups() {
 		if group.NumRows() < 0 {
@@ -45,6 +47,8 @@ func NewReader(stored io.ReaderAt, size int64) (_ io.Reader, err error) {
 		}
 		r.rowsLeft += group.NumRows()
 	}
+
+	// The text starts with the line of column names.
 	readable, units := false, durationUnits(f)
 	for _, c := range r.columns {
 		r.text = append(appendText(r.text, []byte(withUnit(c.name, units[c.name]))), ',')
@@ -85,6 +89,7 @@ func (r *csvReader) Read(p []byte) (int, error) {
 	if r.readOffset == len(r.text) {
 		return 0, r.err
 	}
+
 	n := copy(p, r.text[r.readOffset:])
 	r.readOffset += n
 	return n, nil
@@ -97,6 +102,7 @@ func (r *csvReader) fill() (err error) {
 		if r.rowsLeft <= 0 {
 			return io.EOF
 		}
+
 		text := r.text
 		for _, c := range r.columns {
 			text, err = c.appendCell(text)

@@ -22,6 +22,7 @@ func formatterOf(t parquet.Type) cellFormatter {
 	if l := t.LogicalType(); l != nil {
 		logical = l.Value
 	}
+
 	switch l := logical.(type) {
 	case *format.TimestampType:
 		return timeFormatter(l.Unit.Value.Duration(), time.RFC3339Nano)
@@ -78,6 +79,8 @@ func decimalFormatter(scale int) cellFormatter {
 				n.Sub(n, new(big.Int).Lsh(big.NewInt(1), uint(8*len(b))))
 			}
 		}
+
+		// The extra digit ensures a decimal point, so that trimming cannot remove zeros of the integer part.
 		text = append(text, new(big.Rat).SetFrac(n, divisor).FloatString(scale+1)...)
 		return bytes.TrimSuffix(bytes.TrimRight(text, "0"), []byte("."))
 	}
@@ -126,6 +129,7 @@ func appendText(text, cell []byte) []byte {
 		isLetter := (c|0x20)-'a' < 26 // the bit makes it lower case, and a byte below 'a' wraps around
 		plain = plain && (isLetter || c-'0' < 10 || c == '_' || c == '-' || c == '.')
 	}
+
 	if plain {
 		return append(text, cell...)
 	}

@@ -47,15 +47,17 @@ func OrderOf(cell string) (order DateOrder, needed bool) {
 }
 
 // Date reads a date with a time of day. It is in UTC unless it states an offset;
-// zone names other than UTC and GMT are refused, because they are not unique.
+// zone names other than UTC and GMT are rejected, because they are not unique.
 func Date(cell string, order DateOrder) (time.Time, bool) {
 	if t, ok := parseISODate(cell); ok {
 		return t, true
 	}
+
 	match := dateTimePattern.FindStringSubmatch(cell)
 	if match == nil {
 		return time.Time{}, false
 	}
+
 	day, ok := parseDay(match[1], order)
 	hour := atoi(match[2])
 	minute := atoi(match[3])
@@ -65,12 +67,15 @@ func Date(cell string, order DateOrder) (time.Time, bool) {
 	if !ok || !isTimeOfDay || hasAMPM && hour > 12 || offsetHours > 14 {
 		return time.Time{}, false
 	}
+
 	if hasAMPM {
 		hour %= 12
 		if strings.EqualFold(match[6], "PM") {
 			hour += 12
 		}
 	}
+
+	// Convert to minutes after midnight in UTC. Groups 7 to 9 are the sign, hours and minutes of the zone's offset.
 	minute += 60*(hour-atoi(match[7]+match[8])) - atoi(match[7]+match[9])
 	nanoseconds := atoi((match[5] + "000000000")[:9])
 	return day.Add(time.Duration(60*minute+second)*time.Second + time.Duration(nanoseconds)), true
@@ -82,6 +87,7 @@ func parseISODate(cell string) (time.Time, bool) {
 	if len(cell) < length || cell[4] != '-' || cell[10] != ' ' && cell[10] != 'T' {
 		return time.Time{}, false
 	}
+
 	layout := time.RFC3339
 	if cell[10] == ' ' {
 		layout = time.DateTime + "Z07:00"
@@ -89,6 +95,7 @@ func parseISODate(cell string) (time.Time, bool) {
 	if !strings.ContainsAny(cell[length:], "Z+-") {
 		layout = layout[:length]
 	}
+
 	t, err := time.Parse(layout, cell)
 	return t, err == nil
 }
@@ -102,6 +109,7 @@ func parseDay(text string, order DateOrder) (time.Time, bool) {
 		text = strings.ReplaceAll(text, "-", "/")
 		layouts = [...][]string{DayFirst: {"2/1/2006", "2/1/06"}, MonthFirst: {"1/2/2006", "1/2/06"}}[order]
 	}
+
 	for _, layout := range layouts {
 		if t, err := time.Parse(layout, text); err == nil {
 			return t, true

@@ -71,6 +71,8 @@ func FindHeader(head []byte, known func(key string) bool) *Header {
 		if isCommentLine && known == nil || textfile.IsFence(record) {
 			continue
 		}
+
+		// Stop at the first data row below a convincing header, or after too many records.
 		if !isCommentLine {
 			numRecords++
 			isConvincing := best != nil && (bestScore > 1 || len(best.Names) == 1)
@@ -78,6 +80,7 @@ func FindHeader(head []byte, known func(key string) bool) *Header {
 				break
 			}
 		}
+
 		for _, separator := range []byte(separators) {
 			h := newHeader(record, line, separator)
 			score := h.countNames(known)
@@ -87,6 +90,7 @@ func FindHeader(head []byte, known func(key string) bool) *Header {
 			}
 		}
 	}
+
 	if best != nil {
 		best.findUnits(head)
 		best.findDecimal(head)
@@ -106,7 +110,9 @@ func Unnamed(text []byte, names ...string) *Header {
 				return h
 			}
 		}
-		if record[0]-'0' <= 9 { // no title, but a row that lacks cells
+
+		// A record that starts with a digit is no title, but a row that lacks cells.
+		if record[0]-'0' <= 9 {
 			break
 		}
 	}
@@ -158,6 +164,7 @@ func (h *Header) findUnits(head []byte) {
 				numNonUnits++
 			}
 		}
+
 		if 2*numNonUnits < len(cells) {
 			h.Units, h.LastLine = units, line
 		}

@@ -59,22 +59,27 @@ func (h *Header) findDecimal(head []byte) {
 				continue
 			}
 			unpadded[i] = unpadded[i] || !strings.HasSuffix(cell, ".000") && !strings.HasSuffix(cell, ",000")
+
+			// A number votes for its last mark, if that mark occurs only once and cannot separate thousands.
 			if markIndex := strings.LastIndexAny(cell, ".,"); markIndex >= 0 && ambiguousMark(cell) == 0 && strings.IndexByte(cell, cell[markIndex]) == markIndex {
 				votes[cell[markIndex]]++
 				hasFractions[i] = true
 			}
 		}
+
 		numRows++
 		if numRows == maxSampleRows {
 			break
 		}
 	}
+
 	switch {
 	case h.Separator == ',' || votes['.'] > votes[',']:
 		h.Decimal = '.'
 	case votes[','] > 0:
 		h.Decimal = ','
 	}
+
 	h.hasFractions = hasFractions
 	for i := range h.Names {
 		h.isZeroPadded = append(h.isZeroPadded, !unpadded[i] && (hasFractions[i] || h.Separator != ';'))
@@ -92,7 +97,7 @@ func (h *Header) Ambiguous(cell string, column int) bool {
 	return mark == '.' && h.Decimal == '.' && h.Separator == ';' && !h.hasFractions[column]
 }
 
-// groupedNumber matches a number with thousands separators: the whole part, its first
+// groupedNumber matches a number with thousands separators: the integer part, its first
 // separator, and the fraction. Groups of two are Indian usage.
 var groupedNumber = regexp.MustCompile(`^([+-]?[1-9]\d{0,2}([.,'’ ])(?:\d\d,)*\d{3}(?:[.,'’ ]\d{3})*?)([.,]\d+)?$`)
 
@@ -106,14 +111,19 @@ func (h *Header) Plain(cell string) string {
 	} else if integer, fraction, hasPoint := cutByte(cell, '.'); allDigits(integer) && (!hasPoint || allDigits(fraction)) {
 		return cell
 	}
+
 	if folded := norm.NFKC.String(cell); folded != cell { // full-width digits, no-break spaces
 		return h.Plain(folded)
 	}
+
+	// Remove the thousands separator, m[2]. If the "fraction" m[3] starts with the same character, it must be one more
+	// group of three digits.
 	if m := groupedNumber.FindStringSubmatch(cell); m != nil && !(cell[0] < '0' && m[2][0] == h.Decimal) {
 		if !strings.HasPrefix(m[3], m[2]) || len(m[3]) == 4 {
 			cell = strings.ReplaceAll(cell, m[2], "")
 		}
 	}
+
 	if h.Separator != ',' {
 		cell = strings.Replace(cell, ",", ".", 1)
 	}
@@ -135,6 +145,8 @@ func (h *Header) Whole(cell string, column int) (int64, bool) {
 		}
 		return n, true
 	}
+
+	// In a number like 1,234, a mark other than the table's decimal mark separates thousands.
 	switch mark := ambiguousMark(cell); {
 	case mark == 0:
 	case mark != h.Decimal:
@@ -142,6 +154,7 @@ func (h *Header) Whole(cell string, column int) (int64, bool) {
 	case h.isZeroPadded == nil || !h.isZeroPadded[column]:
 		return 0, false
 	}
+
 	v, ok := h.Number(cell)
 	if !ok || v != math.Trunc(v) || math.Abs(v) > 1<<53 {
 		return 0, false
@@ -156,10 +169,10 @@ func Shortened(cell string) bool {
 	return exponentStart > 0 && exponentStart <= len("1.23457") && cell[exponentStart:exponentStart+2] == "E+" && cell[exponentStart+2:] >= "09" && looksNumeric(cell)
 }
 
-// WantDigits is the expectation to report for a [Shortened] cell.
+// WantDigits is the expectation to report for a cell that [IsRounded].
 const WantDigits = "a number with all its digits"
 
-// RoundedNumber words a [Shortened] cell, whose column is [usererr.This].
+// RoundedNumber is the error for a cell that [IsRounded], whose column is [usererr.This].
 func RoundedNumber(cell string) *usererr.Error {
 	return usererr.New("%s is %.40q, which a spreadsheet has rounded", usererr.This, cell).
 		Remedy("Use the original file, or format the column as a number before saving, so that it keeps all its digits.")
@@ -168,7 +181,7 @@ func RoundedNumber(cell string) *usererr.Error {
 // WantUnambiguous is the expectation to report for a cell that is [Header.Ambiguous].
 const WantUnambiguous = "an unambiguous number"
 
-// AmbiguousNumber words a cell that is [Header.Ambiguous], and whose column is [usererr.This].
+// AmbiguousNumber is the error for a cell that is [Header.Ambiguous], and whose column is [usererr.This].
 func AmbiguousNumber(cell string) *usererr.Error {
 	return usererr.New("%s is %.40q, whose separator may mark either thousands or decimals", usererr.This, cell).
 		Remedy("Remove the thousands separator, or add a decimal place.")

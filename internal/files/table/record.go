@@ -13,9 +13,12 @@ const separators = ",;\t|"
 // or -1 if the record is incomplete. A quoted cell may hold line breaks (RFC 4180).
 func RecordEnd(text []byte) int {
 	end := bytes.IndexByte(text, '\n')
-	if end < 0 || bytes.IndexByte(text[:end], '"') < 0 || bytes.HasPrefix(text, []byte("# ")) { // quotes in a comment need not match
+
+	// The record ends with its first line if that line has no quotes, or is a comment, whose quotes need not match.
+	if end < 0 || bytes.IndexByte(text[:end], '"') < 0 || bytes.HasPrefix(text, []byte("# ")) {
 		return end
 	}
+
 	cellStart := true
 	for i := 0; i < len(text); i++ {
 		switch c := text[i]; {
@@ -46,6 +49,7 @@ func Records(text []byte) iter.Seq2[int, []byte] {
 			if len(bytes.TrimSpace(record)) > 0 && !yield(line, record) {
 				return
 			}
+
 			line += 1 + bytes.Count(record, []byte("\n"))
 			rest = rest[min(end+1, len(rest)):]
 		}

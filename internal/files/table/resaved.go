@@ -25,8 +25,8 @@ type Resaved struct {
 	csvReader *csv.Reader // shares text's buffer, so plain lines can bypass it
 	cells     [][]byte
 
-	plainLines, csvLines int  // lines that bypassed records, and lines that it consumed
-	lastRowWasPlain      bool // the last row bypassed records
+	plainLines, csvLines int  // lines that bypassed csvReader, and lines that it consumed
+	lastRowWasPlain      bool // the last row bypassed csvReader
 }
 
 // OpenResaved finds a header with at least one of the columns. file names the input in errors.
@@ -35,21 +35,26 @@ func OpenResaved(file string, r io.Reader, columns ...string) (*Resaved, error) 
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", file, err)
 	}
+
 	text := bufio.NewReaderSize(r, textfile.HeadSize)
 	head, _ := text.Peek(textfile.HeadSize) // a read error comes back with the next Read
 	if len(head) == 0 {
 		return nil, usererr.New("the file is empty, but must begin with a line of column names").At(file)
 	}
+
 	h := FindHeader(head, func(key string) bool {
 		return slices.ContainsFunc(columns, func(column string) bool { return Key(column) == key })
 	})
 	if h == nil {
 		return nil, MissingColumn(columns[0]).At(fileLine(file, 1))
 	}
+
+	// Skip to the data. The header's last line shows whether the file has a space after each separator.
 	var lastHeaderLine string
 	for range h.LastLine {
 		lastHeaderLine, _ = text.ReadString('\n')
 	}
+
 	csvReader := csv.NewReader(text)
 	csvReader.Comma = rune(h.Separator)
 	csvReader.FieldsPerRecord = -1
@@ -67,13 +72,16 @@ func (t *Resaved) Next() ([]string, error) {
 		if parseErr, ok := errors.AsType[*csv.ParseError](err); ok {
 			return nil, strayQuote().Message.At(fileLine(t.file, t.LastLine+t.plainLines+parseErr.StartLine))
 		}
+
+		// Skip blank rows, repeated headers and rows of totals, and also comments and code fences that are not full
+		// rows.
 		switch {
 		case err == io.EOF:
 			return nil, err
 		case err != nil:
 			return nil, fmt.Errorf("%s: %w", t.file, err)
 		case allBlank(cells), len(cells) == 1 && strings.TrimSpace(cells[0]) == "", slices.Equal(cells, t.Names):
-		case IsTotal(cells) && len(cells) > 1 && cells[1] == "": // a request has a task there
+		case IsTotal(cells) && len(cells) > 1 && cells[1] == "": // the row of a request has its task in the second cell
 		case len(cells) >= numColumns && allBlank(cells[numColumns:]):
 			line, _ := t.csvReader.FieldPos(numColumns - 1)
 			t.csvLines = line + strings.Count(cells[numColumns-1], "\n")
@@ -99,6 +107,7 @@ func (t *Resaved) NextBytes() ([][]byte, error) {
 			return cells, nil
 		}
 	}
+
 	cells, err := t.Next()
 	t.cells = t.cells[:0]
 	for _, cell := range cells {
@@ -113,12 +122,14 @@ func splitCells(cells [][]byte, line []byte, separator byte) [][]byte {
 	pattern := uint64(separator) * 0x0101010101010101
 	start, i := 0, 0
 	for ; i+8 <= len(line); i += 8 {
+		// The XOR turns each separator into a zero byte, and zeros has the top bit of exactly those bytes set.
 		x := binary.LittleEndian.Uint64(line[i:]) ^ pattern
 		for zeros := ^((x&low7 + low7) | x | low7); zeros != 0; zeros &= zeros - 1 {
 			end := i + bits.TrailingZeros64(zeros)/8
 			cells, start = append(cells, line[start:end]), end+1
 		}
 	}
+
 	for ; i < len(line); i++ {
 		if line[i] == separator {
 			cells, start = append(cells, line[start:i]), i+1

@@ -30,11 +30,10 @@ type Table struct {
 	rows            [][]string
 	rowLines        []int
 	errs            []error
-	lastBadCell     cellRef         // last cell reported
+	lastBadCell     cellRef
 	reportedMissing map[string]bool // missing columns already reported
 }
 
-// cellRef identifies a cell.
 type cellRef struct {
 	row    int
 	column string
@@ -52,15 +51,18 @@ func Read(file string, r io.Reader) (*Table, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", file, err)
 	}
+
 	h := FindHeader(text, nil)
 	if h == nil {
 		return nil, usererr.New("the file holds no table").At(file).
 			Remedy("Write the column names in the first line, and the rows below it.")
 	}
+
 	t := &Table{file: file, header: h, indexByColumn: map[string]int{}, reportedMissing: map[string]bool{}, lastBadCell: cellRef{row: -1}}
 	if err := t.nameColumns(); err != nil {
 		return nil, err
 	}
+
 	for line, record := range Records(text) {
 		if line <= h.LastLine || record[0] == '#' && !errorCell.Match(record) {
 			continue
@@ -73,6 +75,7 @@ func Read(file string, r io.Reader) (*Table, error) {
 			t.rows, t.rowLines = append(t.rows, row), append(t.rowLines, line)
 		}
 	}
+
 	if last := len(t.rows) - 1; last > 0 && IsTotal(t.rows[last]) {
 		t.rows = t.rows[:last]
 	}
@@ -87,6 +90,7 @@ func (t *Table) nameColumns() error {
 		if name == "" {
 			continue
 		}
+
 		if _, isDuplicate := t.indexByColumn[name]; isDuplicate {
 			return usererr.New("the column %q appears twice", name).At(t.file).Remedy("Remove or rename one of them.")
 		}
@@ -235,7 +239,7 @@ func (r *Row) Flag(column string) bool {
 	return false
 }
 
-// Fail records an invalid value: "COLUMN must be VALID, but is FOUND". The caller quotes text.
+// Fail records an invalid value: "COLUMN must be VALID, but is ACTUAL". The caller quotes text.
 func (r *Row) Fail(column, actual, valid string) {
 	if actual == "" || actual == `""` {
 		actual = "empty"
@@ -249,6 +253,7 @@ func (r *Row) Refuse(column string, message *usererr.Error) {
 	if r.table.lastBadCell == cell || r.table.reportedMissing[column] {
 		return
 	}
+
 	r.table.lastBadCell = cell
 	if len(r.table.errs) < maxErrors {
 		r.table.errs = append(r.table.errs, message.ForSetting(column).At(fileLine(r.table.file, r.Line())))

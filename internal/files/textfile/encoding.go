@@ -41,6 +41,7 @@ func EncodingOf(head []byte) (e Encoding) {
 			zeroOffsets = append(zeroOffsets, i)
 		}
 	}
+
 	for _, w := range wideEncodings {
 		if bytes.HasPrefix(head, []byte(w.mark)) || slices.Equal(zeroOffsets, w.zeroOffsets) {
 			e.wide = w.encoding
@@ -48,6 +49,8 @@ func EncodingOf(head []byte) (e Encoding) {
 			break
 		}
 	}
+
+	// The first line end after any leading LFs shows whether lines end in CR alone.
 	head = bytes.TrimLeft(head, "\n")
 	if i := bytes.IndexAny(head, "\r\n"); i >= 0 && head[i] == '\r' {
 		rest := bytes.TrimLeft(head[i:], "\r") // Python's csv module writes CR CR LF on Windows

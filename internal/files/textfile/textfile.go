@@ -30,7 +30,7 @@ const byteOrderMark = "\ufeff"
 const maxBytes = 1 << 30
 
 // NewReader streams the text of r as UTF-8 without a byte order mark. Lines end
-// in LF or CRLF. Parquet becomes CSV. It refuses binary formats that [Binary] knows.
+// in LF or CRLF. Parquet becomes CSV. It rejects binary formats that [Binary] knows.
 func NewReader(r io.Reader) (io.Reader, error) {
 	buffered := bufio.NewReaderSize(r, HeadSize)
 	magic, _ := buffered.Peek(4) // a read error comes back with the next Read
@@ -41,6 +41,7 @@ func NewReader(r io.Reader) (io.Reader, error) {
 		}
 		buffered = bufio.NewReaderSize(unpacked, HeadSize)
 	}
+
 	head, err := buffered.Peek(HeadSize)
 	if err != nil && err != io.EOF {
 		return nil, err
@@ -51,6 +52,7 @@ func NewReader(r io.Reader) (io.Reader, error) {
 	if err := Binary(head); err != nil {
 		return nil, err
 	}
+
 	buffered = bufio.NewReader(EncodingOf(head).Reader(buffered))
 	if mark, _ := buffered.Peek(len(byteOrderMark)); string(mark) == byteOrderMark {
 		buffered.Discard(len(mark))
@@ -76,6 +78,7 @@ func ReadAll(r io.Reader) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	text, err := io.ReadAll(io.LimitReader(r, maxBytes+1))
 	if err != nil {
 		return nil, err
@@ -104,6 +107,7 @@ func ReadFile(path string) ([]byte, error) {
 		return nil, err
 	}
 	defer f.Close()
+
 	text, err := ReadAll(f)
 	if _, namesPath := err.(*os.PathError); err != nil && !namesPath {
 		err = fmt.Errorf("%s: %w", path, err)
@@ -117,6 +121,7 @@ func UTF8(text []byte) []byte {
 	if utf8.Valid(text) {
 		return text
 	}
+
 	decoded := make([]byte, 0, len(text)+8)
 	for _, b := range text {
 		r := charmap.Windows1252.DecodeByte(b)
@@ -139,6 +144,7 @@ func JSON(text []byte) []byte {
 		case c == '"':
 			inString = !inString
 		case c == '.' && !inString && i > 0 && text[i-1]-'0' <= 9:
+			// Blank the decimal point and the zeros after it, if the number ends with them.
 			rest := bytes.TrimLeft(text[i+1:], "0")
 			if n := len(text) - len(rest) - i; n > 1 && bytes.ContainsAny(rest[:min(1, len(rest))], ",]} \t\r\n") {
 				copy(text[i:], bytes.Repeat([]byte(" "), n))

@@ -21,7 +21,7 @@ const LongPrompt = 8192
 // Class is a set of deployments that share a range. An empty field matches everything.
 type Class struct {
 	Vendor, Kind string
-	Layout       string // Tensor, Ranks or Pipeline, or the name of Disaggregated or Speculative
+	Layout       string // Tensor, AttentionDP or Pipeline, or the name of Disaggregated or Speculative
 	Long         bool   // prompts are above LongPrompt
 }
 
@@ -62,6 +62,7 @@ func (c Class) String() string {
 	if c.Vendor != "" {
 		text += " on " + displayNames[c.Vendor]
 	}
+
 	if i := slices.IndexFunc(traitNames[:], func(w [2]string) bool { return w[0] == c.Layout }); i >= 0 {
 		text += " with " + traitNames[i][1]
 	} else if c.Layout != "" && c.Layout != Tensor {
@@ -133,7 +134,7 @@ func rangeOf(metric string, class Class) Range {
 }
 
 // Corrected returns the range of TPOT after a correction by one measured run of the same GPU, model and
-// engine. carried says that this run had another layout or number format. The ranges cover those of
+// engine. otherLayoutOrFormat says that this run had another layout or number format. The ranges cover those of
 // published closed loops, each corrected by the TPOT of another one of its publisher (accuracy/errors.md).
 func Corrected(otherLayoutOrFormat bool) Range {
 	if otherLayoutOrFormat {
@@ -150,9 +151,11 @@ func (r Range) Expect(ms float64) string {
 	if r.Publishers == 0 {
 		basis = fmt.Sprintf("in 8 of 10 cases (%s)", r.Like)
 	}
+
 	if !(ms > 0) {
 		return fmt.Sprintf("%s: expect %.2f to %.2f times the prediction %s", name, r.Low, r.High, basis)
 	}
+
 	digits := 0
 	if ms < 10 {
 		digits = 1
@@ -160,7 +163,7 @@ func (r Range) Expect(ms float64) string {
 	return fmt.Sprintf("%s: expect %.*f to %.*f ms %s", name, digits, r.Low*ms, digits, r.High*ms, basis)
 }
 
-// Errors summarises a figure's errors for an engine, GPU generation ("*": all) and kind of model, on
+// Errors summarises a metric's errors for an engine, GPU generation ("*": all) and kind of model, on
 // prompts up to LongPrompt.
 type Errors struct {
 	Figure string
@@ -181,7 +184,7 @@ var builtinErrors = table.Embedded("errors.csv", errorRows, readRows(func(r *tab
 	}
 }))
 
-// FindErrors returns the errors of a figure; false if no such run was measured.
+// FindErrors returns the errors of a metric; false if no such run was measured.
 func FindErrors(metric string, d Scope) (Errors, bool) {
 	for _, e := range builtinErrors() {
 		if e.Figure == metric && e.Covers(d) {

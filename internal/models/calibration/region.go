@@ -106,7 +106,7 @@ type Region []Deployment
 
 var builtinRegion = table.Embedded("region.csv", regionRows, readRows(ReadDeployment))
 
-// extent returns the most GPUs and the longest prompt of the measured deployments in a scope that have
+// extent returns the largest number of GPUs and the longest prompt of the measured deployments in a scope that have
 // all the traits. Both are 0 if there are none.
 func (r Region) extent(s Scope, traits Traits) (gpus int, prompt int64) {
 	for _, measured := range r {
@@ -129,7 +129,7 @@ func (d Deployment) Unmeasured() string { return Region(builtinRegion()).Lacks(d
 // measured runs say little about another family or engine version, even inside the region.
 func (d Deployment) IsThinlyMeasured() bool { return d.Kind == Mixture && d.Traits&NewerAttention != 0 }
 
-// Gaps lists the ways of [Deployment.Unmeasured] one by one.
+// Gaps returns the parts of [Deployment.Unmeasured] as a list.
 func (d Deployment) Gaps() []string { return Region(builtinRegion()).gaps(d) }
 
 // Lacks names what sets d apart from all runs of the region, or returns "".
@@ -141,6 +141,8 @@ func (r Region) Lacks(d Deployment) string { return strings.Join(r.gaps(d), " or
 func (r Region) gaps(d Deployment) []string {
 	models, generation := displayNames[d.Kind], Scope{Generation: d.Generation, Kind: d.Kind}
 	modelsOnGPUs := fmt.Sprintf("%s on %s GPUs", models, d.Generation)
+
+	// An unmeasured GPU, engine or kind of model is reported alone, without the finer gaps.
 	switch {
 	case !r.hasMeasurements(Scope{GPU: d.GPU, Generation: d.Generation}, 0):
 		return []string{"the GPU " + d.GPU}
@@ -149,12 +151,15 @@ func (r Region) gaps(d Deployment) []string {
 	case !r.hasMeasurements(generation, 0):
 		return []string{modelsOnGPUs}
 	}
+
 	var missing []string
 	if maxGPUs, _ := r.extent(Scope{Generation: d.Generation, Kind: d.Kind, Layout: d.Layout}, 0); maxGPUs == 0 {
 		missing = append(missing, displayNames[d.Layout]+" for "+modelsOnGPUs)
 	} else if d.GPUs > maxGPUs {
 		missing = append(missing, fmt.Sprintf("%s over %d GPUs (measured only up to %d for %s)", displayNames[d.Layout], d.GPUs, maxGPUs, modelsOnGPUs))
 	}
+
+	// The traits from Linear on, which are kinds of attention, count as measured with any kind of model.
 	for i, names := range traitNames {
 		switch trait := d.Traits & (1 << i); {
 		case trait == Images:
@@ -165,6 +170,7 @@ func (r Region) gaps(d Deployment) []string {
 			missing = append(missing, fmt.Sprintf("%s for %s on %s", names[1], models, displayNames[d.Vendor]))
 		}
 	}
+
 	if _, longest := r.extent(generation, 0); d.Prompt > longest+longest/4 {
 		missing = append(missing, fmt.Sprintf("prompts of %d tokens (measured only up to %d for %s)", d.Prompt, longest, modelsOnGPUs))
 	}

@@ -20,8 +20,8 @@ type Scope struct {
 	Vendor          string
 	Generation, GPU string
 	Format          string // number format of most weights
-	Kind            string // Dense or Mixture
-	Layout          string // Tensor, Ranks, Wide, Nodes or Pipeline
+	Kind            string // Dense or MoE
+	Layout          string // Tensor, AttentionDP, WideEP, MultiNode or Pipeline
 	Source          string // publisher; "" for a user's server
 }
 
@@ -31,7 +31,7 @@ const (
 	Mixture = "moe"
 )
 
-// Kind returns Mixture or Dense.
+// Kind returns MoE or Dense.
 func Kind(hasExperts bool) string {
 	if hasExperts {
 		return Mixture

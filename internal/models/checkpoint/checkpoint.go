@@ -31,6 +31,7 @@ func Read(id, family string, files *hub.Files) (*arch.Model, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if err := Quantize(m, id, files); err != nil {
 		return nil, err
 	}
@@ -51,6 +52,7 @@ func Matched(name string, m *arch.Model) (spelling string, exact bool) {
 	if m == nil || m.Name == name {
 		return "", false
 	}
+
 	spelling, exact = arch.Match(name)
 	if spelling == "" || strings.EqualFold(spelling, filepath.Base(name)) {
 		return "", false
@@ -90,6 +92,7 @@ func Quantize(m *arch.Model, dir string, files *hub.Files) error {
 	if m.Weights != arch.Uniform(precision.BF16) {
 		return nil
 	}
+
 	for _, name := range QuantizationFiles {
 		text, err := files.Read(name)
 		if errors.Is(err, fs.ErrNotExist) {
@@ -98,6 +101,8 @@ func Quantize(m *arch.Model, dir string, files *hub.Files) error {
 		if err != nil {
 			return err
 		}
+
+		// The first file, ModelOpt's, needs no conversion.
 		if name != QuantizationFiles[0] {
 			text = convertIntegerConfig(text)
 		}
@@ -136,7 +141,7 @@ func Given(name string, m *arch.Model) string {
 }
 
 func holdsWeights(dir string) bool {
-	entries, _ := filepath.Glob(filepath.Join(dir, "*.*")) // without them, the script asks for the checkpoint
+	entries, _ := filepath.Glob(filepath.Join(dir, "*.*")) // a failure counts as no weights, and the script then asks for the checkpoint
 	return slices.ContainsFunc(entries, func(name string) bool {
 		return slices.Contains([]string{".safetensors", ".bin", ".pt", ".pth"}, filepath.Ext(name))
 	})
@@ -149,6 +154,7 @@ func Published(name string, m *arch.Model, weights arch.Weights) string {
 	if !exact { // such as a fine-tuned copy
 		return ""
 	}
+
 	for _, format := range []string{"", "-bf16", "-fp8", "-nvfp4", "-mxfp4", "-awq", "-gptq-int4"} {
 		id := hub.IDFor(spelling + format)
 		if id == "" {

@@ -17,6 +17,6 @@ var mtpModelTypes = []string{
 
 // HasOwnDrafts reports whether a model is known to bring layers for multi-token prediction.
 func HasOwnDrafts(m *arch.Model) bool {
-	borrowsType := strings.Contains(strings.ToLower(m.Name), "kimi") // some checkpoints have DeepSeek's, without these layers
+	borrowsType := strings.Contains(strings.ToLower(m.Name), "kimi") // some checkpoints have DeepSeek's model type, but not these layers
 	return slices.Contains(mtpModelTypes, strings.TrimSuffix(m.Type, "_text")) && !borrowsType
 }

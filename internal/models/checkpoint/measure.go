@@ -18,11 +18,13 @@ import (
 )
 
 // Measure gives a model the size of its weight files: the one that their index states, or else that of the files in
-// its folder. config is the text of its config.json. The model is usable without a size, so a bad index is only a doubt.
+// its folder. config is the text of its config.json. The model is usable without a size, so a bad index is only noted
+// in m.Assumed.
 func Measure(m *arch.Model, config []byte, files *hub.Files) {
 	if m.Weights == arch.Uniform(precision.BF16) && isFloat32(config) { // engines load it in 16 bits
 		return
 	}
+
 	index, err := files.Read(hub.IndexFile)
 	indexBytes := gjson.GetBytes(index, "metadata.total_size").Int()
 	switch diskBytes := weightBytes(files.Dir); {
@@ -59,7 +61,7 @@ func isUnquantizedSize(m *arch.Model, size int64) bool {
 // may also hold adapters, or a second copy such as Mistral's consolidated.safetensors.
 var weightFile = regexp.MustCompile(`^model(?:.*-of-(\d+))?\.safetensors$`)
 
-// weightBytes returns the size of the weight files in a folder, or 0 unless it has exactly one whole set.
+// weightBytes returns the size of the weight files in a folder, or 0 unless it has exactly one complete set.
 func weightBytes(dir string) (sum int64) {
 	entries, _ := input.ReadDir(dir) // a download has no folder
 	var numFiles, numShards int
@@ -72,10 +74,12 @@ func weightBytes(dir string) (sum int64) {
 		if err != nil {
 			return 0
 		}
+
 		numShards, _ = strconv.Atoi(cmp.Or(match[1], "1"))
 		numFiles++
 		sum += info.Size()
 	}
+
 	if numFiles != numShards {
 		return 0
 	}

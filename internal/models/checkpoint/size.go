@@ -7,11 +7,11 @@ import (
 	"github.com/reprise-sim/reprise/latency/precision"
 )
 
-// sizeTolerance is the share by which a checkpoint's files may differ from their estimate, and leave it as it is. So
-// small a difference may be tensors that are never loaded.
+// sizeTolerance is the fraction by which a checkpoint's files may differ from their estimated size before the estimate
+// is corrected. So small a difference may be tensors that are never loaded.
 const sizeTolerance = 0.05
 
-// Bytes returns the size of a component of so many parameters in some formats.
+// ComponentBytes returns the size of a component with params parameters in the given formats.
 func Bytes(m *arch.Model, formats *arch.Weights, c arch.Component, params int64) float64 {
 	bytesPerParam := formats[c].Bytes
 	if bits := m.Bits[c]; bits > 0 && formats[c] == m.Weights[c] {
@@ -20,8 +20,8 @@ func Bytes(m *arch.Model, formats *arch.Weights, c arch.Component, params int64)
 	return float64(float64(params) * bytesPerParam)
 }
 
-// estimateBytes returns the bytes of a checkpoint's files in some formats: those of the layers, with one for multi-token
-// prediction, and the rest, with the encoders.
+// estimateBytes returns the bytes of a checkpoint's files in some formats: those of the layers, with one for
+// multi-token prediction, and the rest, with the encoders.
 func estimateBytes(m *arch.Model, formats arch.Weights) (layers, rest float64) {
 	rest = float64(2 * m.Others)
 	for i, params := range m.Params() {
@@ -31,6 +31,7 @@ func estimateBytes(m *arch.Model, formats arch.Weights) (layers, rest float64) {
 			layers += Bytes(m, &formats, c, params)
 		}
 	}
+
 	if HasOwnDrafts(m) {
 		layers += layers / float64(m.Depth())
 	}
@@ -53,9 +54,11 @@ func LayerScale(m *arch.Model, formats arch.Weights) float64 {
 	if m.CheckpointBytes == 0 || !Describes(m, formats) {
 		return 1
 	}
+
 	size := float64(m.CheckpointBytes)
 	isNear := func(bytes float64) bool { return math.Abs(size/bytes-1) <= sizeTolerance }
 	layers, rest := estimateBytes(m, m.Weights)
+
 	// Some files hold a copy of a tied head, which engines skip (Qwen3ForCausalLM.load_weights in vLLM).
 	copiesHead := m.TiedHead && isNear(layers+rest+float64(2*m.Vocab*m.Hidden))
 	if isNear(layers+rest) || copiesHead {

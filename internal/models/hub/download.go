@@ -21,7 +21,7 @@ import (
 const DefaultEndpoint = "https://huggingface.co"
 
 const (
-	maxFileBytes   = 16 << 20 // bytes; long lists of quantized modules take a few MB
+	maxFileBytes   = 16 << 20 // long lists of quantized modules take a few MB
 	maxRedirects   = 10
 	defaultTimeout = 30 * time.Second // for a whole file
 )
@@ -46,10 +46,12 @@ func Download(ctx context.Context, id string) (*Files, error) {
 		return nil, usererr.New("the Hugging Face cache lacks the config.json of %s, and offline mode is on", id).
 			Remedy("Set HF_HUB_OFFLINE=0, or give the path of that file.")
 	}
+
 	endpoint, err := url.Parse(cmp.Or(os.Getenv("HF_ENDPOINT"), DefaultEndpoint))
 	if err != nil || endpoint.Host == "" || !slices.Contains([]string{"http", "https"}, endpoint.Scheme) {
 		return nil, usererr.New("HF_ENDPOINT must be a URL that begins with https:// or http://") // its value may hold a password
 	}
+
 	c := repoClient{endpoint: endpoint, token: userToken(), timeout: defaultTimeout, id: id}
 	if seconds := os.Getenv("HF_HUB_DOWNLOAD_TIMEOUT"); seconds != "" {
 		c.timeout, err = time.ParseDuration(seconds + "s")
@@ -57,12 +59,13 @@ func Download(ctx context.Context, id string) (*Files, error) {
 			return nil, usererr.Invalid("HF_HUB_DOWNLOAD_TIMEOUT", seconds, "a number of seconds above 0")
 		}
 	}
+
 	read := func(name string) ([]byte, error) {
 		text, err := c.get(ctx, name)
 		if err != nil {
 			return nil, fmt.Errorf("%s of %s at %s: %w", name, id, endpoint.Host, err)
 		}
-		return []byte(c.hideToken(string(text))), nil // the messages about a file quote it
+		return []byte(c.hideToken(string(text))), nil // error messages may quote the file
 	}
 	return &Files{Read: read}, nil
 }
@@ -114,11 +117,13 @@ func (c *repoClient) checkRedirect(next *http.Request, earlier []*http.Request) 
 func (c *repoClient) get(ctx context.Context, name string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
+
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, c.endpoint.JoinPath(c.id, "resolve", "main", name).String(), nil)
 	if err != nil {
 		return nil, c.networkError(err)
 	}
 	c.authorize(request)
+
 	response, err := (&http.Client{CheckRedirect: c.checkRedirect}).Do(request)
 	if err != nil {
 		return nil, c.networkError(err)
@@ -127,6 +132,8 @@ func (c *repoClient) get(ctx context.Context, name string) ([]byte, error) {
 	if response.StatusCode != http.StatusOK {
 		return nil, c.statusError(response)
 	}
+
+	// An oversized index is truncated and not rejected, because only its beginning is needed.
 	text, err := io.ReadAll(io.LimitReader(response.Body, maxFileBytes+1))
 	if err != nil {
 		return nil, c.networkError(err)
@@ -158,6 +165,7 @@ func (c *repoClient) statusError(r *http.Response) error {
 	} else if isTrue(os.Getenv(disableTokenEnv)) {
 		accessHint = "set HF_TOKEN and unset " + disableTokenEnv
 	}
+
 	switch code := r.Header.Get("X-Error-Code"); {
 	case code == "" && r.StatusCode == http.StatusUnauthorized && r.Header.Get("X-Error-Message") == "Invalid credentials in Authorization header":
 		return usererr.New("your token was rejected").Remedy("Set HF_TOKEN to a valid one, or %s=1 for a public model.", disableTokenEnv)

@@ -72,16 +72,20 @@ func Cached(address string) *Files {
 	if !IsID(id) {
 		return nil
 	}
+
 	cache := pathFromEnv("HF_HUB_CACHE", pathFromEnv("HUGGINGFACE_HUB_CACHE", filepath.Join(hfHome(), "hub")))
 	repository := filepath.Join(cache, "models--"+strings.ReplaceAll(id, "/", "--"))
 	if input.Check(repository) != nil {
 		return nil
 	}
-	ref, _ := os.ReadFile(filepath.Join(repository, "refs", cmp.Or(revision, "main"))) // a commit has none
+
+	// A branch or a tag has a file in refs that names its commit. A revision without such a file is taken as a commit.
+	ref, _ := os.ReadFile(filepath.Join(repository, "refs", cmp.Or(revision, "main")))
 	commit := cmp.Or(strings.TrimSpace(string(ref)), revision)
 	if snapshots, _ := os.ReadDir(filepath.Join(repository, "snapshots")); len(snapshots) == 1 && revision == "" {
 		commit = snapshots[0].Name()
 	}
+
 	snapshot := filepath.Join(repository, "snapshots", filepath.Base(commit))
 	if _, err := os.Stat(filepath.Join(snapshot, "config.json")); err != nil {
 		return nil
@@ -101,7 +105,7 @@ var checkpoints string
 // remoteCodeMark marks the checkpoints whose servers need the repository's own code.
 const remoteCodeMark = "+code"
 
-// checkpointRow returns the words of an id's line in the list of published checkpoints, or nil.
+// checkpointRow returns the fields of an id's line in the list of published checkpoints, or nil.
 func checkpointRow(id string) []string {
 	for line := range strings.Lines(checkpoints) {
 		if fields := strings.Fields(line); strings.EqualFold(fields[0], id) {

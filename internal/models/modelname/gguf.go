@@ -26,13 +26,14 @@ type GGUF struct {
 	Bits  float64 // of a weight; 0 without a Type
 }
 
-// ReadGGUF takes such a name apart. Without a number format it assumes Q4_K_M, which is Ollama's default. It
+// ReadGGUF parses such a name. Without a number format it assumes Q4_K_M, which is Ollama's default. It
 // reports false for other names, and for a type of unknown size.
 func ReadGGUF(name string) (GGUF, bool) {
 	text := toDashed(strings.ReplaceAll(path.Base(strings.ReplaceAll(name, `\`, "/")), ":", "-"))
 	if !ggufPattern().MatchString(text) && !ollamaTag().MatchString(name) {
 		return GGUF{}, false
 	}
+
 	text = strings.NewReplacer("-f16", "-bf16", ".f16", "-bf16").Replace(packagingPattern().ReplaceAllString(text, ""))
 	typeMatch := ggufType().FindStringSubmatch(text)
 	switch {
@@ -42,10 +43,12 @@ func ReadGGUF(name string) (GGUF, bool) {
 	default:
 		return GGUF{Model: text, Type: "Q4_K_M", Bits: ggufBits["4"]}, true
 	}
+
 	bits, known := ggufBits[typeMatch[2]]
 	if typeMatch[1] != "" {
 		bits -= iQuantSaving
 	}
+
 	before, after, _ := strings.Cut(text, typeMatch[0])
 	quantization := strings.ToUpper(strings.ReplaceAll(typeMatch[0], "-", "_"))
 	return GGUF{Model: strings.TrimRight(before, "-.") + after, Type: quantization, Bits: bits}, known

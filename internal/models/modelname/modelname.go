@@ -34,7 +34,8 @@ var (
 )
 
 const (
-	// reshapingWords lists words that mark another architecture, vocabulary or format, beside those in the catalogue's names.
+	// reshapingWords lists words that mark another architecture, vocabulary or format, beside those in the catalogue's
+	// names.
 	reshapingWords = `moe eagle medusa dflash mtp draft speculator assistant pruned reap sparse sheared upscaled audio asr tts
 		guard reward rm prm mamba mla diffusion swiftkv llava qat torchao chinese korean ko`
 	// neutralWords lists words of the catalogue's names that say nothing of a shape.
@@ -66,12 +67,14 @@ type spelling struct{ name, digitSeparators string }
 func NewIndex(names []string, suffix *regexp.Regexp) *Index {
 	x := &Index{names: names, spellings: map[string][]spelling{}, significantWords: map[string]bool{}, suffix: suffix}
 	for _, name := range names {
+		// A MoE model may also be written without its active size, such as the a3b of 30b-a3b.
 		for _, written := range []string{name, activeSizePattern().ReplaceAllString(name, "$1")} {
 			letters, digitSeparators := stripSeparators(toDashed(written))
 			x.spellings[letters] = append(x.spellings[letters], spelling{name, digitSeparators})
 		}
 		x.wordsOfName = append(x.wordsOfName, slices.Compact(slices.Sorted(slices.Values(splitTokens(name)))))
 	}
+
 	for _, word := range append(slices.Concat(x.wordsOfName...), splitTokens(reshapingWords)...) {
 		x.significantWords[word] = true
 	}
@@ -96,6 +99,7 @@ const (
 // stripSeparators returns a dashed name without its separators, and what stood between each two digits.
 func stripSeparators(name string) (letters, digitSeparators string) {
 	name = sizePattern().ReplaceAllStringFunc(name, func(s string) string { return strings.Replace(s, ".", string(sizeDot), 1) })
+
 	var stripped, between []byte
 	separator := byte(noSeparator)
 	for _, c := range []byte(name) {
@@ -103,6 +107,7 @@ func stripSeparators(name string) (letters, digitSeparators string) {
 			separator = c
 			continue
 		}
+
 		if len(stripped) > 0 && isDigit(c) && isDigit(stripped[len(stripped)-1]) {
 			between = append(between, separator)
 		}
@@ -112,7 +117,7 @@ func stripSeparators(name string) (letters, digitSeparators string) {
 	return string(stripped), string(between)
 }
 
-// accepts reports whether digits that are joined so give the spelling's numbers. A dash may stand for a
+// accepts reports whether digits with these separators give the spelling's numbers. A dash may stand for a
 // dot, and a version may lose its dot, as in llama-31-8b. A size may not: 17b is not 1.7b.
 func (s spelling) accepts(digitSeparators string) bool {
 	for i, got := range []byte(digitSeparators) {
@@ -134,6 +139,7 @@ func (x *Index) respell(name string) string {
 			return s.name
 		}
 	}
+
 	if suffix := x.suffix.FindString(name); suffix != "" {
 		if stem := x.respell(strings.TrimSuffix(name, suffix)); stem != "" {
 			return stem + suffix
@@ -145,7 +151,7 @@ func (x *Index) respell(name string) string {
 // maxNameLen is the longest file name of common file systems.
 const maxNameLen = 255
 
-// Match returns the catalogue's spelling of the model that a name or a path means, or "". whole reports
+// Match returns the catalogue's spelling of the model that a name or a path means, or "". exact reports
 // that only separators and the order of the endings differ. Otherwise words were left out, and the match is an assumption.
 func (x *Index) Match(text string) (name string, exact bool) {
 	parts := splitPath(text)
@@ -153,6 +159,7 @@ func (x *Index) Match(text string) (name string, exact bool) {
 		if len(part) > maxNameLen {
 			break
 		}
+
 		name = x.respellInAnyOrder(part)
 		exact = name != "" && i == len(parts)-1
 		if name == "" {
@@ -161,6 +168,8 @@ func (x *Index) Match(text string) (name string, exact bool) {
 		if name != "" && foldersAgree(parts[:i], name) {
 			return name, exact
 		}
+
+		// Go on to the parent folder only if this part says nothing about the model, as with checkpoint-500.
 		if name != "" || !x.isCoveredBy(part, "") {
 			break
 		}
@@ -247,11 +256,13 @@ func (x *Index) Nearest(text string) []string {
 				score += 3
 			}
 		}
+
 		if isRelated {
 			scores[name] = score
 			related = append(related, name)
 		}
 	}
+
 	slices.SortStableFunc(related, func(a, b string) int { return cmp.Compare(scores[b], scores[a]) })
 	return related[:min(5, len(related))]
 }

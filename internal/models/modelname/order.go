@@ -16,7 +16,8 @@ const (
 	firstFormatGroup = 3
 )
 
-// moveEndings moves the words of a dashed name that belong to a group of [endingPattern], from the given one on, to its end.
+// moveEndings moves the words of a dashed name that belong to a group of [endingPattern], from the given one on, to its
+// end.
 func moveEndings(name string, first int) string {
 	rank := func(word string) int {
 		if groups := endingPattern().FindStringSubmatch(word); groups != nil {

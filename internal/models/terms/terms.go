@@ -73,6 +73,7 @@ func NewModel(setup roofline.Setup, factor float64, t Terms) (*Model, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	lightest := latency.Pass{Sampled: 1, Window: latency.Window(raw)}
 	lightest.AddDecode(1)
 	base, err := raw.Cost(&lightest)
@@ -88,7 +89,7 @@ func (m *Model) correctMs(ms float64, termIndex int) float64 {
 	return m.Factor * (float64(m.Terms[Base]*min(ms, m.baseMs)) + float64(m.Terms[termIndex]*max(0, ms-m.baseMs)))
 }
 
-// correctDuration corrects a price. The roofline gives the whole of a pass with prompts as PrefillMs.
+// correctDuration corrects a predicted duration. The roofline gives the whole of a pass with prompts as PrefillMs.
 func (m *Model) correctDuration(d latency.Duration, err error) (latency.Duration, error) {
 	return latency.Duration{PrefillMs: m.correctMs(d.PrefillMs, Prompts), DecodeMs: m.correctMs(d.DecodeMs, Decodes)}, err
 }
@@ -125,7 +126,7 @@ func (m *Model) PricerFor(latency.Model) latency.Pricer {
 	return correctedPricer{latency.NewPricer(m.Model), m}
 }
 
-// correctedPricer applies a correction to the prices of the roofline's own Pricer.
+// correctedPricer applies a correction to the predictions of the roofline's own Pricer.
 type correctedPricer struct {
 	raw   latency.Pricer
 	model *Model

@@ -24,6 +24,7 @@ func (d *diagnoser) runAlone(sample []*misses.Miss) error {
 	if slices.ContainsFunc(plan.Pools, usesRecordedDrafts) { // A synthetic call has no recorded drafts to accept.
 		return nil
 	}
+
 	for bucket := range int32(len(plan.Buckets)) {
 		var tasks []*trace.Task
 		missByID := map[string]*misses.Miss{}
@@ -37,6 +38,7 @@ func (d *diagnoser) runAlone(sample []*misses.Miss) error {
 		if tasks == nil {
 			continue
 		}
+
 		idle, err := idlePlan(plan, bucket)
 		if err == nil {
 			lone := trace.Of(trace.Header{Depth: trace.Blocks}, tasks...)
@@ -51,6 +53,7 @@ func (d *diagnoser) runAlone(sample []*misses.Miss) error {
 			return usererr.New("the calls cannot be simulated one at a time: %w", err)
 		}
 	}
+
 	if len(sample) > 0 {
 		d.Simulations++
 	}
@@ -69,7 +72,9 @@ func loneTask(id string, m *misses.Miss) *trace.Task {
 	if m.Images != nil {
 		call.Details = &trace.Details{DPRank: onFirstRank.DPRank, Images: m.Images.Count, ImageTokens: m.Images.Tokens}
 	}
+
 	t := &trace.Task{ID: id, ReleaseMs: trace.Untimed()}
+
 	if prefixTokens := m.Reusable(); prefixTokens > 0 && prefixTokens < m.Input {
 		t.Nodes = []trace.Node{{
 			ID: "before " + id, Input: prompt.Extend(int(prefixTokens)+1, nil), InputTokens: prefixTokens + 1, OutputTokens: 1,
@@ -77,6 +82,7 @@ func loneTask(id string, m *misses.Miss) *trace.Task {
 		}}
 		call.After = []trace.Edge{{From: 0, DelayMs: settleMs}}
 	}
+
 	t.Nodes = append(t.Nodes, call)
 	return t
 }
@@ -88,6 +94,7 @@ func idlePlan(plan *run.Plan, bucket int32) (*run.Plan, error) {
 		if p.Bucket != bucket {
 			continue
 		}
+
 		deployment, err := p.With(func(e *engine.Settings, l *latency.Settings) {
 			if l.Experts != nil { // Synthetic calls have no recorded expert ids.
 				l.Experts = new(*l.Experts)
@@ -101,11 +108,13 @@ func idlePlan(plan *run.Plan, bucket int32) (*run.Plan, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		idlePool := run.Fixed(1, deployment.Engine, nil)
 		idlePool.Deployment = deployment
 		idlePool.Role = p.Role
 		pools = append(pools, idlePool)
 	}
+
 	idle := run.Of(pools...)
 	idle.Transfer = plan.Transfer
 	idle.Seed = plan.Seed

@@ -37,11 +37,11 @@ func (c candidate) withTradeoff(price string) candidate {
 type tunablePool struct {
 	*run.Pool
 	section       string
-	missFraction  float64 // the share of the misses that were delayed in this pool
-	peakInstances int     // the most instances that it had
-	heldBack      bool    // the run has the cause held_back
-	missesAlone   bool    // the run has the cause alone
-	lengthsOnly   bool    // the trace has no shared prefixes
+	missFraction  float64 // the fraction of the misses that were delayed in this pool
+	peakInstances int
+	heldBack      bool // the run has the cause held_back
+	missesAlone   bool // the run has the cause alone
+	lengthsOnly   bool // the trace has no shared prefixes
 }
 
 // scopedKey turns a key for all pools into the key that sets the same for this pool alone.
@@ -93,24 +93,29 @@ func (d *diagnoser) candidates() (list []candidate) {
 			list = append(list, c)
 		}
 	}
+
 	for _, p := range bottlenecks {
 		add(p, slices.Concat(p.routerCandidates(), p.schedulerCandidates(), p.kvCacheCandidates(), p.cudaGraphCandidates(), p.tpCandidates(), p.sizeCandidates(), p.rebalanceCandidates(pools)))
 	}
+
+	// Also resize the other pool of a bottleneck's bucket, so that the table shows whether prefill or decode is short.
 	for _, p := range pools {
 		inSameBucket := func(s *tunablePool) bool { return s.Bucket == p.Bucket }
 		if !slices.Contains(bottlenecks, p) && slices.ContainsFunc(bottlenecks, inSameBucket) {
-			add(p, p.sizeCandidates()) // The table then shows whether prefill or decode is short.
+			add(p, p.sizeCandidates())
 		}
 	}
+
 	return slices.Concat(list, d.priorityCandidates(pools), d.contextCandidates(pools), d.tierCandidates(), d.transferCandidates())
 }
 
-// routerCandidates tries least_loaded and cache_aware if there are several ranks to choose from. A decode pool computes no
-// prompts, and a trace with only lengths has no cache hits, so these get only the first.
+// routerCandidates tries least_loaded and cache_aware if there are several ranks to choose from. A decode pool computes
+// no prompts, and a trace with only lengths has no cache hits, so these get only the first.
 func (p *tunablePool) routerCandidates() (list []candidate) {
 	if p.peakInstances*p.Engine.DPSize == 1 {
 		return nil
 	}
+
 	mayHit := p.Role != metrics.DecodePool && !p.lengthsOnly
 	for _, mode := range []string{"least_loaded", "cache_aware"} {
 		if mode != p.Router.Mode && (mode != "cache_aware" || mayHit) {
@@ -132,12 +137,14 @@ func (p *tunablePool) schedulerCandidates() (list []candidate) {
 	} else if p.heldBack {
 		list = append(list, newCandidate(newSetting(p.scopedKey(tunable.Sequences), 2*engine.MaxNumSeqs)))
 	}
+
 	if p.Role == metrics.DecodePool {
 		return list
 	}
 	if !engine.EnableChunkedPrefill && engine.Backend != "sglang" {
 		return append(list, newCandidate(newSetting(p.scopedKey("engine.enable_chunked_prefill"), true)))
 	}
+
 	key, sharedByRanks := tunable.TokenBudget(engine.Backend)
 	ranks := 1
 	if sharedByRanks {
@@ -148,6 +155,7 @@ func (p *tunablePool) schedulerCandidates() (list []candidate) {
 			list = append(list, newCandidate(newSetting(p.scopedKey(key), budget*ranks)))
 		}
 	}
+
 	if chunk := max(minChunk, p.TokenBudget()/4); p.UnderVLLM() && chunk < p.TokenBudget() {
 		list = append(list, newCandidate(newSetting(p.scopedKey("engine.vllm.long_prefill_token_threshold"), chunk)))
 	}
@@ -157,20 +165,25 @@ func (p *tunablePool) schedulerCandidates() (list []candidate) {
 	return list
 }
 
-// kvCacheCandidates turns on prefix caching, and enlarges the KV cache: with 90 % of the GPU's memory, with all blocks that
-// fit, or with fp8. The pools of a prefill/decode pair must agree on the format, so links changes theirs.
+// kvCacheCandidates turns on prefix caching, and enlarges the KV cache: with 90 % of the GPU's memory, with all blocks
+// that fit, or with fp8. The pools of a prefill/decode pair must agree on the format, so transferCandidates changes
+// theirs.
 func (p *tunablePool) kvCacheCandidates() (list []candidate) {
 	e := &p.Engine
 	if !e.EnablePrefixCaching && p.Role != metrics.DecodePool {
 		list = append(list, newCandidate(newSetting(p.scopedKey("engine.enable_prefix_caching"), true)))
 	}
+
 	if p.Memory == nil {
 		return list
 	}
+
 	const usualUtilization = 0.9
 	if e.GPUMemoryUtilization < usualUtilization && p.UnderVLLM() {
 		list = append(list, newCandidate(newSetting(p.scopedKey(tunable.MemoryShare), usualUtilization)))
 	}
+
+	// The cache is well below what fits. If SGLang's max_total_tokens is what caps the cache, raise that key instead.
 	if fittingBlocks := p.Memory.Blocks; float64(e.NumGPUBlocks) < usualUtilization*float64(fittingBlocks) {
 		largerCache := newSetting(p.scopedKey(tunable.Blocks), fittingBlocks)
 		if maxTokens := e.SGLang.MaxTotalTokens; maxTokens != nil && *maxTokens/e.BlockSize == e.NumGPUBlocks {
@@ -178,6 +191,7 @@ func (p *tunablePool) kvCacheCandidates() (list []candidate) {
 		}
 		list = append(list, newCandidate(largerCache))
 	}
+
 	if p.fp8HalvesCache() && p.Role == metrics.Aggregated {
 		list = append(list, newCandidate(newSetting(p.scopedKey(tunable.KVCache), "fp8")).withTradeoff(fp8Tradeoff))
 	}
@@ -207,6 +221,7 @@ func (p *tunablePool) tpCandidates() (list []candidate) {
 	if !p.UsesRoofline() || p.GPU == nil || p.isAutoscaled() {
 		return nil
 	}
+
 	addLayout := func(tp, instances int) {
 		c := newCandidate(newSetting(p.scopedKey(tunable.TensorParallel), tp))
 		if instances != p.Instances {
@@ -214,10 +229,13 @@ func (p *tunablePool) tpCandidates() (list []candidate) {
 		}
 		list = append(list, c)
 	}
+
 	tp := p.Engine.TensorParallelSize
 	if 2*tp <= max(deploy.NodeGPUs(nil), p.GPU.Domain) {
 		addLayout(2*tp, (p.Instances+1)/2)
-		if p.missesAlone && p.Instances > 1 { // The instances must be faster, and the load may still need them all.
+
+		// Calls that miss even alone need faster instances, and the load may still need as many as before.
+		if p.missesAlone && p.Instances > 1 {
 			addLayout(2*tp, p.Instances)
 		}
 	}
@@ -229,18 +247,20 @@ func (p *tunablePool) tpCandidates() (list []candidate) {
 
 func quarterMore(n int) int { return n + (n+3)/4 }
 
-// sizeCandidates tries a quarter more instances, rounded up, and twice as many. For an autoscaled pool, it counts from the
-// peak and makes that number the minimum. It also tries the peak itself as the minimum.
+// sizeCandidates tries a quarter more instances, rounded up, and twice as many. For an autoscaled pool, it counts from
+// the peak and makes that number the minimum. It also tries the peak itself as the minimum.
 func (p *tunablePool) sizeCandidates() (list []candidate) {
 	counts := slices.Compact([]int{quarterMore(p.peakInstances), 2 * p.peakInstances})
 	if p.isAutoscaled() && p.peakInstances > p.Scaling.Min {
 		counts = append(counts, p.peakInstances)
 	}
+
 	for _, n := range counts {
 		if p.Scaling.Policy == "planner" {
 			list = append(list, p.plannerFloor(n))
 			continue
 		}
+
 		c := newCandidate(newSetting(p.scopedKey(tunable.Instances), n))
 		if p.isAutoscaled() {
 			c.settings = append(c.settings, newSetting(p.scopedKey("cluster.scaling.min"), n))
@@ -264,8 +284,8 @@ func (p *tunablePool) plannerFloor(n int) candidate {
 	return c
 }
 
-// rebalanceCandidates moves GPUs to the pool from a donor: the pool with the most spare GPUs of the same type among those
-// that delayed less than a tenth of the misses. The donor keeps at least one instance. A small move adds up to a
+// rebalanceCandidates moves GPUs to the pool from a donor: the pool with the most spare GPUs of the same type among
+// those that delayed less than a tenth of the misses. The donor keeps at least one instance. A small move adds up to a
 // quarter to the pool, and a large one up to doubles it. Autoscaled pools take no part.
 func (p *tunablePool) rebalanceCandidates(pools []*tunablePool) (list []candidate) {
 	const donorMissLimit = 0.1
@@ -276,9 +296,11 @@ func (p *tunablePool) rebalanceCandidates(pools []*tunablePool) (list []candidat
 	if p.isAutoscaled() || len(donors) == 0 {
 		return nil
 	}
+
 	donor := slices.MaxFunc(donors, func(a, b *tunablePool) int { return cmp.Compare(spareGPUs(a), spareGPUs(b)) })
 	maxAdded := int(spareGPUs(donor) / p.GPUs())
 	for _, added := range slices.Compact([]int{min(quarterMore(p.Instances)-p.Instances, (maxAdded+1)/2), min(p.Instances, maxAdded)}) {
+		// The donor gives up whole instances, so round up.
 		removed := int((int64(added)*p.GPUs() + donor.GPUs() - 1) / donor.GPUs())
 		list = append(list, newCandidate(newSetting(p.scopedKey(tunable.Instances), p.Instances+added), newSetting(donor.scopedKey(tunable.Instances), donor.Instances-removed)))
 	}
@@ -296,14 +318,15 @@ func (d *diagnoser) priorityCandidates(pools []*tunablePool) []candidate {
 			c.settings = append(c.settings, newSetting(p.scopedKey("engine.sglang.enable_priority_scheduling"), true))
 		}
 	}
+
 	if c.settings == nil || len(d.priorities) < 2 {
 		return nil
 	}
 	return []candidate{c}
 }
 
-// contextCandidates lifts max_model_len in all pools where it is below the longest call. It removes the limit, or sets the
-// model's whole context if the call exceeds even that. No change lengthens the model's own context.
+// contextCandidates lifts max_model_len in all pools where it is below the longest call. It removes the limit, or sets
+// the model's whole context if the call exceeds even that. No change lengthens the model's own context.
 func (d *diagnoser) contextCandidates(pools []*tunablePool) []candidate {
 	var c candidate
 	for _, p := range pools {
@@ -318,14 +341,15 @@ func (d *diagnoser) contextCandidates(pools []*tunablePool) []candidate {
 			c.settings = append(c.settings, newSetting(key, "null"))
 		}
 	}
+
 	if c.settings == nil {
 		return nil
 	}
 	return []candidate{c}
 }
 
-// transferCandidates changes what the prefill and decode pools share: the format of the KV cache and, if the transfer is a
-// cause, the speed of the link between them.
+// transferCandidates changes what the prefill and decode pools share: the format of the KV cache and, if the transfer
+// is a cause, the speed of the link between them.
 func (d *diagnoser) transferCandidates() (list []candidate) {
 	var fp8 candidate
 	for _, p := range d.pools() {
@@ -336,6 +360,7 @@ func (d *diagnoser) transferCandidates() (list []candidate) {
 	if fp8.settings != nil {
 		list = append(list, fp8.withTradeoff(fp8Tradeoff))
 	}
+
 	if !d.Has(misses.SlowTransfer) {
 		return list
 	}

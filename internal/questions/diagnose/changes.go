@@ -42,12 +42,14 @@ func (d *diagnoser) tryChanges(ctx context.Context) (err error) {
 		return err
 	}
 	d.noteOverlongCall()
+
 	unchanged := &Change{point: d.runPoint}
 	changes := append([]*Change{unchanged}, d.deployableChanges(d.candidates())...)
 	if len(changes) == 1 {
 		d.addNote("No change that a real server would start with applies to this run.")
 		return nil
 	}
+
 	err = d.runTrials(ctx, changes, 0)
 	d.Changes = rankChanges(changes[1:])
 	d.unchangedTrial = unchanged
@@ -55,10 +57,13 @@ func (d *diagnoser) tryChanges(ctx context.Context) (err error) {
 	if d.Target.OwnTargets() != nil && len(d.priorities) < 2 && !d.baselineMeets {
 		d.addNote("Priority scheduling may help without more GPUs. To have it tried, give the requests a priority: a log needs a column of that name.")
 	}
+
+	// Pairs are only worth their trials if the user has an SLO, and even the best single change misses it.
 	lacksSLO := d.options.setupRun != nil && !d.options.setupRun.hasSLO
 	if err != nil || lacksSLO || len(d.Changes) == 0 || !d.Changes[0].verdict.Misses() {
 		return err
 	}
+
 	pairs := d.deployableChanges(d.pairCandidates())
 	err = d.runTrials(ctx, pairs, len(changes))
 	d.Pairs = rankChanges(pairs)
@@ -72,10 +77,12 @@ func (d *diagnoser) setBaseline(unchanged *Change) {
 	if !unchanged.hasOutcome {
 		return
 	}
+
 	const noticeable = 0.005
 	if math.Abs(unchanged.Lowest-d.baselineAttainment) > noticeable {
 		d.addNote("Simulated again, the run has an SLO attainment of %s, which is the baseline for the changes.", human.Attainment(unchanged.Lowest))
 	}
+
 	d.baselineAttainment = unchanged.Lowest
 	d.baselineMeets = unchanged.Meets
 	d.GPUs = &unchanged.GPUs
@@ -88,12 +95,17 @@ func (d *diagnoser) measureCalls() error {
 	strict := d.runPoint.Plan.GlobalRouter.Mode == "strict_input_length"
 	d.maxTokensByBucket = make([]int, len(buckets))
 	d.priorities = map[int32]bool{}
+
 	return trace.Each(d.playedTrace, func(t *trace.Task) error {
 		for k := range t.Nodes {
 			n := &t.Nodes[k]
+
+			// Two levels are enough to show that the priorities differ.
 			if n.Kind == trace.LLM && len(d.priorities) < 2 {
 				d.priorities[d.runPoint.Plan.Pools[0].PriorityLevel(n)] = true
 			}
+
+			// Only strict routing by input length keeps a call out of the other buckets.
 			for i := range buckets {
 				if !strict || buckets[i].Holds(n.InputTokens) {
 					d.maxTokensByBucket[i] = max(d.maxTokensByBucket[i], int(n.InputTokens)+int(n.OutputTokens))
@@ -114,6 +126,7 @@ func (d *diagnoser) noteOverlongCall() {
 		}
 		maxContextLen = max(maxContextLen, p.Sharded.Model.Positions)
 	}
+
 	if longest := slices.Max(d.maxTokensByBucket); longest > maxContextLen {
 		d.addNote("The longest request has %s tokens. With any of these changes, a real server refuses requests beyond the model's context of %s.",
 			human.Count(float64(longest)), human.Count(float64(maxContextLen)))
@@ -128,6 +141,7 @@ func (d *diagnoser) deployableChanges(candidates []candidate) (list []*Change) {
 		if point == nil {
 			continue
 		}
+
 		change := &Change{candidate: c, point: point, Price: c.tradeoff}
 		var flags []string
 		for _, s := range settings {
@@ -139,6 +153,7 @@ func (d *diagnoser) deployableChanges(candidates []candidate) (list []*Change) {
 			}
 		}
 		change.Flags = strings.Join(flags, " ")
+
 		if !slices.ContainsFunc(list, func(o *Change) bool { return o.Flags == change.Flags }) {
 			list = append(list, change)
 		}
@@ -152,10 +167,12 @@ func (d *diagnoser) resolve(settings []setting) *sweep.Point {
 	for _, s := range settings {
 		assignments = append(assignments, keys.Assign("--set", s.key, s.value))
 	}
+
 	base, err := d.runPoint.Base.With(assignments...)
 	if err != nil {
 		return nil
 	}
+
 	point, err := d.trialBuilder.Point(base)
 	if err != nil {
 		return nil
@@ -174,6 +191,8 @@ func (d *diagnoser) resolveRepaired(settings []setting) (*sweep.Point, []setting
 			point = d.resolve(settings)
 		}
 	}
+
+	// The point is nil while the settings are impossible, but the repair may still make them possible.
 	for i, before := range d.pools() {
 		if point != nil {
 			apply(d.refitBlocks(&tunablePool{Pool: &point.Plan.Pools[i], section: before.section}, before))
@@ -181,6 +200,7 @@ func (d *diagnoser) resolveRepaired(settings []setting) (*sweep.Point, []setting
 		if startablePool(point, i) == nil {
 			apply(d.repairSettings(settings, i, before))
 		}
+
 		after := startablePool(point, i)
 		if after == nil || after.Corrected() != before.Corrected() {
 			return nil, nil
@@ -222,6 +242,7 @@ func (d *diagnoser) repairSettings(settings []setting, i int, p *tunablePool) []
 	setsKey := func(key string) bool {
 		return slices.ContainsFunc(settings, func(s setting) bool { return s.key == p.scopedKey(key) })
 	}
+
 	r := sweep.Repair{FixedSequences: setsKey(tunable.Sequences), Context: p.modelContextLen(), LongestCall: d.maxTokensByBucket[p.Bucket]}
 	if p.Engine.MaxModelLen != nil && !setsKey(tunable.Context) {
 		r.Context = *p.Engine.MaxModelLen
@@ -229,6 +250,7 @@ func (d *diagnoser) repairSettings(settings []setting, i int, p *tunablePool) []
 	r.Start = func(sequences, context int) *run.Pool {
 		return startablePool(d.resolve(mergeSettings(settings, limits(sequences, context))), i)
 	}
+
 	sequences, context, _ := r.Limits() // both are 0 if nothing helps
 	return limits(sequences, context)
 }
@@ -246,7 +268,8 @@ func mergeSettings(settings, later []setting) []setting {
 	return merged
 }
 
-// runTrials runs the trials of some changes on all cores. earlier is the number of trials before them, for the progress.
+// runTrials runs the trials of some changes on all cores. numEarlier is the number of trials before them, for the
+// progress.
 func (d *diagnoser) runTrials(ctx context.Context, changes []*Change, numEarlier int) error {
 	var mu sync.Mutex
 	done := numEarlier
@@ -256,12 +279,14 @@ func (d *diagnoser) runTrials(ctx context.Context, changes []*Change, numEarlier
 		}
 	}
 	reportProgress()
+
 	return d.trialBuilder.Runner.Each(ctx, len(changes), func(ctx context.Context, i int) error {
 		t, err := d.trialBuilder.Run(ctx, changes[i].point, false)
 		if err != nil {
 			return err
 		}
 		changes[i].recordTrial(t, &d.trialBuilder.Target)
+
 		mu.Lock()
 		defer mu.Unlock()
 		done++
@@ -276,6 +301,7 @@ func (c *Change) recordTrial(t *study.Trial, target *study.Target) {
 	if t.Status != study.OK || t.Attainment == nil || t.GPUs == nil {
 		return
 	}
+
 	c.hasOutcome = true
 	c.Outcome = outcomeOf(t.Summary)
 	c.GPUs = *t.GPUs
@@ -297,6 +323,7 @@ func rankChanges(changes []*Change) []*Change {
 		}
 		return 0
 	}
+
 	slices.SortStableFunc(list, func(a, b *Change) int {
 		byAttainment := cmp.Or(cmp.Compare(b.Lowest, a.Lowest), cmp.Compare(b.Attainment, a.Attainment))
 		byCost := cmp.Or(cmp.Compare(a.GPUs, b.GPUs), lastIf(a.Price != "")-lastIf(b.Price != ""))

@@ -30,7 +30,7 @@ import (
 type Options struct {
 	Target *metrics.SLA // nil: the run's own
 	SLO    []string     // the values of --slo that gave Target, for the commands that the advice names
-	Attain float64      // the share that must meet it; 0: the run's own
+	Attain float64      // the fraction that must meet it; 0: the run's own
 	Trace  []string     // the run's trace, if it is not where run.json says
 	Log    trace.Trace  // the log that the run stands for, or nil
 	// MostCalls, if not 0, is the number of calls above which no change is tried. The trials cost about a dozen
@@ -78,11 +78,11 @@ type diagnoser struct {
 	run               *misses.Run
 	trialBuilder      *sweep.TrialBuilder
 	runPoint          *sweep.Point // the run's configuration; nil if it cannot be simulated
-	hasTrace          bool         // the lab has the run's trace
+	hasTrace          bool         // trialBuilder has the run's trace
 	playedTrace       trace.Trace  // the trace as the run played it
 	maxTokensByBucket []int        // the tokens of the longest call of each bucket
 
-	priorities map[int32]bool // up to two of those that the calls have
+	priorities map[int32]bool // up to two of the calls' priority levels
 }
 
 // Run diagnoses the run in a folder. If ctx ends, the result has the cause and the trials so far.
@@ -91,6 +91,7 @@ func Run(ctx context.Context, dir string, opts Options) (*Diagnosis, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var runSLO *metrics.SLA
 	if g := r.Summary.Goodput; g != nil {
 		runSLO = &g.SLA
@@ -100,9 +101,12 @@ func Run(ctx context.Context, dir string, opts Options) (*Diagnosis, error) {
 	}}
 	d.Findings.Join(r.Summary.Findings...)
 	d.setAdviceFlags()
+
 	if err := d.findCause(ctx); err != nil {
 		return nil, err
 	}
+
+	// Trials need a cause and the trace, and none starts after an interrupt.
 	switch offered := r.Summary.Accounting.Offered; {
 	case d.Cause == nil || !d.hasTrace || ctx.Err() != nil:
 	case opts.MostCalls > 0 && offered > opts.MostCalls:
@@ -111,6 +115,7 @@ func Run(ctx context.Context, dir string, opts Options) (*Diagnosis, error) {
 		err = d.tryChanges(ctx)
 		d.preferSameGPUs()
 	}
+
 	d.setVerdict()
 	d.Interrupted = ctx.Err() != nil
 	if d.Interrupted && errors.Is(err, context.Canceled) {
@@ -119,20 +124,24 @@ func Run(ctx context.Context, dir string, opts Options) (*Diagnosis, error) {
 	return d.Diagnosis, err
 }
 
-// setVerdict gives the verdict on an SLO of the user, and opens with its reason.
+// setVerdict decides whether the run meets an SLO that the user gave, and opens the text with the reason.
 func (d *diagnoser) setVerdict() {
 	if s := d.options.setupRun; d.run.Assumed() || s != nil && !s.hasSLO {
 		return
 	}
+
 	facts := slo.Of(&d.run.Summary)
 	facts.Lowest = *cmp.Or(d.Lowest, d.Attainment, new(math.NaN()))
 	verdict := facts.Judge(d.Attain)
 	if isPartial := d.run.Unjudged() > 0 || d.run.Info.Interrupted; !isPartial {
 		d.Meets = verdict.Meets()
 	}
+
+	// A run can miss its target although no request missed, as when the fleet cannot keep up with the load.
 	if verdict.Misses() && d.Missed == 0 && d.Measured > 0 {
 		d.Text = "The latencies of this run are within their limits."
 	}
+
 	opening := verdict.Reason()
 	if opening == "" && d.Meets != nil && d.Missed > 0 {
 		verb := "misses"
@@ -147,12 +156,13 @@ func (d *diagnoser) setVerdict() {
 	d.Text = human.Join(" ", human.Sentence(opening), d.Text)
 }
 
-// preferSameGPUs opens with a change that passes on the run's GPUs, if the cause would suggest buying more.
+// preferSameGPUs opens the text with a change that passes on the run's GPUs, if the cause would suggest buying more.
 func (d *diagnoser) preferSameGPUs() {
 	suggestsMore := *d.Cause == misses.Load || *d.Cause == misses.Burst
 	if !suggestsMore || d.baselineMeets || d.GPUs == nil {
 		return
 	}
+
 	changes := slices.Concat(d.Changes, d.Pairs)
 	i := slices.IndexFunc(changes, func(c *Change) bool { return c.Meets && c.GPUs <= *d.GPUs })
 	if i >= 0 {
@@ -173,6 +183,8 @@ func (d *diagnoser) setAdviceFlags() {
 	for _, path := range o.Trace {
 		d.inputFlags += " --trace " + shell.Quote(path)
 	}
+
+	// The new target replaces the run's, so an attainment that the new target does not imply needs a flag of its own.
 	differsFromTarget := o.Target != nil && d.Attain != o.Target.Share()
 	if o.Attain > 0 || differsFromTarget {
 		d.attainFlag = fmt.Sprintf(" --attain %.6g%%", 100*d.Attain)
@@ -187,30 +199,37 @@ func (d *diagnoser) addNote(format string, args ...any) {
 // that the user still gets a cause.
 func (d *diagnoser) findCause(ctx context.Context) error {
 	r := d.run
+
+	// Without a miss, no evidence is needed. Limits on whole tasks are only checked below.
 	if !r.Target.BoundsTasks() && !r.AnyMissed() {
 		d.Explanation = r.Explain(nil)
 		d.addVerdictNotes()
 		return nil
 	}
+
 	played, err := d.restoreRun(ctx)
 	if err != nil {
 		return err
 	}
+
 	if played.Alone == nil && r.Target.Slowdown != nil {
 		d.addNote("The slowdown SLO was left out, because the task times on an idle fleet are unknown.")
 	}
 	if err := r.JudgeTasks(played.Alone); err != nil {
 		return err
 	}
+
 	if err := d.findRepeats(&played); err != nil {
 		return err
 	}
+
 	sample := r.Misses()
 	if d.runPoint != nil {
 		if err := d.runAlone(sample); err != nil {
 			return err
 		}
 	}
+
 	d.Explanation = r.Explain(sample)
 	d.addVerdictNotes()
 	return nil
@@ -238,9 +257,11 @@ func (d *diagnoser) restoreRun(ctx context.Context) (played run.Playing, err err
 		played.Trace, err = d.storedTrace()
 		return played, err
 	}
+
 	if err := d.openTrace(); err != nil || !d.hasTrace {
 		return played, err
 	}
+
 	played, err = run.Play(ctx, d.runPoint.Plan, d.trialBuilder.Trace(d.runPoint.Base))
 	d.Simulations += played.Runs
 	d.playedTrace = played.Trace
@@ -252,16 +273,19 @@ func (d *diagnoser) restoreRun(ctx context.Context) (played run.Playing, err err
 }
 
 // loadConfig resolves the run's configuration with the diagnosis's target in place of its own, and passes the
-// limits of each pool to the tests of causes. If the run cannot be repeated, d.runPoint stays nil.
+// limits of each pool to the checks for causes. If the run cannot be repeated, d.runPoint stays nil.
 func (d *diagnoser) loadConfig() {
 	if d.run.Info.Policy != nil {
 		d.addNote("No change was tried, because that needs the run's policy program. To try one, add it to: reprise simulate %s --policy COMMAND", d.runDir)
 		return
 	}
+
+	// Clear the run's SLO first, so that none of its limits is merged into the new one.
 	target, _ := json.Marshal(d.Target) // its bounds are finite
 	sources := config.Sources{File: filepath.Join(d.runDir, rundir.InfoFile), Trace: d.options.Trace, Traceless: true,
 		Short: []config.Short{{Flag: "--slo", Set: "sla=null"}, {Flag: "--slo", Set: "sla=" + string(target)}}}
 	d.trialBuilder = &sweep.TrialBuilder{Runner: trial.NewRunner(0, nil), Target: study.Target{SLA: d.Target, Attain: d.Attain}}
+
 	var base *config.Base
 	var err error
 	if s := d.options.setupRun; s != nil {
@@ -276,6 +300,7 @@ func (d *diagnoser) loadConfig() {
 		d.addNote("Nothing was simulated, because the run cannot be repeated: %s.", sweep.Reason(err))
 		return
 	}
+
 	plan := d.runPoint.Plan
 	d.GPUs, d.USDPerHour = trial.Cost(plan.Pools)
 	for i := range plan.Pools {
@@ -292,6 +317,7 @@ func (d *diagnoser) findRepeats(played *run.Playing) error {
 	if played.Trace == nil {
 		return nil
 	}
+
 	blockSize := 64 // servers round cache hits down to blocks of about this size at most
 	for _, pool := range d.run.Summary.Deployments {
 		blockSize = max(blockSize, pool.BlockSize)
@@ -302,6 +328,7 @@ func (d *diagnoser) findRepeats(played *run.Playing) error {
 			blockSize = max(blockSize, d.runPoint.Plan.Pools[i].Engine.BlockSize)
 		}
 	}
+
 	matchedFraction, err := d.run.FindRepeats(played.Trace, blockSize)
 	if matchedFraction < 0.9 && d.run.ReportsCacheHits() {
 		d.addNote("The trace has the prompts of only %.0f %% of the requests, so causes in the cache may be overlooked.", math.Floor(100*matchedFraction))
@@ -309,7 +336,8 @@ func (d *diagnoser) findRepeats(played *run.Playing) error {
 	return err
 }
 
-// helpfulChanges returns the changes that attain at least 0.1 points more than the run, or meet a target that it missed.
+// helpfulChanges returns the changes that attain at least 0.1 points more than the run, or meet a target that it
+// missed.
 func (d *Diagnosis) helpfulChanges(changes []*Change) []*Change {
 	const minGain = 0.001
 	return slices.DeleteFunc(slices.Clone(changes), func(c *Change) bool { return (d.baselineMeets || !c.Meets) && c.Lowest < d.baselineAttainment+minGain })

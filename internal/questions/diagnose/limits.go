@@ -30,7 +30,7 @@ type Limits struct {
 	Changes   []*Change       `json:"changes"` // those that help, the best on the same GPUs first
 }
 
-// Outcome holds the main figures of a change's trial, under their keys in summary.json.
+// Outcome holds the main metrics of a change's trial, under their keys in summary.json.
 type Outcome struct {
 	TTFTMs     float64 `json:"median_ttft_ms,omitempty"`
 	TPOTMs     float64 `json:"median_tpot_ms,omitempty"`
@@ -58,12 +58,15 @@ func Setup(ctx context.Context, base *config.Base, t trace.Trace, opts Options) 
 	if err != nil {
 		return nil, err
 	}
+
+	// Run reads a run folder, so simulate into a temporary one.
 	dir, err := os.MkdirTemp("", "reprise-setup-")
 	if err != nil {
 		return nil, err
 	}
 	defer os.RemoveAll(dir)
 	point.Output.Dir = new(filepath.Join(dir, "run"))
+
 	simulation, err := config.Prepare(ctx, point.Config, config.Options{Trace: t})
 	if err != nil {
 		return nil, err
@@ -72,6 +75,7 @@ func Setup(ctx context.Context, base *config.Base, t trace.Trace, opts Options) 
 	if err := cmp.Or(err, ctx.Err()); err != nil {
 		return nil, err
 	}
+
 	opts.setupRun = &setupRun{base: base, trace: t, hasSLO: opts.Target != nil}
 	opts.Target = cmp.Or(opts.Target, &metrics.SLA{E2EMs: new(medianFraction * result.Summary.Latencies.E2E.Median)})
 	d, err := Run(ctx, result.Dir, opts)
@@ -90,8 +94,8 @@ type setupRun struct {
 	hasSLO bool
 }
 
-// Limits words the diagnosis of a [Setup] without a target. A change helps if it loses no request, and shortens the
-// mean E2E by 5 %.
+// Limits summarizes the diagnosis of a [Setup] without a target. A change helps if it loses no request, and shortens
+// the mean E2E by 5 %.
 func (d *Diagnosis) Limits() *Limits {
 	const maxE2ERatio = 0.95
 	limits := &Limits{Cause: *d.Cause, E2E: d.E2E, Unchanged: d.unchangedTrial, Changes: []*Change{}}
@@ -106,11 +110,14 @@ func (d *Diagnosis) Limits() *Limits {
 	default:
 		limits.Text = "Requests were slow mostly because " + d.Causes[0].Text + "."
 	}
+
 	for _, c := range d.Changes {
 		if c.numLost <= d.unchangedTrial.numLost && c.E2EMs < maxE2ERatio*d.unchangedTrial.E2EMs {
 			limits.Changes = append(limits.Changes, c)
 		}
 	}
+
+	// Changes that need no more GPUs than the unchanged run count as equally cheap.
 	slices.SortStableFunc(limits.Changes, func(a, b *Change) int {
 		return cmp.Or(cmp.Compare(max(a.GPUs, d.unchangedTrial.GPUs), max(b.GPUs, d.unchangedTrial.GPUs)), cmp.Compare(a.E2EMs, b.E2EMs))
 	})
@@ -144,6 +151,7 @@ func (l *Limits) WriteChanges(w io.Writer) error {
 		}
 		table = t.lines(screen.Within(screen.Fit(w), screen.Standard))
 	}
+
 	_, err := fmt.Fprintln(w, strings.Join(table, "\n"))
 	return err
 }

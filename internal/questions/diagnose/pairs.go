@@ -34,9 +34,9 @@ func (c *candidate) addresses(r *misses.Reason) bool {
 	return inSamePool && slices.ContainsFunc(suffixes, func(suffix string) bool { return strings.HasSuffix(c.settings[0].key, suffix) })
 }
 
-// pairCandidates returns up to eight combinations of two changes. It draws on the best remedy for each cause, and then on
-// the four most helpful changes. A remedy counts even if it gained nothing by itself, because with two causes it
-// may help only once the other is removed. Pairs that set a key twice are left out.
+// pairCandidates returns up to eight combinations of two changes. It draws on the best remedy for each cause, and then
+// on the four most helpful changes. A remedy counts even if it gained nothing by itself, because with two causes it may
+// help only once the other is removed. Pairs that set a key twice are left out.
 func (d *diagnoser) pairCandidates() (pairs []candidate) {
 	const numMostHelpful, maxPairs = 4, 8
 	var chosen []*Change
@@ -47,6 +47,7 @@ func (d *diagnoser) pairCandidates() (pairs []candidate) {
 	}
 	helpful := d.helpfulChanges(d.Changes)
 	chosen = lists.AppendMissing(chosen, helpful[:min(len(helpful), numMostHelpful)]...)
+
 	for j, second := range chosen {
 		for _, first := range chosen[:j] {
 			both := mergeSettings(first.settings, second.settings)

@@ -14,7 +14,7 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// maxShownChanges is the number of changes in a table.
+// maxShownChanges is the largest number of changes in a table.
 const maxShownChanges = 3
 
 // Table lists the best single changes, or the best pairs.
@@ -40,6 +40,7 @@ func (d *Diagnosis) Tables() (tables []Table) {
 		}
 		tables = append(tables, t)
 	}
+
 	const minGain = 0.01
 	useless := func(c *Change) bool {
 		return !c.Meets && (d.Pairs[0].Meets || c.Lowest < d.Changes[0].Lowest+minGain)
@@ -61,6 +62,7 @@ func (d *Diagnosis) table(heading string, changes []*Change) Table {
 		attainment = "lowest class"
 	}
 	t.Head = append(t.Head, attainment, fmt.Sprintf("meets %.6g %%", 100*d.Attain))
+
 	for _, c := range changes {
 		cells := []string{human.Short(c.GPUs)}
 		if allHavePrices {
@@ -74,6 +76,8 @@ func (d *Diagnosis) table(heading string, changes []*Change) Table {
 		}
 		t.Rows = append(t.Rows, Row{c, append(cells, fmt.Sprintf("%.1f %%", human.Attained(c.Lowest)), meets)})
 	}
+
+	// Explain a row that says "no" although its attainment is high enough.
 	if slices.ContainsFunc(changes, func(c *Change) bool { return !c.Meets && c.verdict != slo.Unreached && c.Lowest >= d.Attain }) {
 		t.Notes = append(t.Notes, "A change also misses if the fleet cannot keep up with the load.")
 	}
@@ -86,6 +90,7 @@ func (d *Diagnosis) Advice(dir string) (text, command string) {
 	inputs := shell.Quote(dir) + d.inputFlags
 	searchCommand := "reprise recommend " + inputs + d.attainFlag
 	best := slices.IndexFunc(slices.Concat(d.Changes, d.Pairs), func(c *Change) bool { return c.Meets || c.verdict == slo.Unreached })
+
 	switch {
 	case len(d.Changes) == 0 || d.Interrupted || dir == "":
 		return "", ""
@@ -112,6 +117,8 @@ func (d *Diagnosis) WriteText(w io.Writer) error {
 		}
 		return lines
 	}
+
+	// The blocks are printed with blank lines between them. The second one holds the breakdowns of the latencies.
 	blocks := [][]string{append(d.Findings.Opening(width), wrap(d.Text)...), nil}
 	for _, l := range d.Latencies() {
 		lines := l.Lines()
@@ -120,15 +127,19 @@ func (d *Diagnosis) WriteText(w io.Writer) error {
 			blocks[1] = append(blocks[1], human.Hang(line[:misses.TimeColumns], line[misses.TimeColumns:], width)...)
 		}
 	}
+
 	for _, t := range d.Tables() {
 		blocks = append(blocks, append(t.lines(width), wrap(t.Notes...)...))
 	}
+
+	// If the advice and its command exceed one line, the command gets a line of its own, unwrapped.
 	advice, command := d.Advice(d.runDir)
 	adviceLines := wrap(strings.TrimSpace(advice + " " + command))
 	if len(adviceLines) > 1 && command != "" {
 		adviceLines = append(wrap(advice), "  "+human.EscapeControls(command))
 	}
 	blocks = append(blocks, d.Findings.Of(metrics.Caution).Wrap(width), append(wrap(d.Notes...), adviceLines...))
+
 	var texts []string
 	for _, lines := range blocks {
 		if text := strings.TrimRight(strings.Join(lines, "\n"), "\n"); text != "" {
@@ -139,15 +150,18 @@ func (d *Diagnosis) WriteText(w io.Writer) error {
 	return err
 }
 
-// lines lays the table out. Flags that leave no room for the figures go on a line above them.
+// lines lays the table out. Flags that leave no room for the numbers go on a line above them.
 func (t *Table) lines(width int) (lines []string) {
 	flagsWidth := width
 	for _, head := range t.Head[1:] {
 		flagsWidth -= max(len(head), len("1,000.00")) + 2
 	}
+
+	// A leading "<" aligns the last column to the left.
 	heads := slices.Clone(t.Head)
 	heads[len(heads)-1] = "<" + heads[len(heads)-1]
 	grid := screen.NewTable(heads...)
+
 	for _, r := range t.Rows {
 		cells := []any{""}
 		if len(r.Flags) <= flagsWidth {
@@ -158,6 +172,7 @@ func (t *Table) lines(width int) (lines []string) {
 		}
 		grid.Add(cells...)
 	}
+
 	gridLines := grid.Lines(0)
 	lines = append(lines, gridLines[0])
 	for i, r := range t.Rows {

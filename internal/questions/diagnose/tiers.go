@@ -11,13 +11,14 @@ import (
 // linkSpeedup is how many times as fast a slow link or cache tier becomes in a change.
 const linkSpeedup = 4
 
-// tierCandidates changes the cache tiers below the GPUs, which all pools share. It adds host memory of three times the KV
-// cache, or doubles what there is, and moves stores into the background. If a slow tier is a cause, it also tries
+// tierCandidates changes the cache tiers below the GPUs, which all pools share. It adds host memory of three times the
+// KV cache, or doubles what there is, and moves stores into the background. If a slow tier is a cause, it also tries
 // that tier four times as fast, and the fleet without it.
 func (d *diagnoser) tierCandidates() (list []candidate) {
 	const section = "cluster.cache."
 	plan := d.runPoint.Plan
 	cache := &plan.Cache
+
 	sizeKey, doubledSize := "l1_ratio", any(2*cache.L1Ratio)
 	if cache.L1GiB > 0 {
 		sizeKey = "l1_gib"
@@ -26,6 +27,7 @@ func (d *diagnoser) tierCandidates() (list []candidate) {
 		sizeKey = "l1_blocks"
 		doubledSize = 2 * cache.L1Blocks
 	}
+
 	if cache.Host() {
 		list = append(list, newCandidate(newSetting(section+sizeKey, doubledSize)).withTradeoff("twice the CPU offload cache"))
 	} else {
@@ -35,6 +37,7 @@ func (d *diagnoser) tierCandidates() (list []candidate) {
 		list = append(list, newCandidate(newSetting(section+"l1_store_gbps", ".inf")).withTradeoff("a connector that stores in the background"))
 	}
 	list = append(list, d.storeCandidates()...)
+
 	if !d.Has(misses.SlowStore) {
 		return list
 	}
@@ -57,6 +60,7 @@ func (d *diagnoser) storeCandidates() (list []candidate) {
 	if !store.On() {
 		return nil
 	}
+
 	if d.Has(misses.CacheTooSmall) || d.Has(misses.CacheElsewhere) {
 		gib, perGPU := store.Sizes()
 		larger := newSetting(section+".gib", 2*gib)
@@ -65,9 +69,12 @@ func (d *diagnoser) storeCandidates() (list []candidate) {
 		}
 		list = append(list, newCandidate(larger).withTradeoff("a store of twice the size"))
 	}
+
 	if !d.Has(misses.SlowStore) {
 		return list
 	}
+
+	// Build two changes from the limits that are set: one eases each limit, and the other resets each to its default.
 	var quicker, unlimited candidate
 	easeLimit := func(key string, value float64) {
 		quicker.settings = append(quicker.settings, newSetting(section+key, value))
@@ -82,6 +89,7 @@ func (d *diagnoser) storeCandidates() (list []candidate) {
 	if store.LatencyMs != nil && *store.LatencyMs > linkSpeedup {
 		easeLimit(".latency_ms", *store.LatencyMs/linkSpeedup)
 	}
+
 	if quicker.settings != nil {
 		list = append(list, quicker.withTradeoff("a store that is four times as fast"))
 	}

@@ -25,6 +25,7 @@ func (d *diagnoser) openTrace() (err error) {
 		d.runPoint, err = d.trialBuilder.Point(d.runPoint.Base)
 		return err
 	}
+
 	if len(d.run.Info.Traces) == 0 {
 		d.addNote("The run's requests came from clients and not from a trace, so causes in the cache were not examined and no change was tried.")
 		return nil
@@ -34,6 +35,7 @@ func (d *diagnoser) openTrace() (err error) {
 		d.addNote("The trace came from standard input, so causes in the cache were not examined and no change was tried: give it to reprise explain with --trace.")
 		return nil
 	}
+
 	err = d.trialBuilder.Open(base, nil)
 	if err != nil && d.options.Trace == nil {
 		d.addNote("Without the trace, causes in the cache were not examined and no change was tried: give it to reprise explain with --trace. (%s)", sweep.Reason(err))
@@ -45,6 +47,7 @@ func (d *diagnoser) openTrace() (err error) {
 	if err != nil {
 		return err
 	}
+
 	d.hasTrace = true
 	d.runPoint, err = d.trialBuilder.Point(base)
 	return err
@@ -69,6 +72,7 @@ func (d *diagnoser) storedTrace() (trace.Trace, error) {
 	if d.options.Log != nil {
 		return d.options.Log, nil
 	}
+
 	t, err := d.openStored()
 	if err == nil {
 		err = d.checkDigest(rundir.Digest(t))
@@ -79,6 +83,7 @@ func (d *diagnoser) storedTrace() (trace.Trace, error) {
 	case d.options.Trace != nil:
 		return nil, err
 	}
+
 	d.addNote("Without the trace, causes in the cache were not examined: give it to reprise explain with --trace.")
 	return nil, nil
 }
@@ -97,6 +102,8 @@ func (d *diagnoser) openStored() (trace.Trace, error) {
 		}
 		return settings.Open()
 	}
+
+	// The run is a replay, which stores the settings with which it read the trace.
 	sources := config.Sources{Trace: d.options.Trace}
 	if sources.Trace == nil && len(info.Traces) == 1 {
 		sources.Trace = findFileIn(info.Traces[0].Path, filepath.Join(d.runDir, ".."), ".")
@@ -104,6 +111,7 @@ func (d *diagnoser) openStored() (trace.Trace, error) {
 	for _, key := range slices.Sorted(maps.Keys(info.Live.Reading)) {
 		sources.Set = append(sources.Set, key+"="+info.Live.Reading[key])
 	}
+
 	base, err := config.LoadBase(sources)
 	if err != nil {
 		return nil, err

@@ -13,7 +13,7 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// Alternative is a description that differs in one setting, and whose simulation fits the measurement.
+// Alternative is a configuration that differs in one setting, and whose simulation fits the measurement.
 type Alternative struct {
 	Name    string `json:"name"`
 	Setting string `json:"setting"` // as --set takes it
@@ -27,14 +27,15 @@ type Alternative struct {
 // olderPresets lists the values of latency.engine for the slower, older versions of each engine.
 var olderPresets = map[string][]string{"vllm": {"vllm-0.12", "vllm-0.8"}, "sglang": {"sglang-0.4"}, "trtllm": {"trtllm-1.0"}}
 
-// alternativeConfigs returns the descriptions that are easily mistaken for the given one, and the usual reasons for a slow
-// server. Fits and checks both try them. An engine's log has no loads.
+// alternativeConfigs returns the configurations that are easily mistaken for the user's, and the usual reasons for a
+// slow server. Fits and checks both try them. An engine's log has no loads.
 func (f *measuredFleet) alternativeConfigs(loads []*measurement.Load) []similarConfig {
 	e := &f.plan.Pools[0].Engine
 	configs := append(f.nearbyConfigs(), similarConfig{name: "no CUDA graphs", key: "latency.max_cudagraph_capture_size", value: 0})
 	for _, preset := range olderPresets[e.Backend] {
 		configs = append(configs, similarConfig{name: preset + " or older", key: "latency.engine", value: preset})
 	}
+
 	if n := f.statedInstances; n > 1 && !f.instancesCoupled {
 		configs = append(configs, similarConfig{name: human.Plural(n/2, "instance"), key: tunable.Instances, value: n / 2})
 	}
@@ -59,6 +60,7 @@ func (f *fitter) suggestAlternatives(ctx context.Context, outcome *Outcome) {
 	if !ttftIsSuspect && !(speedIsSuspect && mayLackImages) {
 		return
 	}
+
 	c, err := f.checkLoads(ctx, f.loads, nil)
 	var leadingFindings metrics.Findings
 	switch {
@@ -78,9 +80,9 @@ func (f *fitter) suggestAlternatives(ctx context.Context, outcome *Outcome) {
 	outcome.Findings = append(leadingFindings, outcome.Findings...)
 }
 
-// findAlternatives tries the suspects, and the limits and images that the loads suggest. Of the values of
+// findAlternatives tries configs, and the batch limits and images that the loads suggest. Of the values of
 // max_num_seqs, it keeps the closest. A slower host for images comes first, because that time is only assumed, whereas
-// the others contradict the description.
+// the others contradict the user's configuration.
 func (c *Check) findAlternatives(ctx context.Context, configs []similarConfig) {
 	limits := c.fittingAlternatives(ctx, c.batchLimitConfigs())
 	c.Alternatives = append(append(c.Alternatives, limits[:min(1, len(limits))]...), c.fittingAlternatives(ctx, configs)...)
@@ -91,8 +93,8 @@ func (c *Check) findAlternatives(ctx context.Context, configs []similarConfig) {
 
 func byMisfit(a, b Alternative) int { return cmp.Compare(a.misfit, b.misfit) }
 
-// batchLimitConfigs returns the values of max_num_seqs to try. A limit that makes requests queue lies a little above the
-// number that were decoded at once. People choose round numbers, and no measurement tells 32 from 33.
+// batchLimitConfigs returns the values of max_num_seqs to try. A limit that makes requests queue lies a little above
+// the number that were decoded at once. People choose round numbers, and no measurement tells 32 from 33.
 func (c *Check) batchLimitConfigs() (configs []similarConfig) {
 	pool := &c.servers.plan.Pools[0]
 	decodingPerRank := c.Focus().Decoding() / float64(pool.Instances*max(1, pool.Engine.DPSize))
@@ -100,6 +102,7 @@ func (c *Check) batchLimitConfigs() (configs []similarConfig) {
 	if !c.Focus().TTFT.hasPosition(Above) && !exceedsLimit {
 		return nil
 	}
+
 	for _, n := range []int{1, 2, 3, 4, 5, 6, 8, 10, 12, 16, 20, 24, 32, 40, 48, 64, 80, 96, 128, 192, 256, 384, 512, 1024} {
 		ruledOut := float64(n) < 0.8*decodingPerRank || float64(n) > 2*decodingPerRank
 		if !ruledOut && n != pool.Engine.MaxNumSeqs {
@@ -109,11 +112,11 @@ func (c *Check) batchLimitConfigs() (configs []similarConfig) {
 	return configs
 }
 
-// fittingAlternatives returns the suspects that fit every load, the closest first.
+// fittingAlternatives returns the configurations that fit every load, the closest first.
 func (c *Check) fittingAlternatives(ctx context.Context, configs []similarConfig) (alternatives []Alternative) {
 	for _, similar := range configs {
 		other, err := c.servers.withSettings(similar.assignment())
-		if err != nil { // the model does not fit it
+		if err != nil { // the model cannot run with this setting
 			continue
 		}
 		a := Alternative{Name: similar.name, Setting: fmt.Sprint(similar.key, "=", similar.value), servers: other}
@@ -125,8 +128,9 @@ func (c *Check) fittingAlternatives(ctx context.Context, configs []similarConfig
 	return alternatives
 }
 
-// fits simulates each load, and adds up how far the figures are off. A wider range alone is no better fit, so an
-// alternative that is to explain a speed must also predict it within 30 %, and better than the description.
+// fits reports whether the alternative explains every load, and adds up in a.misfit how far the metrics are off. A
+// wider range alone is no better fit, so an alternative that is to explain a speed must also predict it within 30 %,
+// and better than the user's configuration.
 func (a *Alternative) fits(ctx context.Context, c *Check) bool {
 	const maxRatio, minGain = 1.3, 1.05
 	const batchWeight = 4 // the throughput tells the batch size best
@@ -138,22 +142,26 @@ func (a *Alternative) fits(ctx context.Context, c *Check) bool {
 		if load == nil {
 			return false
 		}
+
 		speed, err := a.servers.speedAt(ctx, load)
 		if err != nil || !speed.Normal || speed.Throughput.hasPosition(Above) || speed.Throughput.hasPosition(Below) || speed.TTFT.hasPosition(Below) {
 			return false
 		}
+
 		_, primary := speed.Primary()
 		ratio := primary.Measured / primary.Expected
 		tooLate := speed.TTFT != nil && speed.TTFT.Measured > speed.TTFT.High+usualScatterMs
 		_, originalPrimary := original.Primary()
 		noCloser := original == c.Focus() && minGain*symmetricRatio(ratio) > symmetricRatio(originalPrimary.Measured/originalPrimary.Expected)
+
 		// If the batch is in doubt, the alternative is to explain that, and need not explain the speed.
 		mustExplainSpeed := !c.Focus().batchSizeDiffers()
 		missesSpeed := noCloser || deviatesBeyond(ratio, maxRatio)
 		if tooLate || mustExplainSpeed && missesSpeed {
 			return false
 		}
-		// The other figures count as far as the speed of the passes leaves them unexplained.
+
+		// The other metrics count as far as the speed of the passes leaves them unexplained.
 		a.misfit += symmetricRatio(ratio)
 		if speed.TTFT != nil {
 			a.misfit += float64(ttftWeight * symmetricRatio(speed.TTFT.Measured/speed.TTFT.Expected/ratio))

@@ -20,12 +20,12 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// Check holds measurements against the servers that the user describes. Unlike a fit, it refuses no speed.
+// Check compares measurements with the servers that the user describes. Unlike a fit, it refuses no speed.
 type Check struct {
 	Normal bool     `json:"normal"` // at every load
-	Server string   `json:"server"` // as its description was understood
+	Server string   `json:"server"` // as its configuration was understood
 	Loads  []*Speed `json:"loads"`
-	// Alternatives are the other descriptions under which every figure is within its range, the likeliest first.
+	// Alternatives are the other configurations under which every metric is within its range, the likeliest first.
 	Alternatives []Alternative    `json:"alternatives"`
 	Findings     metrics.Findings `json:"findings"`
 
@@ -41,7 +41,7 @@ func CheckSpeed(ctx context.Context, base *config.Base, paths []string, pace mea
 	return p.servers.checkLoads(ctx, p.loads, p.Findings)
 }
 
-// checkLoads holds loads against the servers. found are the findings of their files.
+// checkLoads compares loads with their simulations on the servers. findings are those of the loads' files.
 func (f *measuredFleet) checkLoads(ctx context.Context, loads []*measurement.Load, findings metrics.Findings) (*Check, error) {
 	c := &Check{Normal: true, Alternatives: []Alternative{}, Findings: findings, servers: f}
 	c.Server = f.plan.Pools[0].DescribeServer()
@@ -57,8 +57,9 @@ func (f *measuredFleet) checkLoads(ctx context.Context, loads []*measurement.Loa
 		c.Normal = c.Normal && speed.Normal
 		c.addLoadFindings(speed)
 	}
+
 	slices.SortStableFunc(c.Loads, func(a, b *Speed) int { return a.Load.Pace.Load().Compare(b.Load.Pace.Load()) })
-	if !c.Normal && !c.Focus().Stalled { // no description explains a pause
+	if !c.Normal && !c.Focus().Stalled { // no configuration explains a pause
 		c.findAlternatives(ctx, f.alternativeConfigs(loads))
 	}
 	return c, ctx.Err()
@@ -71,6 +72,7 @@ func (c *Check) addLoadFindings(s *Speed) {
 	c.Findings.Join(l.Figures.Findings()...)
 	c.Findings.Join(s.imageFindings...)
 	c.Findings.Join(run.Unmeasured(c.servers.plan, int64(l.Figures.InputTokens))...)
+
 	if l.Doubt.Text != "" {
 		c.Findings.Add("times_in_doubt", "In %s, %s", l.Name, l.Doubt.Message().OneLine())
 	}
@@ -96,13 +98,14 @@ func (f *measuredFleet) passRange(l *measurement.Load) (r calibration.Range, ok 
 }
 
 // speedAt simulates a load. The range of TPOT is that of published runs. Queues amplify a small change of speed, so
-// the other ranges also cover simulations whose passes are at either end of that range, in each draw of arrivals.
+// the other ranges also cover simulations whose passes are at either end of that range, in each sample of arrivals.
 func (f *measuredFleet) speedAt(ctx context.Context, l *measurement.Load) (*Speed, error) {
 	passRange, hasRange := f.passRange(l)
 	ttftRange, _ := run.RangeOf(f.plan, calibration.TTFT, int64(l.Figures.InputTokens), l.HasImages())
 	if !hasRange {
 		return nil, errNoRange
 	}
+
 	var fast, usual, slow simulatedLoad
 	for i, result := range []*simulatedLoad{&fast, &usual, &slow} {
 		factor, servers := []float64{passRange.Low, 1, passRange.High}[i], f
@@ -115,9 +118,11 @@ func (f *measuredFleet) speedAt(ctx context.Context, l *measurement.Load) (*Spee
 		}
 		*result = simulated[0]
 	}
+
 	expected := usual.medians
 	speed := &Speed{Load: l, Name: l.Name, cachedFraction: usual.cachedFraction}
 	f.addImageFindings(&usual, &speed.imageFindings)
+
 	ttftsMs := slices.Concat([]float64{ttftRange.Low * expected.TTFTMs, ttftRange.High * expected.TTFTMs, fast.medians.TTFTMs, slow.medians.TTFTMs}, fast.partTTFTsMs, slow.partTTFTsMs)
 	speed.TTFT = newExpectation(l.Medians.TTFTMs, expected.TTFTMs, slices.Min(ttftsMs), slices.Max(ttftsMs))
 	if primaryMetric(l).name == tpot.name {
@@ -125,11 +130,15 @@ func (f *measuredFleet) speedAt(ctx context.Context, l *measurement.Load) (*Spee
 	} else {
 		speed.E2E = newExpectation(l.Medians.E2EMs, expected.E2EMs, fast.medians.E2EMs, slow.medians.E2EMs+usualScatterMs)
 	}
+
+	// A benchmark with a request rate sampled other arrivals than the simulation, so its throughput gets more slack,
+	// the fewer requests it has.
 	slack := 1 + searchTolerance
-	if hasRandomArrivals := l.Parts[0].Arrival.Rate != nil; hasRandomArrivals { // the benchmark drew other arrivals
+	if hasRandomArrivals := l.Parts[0].Arrival.Rate != nil; hasRandomArrivals {
 		slack = 1 + 2/math.Sqrt(float64(l.Measured))
 	}
 	speed.Throughput = newExpectation(l.Figures.OutputRate, usual.outputRate, slow.outputRate/slack, fast.outputRate*slack)
+
 	_, primary := speed.Primary()
 	if primary == nil {
 		return nil, errNoSimulatedTime.At(l.Name)
@@ -153,7 +162,7 @@ func (c *Check) Focus() *Speed {
 type Likeness struct {
 	Base  *config.Base
 	Trace trace.Trace
-	With  string // how it differs from the description, or ""
+	With  string // how it differs from the user's configuration, or ""
 }
 
 // Likeness returns the described servers under the load of [Check.Focus], with passes as fast as measured. No
@@ -163,33 +172,41 @@ func (c *Check) Likeness(ctx context.Context) (*Likeness, error) {
 	if focus.Stalled {
 		return nil, nil
 	}
+
 	load := focus.Load
 	withImages := c.ImageAdvice() != ""
 	if withImages {
 		load = c.Alternatives[0].Speed.Load
 	}
+
 	likeness := &Likeness{Trace: load.Parts[0].Trace}
 	f := &fitter{measuredFleet: c.servers, loads: []*measurement.Load{load}}
 	if withImages || focus.batchSizeDiffers() && len(c.Alternatives) > 0 {
 		f.measuredFleet = c.Alternatives[0].servers
 		likeness.With = c.Alternatives[0].Name
 	}
+
 	if err := f.matchLoad(ctx, !focus.Queued); err != nil {
 		return nil, err
 	}
+
+	// The requests queued, no alternative explains that, and the simulated TTFT remains far too short.
 	if focus.Queued && likeness.With == "" && f.measuredOverSimulated(0, ttft) > rareFactor {
 		return nil, nil
 	}
+
 	var assignments []keys.Assignment
 	assign := func(key string, value any) {
 		text, _ := json.Marshal(value) // its numbers are finite
 		assignments = append(assignments, keys.Assign("the measurement", key, string(text)))
 	}
+
 	assign("arrival", load.Parts[0].Arrival)
 	assign("latency.speedup", cmp.Or(f.plan.Pools[0].Latency.Speedup, 1)/f.params.factor)
 	if size := f.baseConfig.Written().Trace.ImageSize; size != "" {
 		assign("trace.image_size", size)
 	}
+
 	if load.Instances > 0 {
 		assign(tunable.Instances, f.instancesPerServer)
 		likeness.With = human.Join(" and ", likeness.With, "one of its instances")
@@ -197,6 +214,7 @@ func (c *Check) Likeness(ctx context.Context) (*Likeness, error) {
 	if drafts := f.speculativeConfig(); drafts != nil && acceptanceLength(drafts, load.Drafts) > 0 && len(f.plan.Pools) == 1 {
 		assign("engine.speculative.acceptance", withAcceptance(f.plan.Pools, load.Drafts)[0].Engine.Speculative.Acceptance.Rates)
 	}
+
 	var err error
 	likeness.Base, err = f.baseConfig.Without("trace", "arrival", "limits", "metrics", "output", "sla", "cluster.faults").With(assignments...)
 	return likeness, err
@@ -211,12 +229,16 @@ func (f *fitter) matchLoad(ctx context.Context, prefillToo bool) (err error) {
 	if err := f.searchFactor(ctx, searchTolerance); err != nil {
 		return err
 	}
+
 	simulated := &f.simulatedLoads[0]
 	ratio := f.measuredOverSimulated(0, ttft)
 	prefillDiffers := deviatesBeyond(ratio, 1+maxMedianError) && simulated.medians.TTFTMs > maxFrontMs && !simulated.mostlyQueued()
 	if !prefillToo || !prefillDiffers {
 		return nil
 	}
+
+	// Speed up decode by the TTFT's ratio. Matching the TPOT again then scales the factor by about that ratio, so that
+	// only prefill changes.
 	f.measuredFleet, err = f.withSettings(keys.Assign("the measurement", "latency.decode_speedup", fmt.Sprint(ratio*f.plan.Pools[0].Latency.DecodeSpeedup)))
 	if err != nil {
 		return err

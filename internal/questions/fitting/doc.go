@@ -2,15 +2,15 @@
 //
 // A [Correction] is the usual fit. It has two parameters: a factor on the time of all passes, and a time
 // that each request spends outside the engine, which includes the user's network and gateway. From two
-// loads on, it also has the three terms of package terms, which bend the curve. [Front] adds the
+// loads on, it also has the three terms of package terms, which bend the curve. [FitFrontEnd] adds the
 // time in front of the engine to a model that was fitted to a pass log. Package predict applies the
 // resulting card, and decides to which other deployments it carries over. A [Check] fits nothing: it
 // says whether the same measurements lie in the range expected of real servers.
 //
 // # Stages of a correction
 //
-//	description ─┐
-//	             ├─▶ prepare ─▶ factor ─▶ request time ─▶ refine ─▶ terms ─▶ judge ─▶ card, or a refusal
+//	user config ─┐
+//	             ├─▶ prepare ─▶ factor ─▶ request time ─▶ refine ─▶ terms ─▶ check ─▶ card, or a refusal
 //	measurements ┘                 └───────────┴────────────┴────────┴── each step simulates all loads again
 //
 //	prepare       resolves the servers, and refuses what cannot be fitted (prepare.go, servers.go)
@@ -19,7 +19,7 @@
 //	request time  is estimated from the part of the TTFT that the passes leave unexplained
 //	refine        fits both together, to the medians and, from 100 requests on, the mean of each fifth
 //	terms         are fitted with the time per request, to the loads that have a TPOT (terms.go)
-//	judge         turns signs of a wrong description into findings or a refusal (guards.go, residuals.go)
+//	check         turns signs of a wrong configuration into findings or a refusal (guards.go, residuals.go)
 //
 // Each file, and each summary in a file, is a [measurement.Load] of its own, and all get the same correction.
 // Cache hits and accepted drafts save work that the factor must not take for speed, so they are simulated
@@ -30,7 +30,7 @@
 // A log has a median TPOT of 20 ms and a TTFT of 200 ms, and its simulation has 16 ms and 120 ms. Slower
 // passes make the batches larger, so a factor slightly below 20 ÷ 16 matches the TPOT. If the engine then
 // takes 150 ms to the first token, the time per request is about 50 ms. Had the log shown a TPOT of 80 ms,
-// the fit would be refused, because a factor above 3 means that the description is probably wrong.
+// the fit would be refused, because a factor above 3 means that the configuration is probably wrong.
 //
 // # Where a new check goes
 //

@@ -40,7 +40,7 @@ func (f *measuredFleet) streamInterval() (tokens int) {
 	return tokens
 }
 
-// validateDrafts refuses a load that was measured with speculative decoding if the description has none, or too few
+// validateDrafts refuses a load that was measured with speculative decoding if the configuration has none, or too few
 // drafts for the measured acceptance.
 func (f *measuredFleet) validateDrafts(l *measurement.Load) error {
 	configured := f.speculativeConfig()
@@ -71,12 +71,14 @@ func (f *measuredFleet) warnOfDrafts(l *measurement.Load, findings *metrics.Find
 	}
 }
 
-// saveAcceptance adds the mean acceptance of the loads to a description that states none, since the factor rests on it.
+// saveAcceptance adds the mean acceptance of the loads to a configuration that states none, since the factor rests on
+// it.
 func (f *fitter) saveAcceptance() (err error) {
 	configured := f.speculativeConfig()
 	if configured == nil || configured.Acceptance.Rates != nil || configured.Acceptance.Recorded {
 		return nil
 	}
+
 	var lengths []float64
 	for _, l := range f.loads {
 		if length := acceptanceLength(configured, l.Drafts); length > 0 {
@@ -86,9 +88,11 @@ func (f *fitter) saveAcceptance() (err error) {
 	if lengths == nil {
 		return nil
 	}
+
+	// Each pool may have its own number of draft tokens, so set the acceptance beside every such key.
 	rate := fmt.Sprintf("%.3f", acceptanceRate(stats.Mean(lengths), configured.NumTokens))
 	var assignments []keys.Assignment
-	for _, leaf := range f.baseConfig.Leaves() { // each pool may have its own
+	for _, leaf := range f.baseConfig.Leaves() {
 		if section, ok := strings.CutSuffix(leaf.Path, ".num_speculative_tokens"); ok {
 			tokens, _ := strconv.Atoi(string(leaf.Value)) // it has been validated
 			assignments = append(assignments, keys.Assign("the fit", section+".acceptance", "["+strings.Join(slices.Repeat([]string{rate}, tokens), ",")+"]"))
@@ -98,8 +102,8 @@ func (f *fitter) saveAcceptance() (err error) {
 	return err
 }
 
-// acceptanceLength returns the mean number of tokens that a pass gave a request, or 0 to keep the described
-// acceptance. A length that the file states replaces the described one. If neither states any, the number of
+// acceptanceLength returns the mean number of tokens that a pass gave a request, or 0 to keep the configured
+// acceptance. A length that the file states replaces the configured one. If neither states any, the number of
 // tokens in a chunk of the stream stands in for it.
 func acceptanceLength(configured *engine.Speculative, d measurement.Drafts) float64 {
 	if configured.Acceptance.Rates != nil || d.ChunkTokens <= measurement.SeveralTokens {
@@ -116,6 +120,7 @@ func withAcceptance(pools []run.Pool, d measurement.Drafts) []run.Pool {
 		if configured == nil || acceptanceLength(configured, d) == 0 {
 			continue
 		}
+
 		s := *configured
 		rate := acceptanceRate(acceptanceLength(configured, d), s.NumTokens)
 		s.Acceptance = engine.AcceptanceRates{Rates: slices.Repeat([]float64{rate}, s.NumTokens)}

@@ -27,6 +27,8 @@ func Front(ctx context.Context, card *fit.Card, runs []string, configFile string
 	if i < 0 {
 		return notFitted + "it needs the folder of a run with " + rundir.RequestsFile, nil
 	}
+
+	// A run that cannot be opened is an error only if the user gave a configuration for it.
 	point, err := openLoadPoint(runs[i], configFile)
 	switch {
 	case err != nil && configFile != "":
@@ -34,6 +36,7 @@ func Front(ctx context.Context, card *fit.Card, runs []string, configFile string
 	case err != nil:
 		return notFitted + usererr.Of(err).Statement() + " (--config)", nil
 	}
+
 	card.Front, err = fit.FrontEnd(point.Requests, func(front *latency.Front) ([]fit.Request, error) {
 		card.Front = front
 		m, err := predict.Fitted(card, "")
@@ -63,6 +66,7 @@ func Hardware(runs []string, configFile string) string {
 			names = append(names, pool.Hardware())
 		}
 	}
+
 	if len(slices.Compact(names)) != 1 {
 		return ""
 	}

@@ -22,7 +22,7 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// A wrong description usually fits as well as the right one, so only the size of the factor reveals it.
+// A wrong configuration usually fits as well as the right one, so only the size of the factor reveals it.
 // Few published runs need a factor beyond these limits, up or down; accuracy/errors.md counts them. Small
 // mistakes pass: fp8 weights that are described as bf16 change the factor by only about a quarter.
 const (
@@ -33,7 +33,7 @@ const (
 	minFactor, maxFactor = 0.5, 3
 	// maxMedianError is the error of a load's primary metric beyond which the fit is refused.
 	maxMedianError = 0.15
-	// maxCachedDifference is the difference in the cached share of the prompts that shows another cache or router.
+	// maxCachedDifference is the difference in the cached fraction of the prompts that shows another cache or router.
 	maxCachedDifference = 0.1
 	// fewRequests is the number of requests below which their medians are thin evidence.
 	fewRequests = 20
@@ -65,16 +65,18 @@ const checkConfigAdvice = "Check the GPU, the layout and the number of instances
 
 // validateFit returns the findings of a finished fit, and an error if it must not be used. That is so for a factor outside
 // its limits, and for a primary metric that stays 15 % off. The factor is relative to
-// latency.speedup, so a user who is sure of the description can state the value that the refusal suggests.
+// latency.speedup, so a user who is sure of the configuration can state the value that the refusal suggests.
 func (f *fitter) validateFit(ctx context.Context) (findings metrics.Findings, refusal error) {
 	factor, numRequests := f.params.factor, 0
 	for i, l := range f.loads {
+		// If the factor is implausible and the file's times are suspect, blame the file and not the configuration.
 		if l.Doubt.Text != "" && !l.Doubt.Coarse && isImplausibleFactor(factor) {
 			return nil, l.Doubt.Message().At(l.Name)
 		}
 		if l.Doubt.Text != "" {
 			findings.Add("times_in_doubt", "In %s, %s", l.Name, l.Doubt.Message().OneLine())
 		}
+
 		f.compareServer(l, &findings)
 		f.warnOfDrafts(l, &findings)
 		f.warnOfCacheHits(i, &findings)
@@ -82,12 +84,17 @@ func (f *fitter) validateFit(ctx context.Context) (findings metrics.Findings, re
 		f.addImageFindings(&f.simulatedLoads[i], &findings)
 		numRequests += l.Compared
 	}
+
 	if numRequests < fewRequests {
 		findings.Add("thin_evidence", "The fit has times for only %s, so the correction is uncertain: measure a hundred or more.", human.Plural(numRequests, "request"))
 	}
-	hitsExplain := factor < 1 && findings.Has("reuse_differs") // Cache hits are likelier than a wrong GPU.
+
+	// For servers that seem too fast, cache hits are a likelier cause than a wrong GPU.
+	hitsExplain := factor < 1 && findings.Has("reuse_differs")
 	if isImplausibleFactor(factor) {
 		checkAdvice := checkConfigAdvice + f.betterConfigsText(ctx)
+
+		// A factor at the end of the search range is only a bound, so it is not returned as a FactorError.
 		switch {
 		case symmetricRatio(factor) < maxSearchFactor:
 			return findings, &FactorError{factor, f.implausibleFactorError(factor, Factor(factor), checkAdvice, hitsExplain)}
@@ -96,12 +103,14 @@ func (f *fitter) validateFit(ctx context.Context) (findings metrics.Findings, re
 		}
 		return findings, f.implausibleFactorError(factor, "at least "+Factor(factor), checkAdvice, hitsExplain)
 	}
+
 	if l, relativeError := f.worstLoad(); relativeError > maxMedianError {
 		if f.params.terms != terms.None {
 			return findings, misfitError(l, "curve", relativeError)
 		}
 		return findings, &FactorError{factor, misfitError(l, "factor, "+Factor(factor), relativeError)}
 	}
+
 	if factorNeedsWarning(factor, f.inRange) && !hitsExplain {
 		var warning metrics.Findings
 		link, remedy := f.plan.Pools[0].AssumedLink()
@@ -114,8 +123,8 @@ func (f *fitter) validateFit(ctx context.Context) (findings metrics.Findings, re
 	return findings, nil
 }
 
-// isInRange reports whether each load is within the range of real servers, by which [CheckSpeed] calls it normal.
-// For some kinds of server, that range reaches beyond warningFactor. before holds the simulations without a correction.
+// isInRange reports whether each load is within the range of real servers, by which [CheckSpeed] calls it normal. For
+// some kinds of server, that range reaches beyond warningFactor.
 func (f *fitter) isInRange(uncorrected []simulatedLoad) bool {
 	for i, l := range f.loads {
 		passRange, hasRange := f.passRange(l)
@@ -139,7 +148,7 @@ type FactorError struct {
 // Unwrap returns the message.
 func (e *FactorError) Unwrap() error { return e.error }
 
-// misfitError words the refusal of a load whose primary metric stays off with the best correction.
+// misfitError returns the error for a load whose primary metric stays off with the best correction.
 func misfitError(l *measurement.Load, best string, relativeError float64) error {
 	metric := primaryMetric(l).name
 	return usererr.New("with the best %s, the %s %s is still off by %s, so %s",
@@ -147,7 +156,8 @@ func misfitError(l *measurement.Load, best string, relativeError float64) error 
 		Remedy("%s, and that all files are from the same servers.", checkConfigAdvice)
 }
 
-// implausibleFactorError words the refusal of a factor, which is shown as size. check says what to check in the description.
+// implausibleFactorError returns the error for a factor outside its limits, which is shown as factorText. checkAdvice
+// says what to check in the configuration.
 func (f *measuredFleet) implausibleFactorError(factor float64, factorText, checkAdvice string, hitsExplain bool) error {
 	const statement = "your forward passes take %s times as long as predicted, so %s"
 	refusal := usererr.New(statement, factorText, wrongConfigText)
@@ -172,7 +182,7 @@ func (f *fitter) worstLoad() (worst *measurement.Load, maxError float64) {
 }
 
 // warnOfCacheHits adds a finding where the factor may include the effect of cache hits. If the file states its cached
-// share, the simulation must reproduce it within 10 points. Otherwise hits show only as a TTFT that is too short
+// fraction, the simulation must reproduce it within 10 points. Otherwise hits show only as a TTFT that is too short
 // for the TPOT. A hidden prefix of a part of each prompt often escapes that test, and can make the factor 20 % too
 // low.
 func (f *fitter) warnOfCacheHits(i int, findings *metrics.Findings) {
@@ -181,6 +191,8 @@ func (f *fitter) warnOfCacheHits(i int, findings *metrics.Findings) {
 		findings.Add("reuse_differs", "Your servers had %s of the prompt tokens of %s cached, but the simulated ones %s, which distorts the fitted speed: check the router and the size of the KV cache.",
 			human.Percent(l.Cached), l.Name, human.Percent(simulated.cachedFraction))
 	}
+
+	// Look for hidden hits only if no reuse is known, the factor comes from the TPOT, and the servers cache prefixes.
 	if l.Shares || l.Cached > 0 || primaryMetric(l).name != tpot.name || !f.plan.Pools[0].Engine.EnablePrefixCaching {
 		return
 	}
@@ -200,6 +212,7 @@ func (f *fitter) promptsTooFast(i int) bool {
 	if factor >= lowRatio && slices.Contains(f.ambiguousLoads, i) { // a shorter wait explains the TTFT as well
 		return false
 	}
+
 	bothLow := factor < 1 && ratio < lowRatio && factor*ratio < lowProduct && !f.isShortByChance(i)
 	noRequestTimeLeft := factor < lowRatio && f.params.requestMs < minRequestMs && f.params.tokenUs == 0 // for HTTP and tokenizing
 	t := f.params.terms.Times(factor)
@@ -207,13 +220,14 @@ func (f *fitter) promptsTooFast(i int) bool {
 	return bothLow || noRequestTimeLeft || lowTerm || 1/ratio-1 > maxTTFTError || f.simulatedLoads[i].promptRatio(f.loads[i]) < 1/maxPromptSlopeRatio
 }
 
-// lockstepVariation is the share by which the TTFT of a rebuilt closed loop varies with how its clients fall into step.
+// lockstepVariation is the fraction by which the TTFT of a rebuilt closed loop varies with how its clients fall into
+// lockstep.
 const lockstepVariation = 0.2
 
 func mayRunInLockstep(l *measurement.Load) bool { return l.Rebuilt && l.Pace.Concurrency > 1 }
 
-// isShortByChance reports whether a load's TTFT is within [lockstepVariation] of the simulated one, and falls short only of
-// the time per request that the other loads ask for, not of its time in the engine.
+// isShortByChance reports whether a load's TTFT is within [lockstepVariation] of the simulated one, and falls short
+// only of the time per request that the other loads ask for, not of its time in the engine.
 func (f *fitter) isShortByChance(i int) bool {
 	l := f.loads[i]
 	shortfallMs := f.simulatedLoads[i].medians.TTFTMs - l.Medians.TTFTMs
@@ -231,6 +245,7 @@ func (f *fitter) warnOfLoad(i int, findings *metrics.Findings) {
 		findings.Add("times_in_doubt", "%d of the %s of %s have the start, the lengths and the times of another. If they were exported twice, the load is too high and the servers seem too fast: remove the duplicates.",
 			load.Duplicates, human.Plural(load.Compared, "request"), load.Name)
 	}
+
 	ratios, maxRatio := simulated.periodRatios(load), maxPeriodRatio
 	if simulated.scatterMs(load) > usualScatterMs {
 		maxRatio = maxBusyPeriodRatio
@@ -242,6 +257,8 @@ func (f *fitter) warnOfLoad(i int, findings *metrics.Findings) {
 			"If it was steady, check the number of instances, and that the timestamps are starts.",
 			load.Name, Factor(fastest*f.params.factor), Factor(slowest*f.params.factor), Factor(ratios[0]*f.params.factor))
 	}
+
+	// The TTFT is an independent check only if the factor was fitted to the TPOT.
 	if primaryMetric(load).name != tpot.name {
 		return
 	}
@@ -262,7 +279,7 @@ func (f *fitter) warnOfLoad(i int, findings *metrics.Findings) {
 	}
 }
 
-// compareServer adds a finding for each key in which a result contradicts the description.
+// compareServer adds a finding for each key in which a result contradicts the configuration.
 func (f *measuredFleet) compareServer(l *measurement.Load, findings *metrics.Findings) {
 	differences, err := f.resolvedConfig.Differences(&l.Server)
 	if err != nil {
@@ -282,7 +299,7 @@ func (f *measuredFleet) compareServer(l *measurement.Load, findings *metrics.Fin
 	}
 }
 
-// WarnOfDifferences adds a finding for each difference between a measurement and its description.
+// WarnOfDifferences adds a finding for each difference between a measurement and its configuration.
 func WarnOfDifferences(name string, differences []serverinfo.Difference, findings *metrics.Findings) {
 	for _, d := range differences {
 		if d.Key == "cluster.topology" {
@@ -293,7 +310,7 @@ func WarnOfDifferences(name string, differences []serverinfo.Difference, finding
 	}
 }
 
-// similarConfig is a description that is easily mistaken for the given one.
+// similarConfig is a configuration that differs from the user's in one key, and is easily mistaken for it.
 type similarConfig struct {
 	name   string
 	key    string
@@ -305,13 +322,14 @@ func (c *similarConfig) assignment() keys.Assignment {
 	return keys.Assign("the fit", c.key, fmt.Sprint(c.value))
 }
 
-// nearbyConfigs lists half and twice the tensor parallelism, the other of bf16 and fp8, and the cards whose
+// nearbyConfigs lists half and twice the tensor parallelism, the other of bf16 and fp8, and the GPUs whose
 // names start alike.
 func (f *measuredFleet) nearbyConfigs() (configs []similarConfig) {
 	add := func(name, key string, value any) {
 		configs = append(configs, similarConfig{name: name, key: key, value: value})
 	}
 	pool := &f.plan.Pools[0]
+
 	series := func(gpu string) string {
 		name, rest, _ := strings.Cut(gpu, "-")
 		if name == "rtx" { // there are dozens, so only those of one tier, such as the 4090 and the 5090
@@ -325,11 +343,13 @@ func (f *measuredFleet) nearbyConfigs() (configs []similarConfig) {
 			add(gpu.Name, tunable.GPU, gpu.Name)
 		}
 	}
+
 	tp := pool.Engine.TensorParallelSize
 	if tp%2 == 0 {
 		add(fmt.Sprint("TP", tp/2), tunable.TensorParallel, tp/2)
 	}
 	add(fmt.Sprint("TP", 2*tp), tunable.TensorParallel, 2*tp)
+
 	switch roofline.MainFormat(pool.Sharded.Model, pool.Sharded.Weights).Name {
 	case "bf16":
 		add("FP8 weights", tunable.Weights, "fp8")
@@ -339,7 +359,7 @@ func (f *measuredFleet) nearbyConfigs() (configs []similarConfig) {
 	return configs
 }
 
-// betterConfigsText fits each suspect, and names the nearer ones.
+// betterConfigsText fits a factor to each alternative configuration, and names those that need a smaller correction.
 func (f *fitter) betterConfigsText(ctx context.Context) string {
 	const tolerance = 0.03
 	return formatNeededFactors(f.betterFittingConfigs(f.loads, f.params.factor, func(other *measuredFleet) (float64, bool) {
@@ -349,12 +369,13 @@ func (f *fitter) betterConfigsText(ctx context.Context) string {
 	}))
 }
 
-// betterFittingConfigs returns the suspects that need a correction at least 1.1 times smaller, the best first.
+// betterFittingConfigs returns the alternative configurations that need a correction at least 1.1 times smaller, the
+// best first.
 func (f *measuredFleet) betterFittingConfigs(loads []*measurement.Load, factor float64, factorOf func(*measuredFleet) (float64, bool)) (better []similarConfig) {
 	const minGain = 1.1
 	for _, similar := range f.alternativeConfigs(loads) {
 		other, err := f.withSettings(similar.assignment())
-		if err != nil { // the model does not fit it
+		if err != nil { // the model cannot run with this setting
 			continue
 		}
 		if otherFactor, fits := factorOf(other); fits && symmetricRatio(otherFactor)*minGain < symmetricRatio(factor) {

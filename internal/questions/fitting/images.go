@@ -36,6 +36,7 @@ func (c *Check) unstatedImages(ctx context.Context) []Alternative {
 	if rule == nil || c.Normal {
 		return nil
 	}
+
 	var alternatives []Alternative
 	for _, sides := range [][2]int{{640, 360}, {960, 540}, {1280, 720}, {1600, 900}, {1920, 1080}, {2560, 1440}} {
 		size := fmt.Sprintf("%dx%d", sides[0], sides[1])
@@ -44,6 +45,7 @@ func (c *Check) unstatedImages(ctx context.Context) []Alternative {
 			alternatives = append(alternatives, a)
 		}
 	}
+
 	slices.SortStableFunc(alternatives, byMisfit)
 	return alternatives[:min(1, len(alternatives))]
 }
@@ -71,7 +73,7 @@ func imageWaitMs(r *metrics.Row) float64 {
 	return r.Images.QueueMs - r.Images.HostMs
 }
 
-// imageMs returns the described host time for a megapixel.
+// imageMs returns the configured host time for a megapixel.
 func (f *measuredFleet) imageMs() float64 {
 	ms, _ := f.plan.Pools[0].ImageMs()
 	return ms
@@ -89,7 +91,7 @@ func (f *measuredFleet) withImageMs(ms float64) *measuredFleet {
 }
 
 // fitImageTime fits the host time of images to the TTFT, in turns with the factor. Unlike a time per request, it
-// queues, and so decides the capacity. It stays as described if the user has stated it, if the requests mostly
+// queues, and so decides the capacity. It stays as configured if the user has stated it, if the requests mostly
 // waited for the engine, or if no value within a factor of 16 explains the TTFT.
 func (f *fitter) fitImageTime(ctx context.Context) error {
 	var revealingLoads []int
@@ -103,23 +105,31 @@ func (f *fitter) fitImageTime(ctx context.Context) error {
 	if revealingLoads == nil || f.plan.Pools[0].Latency.ImageMs != nil {
 		return nil
 	}
+
+	// No load contradicts the present host time, so keep it and make it explicit.
 	if !slices.ContainsFunc(revealingLoads, f.mayRefuteImageTime) {
 		f.measuredFleet = f.withImageMs(f.imageMs())
 		return nil
 	}
+
+	// Search widely first, and then narrowly once the factor has been fitted again.
 	configured := f.measuredFleet
 	for _, searchRange := range []float64{maxSearchFactor, 1.5} {
 		if err := f.searchImageTime(ctx, revealingLoads, searchRange); err != nil {
 			return err
 		}
-		if !deviatesBeyond(f.imageMs()/configured.imageMs(), 1+searchTolerance) && searchRange == maxSearchFactor { // the description is confirmed
+
+		if !deviatesBeyond(f.imageMs()/configured.imageMs(), 1+searchTolerance) && searchRange == maxSearchFactor { // the configured time is confirmed
 			return nil
 		}
+
+		// A result near the end of the wide range means that no host time explains the TTFT.
 		unexplained := searchRange == maxSearchFactor && deviatesBeyond(f.imageMs()/configured.imageMs(), 0.9*searchRange)
 		if unexplained {
 			f.measuredFleet = configured
 			return f.moveTo(ctx, f.params)
 		}
+
 		if err := f.searchFactor(ctx, searchTolerance); err != nil {
 			return err
 		}
@@ -128,19 +138,21 @@ func (f *fitter) fitImageTime(ctx context.Context) error {
 }
 
 // mayRefuteImageTime reports whether a load's TTFT can speak against the present host time. That of a rebuilt closed
-// loop depends on how its clients fall into step, so it jumps at small changes, and can even fall as the host time grows.
+// loop depends on how its clients fall into lockstep, so it jumps at small changes, and can even fall as the host time
+// grows.
 func (f *fitter) mayRefuteImageTime(i int) bool {
 	l := f.loads[i]
 	return !mayRunInLockstep(l) || math.Abs(f.imageResidualMs(i)) > lockstepVariation*l.Medians.TTFTMs
 }
 
-// slowerHostConfigs returns the host time of images that would explain a long TTFT, if there is one. CPUs differ far more
-// than GPUs of one type do.
+// slowerHostConfigs returns the host time of images that would explain a long TTFT, if there is one. CPUs differ far
+// more than GPUs of one type do.
 func (c *Check) slowerHostConfigs(ctx context.Context) []similarConfig {
 	focus := c.Focus()
 	if !focus.Load.HasImages() || !focus.TTFT.hasPosition(Above) {
 		return nil
 	}
+
 	f := &fitter{measuredFleet: c.servers, loads: []*measurement.Load{focus.Load}}
 	if f.moveTo(ctx, onlyFactor(1)) != nil || f.fitImageTime(ctx) != nil || f.imageMs() <= c.servers.imageMs() {
 		return nil
@@ -160,6 +172,7 @@ func (f *fitter) searchImageTime(ctx context.Context, loads []int, searchRange f
 		if err := f.moveTo(ctx, f.params); err != nil {
 			return err
 		}
+
 		residual := 0.0
 		for _, i := range loads {
 			residual += f.imageResidualMs(i) / f.loads[i].Medians.TTFTMs
@@ -167,6 +180,7 @@ func (f *fitter) searchImageTime(ctx context.Context, loads []int, searchRange f
 		if searchRange == maxSearchFactor && math.Abs(residual) < tolerance*float64(len(loads)) {
 			break
 		}
+
 		if residual > 0 {
 			low = ms
 		} else {
@@ -183,9 +197,10 @@ func (f *fitter) imageResidualMs(i int) float64 {
 	if isSummary(f.loads[i]) {
 		return f.loads[i].Medians.TTFTMs - f.simulatedLoads[i].medians.TTFTMs
 	}
+
 	pool := &f.plan.Pools[0]
 	residualsByHasImages := map[bool][]float64{}
-	var frontsMs []float64 // the described time outside the engine, which a fitted one replaces
+	var frontsMs []float64 // the configured time outside the engine, which a fitted one replaces
 	for _, p := range f.simulatedLoads[i].pairs {
 		if ms := p.measured.TTFTMs - p.simulated.TTFTMs; !math.IsNaN(ms) {
 			frontMs := frontMsOf(&pool.Latency, pool.Model, p.inputTokens)
@@ -193,13 +208,14 @@ func (f *fitter) imageResidualMs(i int) float64 {
 			residualsByHasImages[p.hasImages] = append(residualsByHasImages[p.hasImages], ms+frontMs)
 		}
 	}
+
 	if len(residualsByHasImages[false]) < minTextRequests {
 		return fit.Median(residualsByHasImages[true]) - fit.Median(frontsMs)
 	}
 	return fit.Median(residualsByHasImages[true]) - fit.Median(residualsByHasImages[false])
 }
 
-// addImageFindings says how the images of a simulated load were priced.
+// addImageFindings says how the time of a simulated load's images was predicted.
 func (f *measuredFleet) addImageFindings(simulated *simulatedLoad, findings *metrics.Findings) {
 	if !findings.Has("images") {
 		simulated.images.Findings(&f.plan.Pools[0], int64(len(simulated.times)), simulated.spanMs, findings)

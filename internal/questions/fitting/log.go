@@ -38,6 +38,7 @@ func CompletedByLog(base *config.Base, log *enginelog.Log) (*config.Base, error)
 	if err != nil {
 		return nil, err
 	}
+
 	switch c := base.Written(); {
 	case c.Cluster.Buckets != nil, c.Cluster.Prefill != nil: // pools may name their own
 	case c.Latency.GPU == "":
@@ -68,8 +69,8 @@ func AlsoLacking(log *enginelog.Log) string {
 	return ""
 }
 
-// ReadLog holds an engine's log against its server, of which base says what the log does not. It classifies
-// the samples by that server's cache.
+// ReadLog compares an engine's log with the prediction for its server. base supplies the settings that the log lacks.
+// It classifies the samples by that server's cache.
 func ReadLog(base *config.Base, log *enginelog.Log) (*Logged, error) {
 	base, err := CompletedByLog(base, log)
 	if err != nil {
@@ -79,6 +80,7 @@ func ReadLog(base *config.Base, log *enginelog.Log) (*Logged, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	l := &Logged{log: log, servers: s, Findings: slices.Concat(s.plan.Findings, LogFindings(log))}
 	differences, err := s.resolvedConfig.Differences(serverinfo.OfLog(log))
 	WarnOfDifferences(log.Name, differences, &l.Findings)
@@ -86,6 +88,7 @@ func ReadLog(base *config.Base, log *enginelog.Log) (*Logged, error) {
 		l.Findings.Add("description_in_doubt", "%s shows %.0f running requests, but the configuration allows %d: %s.",
 			log.Name, log.MostRunning, limit, advice.On(tunable.Sequences, "check the GPU, and set engine.max_num_seqs"))
 	}
+
 	log.Classify(cmp.Or(log.CacheTokens, float64(l.Pool().Longest())), float64(l.Pool().Engine.BlockSize))
 	l.Speed, l.NoSpeed = s.logSpeed(log)
 	return l, err
@@ -99,6 +102,7 @@ func LogFindings(log *enginelog.Log) (findings metrics.Findings) {
 	if log.Arguments == "" && log.Model() != "" {
 		findings.Add("deployment_reading", "%s states the model and its layout, but not the other flags, such as GPU memory utilization: those are assumed, unless --server-command or --deployment gives them.", log.Name)
 	}
+
 	if log.Mixed {
 		findings.Add("deployment_reading", "%s mixes the throughput lines of several servers without their names, so each line is taken to cover 10 s, and their number is a guess: "+
 			"start each line with its server's name, as kubectl logs --prefix does.", log.Name)
@@ -121,6 +125,7 @@ func (l *Logged) Alone(engine *enginelog.Source) (*config.Base, error) {
 	if l.Speed != nil {
 		speedup /= l.Speed.Of(engine).Factor
 	}
+
 	base := l.servers.baseConfig.Without("trace", "arrival", "limits", "metrics", "output", "sla", "seed", "cluster.faults", "cluster.scaling")
 	assignments := []keys.Assignment{keys.Assign("the log", tunable.Instances, "1"), keys.Assign("the log", "latency.speedup", fmt.Sprint(speedup))}
 
@@ -139,17 +144,21 @@ func (l *Logged) Check() (*Check, error) {
 	if l.Speed == nil {
 		return c, nil
 	}
+
 	speed := l.compareWithRange(l.servers, l.Speed.Of(l.Slowest()))
 	if speed == nil {
 		return nil, errNoRange
 	}
 	c.Loads = append(c.Loads, speed)
 	c.Findings.Join(run.Unmeasured(l.servers.plan, int64(l.Speed.meanContextTokens))...)
-	if speed.TPOT.hasPosition(Within) || l.Slowest() != nil { // no other description explains a single slow engine
+
+	if speed.TPOT.hasPosition(Within) || l.Slowest() != nil { // no other configuration explains a single slow engine
 		return c, nil
 	}
+
+	// Offer each better configuration under which the logged TPOT would be normal.
 	for _, similar := range l.betterFittingConfigs() {
-		other, _ := l.servers.withSettings(similar.assignment()) // it has a factor
+		other, _ := l.servers.withSettings(similar.assignment()) // betterFittingConfigs has resolved it without an error
 		logged := *l.Speed
 		logged.Factor = similar.factor
 		if s := l.compareWithRange(other, &logged); s != nil && s.TPOT.hasPosition(Within) {
@@ -159,7 +168,7 @@ func (l *Logged) Check() (*Check, error) {
 	return c, nil
 }
 
-// compareWithRange sets a speed beside the range of real servers. It returns nil if none is known.
+// compareWithRange compares a logged speed with the range of real servers. It returns nil if none is known.
 func (l *Logged) compareWithRange(s *measuredFleet, logged *LogSpeed) *Speed {
 	passRange, hasRange := run.RangeOf(s.plan, calibration.TPOT, int64(logged.meanContextTokens), false)
 	if !hasRange {
@@ -177,10 +186,13 @@ func (l *Logged) isInRange() bool {
 	return speed != nil && speed.TPOT.hasPosition(Within)
 }
 
-// betterFittingConfigs returns the nearby descriptions that explain the speed better, and that the log does not rule out.
+// betterFittingConfigs returns the nearby configurations that explain the speed better, and that the log does not rule
+// out.
 func (l *Logged) betterFittingConfigs() []similarConfig {
 	return l.servers.betterFittingConfigs(nil, l.Speed.Factor, func(other *measuredFleet) (float64, bool) {
 		speed, err := other.logSpeed(l.log)
+
+		// A log that names its model is taken to state all but the GPU, so only another GPU remains possible.
 		ruledOut := l.log.Model() != "" && other.plan.Pools[0].GPU.Name == l.Pool().GPU.Name
 		if err != nil || ruledOut {
 			return 0, false
@@ -194,6 +206,7 @@ func (l *Logged) Fit() (*Outcome, error) {
 	if l.Speed == nil {
 		return nil, fmt.Errorf("%s: %w", l.log.Name, l.NoSpeed)
 	}
+
 	const checkAdvice = "Check the GPU and the model"
 	factor := l.Speed.Factor
 	outcome := &Outcome{Card: l.servers.cardWith(onlyFactor(factor))}
@@ -206,12 +219,15 @@ func (l *Logged) Fit() (*Outcome, error) {
 		outcome.Findings.Add("thin_evidence", "%s shows only the decode speed, and the same correction is assumed for prefill: check the TTFT with a benchmark.", l.log.Name)
 	}
 	outcome.Findings.Join(l.Findings...)
+
 	logged := fit.Medians{TPOTMs: l.Speed.TPOTMs}
 	outcome.Card.Requests.Points = []fit.PointCard{{
 		Data: l.log.Name, Requests: l.log.Requests(), CachedMeasured: -1, CachedPredicted: -1,
 		Measured: logged, Predicted: logged, Before: fit.Medians{TPOTMs: logged.TPOTMs / factor},
 	}}
 	outcome.Card.Data = l.log.Name
-	outcome.Card.Digest = fmt.Sprintf("sha256:%x", sha256.Sum256(fmt.Append(nil, l.log.Counts, logged))) // of its figures, in any wrapping
+
+	// The digest covers the log's numbers, so it does not depend on the format in which the lines were stored.
+	outcome.Card.Digest = fmt.Sprintf("sha256:%x", sha256.Sum256(fmt.Append(nil, l.log.Counts, logged)))
 	return outcome, l.servers.completeCard(outcome)
 }

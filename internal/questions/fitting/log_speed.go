@@ -20,8 +20,8 @@ type LogSpeed struct {
 	// DecodeOnly reports that TPOTMs is the median of passes without prompts, and not the mean of all.
 	DecodeOnly bool `json:"steady"`
 
-	meanContextTokens float64                         // the mean tokens of a running request
-	byEngine          map[*enginelog.Source]*LogSpeed // of each that shows its own, if there are several
+	meanContextTokens float64                         // of a running request
+	byEngine          map[*enginelog.Source]*LogSpeed // if there are several, for each whose lines show its speed
 }
 
 // Name says what TPOTMs is.
@@ -39,8 +39,8 @@ var errFewLines error = usererr.New("too few of its logging intervals are usable
 type sampledBatch struct {
 	*enginelog.Sample
 	contextTokens         float64 // the contexts of its requests together
-	prefillRate           float64 // prompt tokens per second
-	prefillPerOutputToken float64 // computed tokens, in the surrounding minute
+	prefillRate           float64 // computed prompt tokens per second
+	prefillPerOutputToken float64 // computed prompt tokens, in the surrounding minute
 	centeredOutputRate    float64 // the mean of the rates before and after its moment
 }
 
@@ -53,6 +53,7 @@ func (f *measuredFleet) logSpeed(log *enginelog.Log) (*LogSpeed, error) {
 		return nil, usererr.New("%s hides the time of a forward pass", feature).
 			Remedy("Give a benchmark's result or a request log instead.")
 	}
+
 	pool := &f.plan.Pools[0]
 	cacheTokens := cmp.Or(log.CacheTokens, float64(pool.Longest()))
 	var batches []*sampledBatch
@@ -67,11 +68,14 @@ func (f *measuredFleet) logSpeed(log *enginelog.Log) (*LogSpeed, error) {
 		batches = append(batches, b)
 		byEngine[b.Source] = append(byEngine[b.Source], b)
 	}
+
 	timer := &passTimer{model: pool.Model}
 	speed := timer.speedOf(batches, log.Engine)
 	if speed == nil {
 		return nil, cmp.Or(timer.err, errFewLines)
 	}
+
+	// An engine's speed can be compared with the overall one only if both were measured in the same way.
 	if len(byEngine) > 1 {
 		speed.byEngine = map[*enginelog.Source]*LogSpeed{}
 		for _, engine := range log.Engines {
@@ -109,8 +113,8 @@ func (l *Logged) Slowest() (slowest *enginelog.Source) {
 	return slowest
 }
 
-// featureHidingSpeed names the feature under which a pass does not give one token to each running request of a sample, or
-// depends on other engines.
+// featureHidingSpeed names the feature under which a pass does not give one token to each running request of a sample,
+// or depends on other engines.
 func (f *measuredFleet) featureHidingSpeed(log *enginelog.Log) string {
 	pool := &f.plan.Pools[0]
 	switch fleet := f.baseConfig.Fleet(); {
@@ -130,7 +134,7 @@ func (f *measuredFleet) featureHidingSpeed(log *enginelog.Log) string {
 	return ""
 }
 
-// passTimer prices forward passes, and keeps the first error.
+// passTimer predicts the times of forward passes, and keeps the first error.
 type passTimer struct {
 	model latency.Model
 	err   error
@@ -148,12 +152,13 @@ func (p *passTimer) predictMs(running, contextTokens, chunkTokens, prefixTokens 
 		pass.AddPrefill(int64(chunkTokens), int64(prefixTokens))
 		pass.Sampled++
 	}
+
 	cost, err := p.model.Cost(&pass)
 	p.err = cmp.Or(p.err, err)
 	return cost.Ms()
 }
 
-const minSteadySamples = 2 // samples
+const minSteadySamples = 2
 
 func steadyPassMs(s *enginelog.Sample) float64 { return 1000 * s.Running / s.Output }
 
@@ -165,6 +170,7 @@ func (p *passTimer) steadySpeed(batches []*sampledBatch) *LogSpeed {
 		factors = append(factors, steadyPassMs(b.Sample)/p.predictMs(b.Running, b.contextTokens, 0, 0))
 		contexts = append(contexts, b.contextTokens/b.Running)
 	}
+
 	if len(timesMs) < minSteadySamples {
 		return nil
 	}
@@ -183,6 +189,7 @@ func SteadyTPOT(log *enginelog.Log) float64 {
 			timesMs = append(timesMs, steadyPassMs(&s))
 		}
 	}
+
 	if len(timesMs) < minSteadySamples || log.Argument("pp_size").Num > 1 {
 		return 0
 	}
@@ -200,15 +207,20 @@ func (p *passTimer) meanSpeed(batches []*sampledBatch) *LogSpeed {
 	if len(busy) < minSamples {
 		return nil
 	}
+
 	fillFromSurroundingMinute(batches)
 	running := sumOf(busy, func(b *sampledBatch) float64 { return b.Running })
 	meanContext := sumOf(busy, func(b *sampledBatch) float64 { return b.contextTokens }) / running
+
+	// Find the time that one prompt token adds to a pass, from a typical chunk. Without a count of requests, the whole
+	// context is taken to be computed.
 	prefillPerRequest := meanContext
 	if requests := sumOf(batches, func(b *sampledBatch) float64 { return b.Requests }); requests > 0 {
 		prefillPerRequest = sumOf(batches, func(b *sampledBatch) float64 { return b.prefillRate * b.Seconds }) / requests
 	}
 	chunk := math.Round(min(max(prefillPerRequest, minContextTokens), usualChunk))
 	tokenMs := (p.predictMs(1, 0, chunk, max(0, meanContext-float64(prefillPerRequest/2))) - p.predictMs(1, 0, 0, 0)) / chunk
+
 	expectedRates := map[*sampledBatch]float64{}
 	for _, b := range busy {
 		expectedRates[b] = 1000 * b.Running / (p.predictMs(b.Running, b.contextTokens, 0, 0) + float64(b.Running*b.prefillPerOutputToken*tokenMs))
@@ -216,6 +228,8 @@ func (p *passTimer) meanSpeed(batches []*sampledBatch) *LogSpeed {
 	expected := sumOf(busy, func(b *sampledBatch) float64 { return expectedRates[b] })
 	output := sumOf(batches, func(b *sampledBatch) float64 { return b.Output })
 	factor := expected / output
+
+	// Give up if the samples scatter so widely that the factor is uncertain by more than maxError.
 	variance := sumOf(batches, func(b *sampledBatch) float64 {
 		deviation := expectedRates[b] - float64(factor*b.centeredOutputRate)
 		return deviation * deviation
@@ -226,26 +240,31 @@ func (p *passTimer) meanSpeed(batches []*sampledBatch) *LogSpeed {
 	return &LogSpeed{Factor: factor, TPOTMs: 1000 * running / output, Samples: len(busy), meanContextTokens: meanContext}
 }
 
-// fillFromSurroundingMinute gives each batch what the minute around it shows. Access lines name no engine, so that minute covers all
-// engines of its server. The cache holds a shared prefix once, so a context is at least the mean prompt.
+// fillFromSurroundingMinute gives each batch what the minute around it shows. Access lines name no engine, so that
+// minute covers all engines of its server. The cache holds a shared prefix once, so a context is at least the mean
+// prompt.
 func fillFromSurroundingMinute(batches []*sampledBatch) {
 	const intervalsBefore, intervalsAfter, minRequests = 2, 3, 10
 	byServer := map[*enginelog.Server][]*sampledBatch{}
 	for _, b := range batches {
 		byServer[b.Server] = append(byServer[b.Server], b)
 	}
+
 	for server, serverBatches := range byServer {
 		for i, b := range serverBatches {
 			end := min(len(serverBatches), i+(intervalsAfter+1)*server.Sources)
 			nearby := serverBatches[max(0, i-intervalsBefore*server.Sources):end]
 			minute := lists.Filter(nearby, func(n *sampledBatch) bool { return math.Abs(n.At-b.At) <= (intervalsAfter+0.5)*b.Seconds })
+
 			output := sumOf(minute, func(n *sampledBatch) float64 { return n.Output })
 			b.prefillPerOutputToken = sumOf(minute, func(n *sampledBatch) float64 { return n.prefillRate }) / max(output, 0.1)
 			if requests := sumOf(minute, func(n *sampledBatch) float64 { return n.Requests }); requests >= minRequests {
 				b.contextTokens = max(b.contextTokens, b.Running*sumOf(minute, func(n *sampledBatch) float64 { return n.Prompt * n.Seconds })/requests)
 			}
+
+			// Average with the rank's next sample. Without one, next is -1, which selects b itself.
 			next := slices.IndexFunc(serverBatches[i+1:end], func(n *sampledBatch) bool { return n.Rank == b.Rank })
-			b.centeredOutputRate = (b.Output + serverBatches[i+1+next].Output) / 2 // without a next one, it is b itself
+			b.centeredOutputRate = (b.Output + serverBatches[i+1+next].Output) / 2
 		}
 	}
 }

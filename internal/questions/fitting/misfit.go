@@ -23,7 +23,7 @@ var Figures = []Figure{
 	{"E2E", func(m fit.Medians) float64 { return m.E2EMs }},
 }
 
-// Misfit returns a sentence on the measured figure that a correction leaves furthest off, if that is by more than
+// Misfit returns a sentence on the measured metric that a correction leaves furthest off, if that is by more than
 // a quarter. Otherwise, and for a refused correction, it returns "".
 func (o *Outcome) Misfit() (text string) {
 	const tolerance = 0.25
@@ -35,6 +35,7 @@ func (o *Outcome) Misfit() (text string) {
 			if o.Refusal != nil || measuredMs == 0 || predictedMs == 0 || relativeError <= tolerance {
 				continue
 			}
+
 			numMisfits++
 			if relativeError > worst {
 				worst = relativeError
@@ -43,6 +44,7 @@ func (o *Outcome) Misfit() (text string) {
 			}
 		}
 	}
+
 	if numMisfits > 1 {
 		text += fmt.Sprintf(" In all, %d figures are over %s off.", numMisfits, human.Percent(tolerance))
 	}

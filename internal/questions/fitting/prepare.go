@@ -27,13 +27,13 @@ type Correction struct {
 // result that does not state its own.
 //
 // The number of instances is never fitted, because a wrong one fits as well as the right one. A log must name its
-// instances, or the description must count them. A benchmark or a replay is taken to have met one instance unless
-// the description says otherwise.
+// instances, or the configuration must count them. A benchmark or a replay is taken to have met one instance unless
+// the configuration says otherwise.
 func PrepareCorrection(base *config.Base, paths []string, pace measurement.Pace) (*Correction, error) {
 	return prepareLoads(base, paths, pace, false)
 }
 
-// maxSpread is that of lengths that lie evenly between 0 and twice their mean.
+// maxSpread is the spread of lengths that lie evenly between 0 and twice their mean.
 const maxSpread = 0.58
 
 // prepareLoads reads the loads. rerun is as in [measurement.Options].
@@ -47,6 +47,7 @@ func prepareLoads(base *config.Base, paths []string, pace measurement.Pace, reru
 		}
 		base = base.Without("trace.spread") // elsewhere it asks for assumed traffic
 	}
+
 	written := base.Written()
 	c := &Correction{}
 	var servers *measuredFleet
@@ -55,7 +56,8 @@ func prepareLoads(base *config.Base, paths []string, pace measurement.Pace, reru
 		Pace: pace, SharedPrefix: written.Trace.SharedPrefix, Window: written.Metrics,
 		Open: Opener(written.Trace), Rerun: rerun, Spread: spread,
 	}
-	// The first report completes the description. The others are only compared with it.
+
+	// The first report completes the configuration. The others are only compared with it.
 	opts.Complete = func(report *serverinfo.Report, opts *measurement.Options) (err error) {
 		if servers == nil || !hasReport && !report.IsEmpty() {
 			hasReport = !report.IsEmpty()
@@ -68,6 +70,7 @@ func prepareLoads(base *config.Base, paths []string, pace measurement.Pace, reru
 		}
 		return err
 	}
+
 	for _, path := range paths {
 		loads, err := measurement.Read(path, opts)
 		if err != nil {
@@ -78,17 +81,21 @@ func prepareLoads(base *config.Base, paths []string, pace measurement.Pace, reru
 			c.addLoad(l)
 		}
 	}
+
+	// Resolve the servers now if no file has done so.
 	if err := opts.Complete(&serverinfo.Report{}, &opts); err != nil {
 		return nil, err
 	}
 	if err := measurement.ShareSpread(c.loads); err != nil {
 		return nil, err
 	}
+
 	c.servers = servers
 	c.Findings = slices.Concat(servers.plan.Findings, c.Findings)
 	if written.Trace.ImageSize != "" && !slices.ContainsFunc(c.loads, (*measurement.Load).HasImages) {
 		c.Findings.Join(metrics.NoEffect("trace.image_size", "no measured request has images"))
 	}
+
 	for _, l := range c.loads {
 		if l.Doubt.Impossible {
 			return nil, l.Doubt.Message().At(l.Name)
@@ -101,6 +108,7 @@ func prepareLoads(base *config.Base, paths []string, pace measurement.Pace, reru
 		if err := servers.validateDrafts(l); err != nil {
 			return nil, err
 		}
+
 		if spread != nil && !isSummary(l) {
 			c.Findings.Join(metrics.NoEffect("trace.spread", l.Name+" has the lengths of each request"))
 		}
@@ -136,6 +144,7 @@ func openTrace(settings config.Trace, path string, asLog bool) (trace.Trace, err
 	if asLog && settings.Format == formats.Auto {
 		settings.Format = sheet.JSONName
 	}
+
 	t, err := settings.Open()
 	if err != nil && settings.SharedPrefix > 0 {
 		settings.SharedPrefix = 0

@@ -30,12 +30,15 @@ func PrepareReplays(base *config.Base, r Replays) (*Correction, error) {
 		return nil, usererr.New("some runs in %s are copies of each other", filepath.Dir(r.HeldOut)).
 			Remedy("Measure again with reprise fit --target URL and another --out.")
 	}
+
 	for _, l := range c.loads {
 		l.RandomTokens = r.Random
 		l.Shares = true // it is known what they share
 	}
+
 	// New prompts have no hits, whether or not the server counts them.
 	c.Findings = slices.DeleteFunc(c.Findings, func(f metrics.Finding) bool { return f.Code == "reuse_differs" })
+
 	c.servers.sentTokenIDs = r.IDs
 	c.loads, c.heldOut = c.loads[:len(r.Fitted)], c.loads[len(r.Fitted):]
 	return c, nil
@@ -51,6 +54,7 @@ func (f *fitter) predictHeldOut(ctx context.Context, loads []*measurement.Load, 
 	if err != nil {
 		return nil, err
 	}
+
 	var relativeErrors []float64
 	for i, l := range loads {
 		points = append(points, newPointCard(l, &uncorrected[i], &corrected[i]))

@@ -10,7 +10,7 @@ import (
 )
 
 // This file compares a load with its simulation request by request. One factor can match the medians of
-// almost any load, but not each part of it. All figures are NaN for too few requests, or for a summary.
+// almost any load, but not each part of it. All statistics are NaN for too few requests, or for a summary.
 
 // minRequestsInPart is the number of requests from which a part of a load has a median worth comparing.
 const minRequestsInPart = 12
@@ -35,6 +35,7 @@ func (s *simulatedLoad) splitRequests(l *measurement.Load, count int, key func(t
 	if len(l.Times) < count*minRequestsInPart {
 		return parts
 	}
+
 	sorted := slices.SortedStableFunc(slices.Values(s.pairs), func(a, b timesPair) int { return cmp.Compare(key(a), key(b)) })
 	for i := range parts {
 		parts[i] = sorted[i*len(sorted)/count : (i+1)*len(sorted)/count]
@@ -62,6 +63,7 @@ func (s *simulatedLoad) promptRatio(l *measurement.Load) float64 {
 	rise := func(ttftMs func(timesPair) float64) float64 {
 		return medianOf(thirds[2], ttftMs) - medianOf(thirds[0], ttftMs)
 	}
+
 	simulatedMs := rise(func(p timesPair) float64 { return p.simulated.TTFTMs })
 	promptsDiffer := medianOf(thirds[2], length) > 1.5*medianOf(thirds[0], length) && simulatedMs > s.medians.TTFTMs/4
 	hidden := s.mostlyQueued() || s.scatterMs(l) > max(usualScatterMs, simulatedMs/2) || s.cachedFraction > maxCachedDifference

@@ -23,21 +23,21 @@ import (
 	"github.com/reprise-sim/reprise/workload"
 )
 
-// measuredFleet are the measured servers, as the user describes them.
+// measuredFleet holds the measured servers, as the user describes them.
 type measuredFleet struct {
 	baseConfig     *config.Base
 	resolvedConfig config.Point
 	plan           *run.Plan // with models
 
-	statedInstances    int  // instances, if the user gave their number
+	statedInstances    int  // 0 unless the user gave their number
 	instancesCoupled   bool // several pools or a shared cache keep the instances from being simulated one by one
-	instancesPerServer int  // instances that one server's command starts
+	instancesPerServer int  // how many one server's command starts
 
 	sentTokenIDs bool // the prompts were token ids, which need no tokenizing
 }
 
-// MergeServerReport returns a description with what its servers report. A correction applies to the roofline, so that
-// replaces a fitted model in the description.
+// MergeServerReport returns a configuration completed with what its servers report. A correction applies to the
+// roofline, so that replaces a fitted model in the configuration.
 func MergeServerReport(base *config.Base, report *serverinfo.Report) (*config.Base, error) {
 	if base.Written().Latency.Model == "fitted" {
 		base = base.Without("latency.model", "latency.path")
@@ -48,7 +48,7 @@ func MergeServerReport(base *config.Base, report *serverinfo.Report) (*config.Ba
 	return base.WithReport(report)
 }
 
-// resolveFleet resolves a description of the servers.
+// resolveFleet resolves a configuration of the servers.
 func resolveFleet(base *config.Base) (*measuredFleet, error) {
 	return resolveFleetWithReport(base, &serverinfo.Report{})
 }
@@ -59,6 +59,7 @@ func resolveFleetWithReport(base *config.Base, report *serverinfo.Report) (*meas
 	if err != nil {
 		return nil, err
 	}
+
 	written := base.Written()
 	namesHardware := written.Latency.GPU != "" || written.Latency.ModelName != ""
 	hasOwnPools := written.Cluster.Buckets != nil || written.Cluster.Prefill != nil
@@ -67,10 +68,12 @@ func resolveFleetWithReport(base *config.Base, report *serverinfo.Report) (*meas
 			Remedy("Add them, such as %s.", example.HardwareFlags).
 			Advise("", "Or describe the servers with --server-command or --config.")
 	}
+
 	point, err := base.Resolve()
 	if err != nil {
 		return nil, err
 	}
+
 	s := &measuredFleet{baseConfig: base, resolvedConfig: point, plan: point.Plan(), instancesPerServer: 1}
 	first := &s.plan.Pools[0]
 	for i := range s.plan.Pools {
@@ -84,6 +87,7 @@ func resolveFleetWithReport(base *config.Base, report *serverinfo.Report) (*meas
 		}
 		s.statedInstances += p.Instances
 	}
+
 	s.instancesCoupled = len(s.plan.Pools) > 1 || s.plan.Cache.Remote()
 	if len(s.plan.Pools) == 1 {
 		s.countServers()
@@ -91,8 +95,8 @@ func resolveFleetWithReport(base *config.Base, report *serverinfo.Report) (*meas
 	return s, point.Explain(s.plan.BuildModels())
 }
 
-// StatesInstances reports whether a description states the size of its single pool. A script or a manifest does, but a
-// single command does not.
+// StatesInstances reports whether a configuration states the size of its single pool. A script or a manifest does, but
+// a single command does not.
 func StatesInstances(base *config.Base) bool {
 	cluster := &base.Written().Cluster
 	if serverFleet := base.Fleet(); serverFleet != nil {
@@ -128,7 +132,7 @@ func (f *measuredFleet) withSettings(assignments ...keys.Assignment) (*measuredF
 
 func (f *measuredFleet) statesRequestTime() bool { return f.plan.Pools[0].Latency.RequestUs != nil }
 
-// configuredFront returns the described time in front of the engine.
+// configuredFront returns the configured time in front of the engine.
 func (f *measuredFleet) configuredFront() latency.Front {
 	pool := &f.plan.Pools[0]
 	return *cmp.Or(pool.Latency.VaryingFront(pool.Model), &latency.Front{Ms: pool.Latency.Front(pool.Model)})
@@ -147,13 +151,17 @@ func (f *measuredFleet) correctedPlan(params parameters, randomRouting bool) (_ 
 	plan := *f.plan
 	plan.Limits, plan.Window = workload.Limits{}, metrics.Window{}
 	plan.SLA, plan.Faults = nil, nil
+
 	plan.Pools = slices.Clone(plan.Pools)
 	for i := range plan.Pools {
 		p := &plan.Pools[i]
 		p.Model = nil
 		p.Latency.Speedup = cmp.Or(p.Latency.Speedup, 1) / params.factor
+
+		// The factor is that of the passes alone, so cancel its effect on the host time of images.
 		imageMs, _ := p.ImageMs()
-		p.Latency.ImageMs = new(imageMs / params.factor) // the factor is that of the passes alone
+		p.Latency.ImageMs = new(imageMs / params.factor)
+
 		if !math.IsNaN(params.requestMs) {
 			p.Latency.RequestUs = new(1000 * params.requestMs)
 		}
@@ -163,6 +171,7 @@ func (f *measuredFleet) correctedPlan(params parameters, randomRouting bool) (_ 
 		if f.sentTokenIDs {
 			p.Latency.PromptTokenUs = new(1000 * f.configuredFront().IDMs)
 		}
+
 		if randomRouting {
 			p.Latency.Routing = "random"
 		}
@@ -194,7 +203,7 @@ type simulatedLoad struct {
 	times          []measurement.Times
 	pairs          []timesPair
 	medians        measurement.Times
-	cachedFraction float64 // share of the prompt tokens
+	cachedFraction float64 // of the prompt tokens
 	// The medians of the time in the engine's queue, and in front of the engine.
 	queueMs, frontMs float64
 	outputRate       float64   // tokens per second, as a mean over the parts
@@ -232,15 +241,18 @@ func (f *measuredFleet) simulateLoads(ctx context.Context, loads []*measurement.
 	return results, nil
 }
 
-// simulateLoad simulates each part of a load on idle servers. If a compared request does not complete, the description
-// cannot be right, and that is an error.
+// simulateLoad simulates each part of a load on idle servers. If a compared request does not complete, the
+// configuration cannot be right, and that is an error.
 func (f *measuredFleet) simulateLoad(ctx context.Context, plan run.Plan, load *measurement.Load) (result simulatedLoad, err error) {
 	plan.Pools = withAcceptance(plan.Pools, load.Drafts)
+
+	// A load that names its instances has a part for each, so simulate a single server.
 	if load.Instances > 0 {
 		server := plan.Pools[0]
 		server.Instances, server.Scaling = f.instancesPerServer, fleet.Scaling{Policy: fleet.None}
 		plan.Pools = []run.Pool{server}
 	}
+
 	var queuesMs, frontsMs, imageWaitsMs []float64
 	firstMs, lastMs := math.Inf(1), 0.0
 	var cachedTokens, promptTokens float64
@@ -269,6 +281,7 @@ func (f *measuredFleet) simulateLoad(ctx context.Context, plan run.Plan, load *m
 			promptTokens += float64(r.InputTokens)
 		}
 	}
+
 	for _, part := range load.Parts {
 		plan.Arrival = part.Arrival
 		partStart := len(result.times)
@@ -276,6 +289,8 @@ func (f *measuredFleet) simulateLoad(ctx context.Context, plan run.Plan, load *m
 		if err := cmp.Or(err, ctx.Err(), lostErr); err != nil {
 			return result, err
 		}
+
+		// Add the part to the totals, and reset the state for the next part.
 		plan.Seed++
 		result.outputRate += span.OutputRate() / float64(len(load.Parts))
 		span = measurement.Span{}
@@ -286,6 +301,7 @@ func (f *measuredFleet) simulateLoad(ctx context.Context, plan run.Plan, load *m
 			result.partTTFTsMs = append(result.partTTFTsMs, load.Summarize(result.times[partStart:]).TTFTMs)
 		}
 	}
+
 	result.medians = load.Summarize(result.times)
 	result.cachedFraction = cachedTokens / promptTokens
 	result.imageWaitMs = fit.Median(imageWaitsMs)
@@ -296,7 +312,7 @@ func (f *measuredFleet) simulateLoad(ctx context.Context, plan run.Plan, load *m
 // AddModel is the remedy for a server that reports an unknown model.
 const AddModel = "Add --model with the path of its config.json, or with its name in reprise catalog models."
 
-// RefuseLatencyModel refuses servers whose latency is not predicted from their hardware.
+// RefuseLatencyModel returns the error for servers whose latency is not predicted from their hardware.
 func RefuseLatencyModel(name string) error {
 	if name == "roofline" {
 		return usererr.New("a pool of the measured servers has no GPU and model").Remedy("Add --gpu and --model.")

@@ -8,7 +8,7 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// Position says where a measured figure lies in its expected range.
+// Position says where a measured metric lies in its expected range.
 type Position string
 
 // The positions.
@@ -18,7 +18,7 @@ const (
 	Below  Position = "below"
 )
 
-// Expectation sets a measured figure beside its prediction, and the range expected of real servers.
+// Expectation sets a measured metric beside its prediction, and the range expected of real servers.
 type Expectation struct {
 	Measured float64  `json:"measured"`
 	Expected float64  `json:"expected"`
@@ -27,7 +27,7 @@ type Expectation struct {
 	Position Position `json:"position"`
 }
 
-// newExpectation returns nil for a figure that was not measured or simulated.
+// newExpectation returns nil for a metric that was not measured or simulated.
 func newExpectation(value, expected, low, high float64) *Expectation {
 	if !(value > 0 && expected > 0) {
 		return nil
@@ -48,7 +48,7 @@ func (e *Expectation) hasPosition(p Position) bool { return e != nil && e.Positi
 type Speed struct {
 	Load *measurement.Load `json:"-"`
 	Name string            `json:"name"`
-	// Normal is set if the primary latency is within its range, and no other figure is far outside its own: none of
+	// Normal is set if the primary latency is within its range, and no other metric is far outside its own: none of
 	// Queued, Stalled, [Speed.Outran] and [Speed.Early] holds.
 	Normal bool `json:"normal"`
 	// Queued is set if requests waited far longer for their first token than their TPOT explains.
@@ -67,7 +67,7 @@ type Speed struct {
 	Traffic map[string]any `json:"traffic,omitempty"`
 
 	imageFindings  metrics.Findings
-	cachedFraction float64 // the share of the prompts that hit the simulated cache
+	cachedFraction float64 // of the prompt tokens, in the simulated cache
 }
 
 // Primary returns the latency that is judged, with its name: TPOT if that was measured.
@@ -81,12 +81,12 @@ func (s *Speed) Primary() (string, *Expectation) {
 	return "TTFT", s.TTFT
 }
 
-// Outran reports whether the throughput is far above its range, as when the description limits the batch too much.
+// Outran reports whether the throughput is far above its range, as when the configuration limits the batch too much.
 func (s *Speed) Outran() bool {
 	return s.Throughput != nil && s.Throughput.Measured > warningFactor*s.Throughput.High
 }
 
-// farFactor is how far outside its range a figure must lie to overrule the primary latency. The ranges of TTFT and
+// farFactor is how far outside its range a metric must lie to overrule the primary latency. The ranges of TTFT and
 // throughput are often missed by less, since clients fall into lockstep and a few long outputs stretch a benchmark.
 const farFactor = 3
 
@@ -115,12 +115,14 @@ func (s *Speed) slowdown() float64 {
 	return (s.TTFT.Measured + float64(tokens*s.TPOT.Measured)) / (s.TTFT.Expected + float64(tokens*s.TPOT.Expected))
 }
 
-// setVerdicts draws the verdicts from all figures. serviceMs is the expected TTFT without a queue.
+// setVerdicts sets Queued, Stalled, Overload and Normal. serviceMs is the expected TTFT without a queue.
 func (s *Speed) setVerdicts(serviceMs float64) {
 	_, primary := s.Primary()
 	slowdown := max(1, primary.Measured/primary.Expected)
+
+	// Slower passes explain a TTFT that is longer in proportion. Only a large excess over that counts as a queue.
 	if s.TTFT != nil && s.TTFT != primary {
-		const noticeable = 0.25 // as a share of the time in which a request is decoded
+		const noticeable = 0.25 // as a fraction of the time in which a request is decoded
 		explainedMs := float64(s.TTFT.High * slowdown)
 		allowedMs := float64((farFactor - 1) * explainedMs)
 		if s.TPOT != nil {
@@ -128,6 +130,7 @@ func (s *Speed) setVerdicts(serviceMs float64) {
 		}
 		s.Queued = s.TTFT.Measured-explainedMs > max(usualScatterMs, allowedMs)
 	}
+
 	s.Stalled = s.Throughput.hasPosition(Below) && s.Stretch() > farFactor*s.Throughput.Expected/s.Throughput.Low
 	s.Overload = s.Load.Figures.Overload(s.Load.Pace, float64(serviceMs*slowdown))
 	s.Normal = primary.hasPosition(Within) && !s.Queued && !s.Stalled && !s.Outran() && !s.Early()
@@ -142,12 +145,13 @@ func (s *Speed) allowForTail() {
 	if !isUneven || e == nil || s.TPOT == nil || s.Stalled {
 		return
 	}
+
 	tailS := max(0, portablemath.Ln(s.Decoding())-1) * f.OutputTokens * s.TPOT.Expected / 1000
 	tokens := float64(f.Completed) * f.OutputTokens
 	s.Throughput = newExpectation(e.Measured, e.Expected, tokens/(tokens/e.Low+tailS), e.High)
 }
 
-// batchSizeDiffers reports whether the servers seem to have run fewer or more requests at once than described.
+// batchSizeDiffers reports whether the servers seem to have run fewer or more requests at once than configured.
 func (s *Speed) batchSizeDiffers() bool { return s.Queued || s.Outran() && !s.TPOT.hasPosition(Below) }
 
 // Decoding returns the mean number of requests that were decoded at once, by Little's law, or NaN.

@@ -17,14 +17,15 @@ import (
 const (
 	tpotStdDev, ttftStdDev = 0.03, 0.15
 	termStdDev             = 0.35 // of each term from the mean of the three, which is free
-	requestStdDevMs        = 30   // of the time per request from the described one
+	requestStdDevMs        = 30   // of the time per request from the configured one
 )
 
-// gatewayMs is how much longer than described the fit of the factor must find the time per request, to show a gateway
-// or a network. Its value then takes the place of the described one.
+// gatewayMs is how much longer than configured the fit of the factor must find the time per request, to show a gateway
+// or a network. Its value then takes the place of the configured one.
 const gatewayMs = 2 * requestStdDevMs
 
-// curvePoint holds the logarithms of the terms, and then the change of the time per request in units of requestStdDevMs.
+// curvePoint holds the logarithms of the terms, and then the change of the time per request in units of
+// requestStdDevMs.
 type curvePoint [4]float64
 
 const requestTimeIndex = 3
@@ -34,12 +35,12 @@ type residual struct {
 	value         float64
 	isMeasurement bool // it compares a measurement, and is no prior
 	// longTailed gives it Student's t with four degrees of freedom in place of the normal distribution. A queue or a
-	// gateway that the description lacks then cannot bend the terms.
+	// gateway that the configuration lacks then cannot bend the terms.
 	longTailed bool
 }
 
-// lossAndWeight returns the loss of a residual, and the weight of its square in a Gauss-Newton step. noise multiplies the
-// deviations of measurements.
+// lossAndWeight returns the loss of a residual, and the weight of its square in a Gauss-Newton step. noise multiplies
+// the deviations of measurements.
 func (r residual) lossAndWeight(noise float64) (loss, weight float64) {
 	variance := 1.0
 	if r.isMeasurement {
@@ -77,6 +78,7 @@ func (e curveEstimate) noiseScale() float64 {
 			spare++
 		}
 	}
+
 	if spare < minSpare {
 		return 1
 	}
@@ -87,19 +89,19 @@ func (e curveEstimate) noiseScale() float64 {
 type curveFit struct {
 	*fitter
 	startParams              parameters // the fit of the factor alone
-	tpotLoads, ttftLoads     []int      // the loads whose figure counts
-	requestMs                float64    // as described, or that of a gateway
+	tpotLoads, ttftLoads     []int      // indexes of the loads whose TPOT or TTFT counts
+	requestMs                float64    // as configured, or that of a gateway
 	lowerBounds, upperBounds curvePoint
 }
 
-// fitTerms fits the terms if there are different loads with a TPOT, and all pools would get them. before holds the
-// uncorrected simulations.
+// fitTerms fits the terms if there are different loads with a TPOT, and all pools would get them.
 func (f *fitter) fitTerms(ctx context.Context, uncorrected []simulatedLoad) error {
 	const bound = 2 // no term goes beyond e² or below its inverse
 	curve := &curveFit{
 		fitter: f, startParams: f.params, requestMs: f.configuredFront().Ms,
 		lowerBounds: curvePoint{-bound, -bound, -bound}, upperBounds: curvePoint{bound, bound, bound},
 	}
+
 	maxRequestMs := math.Inf(1)
 	for i, l := range f.loads {
 		if primaryMetric(l).name != tpot.name {
@@ -111,13 +113,18 @@ func (f *fitter) fitTerms(ctx context.Context, uncorrected []simulatedLoad) erro
 			maxRequestMs = min(maxRequestMs, f.requestTimeBoundMs(i))
 		}
 	}
+
 	differs := func(i int) bool { return !f.sameLoad(uncorrected, curve.tpotLoads[0], i) }
 	if !slices.ContainsFunc(curve.tpotLoads, differs) || slices.ContainsFunc(f.plan.Pools, f.differsFromFirst) {
 		return nil
 	}
+
 	if behindGateway := f.params.requestMs > curve.requestMs+gatewayMs; behindGateway {
 		curve.requestMs = f.params.requestMs
 	}
+
+	// The time per request is free to move only if some TTFT counts and the user has not set it. Otherwise both of its
+	// bounds stay 0.
 	if curve.ttftLoads != nil && !f.statesRequestTime() {
 		curve.lowerBounds[requestTimeIndex] = -curve.requestMs / requestStdDevMs
 		curve.upperBounds[requestTimeIndex] = (maxRequestMs - curve.requestMs) / requestStdDevMs
@@ -152,6 +159,7 @@ func (c *curveFit) evaluate(ctx context.Context, x curvePoint) (curveEstimate, e
 	for i := range x {
 		x[i] = min(max(x[i], c.lowerBounds[i]), c.upperBounds[i])
 	}
+
 	params := c.startParams
 	params.terms = terms.Terms{portablemath.Exp(x[terms.Base]), portablemath.Exp(x[terms.Decodes]), portablemath.Exp(x[terms.Prompts])}
 	if c.lowerBounds[requestTimeIndex] < c.upperBounds[requestTimeIndex] {
@@ -160,11 +168,14 @@ func (c *curveFit) evaluate(ctx context.Context, x curvePoint) (curveEstimate, e
 	if err := c.moveTo(ctx, params); err != nil {
 		return curveEstimate{}, err
 	}
+
+	// The priors pull the time per request towards c.requestMs, and each term towards the mean of the three.
 	e := curveEstimate{x, []residual{{value: x[requestTimeIndex], longTailed: true}}}
 	mean := (x[terms.Base] + x[terms.Decodes] + x[terms.Prompts]) / 3
 	for _, term := range x[:requestTimeIndex] {
 		e.residuals = append(e.residuals, residual{value: (term - mean) / termStdDev})
 	}
+
 	for _, i := range c.tpotLoads {
 		e.residuals = append(e.residuals, residual{value: c.logRatio(i, tpot) / tpotStdDev, isMeasurement: true})
 	}
@@ -174,7 +185,7 @@ func (c *curveFit) evaluate(ctx context.Context, x curvePoint) (curveEstimate, e
 	return e, nil
 }
 
-// logRatio returns the logarithm of a load's measured figure over the simulated one. The median of a few requests
+// logRatio returns the logarithm of a load's measured metric over the simulated one. The median of a few requests
 // jumps when one of them meets another prompt, so a load that lists them is compared by trimmed means.
 func (c *curveFit) logRatio(i int, m metric) float64 {
 	if isSummary(c.loads[i]) {
@@ -191,6 +202,7 @@ func trimmedMeanLog(list []measurement.Times, m metric) (mean float64) {
 			known = append(known, ms)
 		}
 	}
+
 	slices.Sort(known)
 	known = known[len(known)/10 : len(known)-len(known)/10]
 	for _, ms := range known {
@@ -210,6 +222,7 @@ func (c *curveFit) solve(ctx context.Context) error {
 			break
 		}
 	}
+
 	if err == nil {
 		_, err = c.evaluate(ctx, best.point)
 	}
@@ -218,11 +231,13 @@ func (c *curveFit) solve(ctx context.Context) error {
 
 // improve returns an estimate with a lower loss, or from if it finds none.
 func (c *curveFit) improve(ctx context.Context, from curveEstimate, noise float64) (curveEstimate, error) {
-	const maxStep = 0.7 // the step of a term
+	const maxStep = 0.7 // of a term
 	step, err := c.gaussNewtonStep(ctx, from, noise)
 	if err != nil {
 		return from, err
 	}
+
+	// Scale the step so that no term moves by more than maxStep, and halve it up to twice until the loss falls.
 	maxScale := min(1, maxStep/max(slices.Max(step[:requestTimeIndex]), -slices.Min(step[:requestTimeIndex]), maxStep))
 	for _, scale := range []float64{maxScale, maxScale / 2, maxScale / 4} {
 		x := from.point
@@ -236,10 +251,12 @@ func (c *curveFit) improve(ctx context.Context, from curveEstimate, noise float6
 	return from, nil
 }
 
-// gaussNewtonStep solves the normal equations of the residuals, linearised by finite differences. A coordinate that presses
-// against its bound stays there.
+// gaussNewtonStep solves the normal equations of the residuals, linearised by finite differences. A coordinate that
+// presses against its bound stays there.
 func (c *curveFit) gaussNewtonStep(ctx context.Context, from curveEstimate, noise float64) ([]float64, error) {
 	const nudge, ridge = 0.1, 1e-9
+
+	// Nudge each coordinate in turn: upwards, or downwards if that would cross its upper bound.
 	var nudged [len(curvePoint{})]curveEstimate
 	for i := range nudged {
 		x := from.point
@@ -253,6 +270,7 @@ func (c *curveFit) gaussNewtonStep(ctx context.Context, from curveEstimate, nois
 			return nil, err
 		}
 	}
+
 	normal, gradient := linear.Square(len(nudged)), make([]float64, len(nudged))
 	for n, r := range from.residuals {
 		var slopes curvePoint
@@ -261,6 +279,7 @@ func (c *curveFit) gaussNewtonStep(ctx context.Context, from curveEstimate, nois
 				slopes[i] = (neighbour.residuals[n].value - r.value) / delta
 			}
 		}
+
 		_, weight := r.lossAndWeight(noise)
 		for i := range slopes {
 			gradient[i] += float64(weight * slopes[i] * r.value)
@@ -269,6 +288,8 @@ func (c *curveFit) gaussNewtonStep(ctx context.Context, from curveEstimate, nois
 			}
 		}
 	}
+
+	// The ridge keeps the matrix invertible. A huge diagonal entry makes the step of its coordinate about 0.
 	for i, x := range from.point {
 		normal[i][i] += ridge
 		pushesBelow := x == c.lowerBounds[i] && gradient[i] > 0

@@ -17,6 +17,8 @@ func (f *fitter) estimateTokenTime(ctx context.Context) error {
 	if front == nil || pool.Latency.PromptTokenUs != nil || f.sentTokenIDs {
 		return nil
 	}
+
+	// Collect each request's time outside the engine: its measured TTFT minus its simulated time in the engine.
 	var tokens, outsideMs, ttftsMs []float64
 	for i, l := range f.loads {
 		if l.Rebuilt || f.simulatedLoads[i].mostlyQueued() {
@@ -33,19 +35,20 @@ func (f *fitter) estimateTokenTime(ctx context.Context) error {
 	if len(tokens) < 3*minRequestsInPart {
 		return nil
 	}
-	// A steeper slope than twice the described one is more likely an error in the time of prefills.
+
+	// A steeper slope than twice the configured one is more likely an error in the time of prefills.
 	tokenMs := robustSlope(tokens, outsideMs, 2*front.TokenMs)
 	negligibleMs := fit.Median(ttftsMs) / 10 / (fit.Median(tokens) - slices.Min(tokens))
 	switch {
 	case tokenMs > negligibleMs:
 		return f.moveTo(ctx, f.params.withFront(front.Ms, 1000*tokenMs))
-	case front.TokenMs > negligibleMs: // the described tokenizing would look like noise
+	case front.TokenMs > negligibleMs: // the configured tokenizing would look like noise
 		return f.moveTo(ctx, f.params.withFront(front.Ms, 0))
 	}
 	return nil
 }
 
-// robustSlope returns the slope, from 0 to steepest, of the line with the least absolute deviations from the
+// robustSlope returns the slope, from 0 to maxSlope, of the line with the least absolute deviations from the
 // points. The line's intercept is not negative.
 func robustSlope(x, y []float64, maxSlope float64) (best float64) {
 	const steps = 40
@@ -56,6 +59,7 @@ func robustSlope(x, y []float64, maxSlope float64) (best float64) {
 		for i := range residuals {
 			residuals[i] = y[i] - float64(slope*x[i])
 		}
+
 		intercept := max(0, fit.Median(residuals))
 		deviation := 0.0
 		for _, residual := range residuals {

@@ -28,7 +28,7 @@ type Health struct {
 	logTable page.Table
 }
 
-// LogFacts are the figures of an engine's log.
+// LogFacts are the statistics of an engine's log.
 type LogFacts struct {
 	Engine      string   `json:"engine"`
 	Version     string   `json:"version,omitempty"`
@@ -46,7 +46,9 @@ func OfEngineLog(ctx context.Context, base *config.Base, log *enginelog.Log) (*H
 	h, err := newHealth(ctx, base, log, stated)
 	switch {
 	case err != nil:
-		h, _ = newHealth(ctx, nil, log, stated) // only a description can fail
+		// Repeat without the configuration, which is all that can fail, so that the error can include what the log
+		// alone shows.
+		h, _ = newHealth(ctx, nil, log, stated)
 		for _, r := range h.WouldFit {
 			h.Text += " It would fit with " + r.Flags + "."
 		}
@@ -65,6 +67,7 @@ func newHealth(ctx context.Context, base *config.Base, log *enginelog.Log, state
 		Log:      LogFacts{Engine: log.Engine, Version: log.Version, CacheTokens: log.CacheTokens, HitRate: hitRate(log), Counts: log.Counts},
 		logTable: LogTable(log, nil),
 	}
+
 	switch {
 	case !log.Ready:
 		err = h.explainFailedStart(base, log)
@@ -73,6 +76,8 @@ func newHealth(ctx context.Context, base *config.Base, log *enginelog.Log, state
 	default:
 		err = h.checkAgainstConfig(ctx, base, log)
 	}
+
+	// Crashes, hangs and stalls open the text, and can overrule a normal speed.
 	h.Text = human.Join(" ", h.reportCrashes(log), h.reportHang(log), h.reportStalls(log), h.Text)
 	if h.Log.Limit != "" {
 		h.Normal = new(false)
@@ -88,6 +93,7 @@ func (h *Health) checkAgainstConfig(ctx context.Context, base *config.Base, log 
 	if err != nil {
 		return err
 	}
+
 	h.logTable = LogTable(log, server)
 	h.Text = h.reportQueue(log, limitsOf(server.Pool()))
 	if overloaded := log.Overloaded(); len(overloaded) > 0 {
@@ -97,6 +103,7 @@ func (h *Health) checkAgainstConfig(ctx context.Context, base *config.Base, log 
 		}
 		h.Text = human.Join(" ", h.Text, cause, h.hitsAdvice(log))
 	}
+
 	if log.Samples > 0 {
 		h.Text = human.Join(" ", h.Text, h.reportSpeed(server, log))
 	}
@@ -108,15 +115,18 @@ func (h *Health) reportSpeed(server *fitting.Logged, log *enginelog.Log) string 
 	if server.Speed == nil {
 		return human.Join(" ", steadyTPOTText(log), "The log does not show whether the speed is normal, because", usererr.Of(server.NoSpeed).OneLine())
 	}
+
 	slowest := server.Slowest()
 	position := h.Loads[0].TPOT.Position
 	h.Log.Speed = server.Speed.Of(slowest)
 	h.Normal = new(position == fitting.Within)
+
 	took := fmt.Sprintf("take %s times as long as predicted, which is %s the range expected of real servers.", fitting.Factor(h.Log.Speed.Factor), position)
 	switch {
 	case slowest != nil:
 		return fmt.Sprintf("The forward passes%s %s All engines together take %s times as long.", onEngine(log.NameOf(slowest)), took, fitting.Factor(server.Speed.Factor))
 	case position == fitting.Within && longestHang(log) != nil:
+		// Passes of normal speed do not show that a server which may hang is healthy, so give no verdict.
 		h.Normal = nil
 		return ""
 	case position == fitting.Within:
@@ -138,7 +148,7 @@ var engineTerms = map[string]struct{ name, sequences, memory, budget string }{
 	enginelog.SGLang: {"SGLang", "max_running_requests", "--mem-fraction-static", "--chunked-prefill-size"},
 }
 
-// LogTable says what a log was taken for. server is nil without a description.
+// LogTable says what a log was taken for. server is nil without a configuration.
 func LogTable(log *enginelog.Log, server *fitting.Logged) (t page.Table) {
 	var deployment, cache, requests, engines string
 	if log.CacheTokens > 0 {
@@ -148,12 +158,14 @@ func LogTable(log *enginelog.Log, server *fitting.Logged) (t page.Table) {
 		deployment = server.Pool().Describe()
 		cache = cmp.Or(cache, human.Count(float64(server.Pool().Longest()))+" tokens, as predicted")
 	}
+
 	if n := log.Requests(); n > 0 {
 		requests = human.Counted(n, "request")
 	}
 	if log.Sources > 1 {
 		engines = human.Plural(log.Sources, "engine")
 	}
+
 	t.AddText("server", human.Join("; ", deployment, human.Join(" ", engineTerms[log.Engine].name, log.Version)))
 	if rate := hitRate(log); rate != nil {
 		cache = human.Join("; ", cache, "prefix cache hit rate "+human.Percent(*rate))
@@ -176,6 +188,7 @@ func (h *Health) WriteText(w io.Writer) error {
 	if h.WouldFit != nil {
 		tables = append(tables, remediesTable(h.WouldFit))
 	}
+
 	for _, s := range h.Loads {
 		t := expectationsTable(speedRow{h.Log.Speed.Name(), s.TPOT, human.Duration})
 		for _, a := range h.Alternatives {
@@ -184,6 +197,7 @@ func (h *Health) WriteText(w io.Writer) error {
 		t.Note += speedAdvice[s.TPOT.Position]
 		tables = append(tables, t)
 	}
+
 	err := writeParagraph(w, h.Text)
 	if h.Limits != nil {
 		err = cmp.Or(err, h.Limits.WriteChanges(w))

@@ -28,7 +28,7 @@ type Remedy struct {
 	Basis    string   `json:"basis"`    // logged, if the engine itself says so, or estimated
 }
 
-// maxAdvisedUtilization is the most memory that advice gives a server.
+// maxAdvisedUtilization is the highest GPU memory utilization that a remedy suggests.
 const maxAdvisedUtilization = 0.95
 
 // settingChange gives a key another value.
@@ -56,12 +56,15 @@ func (h *Health) explainFailedStart(base *config.Base, log *enginelog.Log) error
 		h.Log.Limit = memoryLimit
 		h.Text = "The server did not start for lack of memory. " + shortageText(memory, log.Engine, false)
 	}
+
+	// The engine's own error may name a context length or a number of sequences that would fit.
 	if memory.Context > 0 {
 		h.addRemedy("logged", settingChange{tunable.Context, int(memory.Context)})
 	}
 	if memory.Sequences > 0 {
 		h.addRemedy("logged", settingChange{tunable.Sequences, int(memory.Sequences)})
 	}
+
 	if base == nil {
 		return nil
 	}
@@ -69,11 +72,13 @@ func (h *Health) explainFailedStart(base *config.Base, log *enginelog.Log) error
 	if err != nil {
 		return err
 	}
+
 	h.Log.Engine = cmp.Or(log.Engine, base.Written().Engine.Backend) // PyTorch's error names none
 	start, err := newFailedStart(base, memory)
 	if err != nil {
 		return err
 	}
+
 	if d := start.deploymentWith(); d != nil {
 		h.Server = d.Describe() + ", " + d.Engine.Rules
 		if !memory.Lacking && d.ContextThatFits() == 0 { // the remedies do not tell the reason
@@ -84,7 +89,7 @@ func (h *Health) explainFailedStart(base *config.Base, log *enginelog.Log) error
 	return nil
 }
 
-// shortageText says which memory was lacking, and so which way to move the memory share.
+// shortageText says which memory was lacking, and so which way to move the GPU memory utilization.
 func shortageText(m *enginelog.Memory, engine string, served bool) string {
 	const gib = 1 << 30
 	flag := cmp.Or(engineTerms[engine].memory, "GPU memory utilization")
@@ -118,6 +123,7 @@ func (h *Health) addMemoryEstimate(s *failedStart, m *enginelog.Memory) {
 	case !m.Lacking:
 		h.Text += " By the estimate, it cannot start with these settings."
 	}
+
 	for _, changes := range s.remedies(m) {
 		h.addRemedy("estimated", changes...)
 	}
@@ -130,11 +136,13 @@ func (h *Health) addMemoryEstimate(s *failedStart, m *enginelog.Memory) {
 type failedStart struct {
 	base              *config.Base
 	memoryUtilization float64
-	// excessFraction is the share of the GPU by which the estimate of the KV cache exceeds the logged one.
+	// excessFraction is the fraction of the GPU's memory by which the estimate of the KV cache exceeds the logged one.
 	excessFraction float64
 }
 
 func newFailedStart(base *config.Base, logged *enginelog.Memory) (*failedStart, error) {
+	// Estimate the size of the KV cache. A configuration that lacks memory does not resolve, but its error holds the
+	// breakdown.
 	var memory *capacity.Breakdown
 	var cacheBytes float64
 	point, err := base.Resolve()
@@ -150,6 +158,7 @@ func newFailedStart(base *config.Base, logged *enginelog.Memory) (*failedStart, 
 		memory = point.Plan().Pools[0].Memory
 		cacheBytes = memory.Cache
 	}
+
 	s := &failedStart{base: base, memoryUtilization: memory.Usable / memory.Total}
 	switch {
 	case logged.CacheBytes != nil:
@@ -170,9 +179,12 @@ func (s *failedStart) deploymentWith(changes ...settingChange) *deploy.Deploymen
 			utilization = c.value.(float64)
 		}
 	}
+
+	// Shift the utilization by the error of the estimate, so that the estimated cache agrees with the logged one.
 	if s.excessFraction != 0 {
 		assignments = append(assignments, keys.Assign("the log", tunable.MemoryShare, fmt.Sprint(min(1, utilization-s.excessFraction))))
 	}
+
 	base, _ := s.base.With(assignments...) // Resolve reports a problem
 	point, err := base.Resolve()
 	if err != nil {
@@ -186,7 +198,8 @@ func (s *failedStart) fits(changes ...settingChange) bool {
 	return d != nil && d.Refusals() == nil
 }
 
-// contextDiffersFrom reports whether the logged cache would hold a context far from the logged one, as for another model.
+// contextDiffersFrom reports whether the logged cache would hold a context far from the logged one, as for another
+// model.
 func (s *failedStart) contextDiffersFrom(context float64) bool {
 	const tolerance = 0.25
 	d := s.deploymentWith()
@@ -194,7 +207,7 @@ func (s *failedStart) contextDiffersFrom(context float64) bool {
 	return isComparable && math.Abs(float64(d.Longest())/context-1) > tolerance
 }
 
-// remedies returns the least change of each setting that fits. If a shorter context alone does not, a change may
+// remedies returns the smallest change of each setting that fits. If a shorter context alone does not, a change may
 // come with one.
 func (s *failedStart) remedies(logged *enginelog.Memory) (remedies [][]settingChange) {
 	tp := s.base.Written().Engine.TensorParallelSize
@@ -202,6 +215,8 @@ func (s *failedStart) remedies(logged *enginelog.Memory) (remedies [][]settingCh
 		{{tunable.MemoryShare, maxAdvisedUtilization}}, {{tunable.KVCache, "fp8_e4m3"}}, {{tunable.Weights, "fp8"}},
 		{{tunable.TensorParallel, 2 * tp}, {tunable.TensorParallel, 4 * tp}, {tunable.TensorParallel, 8 * tp}},
 	}
+
+	// If something else occupied the GPU, the only change to try is a utilization that fits into the free memory.
 	context := int(logged.Context)
 	if logged.FreeShare > 0 {
 		stepsBySetting = [][]settingChange{{{tunable.MemoryShare, math.Floor(100*logged.FreeShare) / 100}}}
@@ -209,6 +224,7 @@ func (s *failedStart) remedies(logged *enginelog.Memory) (remedies [][]settingCh
 		context = d.ContextThatFits()
 		stepsBySetting = append(stepsBySetting, []settingChange{{tunable.Context, context}})
 	}
+
 	for _, steps := range stepsBySetting {
 		for _, step := range steps {
 			changes := []settingChange{step}

@@ -12,13 +12,14 @@ import (
 	"github.com/reprise-sim/reprise/latency/fit"
 )
 
-// reportCrashes reports the worst crash of any server, and counts the others. A failed attempt to start is named, but is no
-// fault of the start after it. No error is quoted, since it may hold a prompt.
+// reportCrashes reports the worst crash of any server, and counts the others. A failed attempt to start is named, but
+// is no fault of the start after it. No error is quoted, since it may hold a prompt.
 func (h *Health) reportCrashes(log *enginelog.Log) string {
 	deaths := lists.Filter(log.Deaths, func(d enginelog.Death) bool { return d.Served || log.Ready }) // see explainFailedStart
 	if len(deaths) == 0 {
 		return ""
 	}
+
 	faults := lists.Filter(deaths, func(d enginelog.Death) bool { return d.Served || !d.Restarted })
 	outOfMemory := lists.Filter(faults, func(d enginelog.Death) bool { return d.Memory.Lacking })
 	if len(faults) > 0 {
@@ -27,11 +28,14 @@ func (h *Health) reportCrashes(log *enginelog.Log) string {
 	if len(outOfMemory) > 0 {
 		h.Log.Limit = memoryLimit
 	}
+
+	// The worst crash is the first for lack of memory, or else the first fault, or else the first of all.
 	worst := slices.Concat(outOfMemory, faults, deaths)[0]
 	text := "The server"
 	if log.Servers+log.Others > 1 {
 		text = human.Join(" ", text, worst.Server)
 	}
+
 	switch {
 	case worst.Served && worst.Memory.Lacking:
 		text += " ran out of memory while it served"
@@ -46,9 +50,11 @@ func (h *Health) reportCrashes(log *enginelog.Log) string {
 		text += ", and was restarted"
 	}
 	text += "."
+
 	if len(deaths) > 1 {
 		text += fmt.Sprintf(" The log has %d crashes in all.", len(deaths))
 	}
+
 	switch {
 	case len(faults) == 0:
 		return text
@@ -70,6 +76,7 @@ func longestHang(log *enginelog.Log) (longest []enginelog.Sample) {
 			longest = stuck
 		}
 	}
+
 	for _, s := range log.Recent {
 		if s.Stuck {
 			stuckByEngine[s.Source] = append(stuckByEngine[s.Source], s)
@@ -78,6 +85,7 @@ func longestHang(log *enginelog.Log) (longest []enginelog.Sample) {
 			delete(stuckByEngine, s.Source)
 		}
 	}
+
 	for _, engine := range log.Engines {
 		consider(stuckByEngine[engine], 0)
 	}
@@ -97,6 +105,7 @@ func (h *Health) reportHang(log *enginelog.Log) string {
 	if stuck == nil {
 		return ""
 	}
+
 	last, seconds := stuck[len(stuck)-1], secondsOf(stuck)
 	where := onEngine(log.NameOf(last.Source))
 	fact := fmt.Sprintf("no token was computed for %s, with %s open", human.Duration(1000*seconds), human.Counted(int(last.Running+last.Waiting), "request"))
@@ -107,8 +116,8 @@ func (h *Health) reportHang(log *enginelog.Log) string {
 	return fmt.Sprintf("The server hung%s: %s.", where, fact)
 }
 
-// reportStalls reports the engine on which long prompts most often hold up the other requests, or returns "". A line counts
-// if a prompt is in work and a token takes several times as long as between prompts.
+// reportStalls reports the engine on which long prompts most often hold up the other requests, or returns "". A line
+// counts if a prompt is in work and a token takes several times as long as between prompts.
 func (h *Health) reportStalls(log *enginelog.Log) string {
 	const stallFactor, assumedTPOTMs, minFraction = 4, 50, 0.05
 	slowMs := stallFactor * cmp.Or(fitting.SteadyTPOT(log), assumedTPOTMs)
@@ -118,10 +127,12 @@ func (h *Health) reportStalls(log *enginelog.Log) string {
 			rates[s.Source] = append(rates[s.Source], s.Output/s.Running)
 		}
 	}
+
 	stalled := lists.Filter(log.Engines, func(e *enginelog.Source) bool { return float64(len(rates[e])) > minFraction*float64(e.Busy) })
 	if len(stalled) == 0 {
 		return ""
 	}
+
 	worst := slices.MaxFunc(stalled, func(a, b *enginelog.Source) int { return len(rates[a]) - len(rates[b]) })
 	h.Normal = new(false)
 	return fmt.Sprintf("Long prompts interrupted the decoding of other requests%s, which got %.1f tokens/s each in %d of %d logging intervals. "+

@@ -21,8 +21,8 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// simulateLimit simulates the server of an overloaded engine under its logged traffic, and makes a setting the limit only
-// if lifting it helps. An error says why the limit stays untested.
+// simulateLimit simulates the server of an overloaded engine under its logged traffic, and makes a setting the limit
+// only if lifting it helps. An error says why the limit stays untested.
 func (h *Health) simulateLimit(ctx context.Context, server *fitting.Logged, log *enginelog.Log, engine *enginelog.Source) (string, error) {
 	samples := samplesAroundPeak(log, engine)
 	if log.HandsOver() || slices.ContainsFunc(samples, func(s enginelog.Sample) bool { return s.HandedOver }) {
@@ -31,12 +31,14 @@ func (h *Health) simulateLimit(ctx context.Context, server *fitting.Logged, log 
 	if engine.Server.Mixed {
 		return "", errors.New("the log does not tell its servers' traffic apart")
 	}
+
 	pool := server.Pool()
 	maxTokens := int(pool.Longest())
 	rebuilt, err := traffic.OfSamples(log, samples, min(maxTokens, *cmp.Or(pool.Engine.MaxModelLen, &maxTokens)))
 	if err != nil {
 		return "", errors.New("the log does not give the traffic for a simulation")
 	}
+
 	base, err := server.Alone(engine)
 	if err != nil {
 		return "", err
@@ -45,13 +47,16 @@ func (h *Health) simulateLimit(ctx context.Context, server *fitting.Logged, log 
 	if err != nil {
 		return "", err
 	}
-	err = rebuilt.Check(func(t trace.Trace, row func(*metrics.Row) bool) error { // it decides where the cache hits lie
+
+	// Check simulates the rebuilt traffic to decide where its cache hits lie.
+	err = rebuilt.Check(func(t trace.Trace, row func(*metrics.Row) bool) error {
 		_, err := run.Rows(ctx, point.Plan(), t, run.Options{Workers: 1, Row: func(r *metrics.Row) { row(r) }})
 		return err
 	})
 	if err != nil {
 		return "", err
 	}
+
 	t := rebuilt.Trace(log.Name)
 	limit, text, err := findLimit(ctx, base, t, pool.Engine.MaxNumSeqs)
 	if err != nil {
@@ -61,11 +66,13 @@ func (h *Health) simulateLimit(ctx context.Context, server *fitting.Logged, log 
 	if err != nil {
 		return "", err
 	}
+
 	h.Log.Limit = limit
 	if d.Cause != nil {
 		h.Limits = d.Limits()
 		h.Limits.Text = "" // the answer names the limit itself
 	}
+
 	text += " The simulated traffic is rebuilt from the log's averages"
 	if server.Speed == nil {
 		text += ", and runs at the predicted speed"
@@ -73,7 +80,8 @@ func (h *Health) simulateLimit(ctx context.Context, server *fitting.Logged, log 
 	return text + ".", nil
 }
 
-// samplesAroundPeak returns the samples of an engine's server around its longest queue, so that a long log is quick too.
+// samplesAroundPeak returns the samples of an engine's server around its longest queue, so that a long log is quick
+// too.
 func samplesAroundPeak(log *enginelog.Log, engine *enginelog.Source) []enginelog.Sample {
 	const maxRequests = 2500 // on each side
 	samples := lists.Filter(log.Recent, func(s enginelog.Sample) bool { return s.Server == engine.Server })
@@ -83,6 +91,7 @@ func samplesAroundPeak(log *enginelog.Log, engine *enginelog.Source) []enginelog
 			peak = i
 		}
 	}
+
 	first, end := peak, peak
 	for n := 0.0; first > 0 && n < maxRequests; first-- {
 		n += samples[first].Requests
@@ -104,6 +113,7 @@ func findLimit(ctx context.Context, base *config.Base, t trace.Trace, maxNumSeqs
 	if baseline.maxWaitMs < metrics.LongWaitMs/2 {
 		return "", "", errors.New("a simulation of the logged traffic has no such queue")
 	}
+
 	raisedSeqs := max(usualSeqs, 2*maxNumSeqs)
 	withSeqs, seqsErr := simulateWithLimits(ctx, base, t, raisedSeqs, 1)
 	withCache, cacheErr := simulateWithLimits(ctx, base, t, maxNumSeqs, 2)
@@ -134,18 +144,21 @@ func (r simulationResult) gainText(before simulationResult) string {
 
 func (r simulationResult) improvesOn(before simulationResult) bool { return r.gainText(before) != "" }
 
-// simulateWithLimits runs a server with some slots and a multiple of its cache, whether or not its GPU has room for that.
+// simulateWithLimits runs a server with a max_num_seqs and a multiple of its KV cache, whether or not its GPU has room
+// for that.
 func simulateWithLimits(ctx context.Context, base *config.Base, t trace.Trace, maxNumSeqs, cacheMultiple int) (result simulationResult, err error) {
 	base, _ = base.With(keys.Assign("the log", tunable.Sequences, fmt.Sprint(maxNumSeqs))) // Resolve reports a problem
 	point, err := base.Resolve()
 	if err != nil {
 		return result, fmt.Errorf("the server cannot be simulated with max_num_seqs %d", maxNumSeqs)
 	}
+
 	plan := point.Plan()
 	if len(plan.Pools) > 1 {
 		return result, errors.New("the configuration has several pools")
 	}
 	plan.Pools[0].Engine.NumGPUBlocks *= cacheMultiple
+
 	var requests, tokens, endMs float64
 	_, err = run.Rows(ctx, plan, t, run.Options{Workers: 1, Row: func(r *metrics.Row) {
 		if r.Status == metrics.Completed && r.OutputTokens > 0 {
@@ -156,6 +169,7 @@ func simulateWithLimits(ctx context.Context, base *config.Base, t trace.Trace, m
 			result.maxWaitMs = max(result.maxWaitMs, r.AdmitMs-r.ArrivalMs)
 		}
 	}})
+
 	result.ttftMs /= requests
 	result.throughput = tokens / endMs
 	return result, err

@@ -35,23 +35,28 @@ func OfLog(logs *logruns.Set, path string, opts diagnose.Options, diagnoseRun Di
 	if err != nil {
 		return nil, err
 	}
+
 	var explanations []*Log
 	for _, source := range sources {
 		dir, err := logs.Write(source)
 		if err != nil {
 			return nil, err
 		}
+
 		explanation := &Log{}
 		explanations = append(explanations, explanation)
 		if len(sources) > 1 {
 			explanation.Name = loadName(source.Name, source.Load())
 		}
+
+		// Without the starts of its requests, a result can only be summarized.
 		if source.Trace == nil {
 			figures := source.Figures()
 			explanation.Text = strings.Join(summarize(figures, source.Load(), opts.Target), " ")
 			explanation.Findings = figures.Findings()
 			continue
 		}
+
 		opts.Log = source.Trace
 		explanation.Diagnosis, err = diagnoseRun(dir, opts)
 		if err != nil {
@@ -60,6 +65,7 @@ func OfLog(logs *logruns.Set, path string, opts diagnose.Options, diagnoseRun Di
 		explanation.Text = explanation.Diagnosis.Text
 		explanation.Findings = explanation.Diagnosis.Findings
 	}
+
 	explanations[0].Others = explanations[1:]
 	return explanations[0], nil
 }
@@ -70,10 +76,11 @@ func loadName(name string, load runs.Load) string {
 
 // summarize says what a benchmark's summary shows by itself.
 func summarize(m measurement.Figures, load runs.Load, slo *metrics.SLA) (sentences []string) {
-	const longPrefillMs = 5000 // without a description, a TTFT must be twice this to show a queue
+	const longPrefillMs = 5000 // without a configuration, a TTFT must be twice this to show a queue
 	if o := m.Overload(measurement.Pace{Rate: load.Rate, Concurrency: load.Concurrency}, longPrefillMs); o != nil {
 		sentences = append(sentences, overloadText(o, ""))
 	}
+
 	sentences = append(sentences, fmt.Sprintf("%d of %s completed.", m.Completed, human.Plural(m.Completed+m.Failed, "request")))
 	for i, d := range []metrics.Distribution{m.TTFT, m.TPOT, m.E2E} {
 		name := []string{"TTFT", "TPOT", "E2E"}[i]
@@ -101,6 +108,7 @@ func (l *Log) WriteText(w io.Writer) (err error) {
 			err = cmp.Or(err, writeParagraph(w, explanation.Text))
 			continue
 		}
+
 		if explanation != last && last.Diagnosis != nil {
 			explanation.Notes = slices.DeleteFunc(explanation.Notes, func(note string) bool { return slices.Contains(last.Notes, note) })
 		}
@@ -109,6 +117,7 @@ func (l *Log) WriteText(w io.Writer) (err error) {
 			fmt.Fprintln(w)
 		}
 	}
+
 	if last.Diagnosis == nil && err == nil {
 		_, err = fmt.Fprintln(w, "To learn whether that is normal, add --gpu and --server-command or --model.")
 	}

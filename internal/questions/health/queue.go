@@ -17,10 +17,10 @@ import (
 // queueLimits are the settings of a server that bear on its queue. Zero values are unknown.
 type queueLimits struct {
 	maxNumSeqs         int
-	maxRequestFraction float64 // the share of the KV cache that one request may take
+	maxRequestFraction float64 // the fraction of the KV cache that one request may take
 }
 
-// statedLimits returns those that need no GPU and no model. base may be nil.
+// statedLimits returns the limits that need no GPU and no model. base may be nil.
 func statedLimits(base *config.Base, log *enginelog.Log) (l queueLimits) {
 	if base != nil && base.Mentions(tunable.Sequences) {
 		l.maxNumSeqs = base.Written().Engine.MaxNumSeqs
@@ -46,8 +46,8 @@ const (
 	memoryLimit = "memory"
 )
 
-// reportQueue says whether requests wait, and what is full at the worst engine. It sets that as the limit, but claims no
-// cause: an overloaded server fills its slots or its cache whatever it lacks.
+// reportQueue says whether requests wait, and what is full at the worst engine. It sets that as the limit, but claims
+// no cause: an overloaded server fills its batch or its cache whatever it lacks.
 func (h *Health) reportQueue(log *enginelog.Log, limits queueLimits) string {
 	overloaded := log.Overloaded()
 	switch {
@@ -61,10 +61,12 @@ func (h *Health) reportQueue(log *enginelog.Log, limits queueLimits) string {
 		return fmt.Sprintf("The log shows a queue of up to %s in %s of %s, which is too short or too rare to count as overload.",
 			human.Counted(int(log.MostWaiting), "request"), human.Count(float64(log.Queued)), human.Counted(log.Busy, "busy logging interval"))
 	}
+
 	where := onEngine(log.NameOf(overloaded[0]))
 	if len(overloaded) > 1 {
 		where = fmt.Sprintf(" on %d of %d engines, most%s", len(overloaded), log.Sources, where)
 	}
+
 	worst := log.Of(overloaded[0])
 	var full string
 	h.Log.Limit, full = whatIsFull(worst, limits)
@@ -85,10 +87,13 @@ func whatIsFull(log *enginelog.Log, limits queueLimits) (limit, text string) {
 	maxNumSeqs := cmp.Or(log.Sequences, log.Argument("max_num_seqs").Num, float64(limits.maxNumSeqs))
 	running, usage, isBlocked := loadWhileQueued(log)
 	limitName := engineTerms[log.Engine].sequences
+
 	hasFreeSlots := maxNumSeqs > 0 || running < (1-tolerance)*log.MostRunning || recountsHits(log)
 	fitsAnother := usage+usage/max(1, running) <= 1
+
 	// With free slots and no prompt in work, only memory holds a request back, unless it awaits another server's KV.
 	nextIsTooLong := isBlocked && usage+cmp.Or(limits.maxRequestFraction, assumedRequestFraction) > 1 && !log.HandsOver()
+
 	text = fmt.Sprintf("while the KV cache was %s full with %s", human.Percent(usage), human.Counted(int(math.Round(running)), "request"))
 	switch {
 	case math.Abs(running/maxNumSeqs-1) <= tolerance:
@@ -118,6 +123,7 @@ func loadWhileQueued(log *enginelog.Log) (running, usage float64, isBlocked bool
 			blocked++
 		}
 	}
+
 	if runningCounts == nil {
 		return log.QueuedRunning / float64(log.Queued), log.QueuedUsage / float64(log.Queued), false
 	}
@@ -150,6 +156,7 @@ func (h *Health) hitsAdvice(log *enginelog.Log) string {
 	if !mayHelp || rate == nil || *rate >= lowHitRate || log.HandsOver() {
 		return ""
 	}
+
 	text := "The prefix cache hit rate is only " + human.Percent(*rate)
 	if recountsHits(log) {
 		text += ", though this vLLM counts a waiting request many times"

@@ -1,6 +1,6 @@
-// Package health words what explain says about measured servers.
+// Package health writes what explain says about measured servers.
 //
-// A [Speed] holds measurements against described servers: package fitting finds the expected ranges, and package
+// A [Speed] compares measurements with described servers: package fitting finds the expected ranges, and package
 // diagnose the causes and the changes. A [Log] says what a measurement shows by itself, and a [Health] what an engine's
 // log does. All print as text, and marshal to the JSON that docs/outputs.md defines. The package knows no flags.
 package health
@@ -36,13 +36,16 @@ type Speed struct {
 	simulatedSummary *metrics.Summary  // of that simulation
 }
 
-// OfSpeed holds measurements against the servers that base describes. pace is as in [fitting.CheckSpeed].
+// OfSpeed compares measurements with the servers that base describes. pace is as in [fitting.CheckSpeed].
 func OfSpeed(ctx context.Context, base *config.Base, paths []string, pace measurement.Pace, o diagnose.Options) (*Speed, error) {
 	check, err := fitting.CheckSpeed(ctx, base, paths, pace)
 	if err != nil {
 		return nil, err
 	}
+
 	speed := &Speed{Text: speedVerdict(check), Check: check}
+
+	// Find a simulation that behaves like the measurement, and diagnose that in its place.
 	speed.likeness, err = check.Likeness(ctx)
 	if err == nil && speed.likeness != nil {
 		speed.Diagnosis, err = diagnose.Setup(ctx, speed.likeness.Base, speed.likeness.Trace, o)
@@ -50,6 +53,7 @@ func OfSpeed(ctx context.Context, base *config.Base, paths []string, pace measur
 	if err := cmp.Or(ctx.Err(), err); err != nil {
 		return nil, err
 	}
+
 	if speed.likeness != nil {
 		speed.simulatedSummary = speed.Diagnosis.Simulated
 	}
@@ -71,9 +75,11 @@ func speedVerdict(c *fitting.Check) string {
 	} else if !s.Normal {
 		verdict = "Fast"
 	}
+
 	if advice := c.ImageAdvice(); advice != "" {
 		return advice + " For text alone, " + text
 	}
+
 	i := slices.IndexFunc(c.Loads, func(s *fitting.Speed) bool { return s.Overload != nil })
 	if i < 0 {
 		return verdict + ": " + text
@@ -92,7 +98,7 @@ func overloadText(o *measurement.Overload, where string) string {
 	return fmt.Sprintf("Overloaded%s: %s requests a second were sent, and it serves %s.", where, human.Short(o.Sent), human.Short(o.Served))
 }
 
-// latencyVerdict says where the primary latency lies, and which other figure overrules it.
+// latencyVerdict says where the primary latency lies, and which other metric overrules it.
 func latencyVerdict(c *fitting.Check) string {
 	focus := c.Focus()
 	name, primary := focus.Primary()
@@ -102,6 +108,7 @@ func latencyVerdict(c *fitting.Check) string {
 	} else if len(c.Loads) > 1 {
 		text += " in " + loadName(focus.Name, focus.Load.Pace.Load())
 	}
+
 	switch {
 	case focus.Queued && primary.Position != fitting.Above:
 		text += fmt.Sprintf(", but requests wait %s times as long as expected for their first token", human.Short(focus.TTFT.Measured/focus.TTFT.Expected))
@@ -114,6 +121,7 @@ func latencyVerdict(c *fitting.Check) string {
 	case focus.Stalled:
 		return text + ", but the run" + stallText(focus)
 	}
+
 	if focus.Queued && focus.Decoding() > 0 {
 		text += fmt.Sprintf(". On average, %.1f requests were decoded at a time", focus.Decoding())
 	}
@@ -136,6 +144,7 @@ func (x *Speed) likenessText() string {
 	if x.Focus().Load.Statistic() == "mean" {
 		simulatedMs = x.simulatedSummary.Latencies.TTFT.Mean
 	}
+
 	if e != nil && max(e.Measured/simulatedMs, simulatedMs/e.Measured) > maxRatio && math.Abs(e.Measured-simulatedMs) > noticeableMs {
 		text += fmt.Sprintf(", but its TTFT is %s, not %s", human.Duration(simulatedMs), human.Duration(e.Measured))
 	}
@@ -148,6 +157,7 @@ func (x *Speed) WriteText(w io.Writer) error {
 	for _, s := range x.Loads {
 		tables = append(tables, speedTable(s))
 	}
+
 	last := &tables[len(tables)-1]
 	last.Note = "Expected of " + x.Server + "."
 	if l := x.Focus().Load; l.Times == nil {
@@ -159,19 +169,23 @@ func (x *Speed) WriteText(w io.Writer) error {
 	if !x.Normal && !x.Focus().Stalled {
 		tables = append(tables, alternativesTable(x.Alternatives))
 	}
+
 	err := cmp.Or(writeParagraph(w, x.Text), page.WriteText(w, append(tables, page.Table{Findings: x.Findings}), false))
+
 	var sentences []string
 	if len(x.Loads) > 1 {
 		sentences = append(sentences, "The rest is about "+x.Focus().Name+".")
 	}
 	sentences = append(sentences, x.SLO...)
 	fmt.Fprintln(w)
+
 	if x.Focus().Stalled {
 		return cmp.Or(err, writeParagraph(w, append(sentences, "The throughput of this run does not show the server's capacity, so no change was tried. Look at its slowest requests, and measure again.")...))
 	}
 	if x.likeness == nil {
 		return cmp.Or(err, writeParagraph(w, append(sentences, "No simulation reproduces the wait, so no change was tried. Look for a small KV cache, other traffic, or a queue in front of the server.")...))
 	}
+
 	sentences = append(sentences, x.likenessText())
 	if x.Limits != nil {
 		x.Limits.Text = human.EscapeControls(strings.Join(append(sentences, x.Limits.Text), " "))
@@ -181,14 +195,14 @@ func (x *Speed) WriteText(w io.Writer) error {
 	return cmp.Or(err, x.Diagnosis.WriteText(w))
 }
 
-// speedRow is a figure of a load.
+// speedRow is a metric of a load.
 type speedRow struct {
 	name string
 	*fitting.Expectation
 	format func(float64) string
 }
 
-// speedRows lists the figures that were measured.
+// speedRows lists the metrics that were measured.
 func speedRows(s *fitting.Speed) []speedRow {
 	named := func(time string) string { return s.Load.StatisticOf(time) + " " + time }
 	rows := []speedRow{{named("TTFT"), s.TTFT, human.Duration}, {named("TPOT"), s.TPOT, human.Duration},
@@ -221,10 +235,12 @@ func alternativesTable(alternatives []fitting.Alternative) page.Table {
 	if len(alternatives) == 0 {
 		return page.Table{Note: opening + "No similar configuration matches the measurement, so check the GPU, the model and the load that you stated, and then the server's log, its GPU clocks and its CPU."}
 	}
+
 	t := page.Table{Title: opening + "These settings match the measurement:", Head: page.Cells("expected with")}
 	for _, r := range speedRows(alternatives[0].Speed) {
 		t.Head = append(t.Head, page.Cell{Text: r.name})
 	}
+
 	for _, a := range alternatives {
 		cells := []string{a.Name}
 		for _, r := range speedRows(a.Speed) {

@@ -8,12 +8,15 @@ import (
 // isOneProcess reports whether the fleet needs no router, no other node and so no supervision.
 func (w *scriptWriter) isOneProcess() bool { return w.needsNoRouter() && w.numNodes == 1 }
 
-// writeOneProcess writes all after the title of a script that becomes its server.
+// writeOneProcess writes the body of a script that execs its only server.
 func (w *scriptWriter) writeOneProcess(p *scriptBuffer) {
-	environment, command := w.standaloneCommand.At(w.placeOf(w.instances[0], 0)) // it learns which variables they need
+	// Build the command first, because that registers the variables that it needs.
+	environment, command := w.standaloneCommand.At(w.placeOf(w.instances[0], 0))
+
 	w.writeUsage(p)
 	w.writeImages(p)
 	w.writeNotes(p)
+
 	p.writeLine("\n%s", argumentGuard)
 	p.writeLine(`case "${1:-0}" in 0|one) ;; *) echo "usage: $0 [0|one]" >&2; exit 2 ;; esac`)
 	p.writeLine("HOST=${HOST:-%s}\nPORT=${PORT:-%d}", loopback, w.ports.fleet)

@@ -40,7 +40,8 @@ type Fleet struct {
 	// LongestCall is the most tokens of a prompt and its output.
 	LongestCall int
 	CallsTools  bool // the traffic has tool calls
-	// HoldsAtUsualShare reports that it also meets its SLO with [AtUsualShare], so that no share need be written.
+	// HoldsAtUsualShare reports that the fleet also meets its SLO with [KeysAtUsualUtilization], so that no GPU memory
+	// utilization need be written.
 	HoldsAtUsualShare bool
 }
 
@@ -89,11 +90,11 @@ type scriptWriter struct {
 	*Fleet
 	Script
 	variables         servercmd.Variables
-	poolCommands      []*servercmd.Line // the command line of each pool
-	standaloneCommand *servercmd.Line   // the command line of the first pool, without its role
-	routerCommands    []string          // the command for each bucket, or ""
-	keepsUserRouter   bool              // one of them is the user's router
-	fleetNotes        []string          // on the whole fleet
+	poolCommands      []*servercmd.Line
+	standaloneCommand *servercmd.Line // the command line of the first pool, without its role
+	routerCommands    []string        // one for each bucket, or ""
+	keepsUserRouter   bool
+	fleetNotes        []string
 	instances         []instance
 	numNodes          int
 	ports             basePorts
@@ -104,6 +105,7 @@ func Write(f Fleet) Script {
 	w := &scriptWriter{Fleet: &f}
 	w.instances, w.numNodes = placeInstances(&f)
 	w.ports = choosePorts(&f, len(w.instances))
+
 	for i := range f.Plan.Pools {
 		line := w.variables.Line(w.poolServer(i))
 		if slices.ContainsFunc(w.instances, func(in instance) bool { return in.poolIndex == i && in.numNodes > 1 }) {
@@ -111,22 +113,27 @@ func Write(f Fleet) Script {
 		}
 		line.Notes = append(line.Notes, w.toolNotes(i)...)
 		w.poolCommands = append(w.poolCommands, line)
+
 		w.addMissing(line.Missing...)
 		if other := f.Pools[i].Checkpoint; other != "" && !w.needsPublishedCheckpoint(i) {
 			w.addMissing("Before you run it, " + other + ".")
 		}
 	}
+
 	w.Starts = !slices.ContainsFunc(w.poolCommands, func(l *servercmd.Line) bool { return !l.Starts() })
 	if w.Starts {
+		// "launch.sh one" starts a server of the first pool by itself, so without a prefill or decode role.
 		first := w.poolServer(0)
 		first.Role = ""
 		first.Needs = new(f.Plan.Pools[0].For(deploy.Use{})).Needs()
 		w.standaloneCommand = w.variables.Line(first)
+
 		w.buildRouters()
 		w.noteLostRouterFlags()
 		w.noteDeviceProblems()
 		w.noteSharedClaims()
 	}
+
 	w.Text = w.renderScript()
 	if w.Starts {
 		w.Single = w.renderSingle()
@@ -170,6 +177,8 @@ func (w *scriptWriter) poolServer(pool int) servercmd.Server {
 		Own: userServer.Command, OwnRole: userServer.Role, OtherModel: userServer.OtherModel,
 		Needs: p.Needs(), ClientKey: w.Fleet.Router.ClientKey(),
 	}
+
+	// The keys of the latency model and of the router are no flags of a server.
 	maps.DeleteFunc(server.Settings, func(key string, _ json.RawMessage) bool {
 		return slices.Contains([]string{"latency.model", "latency.path"}, key) || strings.HasPrefix(key, "cluster.router.")
 	})
@@ -177,6 +186,7 @@ func (w *scriptWriter) poolServer(pool int) servercmd.Server {
 	set(tunable.TensorParallel, p.Engine.TensorParallelSize)
 	SpellOut(w.Plan, p, userServer.Role, server.Settings)
 	w.pinStartupSettings(p, server.Settings)
+
 	server.Model = p.Checkpoint()
 	server.Checkpoint = checkpoint.Given(p.Latency.ModelName, server.Model)
 	if p.Sharded == nil {
@@ -185,12 +195,15 @@ func (w *scriptWriter) poolServer(pool int) servercmd.Server {
 	if w.needsPublishedCheckpoint(pool) {
 		choosePublished(p, &server)
 	}
-	if userServer.Command == nil && p.Latency.KVCache != "" && p.Sharded.Cache.Name == "bf16" { // vLLM refuses that name for a model in float16
+
+	// Leave out a bf16 KV cache if that is the default anyway, because vLLM refuses that name for a model in float16.
+	if userServer.Command == nil && p.Latency.KVCache != "" && p.Sharded.Cache.Name == "bf16" {
 		unset, err := p.With(func(_ *engine.Settings, l *latency.Settings) { l.KVCache = "" })
 		if err == nil && unset.Sharded.Cache.Name == "bf16" {
 			delete(server.Settings, tunable.KVCache)
 		}
 	}
+
 	if predict.NoAllToAll(p.Sharded, p.Engine.Backend) != "" {
 		delete(server.Settings, ExchangeKey)
 		delete(server.Settings, "latency.two_batch_overlap")
@@ -203,7 +216,8 @@ func (w *scriptWriter) poolServer(pool int) servercmd.Server {
 	return server
 }
 
-// needsPublishedCheckpoint reports whether the user has named no checkpoint for a pool, so that the catalogue must supply one.
+// needsPublishedCheckpoint reports whether the user has named no checkpoint for a pool, so that the catalogue must
+// supply one.
 func (w *scriptWriter) needsPublishedCheckpoint(pool int) bool {
 	p, userServer := &w.Plan.Pools[pool], w.Pools[pool].Own
 	inCommand := userServer.Command != nil && userServer.Command.Value("model") != "" && !userServer.OtherModel
@@ -217,6 +231,7 @@ func choosePublished(p *run.Pool, s *servercmd.Server) {
 		s.Checkpoint = checkpoint.Published(p.Latency.ModelName, s.Model, s.Model.Weights)
 		return
 	}
+
 	s.Checkpoint = checkpoint.Published(p.Latency.ModelName, s.Model, weights)
 	if s.Checkpoint != "" { // it names its own method, which --quantization could contradict
 		delete(s.Settings, tunable.Weights)
@@ -239,9 +254,11 @@ func (w *scriptWriter) buildRouters() {
 	if w.needsNoRouter() {
 		return
 	}
+
 	if len(plan.Buckets) > 1 {
 		w.addMissing(fmt.Sprintf("No router of vLLM or SGLang chooses among buckets, so each bucket has a port of its own: your gateway must choose by the policy %s.", plan.GlobalRouter.Mode))
 	}
+
 	var summaries []string
 	for bucket := range plan.Buckets {
 		var routes []fleetcmd.Route
@@ -250,6 +267,7 @@ func (w *scriptWriter) buildRouters() {
 				routes = append(routes, fleetcmd.Route{Line: w.poolCommands[i], Settings: p.Router, Ranks: p.Engine.DPSize, Servers: w.instanceURLs(i)})
 			}
 		}
+
 		line := fleetcmd.NewRouterLine(&w.variables, routes, w.Fleet.Router)
 		w.routerCommands = append(w.routerCommands, line.Command)
 		w.keepsUserRouter = w.keepsUserRouter || line.KeepsOwn
@@ -270,6 +288,7 @@ func (w *scriptWriter) noteLostRouterFlags() {
 	if step := userRouter.Outgrown(w.InFlight); step != "" && w.keepsUserRouter {
 		w.addMissing("Before you run it, " + step + ".")
 	}
+
 	guards, others := userRouter.Lost(w.keepsUserRouter)
 	if guards != nil {
 		w.addMissing(fmt.Sprintf("It lacks %s of your router, so it may admit clients that yours refuses: guard the fleet before you open it.", strings.Join(guards, ", ")))
@@ -299,12 +318,15 @@ func (w *scriptWriter) noteDeviceProblems() {
 		if p.GPU == nil {
 			continue
 		}
+
 		if !deploy.HasCUDAIndices(p.GPU) {
 			w.addMissing(fmt.Sprintf("It places servers only on the GPUs of NVIDIA and AMD: replace CUDA_VISIBLE_DEVICES by what selects devices of %s.", p.GPU.Name))
 		}
 		if n := p.GPU.Devices; n > 1 {
 			w.addMissing(fmt.Sprintf("A server sees each %s as %d devices, and the script counts it as one: multiply the tensor-parallel size and the devices by %[2]d.", p.GPU.Name, n))
 		}
+
+		// The pool before a decode pool is its prefill pool.
 		prefillGPU := w.Plan.Pools[max(0, i-1)].GPU
 		mixesGenerations := prefillGPU != nil && prefillGPU.Generation != p.GPU.Generation
 		if p.Role == metrics.DecodePool && p.UnderVLLM() && mixesGenerations {
@@ -345,6 +367,7 @@ func choosePorts(f *Fleet, numInstances int) basePorts {
 	if f.Plan.Pools[0].Engine.Backend == "sglang" {
 		p.fleet = 30000
 	}
+
 	userPort := ""
 	if userServer := f.Pools[0].Own; f.Router != nil {
 		userPort = f.Router.Value("port")
@@ -354,6 +377,7 @@ func choosePorts(f *Fleet, numInstances int) basePorts {
 	if n, err := strconv.ParseUint(userPort, 10, 16); err == nil {
 		p.fleet = cmp.Or(int(n), p.fleet)
 	}
+
 	const localPorts = 8 * portStep // those of the instances that share the router's node
 	clearOf := func(first, count int) int {
 		if p.fleet+len(f.Plan.Buckets) > first && p.fleet < first+min(count, localPorts) {
@@ -361,6 +385,7 @@ func choosePorts(f *Fleet, numInstances int) basePorts {
 		}
 		return first
 	}
+
 	p.metrics = clearOf(29000, len(f.Plan.Buckets))
 	p.instances = clearOf(8100, portStep*numInstances)
 	p.sideChannel = clearOf(5600, portStep*numInstances)
@@ -376,7 +401,7 @@ func (p basePorts) sidePort(pool *run.Pool, index int) int {
 	return p.sideChannel + portStep*(index%portCycle)
 }
 
-// hostExpr and port return calls of the script's functions.
+// hostExpr and portExpr return calls of the script's functions.
 func hostExpr(node int) string     { return fmt.Sprintf("$(host %d)", node) }
 func portExpr(instance int) string { return fmt.Sprintf("$(port %d)", instance%portCycle) }
 

@@ -12,7 +12,7 @@ import (
 type instance struct {
 	poolIndex int
 	index     int // in the whole fleet
-	// It takes gpus GPUs, from the one numbered first, on each of so many nodes from node on.
+	// It takes gpusPerNode GPUs, from firstGPU on, on each of numNodes consecutive nodes.
 	firstNode, numNodes   int
 	firstGPU, gpusPerNode int
 }
@@ -72,11 +72,13 @@ func placeInstances(f *Fleet) (instances []instance, numNodes int) {
 	freeGPUs := 0
 	totalGPUs := 0
 	gpuName := ""
+
 	for i := range f.Plan.Pools {
 		p := &f.Plan.Pools[i]
 		perNode := nodeGPUs(p, f.Pools[i].Own)
 		in := instance{poolIndex: i, numNodes: nodesPerInstance(p, perNode)}
 		in.gpusPerNode = int(p.GPUs()) / in.numNodes
+
 		for range p.Instances {
 			if in.numNodes > 1 || in.gpusPerNode > freeGPUs || gpuName != p.GPUName() {
 				numNodes += in.numNodes
@@ -84,6 +86,7 @@ func placeInstances(f *Fleet) (instances []instance, numNodes int) {
 				freeGPUs = perNode
 				gpuName = p.GPUName()
 			}
+
 			in.index = len(instances)
 			in.firstNode = numNodes - in.numNodes
 			in.firstGPU = totalGPUs - freeGPUs

@@ -26,6 +26,7 @@ func SpellOut(plan *run.Plan, p *run.Pool, userRole string, settings map[string]
 	if n := p.SafeSequences(); n > 0 && n < p.ServerSequences() {
 		set(tunable.Sequences, n)
 	}
+
 	if math.IsInf(float64(plan.Cache.L1StoreGBps), 1) { // the engines store in the background
 		delete(settings, cacheSection+"l1_store_gbps")
 	}
@@ -39,18 +40,19 @@ func SpellOut(plan *run.Plan, p *run.Pool, userRole string, settings map[string]
 	}
 }
 
-// maxLegacyUtilization is the largest memory share that is usual for vLLM before its extensible KV cache.
+// maxLegacyUtilization is the largest GPU memory utilization that is usual for vLLM before its extensible KV cache.
 const maxLegacyUtilization = 0.95
 
 // usualUtilization was vLLM's default until 0.20, and is the lowest that any of its versions has.
 const usualUtilization = 0.9
 
-// AtUsualShare returns the keys with which a pool's command would run if it had no memory share, and met a vLLM
-// with the lowest default. It is nil if an input states the share, or if none would be written.
+// KeysAtUsualUtilization returns the keys with which a pool's command would run if it set no GPU memory utilization,
+// and met a vLLM with the lowest default. It is nil if an input states the utilization, or if none would be written.
 func AtUsualShare(p *run.Pool, settings map[string]json.RawMessage, longestCall int) map[string]any {
 	if settings[tunable.MemoryShare] != nil || !p.AssumesShare() {
 		return nil
 	}
+
 	changed := map[string]any{tunable.MemoryShare: usualUtilization}
 	for key, limit := range map[string]int{tunable.Context: p.SafeContext(longestCall), tunable.Sequences: p.SafeSequences()} {
 		if limit > 0 {
@@ -66,6 +68,8 @@ func (w *scriptWriter) pinStartupSettings(p *run.Pool, settings map[string]json.
 	recordLowered := func(key string, value int) {
 		w.Lowered = lists.AppendMissing(w.Lowered, Limit{p.Name, key, value})
 	}
+
+	// State the simulated GPU memory utilization, unless the fleet also meets its SLO at vLLM's lowest default.
 	anyDefaultSuffices := w.HoldsAtUsualShare && p.AssumesShare()
 	if utilization := p.MemoryShare(); utilization > 0 && settings[tunable.MemoryShare] == nil && !anyDefaultSuffices {
 		set(tunable.MemoryShare, utilization)
@@ -74,6 +78,7 @@ func (w *scriptWriter) pinStartupSettings(p *run.Pool, settings map[string]json.
 			w.fleetNotes = append(w.fleetNotes, note)
 		}
 	}
+
 	if context := p.SafeContext(w.LongestCall); context > 0 {
 		set(tunable.Context, context)
 		recordLowered(tunable.Context, context)
@@ -92,6 +97,7 @@ func dropPrefillTiers(p *run.Pool, userRole string, settings map[string]json.Raw
 	drop := func(prefix string) {
 		maps.DeleteFunc(settings, func(key string, _ json.RawMessage) bool { return strings.HasPrefix(key, prefix) })
 	}
+
 	drop(tunable.Store)
 	switch {
 	case userRole == servercmd.Decode:

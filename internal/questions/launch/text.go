@@ -100,6 +100,7 @@ func (w *scriptWriter) renderScript() []byte {
 	var p scriptBuffer
 	p.writeLine("#!/bin/sh")
 	p.writeComment("%s", w.Title)
+
 	if !w.Starts {
 		w.writeNotes(&p)
 		p.writeLine("exit 1")
@@ -109,12 +110,15 @@ func (w *scriptWriter) renderScript() []byte {
 		w.writeOneProcess(&p)
 		return []byte(p.String())
 	}
-	commands := w.renderCommands() // it learns which variables they need
+
+	// Render the commands first, because that registers the variables that they need.
+	commands := w.renderCommands()
 	w.writeUsage(&p)
 	w.writeImages(&p)
 	w.writeNotes(&p)
 	p.writeLine("\nPORT=${PORT:-%d}\nPORTS=${PORTS:-%d}\nMETRICS_PORT=${METRICS_PORT:-%d}", w.ports.fleet, w.ports.instances, w.ports.metrics)
 	w.writeVariables(&p)
+
 	withoutHost := ":-0.0.0.0"
 	if w.leavesLoopback() {
 		withoutHost = ":?set it to an address that the other nodes can reach, because your own server listens only on loopback"
@@ -154,6 +158,7 @@ func (w *scriptWriter) writeVariables(p *scriptBuffer) {
 			p.writeLine("%s=${%[1]s:-%s}", c.Name, c.Default)
 		}
 	}
+
 	for _, v := range w.variables.Required() {
 		meaning := "the value that it has in your deployment"
 		if v.For != "" && v.For != v.Name {
@@ -183,6 +188,7 @@ func (w *scriptWriter) writeUsage(p *scriptBuffer) {
 	if !w.isOneProcess() {
 		w.writeArguments(p)
 	}
+
 	if w.numNodes > 1 {
 		host := "by default 0.0.0.0"
 		if w.leavesLoopback() {
@@ -192,6 +198,7 @@ func (w *scriptWriter) writeUsage(p *scriptBuffer) {
 	} else {
 		p.writeComment("Clients connect to HOST and PORT. HOST is 127.0.0.1, unless you set it: 0.0.0.0 lets other machines in.")
 	}
+
 	if w.variables.Checkpoints() != nil {
 		p.writeComment("MODEL is the Hugging Face id or the path of the checkpoint.")
 	}
@@ -214,6 +221,8 @@ func (w *scriptWriter) writeNotes(p *scriptBuffer) {
 			if slices.Contains(w.Missing, note) {
 				continue
 			}
+
+			// A note that all pools have is written once, without a pool's name.
 			if !everywhere {
 				p.writeComment("%s: %s", w.Plan.Pools[i].Name, note)
 			} else if i == 0 {
@@ -221,9 +230,11 @@ func (w *scriptWriter) writeNotes(p *scriptBuffer) {
 			}
 		}
 	}
+
 	for _, note := range w.fleetNotes {
 		p.writeComment("%s", note)
 	}
+
 	if w.Missing != nil {
 		p.writeLine("\n# By hand:")
 	}
@@ -253,6 +264,7 @@ func (w *scriptWriter) renderCommands() string {
 	p.writeLine(`case "${1:-0}" in`)
 	choices := []string{"0", "one"}
 	w.writeNodes(&p)
+
 	p.writeLine("one)")
 	w.writeSingle(&p, 0, w.standaloneCommand)
 	if w.numNodes > 1 {
@@ -265,6 +277,7 @@ func (w *scriptWriter) renderCommands() string {
 			choices = append(choices, name)
 		}
 	}
+
 	p.writeLine("*)\necho \"usage: $0 [%s]\" >&2\nexit 2\n;;\nesac", strings.Join(choices, "|"))
 	return p.String()
 }
@@ -282,13 +295,17 @@ func (w *scriptWriter) writeNodes(p *scriptBuffer) {
 			if !w.needsNoRouter() {
 				place.Port = `"` + portExpr(in.index) + `"`
 			}
+
 			p.writeComment("%s %d, on %s", strings.TrimSpace(pool.Name+" instance"), in.index, human.Plural(in.gpusPerNode, strings.TrimSpace(pool.GPUName()+" GPU")))
 			p.writeBackgroundCommand(w.poolCommands[in.poolIndex].At(place))
+
+			// An instance that continues on the next node stays at the head of rest.
 			if place.Rank < in.numNodes-1 {
 				break
 			}
 			rest = rest[1:]
 		}
+
 		if node == 0 {
 			w.writeRouters(p)
 		}
@@ -312,6 +329,7 @@ func (w *scriptWriter) writeRouters(p *scriptBuffer) {
 			}
 			return fmt.Sprintf(`"$((%s + %d))"`, name, bucket)
 		}
+
 		if b := &w.Plan.Buckets[bucket]; len(w.routerCommands) > 1 {
 			p.writeComment("The bucket %s is for %s. Its router listens on PORT + %d.", cmp.Or(b.Name, fmt.Sprint(bucket)), promptRangeText(b), bucket)
 		}
@@ -331,6 +349,7 @@ func (w *scriptWriter) writeSingle(p *scriptBuffer, pool int, line *servercmd.Li
 		p.writeLine(";;")
 		return
 	}
+
 	p.writeLine(`case "${2:-0}" in`)
 	for rank := range in.numNodes {
 		p.writeLine("%d)", rank)
@@ -340,11 +359,12 @@ func (w *scriptWriter) writeSingle(p *scriptBuffer, pool int, line *servercmd.Li
 	p.writeLine("*)\necho \"usage: $0 $1 [0..%d]\" >&2\nexit 2\n;;\nesac\n;;", in.numNodes-1)
 }
 
-// renderSingle returns [Script].Single. It must follow [scriptWriter.renderScript], which learns the variables.
+// renderSingle returns [Script].Single. It must follow [scriptWriter.renderScript], which registers the variables.
 func (w *scriptWriter) renderSingle() string {
 	var p scriptBuffer
 	w.writeImages(&p)
 	w.writeVariables(&p)
+
 	for i := range w.poolCommands {
 		in := w.instances[slices.IndexFunc(w.instances, func(in instance) bool { return in.poolIndex == i })]
 		if in.numNodes > 1 {

@@ -27,11 +27,11 @@ type Folder struct {
 	oldDir       string    // the folder to replace; "" if there is none
 	oldWrittenAt time.Time // when its last load was written
 	record       sweepRecord
-	resumedLoads []*loadDir // those that a resumed sweep found
+	resumedLoads []*loadDir
 
 	firstRun  *rundir.Info // the run of a load with which the servers of the others must agree
 	firstDir  string
-	addresses []string // addresses of the servers, for each load that is used
+	addresses []string // of the servers, for each load that is used
 }
 
 // Open checks that a sweep can go to dir, which may be "". To resume, dir must hold the same work.
@@ -43,6 +43,7 @@ func Open(dir string, w *Work, resume, overwrite bool) (*Folder, error) {
 	if _, err := sweep.NewFolder(dir, sweep.SweepFiles, overwrite); err != nil {
 		return nil, err
 	}
+
 	loads := loadsIn(dir)
 	results := resultsIn(dir)
 	switch {
@@ -69,6 +70,7 @@ func (f *Folder) divertBeside(loads []*loadDir) error {
 			return err
 		}
 	}
+
 	beside, err := rundir.Beside(f.dir)
 	f.oldWrittenAt = lastWriteTime(f.dir)
 	f.oldDir = f.dir
@@ -85,14 +87,18 @@ func (f *Folder) resume(loads []*loadDir) error {
 	if loads == nil {
 		return nil
 	}
+
 	earlier, err := readRecord(f.dir)
 	if err != nil {
 		return err
 	}
+
 	for _, load := range loads {
 		if err := cmp.Or(load.openRun(), f.matchLoad(load, &earlier)); err != nil {
 			return err
 		}
+
+		// An incomplete load will be measured again, so its folder must be removable. A complete one is kept.
 		if !load.isComplete() {
 			err = load.checkRemovable()
 		} else if other := rundir.Later(load.dir); other != "" { // earlier versions overwrote load by load
@@ -105,6 +111,7 @@ func (f *Folder) resume(loads []*loadDir) error {
 			return err
 		}
 	}
+
 	f.resumedLoads = loads
 	f.record.Runs = earlier.Runs
 	return nil
@@ -142,6 +149,7 @@ func (f *Folder) Admit(info *rundir.Info, dir string) error {
 		f.firstRun = info
 		f.firstDir = cmp.Or(dir, "the first load")
 	}
+
 	var urls []string
 	for _, t := range info.Live.Targets {
 		urls = append(urls, t.URL)
@@ -189,6 +197,7 @@ func (f *Folder) Vacate(load string) (dir string, again bool, err error) {
 	if f.dir == "" {
 		return "", false, nil
 	}
+
 	dir = filepath.Join(f.dir, Flag(f.record.Axis)+"-"+load)
 	if resumed := f.findResumed(load); resumed != nil {
 		return dir, true, rundir.Remove(resumed.dir)
@@ -229,9 +238,12 @@ func (f *Folder) Conclude(s *study.Sweep) (written bool, err error) {
 	if f.dir == "" || s.Unfinished && hasFinished {
 		return false, nil
 	}
+
 	if err := writeResults(f.dir, s); err != nil {
 		return false, err
 	}
+
+	// Keep the old sweep unless the new one has finished, and more requests completed than failed at its lowest load.
 	lowest := s.Rows.Rows[0]
 	served := lowest.Figure(summarykey.AccountingCompleted) > lowest.Figure(summarykey.AccountingFailed)
 	if f.oldDir != "" && !s.Unfinished && served {
@@ -262,6 +274,7 @@ func (f *Folder) replaceOld(s *study.Sweep) error {
 	if !lastWriteTime(f.oldDir).Equal(f.oldWrittenAt) {
 		return usererr.New("another sweep has written to %s meanwhile", f.oldDir).Remedy("Give each sweep its own --out.")
 	}
+
 	if err := os.Remove(filepath.Join(f.oldDir, study.SweepFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
@@ -270,6 +283,7 @@ func (f *Folder) replaceOld(s *study.Sweep) error {
 			return err
 		}
 	}
+
 	if err := f.record.write(f.oldDir); err != nil {
 		return err
 	}
@@ -285,8 +299,10 @@ func (f *Folder) replaceOld(s *study.Sweep) error {
 	if err := writeResults(f.oldDir, s); err != nil {
 		return err
 	}
+
+	// The old folder now has its own copies of these files.
 	for _, name := range append([]string{study.TrialsDir, recordFile}, sweep.SweepFiles...) {
-		_ = os.RemoveAll(filepath.Join(f.dir, name)) // copies
+		_ = os.RemoveAll(filepath.Join(f.dir, name))
 	}
 	f.Close()
 	f.dir = f.oldDir

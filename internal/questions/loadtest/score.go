@@ -24,6 +24,7 @@ func CallsOf(run *rundir.Run) Calls {
 			return err
 		}
 		defer requests.Close()
+
 		var r rundir.Record
 		for err = requests.Next(&r); err == nil; err = requests.Next(&r) {
 			each(&r.Row)
@@ -42,9 +43,12 @@ func (w *Work) Score(load string, run *rundir.Run, calls Calls, target *study.Ta
 	if err != nil {
 		return nil, err
 	}
+
+	// Clipping changes the summary, so work on a copy.
 	summary := run.Summary
 	summary.PerClass = slices.Clone(summary.PerClass)
 	summary.Findings = slices.Clone(summary.Findings)
+
 	scorer := trial.NewScorer(target.SLA, target)
 	numShort := 0
 	err = calls(func(r *metrics.Row) {
@@ -57,10 +61,12 @@ func (w *Work) Score(load string, run *rundir.Run, calls Calls, target *study.Ta
 	if err != nil {
 		return nil, err
 	}
+
 	if numShort > 0 {
 		summary.Findings.Add("short_answers", "The outputs of %d of %s have less than three quarters of the tokens that were asked for, and count as misses: check the server's limits on output and context.",
 			numShort, human.Plural(summary.Measured.Calls, "call"))
 	}
+
 	digest, err := sweep.Digest(w.facts(), sweep.ParseLoad(load))
 	if err != nil {
 		return nil, err
@@ -81,6 +87,7 @@ func shortAnswersMiss(info *rundir.Info, calls Calls) (bool, error) {
 	if force.Level(info.Live.Level) != force.Floating {
 		return true, nil
 	}
+
 	var got, asked int64
 	err := calls(func(r *metrics.Row) {
 		if r.Status == metrics.Completed {
@@ -97,6 +104,7 @@ func markClipped(s *metrics.Summary, r *metrics.Row, sla *metrics.SLA) {
 	if i := slices.IndexFunc(s.PerClass, func(c metrics.ClassSummary) bool { return c.Name == r.Class }); i >= 0 {
 		counts = append(counts, &s.PerClass[i].Measured)
 	}
+
 	for _, m := range counts {
 		m.Clipped++
 		if sla != nil && sla.Good(r) {

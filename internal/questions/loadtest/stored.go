@@ -96,6 +96,9 @@ func lastWriteTime(dir string) (last time.Time) {
 func findLaterSweep(dir string) (laterDir string) {
 	last := lastWriteTime(dir)
 	absDir, _ := filepath.Abs(dir) // if this fails, so does all else
+
+	// Such a folder lies beside dir, with dir's name as a prefix, or inside dir. Each place is a parent folder and a
+	// prefix.
 	for _, place := range [][2]string{{filepath.Join(dir, ".."), filepath.Base(absDir) + "."}, {dir, ""}} {
 		name := regexp.MustCompile("^" + regexp.QuoteMeta(place[1]+atomicfile.Unfinished(1)) + `(-\d+)?$`)
 		entries, _ := os.ReadDir(place[0])
@@ -124,11 +127,13 @@ func Absent(dir string) error {
 	if dir == "" {
 		return nil
 	}
+
 	head := make([]byte, 256)
 	if f, err := os.Open(filepath.Join(dir, study.SweepFile)); err == nil {
 		_, _ = io.ReadFull(f, head) // a short file leaves zeros
 		f.Close()
 	}
+
 	if !gjson.GetBytes(head, "live").Bool() {
 		return nil
 	}
@@ -153,6 +158,7 @@ func readRecord(dir string) (r sweepRecord, err error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return r, nil
 	}
+
 	r.Work = &Work{Settings: live.Defaults(), Reading: config.Defaults().Trace} // for the settings that its version lacked
 	if err == nil {
 		err = json.Unmarshal(text, &r)

@@ -83,7 +83,7 @@ func (m *Mismatch) Message() *usererr.Error {
 		Remedy("Use the earlier value, or start a new sweep with another --out.")
 }
 
-// withUnit words a value of the setting. A time gets the unit in which its key ends.
+// withUnit formats a value of the setting. A time gets the unit in which its key ends.
 func (m *Mismatch) withUnit(value string) string {
 	switch {
 	case value == "":
@@ -129,7 +129,7 @@ func (f factSet) firstMismatch(earlier factSet, dir string) error {
 	return nil
 }
 
-// settingFacts leaves out the load, the share by which runs are judged, and the addresses: a server that
+// settingFacts leaves out the load, the attainment by which runs are judged, and the addresses: a server that
 // was restarted may have another.
 func settingFacts(s live.Settings, axis string) factSet {
 	f := factSet{}
@@ -167,12 +167,14 @@ func (w *Work) matchRun(run *rundir.Run) error {
 	if err := json.Unmarshal(run.Info.Config, &earlier); err != nil {
 		return fmt.Errorf("%s: %w", run.Dir, err)
 	}
+
 	if w.Settings.CacheSalt == live.Auto || earlier.CacheSalt == live.SaltNone {
 		earlier.CacheSalt = w.Settings.CacheSalt
 	}
 	if w.Settings.Arrival.ThinkSpread == nil {
 		earlier.Arrival.ThinkSpread = nil
 	}
+
 	current := settingFacts(w.Settings, w.Axis)
 	recorded := settingFacts(earlier, w.Axis)
 	current["trace"] = describeTrace(w.trace)

@@ -34,7 +34,8 @@ type TempError struct{ error }
 
 // Open is [runs.OpenGroups] for paths that may be logs.
 func (l *Set) Open(paths [][]string, want runs.Columns) ([][]*runs.Run, error) {
-	nameByDir := map[string]string{} // by their folders
+	// Replace each log by the temporary runs of its loads.
+	nameByDir := map[string]string{}
 	hitRatioByDir := map[string]*float64{}
 	runPaths := make([][]string, len(paths))
 	for g, group := range paths {
@@ -46,6 +47,7 @@ func (l *Set) Open(paths [][]string, want runs.Columns) ([][]*runs.Run, error) {
 				runPaths[g] = append(runPaths[g], path)
 				continue
 			}
+
 			sources, err := l.Sources(path, slices.Concat(paths...))
 			if err != nil {
 				return nil, err
@@ -64,6 +66,8 @@ func (l *Set) Open(paths [][]string, want runs.Columns) ([][]*runs.Run, error) {
 			}
 		}
 	}
+
+	// Name each such run after its log, not after its temporary folder.
 	groups, err := runs.OpenGroups(runPaths, want)
 	for _, r := range slices.Concat(groups...) {
 		r.PrefixHitRatio = hitRatioByDir[r.Dir]
@@ -119,6 +123,7 @@ func (l *Set) Sources(path string, others []string) ([]*measurement.Source, erro
 	settings, simulated := settingsOfItsRun(path, others)
 	l.reader.Stages = !l.Whole && !simulated
 	l.reader.Open = fitting.Opener(settings)
+
 	sources, err := l.reader.Sources(path)
 	if err != nil {
 		const inputs = "the folder of a run, as --out writes it, a log with measured times, or a benchmark's result"
@@ -137,6 +142,7 @@ func (l *Set) Write(s *measurement.Source) (string, error) {
 	if err != nil {
 		return "", TempError{err}
 	}
+
 	dir = filepath.Join(dir, "log")
 	if err := s.WriteRun(dir, l.Tool); err != nil {
 		return "", fmt.Errorf("%s: %w", s.Name, err)

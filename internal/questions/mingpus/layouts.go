@@ -22,7 +22,7 @@ type layout = map[string]int
 // unchangedLayouts is the only layout of a configuration whose parallel sizes stay.
 var unchangedLayouts = []layout{{}}
 
-// startAttempt is an attempt to start a model in one layout.
+// startAttempt is the result of an attempt to start a model in one layout.
 type startAttempt struct {
 	study.Instance
 	base  *config.Base
@@ -30,8 +30,8 @@ type startAttempt struct {
 	pool  *run.Pool // nil if it does not start
 }
 
-// newLayoutSearch returns the search for the layouts that hold a configuration's max_model_len. It lowers the default of
-// max_num_seqs if a server then starts, as the search for a fleet does.
+// newLayoutSearch returns the search for the layouts that hold a configuration's max_model_len. It lowers the default
+// of max_num_seqs if a server then starts, as the search for a fleet does.
 func newLayoutSearch(b *config.Base) *deploy.LayoutSearch[layout] {
 	search := &deploy.LayoutSearch[layout]{Context: *b.Written().Engine.MaxModelLen}
 	search.Resolve = func(l layout) (*deploy.Deployment, error) {
@@ -41,6 +41,7 @@ func newLayoutSearch(b *config.Base) *deploy.LayoutSearch[layout] {
 		}
 		return &s.pool.Deployment, nil
 	}
+
 	search.Mend = func(l layout) (layout, bool) {
 		lowered := maps.Clone(l)
 		start := func(sequences, _ int) *run.Pool {
@@ -51,10 +52,12 @@ func newLayoutSearch(b *config.Base) *deploy.LayoutSearch[layout] {
 			s, _ := resolveLayout(b, lowered)
 			return s.pool
 		}
+
 		sequences, _, ok := sweep.Repair{Start: start, FixedSequences: b.Mentions(tunable.Sequences)}.Limits()
 		lowered[tunable.Sequences] = sequences
 		return lowered, ok
 	}
+
 	return search
 }
 
@@ -63,29 +66,33 @@ func canStart[L any](search *deploy.LayoutSearch[L], l L) bool {
 	return refusal == nil && err == nil
 }
 
-// startFirstLayout returns the server in the first of some layouts that starts, or else one with a reason. The error is that of
-// a configuration which is invalid in any of them.
+// startFirstLayout returns the server in the first of some layouts that starts, or else one with a reason. The error is
+// that of a configuration which is invalid in any of them.
 func startFirstLayout(b *config.Base, layouts []layout) (startAttempt, error) {
 	search := newLayoutSearch(b)
 	for l := range search.Starting(layouts) {
 		return resolveLayout(b, l)
 	}
+
 	if i := slices.IndexFunc(search.Errors, func(err error) bool { return !isLayoutError(err) }); i >= 0 {
 		return startAttempt{}, search.Errors[i]
 	}
+
+	// A layout error is returned only if the engine has not refused any other layout.
 	if search.Refused == nil && search.Errors != nil {
 		return startAttempt{}, search.Errors[0]
 	}
 	return startAttempt{Instance: study.Instance{Reason: search.Reason}}, nil
 }
 
-// startUserLayout is [startFirstLayout] for the layout that the user has stated. Its settings name the parallel sizes, as those of a
-// layout that was searched for do.
+// startUserLayout is [startFirstLayout] for the layout that the user has stated. Its settings name the parallel sizes,
+// as those of a layout that was searched for do.
 func startUserLayout(b *config.Base) (startAttempt, error) {
 	s, err := startFirstLayout(b, unchangedLayouts)
 	if s.pool == nil {
 		return s, err
 	}
+
 	sizes := parallelSizes(b, nil)
 	settings := layout{tunable.TensorParallel: sizes.TP, tunable.PipelineParallel: sizes.PP}
 	maps.Copy(settings, s.Settings)
@@ -95,8 +102,8 @@ func startUserLayout(b *config.Base) (startAttempt, error) {
 
 func isLayoutError(err error) bool { return errors.As(err, new(*invalid.Layout)) }
 
-// candidateLayouts lists the layouts to try for a configuration. The user's other parallel sizes stay. weights is the size of
-// the whole model.
+// candidateLayouts lists the layouts to try for a configuration. The user's other parallel sizes stay. weights is the
+// size of the whole model.
 func candidateLayouts(b *config.Base, weights float64, ownedGPUs int) []layout {
 	latency := &b.Written().Latency
 	gpu, gpuErr := b.Loader().GPU(latency.GPU)
@@ -134,6 +141,8 @@ func (c layoutChoices) list() (list []layout) {
 		if isUsualCount && c.onlyTP {
 			list = append(list, layout{tunable.TensorParallel: gpus})
 		}
+
+		// Too few GPUs cannot hold the weights. The largest count is tried anyway, so that a failure has a reason.
 		isHopeless := float64(gpus) < c.minGPUs && gpus < maxGPUs
 		if !isUsualCount || c.onlyTP || isHopeless {
 			continue
@@ -161,10 +170,12 @@ func resolveLayout(b *config.Base, l layout) (startAttempt, error) {
 	if err != nil {
 		return startAttempt{}, err
 	}
+
 	pool := &point.Plan().Pools[0]
 	if refusals := pool.Refusals(); refusals != nil && refusals[0].Kind == deploy.BeyondContext {
 		return startAttempt{}, errors.New(refusals[0].Text)
 	}
+
 	instance := study.Instance{GPUs: int(pool.GPUs()), Layout: pool.Layout().String(), Settings: l}
 	return startAttempt{Instance: instance, base: b, point: point, pool: pool}, nil
 }
@@ -179,6 +190,7 @@ func (s *startAttempt) longestContext() int {
 	if fits(fullContext) {
 		return fullContext
 	}
+
 	steps := sort.Search(fullContext/deploy.ContextStep, func(i int) bool { return !fits((i + 1) * deploy.ContextStep) })
 	return max(steps*deploy.ContextStep, s.pool.LongestRequest())
 }

@@ -1,6 +1,6 @@
 // Package mingpus answers what it takes to run a model at all, when no traffic, load or SLO is given.
 //
-// For each GPU type it judges the user's layout, or finds the fewest GPUs on which the server starts. Every candidate
+// For each GPU type it checks the user's layout, or finds the fewest GPUs on which the server starts. Every candidate
 // is resolved as the configuration of a simulation, so the package has no rules of its own on memory or speed.
 package mingpus
 
@@ -47,14 +47,17 @@ func SizeOf(b *config.Base) footprint.Question {
 	return footprint.Question{Loader: b.Loader(), Latency: c.Latency, Context: c.Engine.MaxModelLen}
 }
 
-// Find returns a recommendation without a fleet. owned is the number of GPUs that the user has, or 0.
+// Find returns a recommendation without a fleet. ownedGPUs is the number of GPUs that the user has, or 0.
 func Find(ctx context.Context, b *config.Base, gpus []string, ownedGPUs int) (*study.Recommendation, error) {
 	if hasServersLayout(b) {
 		b = withServersContext(b)
 	}
+
 	r := &study.Recommendation{Schema: study.RecommendationSchema, Version: study.Version, Size: SizeOf(b).Size(), Findings: metrics.Findings{}}
 	r.Search.MaxGPUs = ownedGPUs
 	b = b.Without("cluster", "metrics")
+
+	// The model has no known size. Resolving a minimal configuration gives the error that says why.
 	if _, modelErr := b.Loader().Model(b.Written().Latency.ModelName); modelErr != nil || r.Size == nil {
 		_, err := withSetting(withOneRequest(b, promptTokens), tunable.GPU, strconv.Quote(gpus[0])).Resolve()
 		if refusal, ok := errors.AsType[*footprint.Refusal](err); ok {
@@ -62,6 +65,7 @@ func Find(ctx context.Context, b *config.Base, gpus []string, ownedGPUs int) (*s
 		}
 		return nil, cmp.Or[error](err, usererr.Missing("model").Remedy("Add one, such as --model %s.", example.Model))
 	}
+
 	b = withContext(b, r.Size.Context)
 	for _, gpu := range gpus {
 		if err := addGPU(ctx, r, withSetting(b, tunable.GPU, strconv.Quote(gpu)), len(gpus) == 1); err != nil {
@@ -72,24 +76,27 @@ func Find(ctx context.Context, b *config.Base, gpus []string, ownedGPUs int) (*s
 }
 
 // Layout returns the smallest layout that starts on the GPU of a configuration, whatever its tensor parallelism, or nil.
-// It holds the stated context, or else a request of so many tokens as far as the model allows; 0 stands for a usual one.
+// It holds the stated context, or else a request of requestTokens as far as the model allows; 0 stands for a usual one.
 // Sizes that stay at their default of 1 are not among its settings.
 func Layout(b *config.Base, requestTokens int) *study.Instance {
 	size := SizeOf(b).Size()
 	if size == nil || !space.IsRoofline(b) || space.HasOwnPools(b) {
 		return nil
 	}
+
 	context := size.Context
 	if c := b.Written(); requestTokens > 0 && c.Engine.MaxModelLen == nil {
 		model, _ := b.Loader().Model(c.Latency.ModelName) // its size is known
 		steps := (requestTokens + deploy.ContextStep - 1) / deploy.ContextStep
 		context = min(steps*deploy.ContextStep, cmp.Or(c.Latency.Positions, model.Positions, math.MaxInt))
 	}
+
 	b = withContext(b.Without("trace", "arrival", "limits", "sla", "cluster", "metrics"), context)
 	attempt, _ := startFirstLayout(b, candidateLayouts(b, size.Weights, 0)) // with an error it has no pool
 	if attempt.pool == nil {
 		return nil
 	}
+
 	maps.DeleteFunc(attempt.Settings, func(key string, n int) bool { return key == tunable.PipelineParallel && n == 1 && !b.Mentions(key) })
 	return &attempt.Instance
 }
@@ -121,6 +128,7 @@ func addGPU(ctx context.Context, r *study.Recommendation, b *config.Base, isOnly
 	gpu, _ := b.Loader().GPU(b.Written().Latency.GPU) // the first layout reports an unknown one
 	hasUserLayout := b.Fixes(tunable.TensorParallel) || hasServersLayout(b)
 	row := study.Smallest{GPU: gpu.Name, Memory: gpu.Memory, Quantized: map[string]study.Instance{}}
+
 	if hasServersLayout(b) {
 		row.Refused, err = failingUserLayout(b, ownedGPUs)
 		if err != nil {
@@ -130,6 +138,8 @@ func addGPU(ctx context.Context, r *study.Recommendation, b *config.Base, isOnly
 	if row.Refused != nil {
 		r.Findings.Add("would_not_start", "Your server would not start on %s: %s.", gpu.Name, row.Refused.Reason)
 	}
+
+	// The row keeps the user's layout unless the user's server has just been found not to start in it.
 	row.Given = hasUserLayout && row.Refused == nil
 	startSmallest := func(b *config.Base, weights float64) (startAttempt, error) {
 		if row.Given {
@@ -145,6 +155,7 @@ func addGPU(ctx context.Context, r *study.Recommendation, b *config.Base, isOnly
 		return usererr.New("the layout %s takes %d GPUs, but you have only %d", smallest.Layout, smallest.GPUs, ownedGPUs).OfFlag("--tp").
 			Remedy("Remove --tp to find the smallest layout that starts.")
 	}
+
 	for format, weights := range r.Size.Quantized {
 		quantized, err := startSmallest(withSetting(b, tunable.Weights, format), weights)
 		if err != nil {
@@ -152,6 +163,7 @@ func addGPU(ctx context.Context, r *study.Recommendation, b *config.Base, isOnly
 		}
 		row.Quantized[format] = quantized.Instance
 	}
+
 	row.Instance = smallest.Instance
 	if smallest.pool == nil {
 		r.Findings.Add("would_not_start", "No layout starts on %s: %s.", gpu.Name, smallest.Reason)
@@ -172,20 +184,25 @@ func addGPU(ctx context.Context, r *study.Recommendation, b *config.Base, isOnly
 	case ownedGPUs > 0 || isOnlyType:
 		addRemedies(&row, b, withGPUsBetween(candidates, 1, max(ownedGPUs, 1)))
 	}
+
+	// If the user has more GPUs than the smallest layout needs, the row also shows a layout that uses them all.
 	if onAllGPUs, _ := startFirstLayout(b, withGPUsBetween(candidates, ownedGPUs, ownedGPUs)); onAllGPUs.GPUs > smallest.GPUs { // with an error it has no GPUs
 		row.AllGPUs = &study.Server{}
 		err = onAllGPUs.fillMetrics(ctx, row.AllGPUs, &r.Findings, fmt.Sprint(ownedGPUs, " × ", gpu.Name))
 	}
+
 	r.Smallest = append(r.Smallest, row)
 	return err
 }
 
-// fillMetrics fills in the figures of a server that starts, and adds the doubts about them under a label.
+// fillMetrics simulates a server that starts, fills in its context length and speed, and adds the run's findings under
+// a label.
 func (s *startAttempt) fillMetrics(ctx context.Context, server *study.Server, findings *metrics.Findings, label string) error {
 	summary, err := s.simulate(ctx)
 	if err != nil {
 		return err
 	}
+
 	*server = study.Server{Instance: s.Instance, LongestContext: s.longestContext(), Tight: summary.Findings.Has("tight_memory")}
 	if summary.Latencies.TPOT.Mean > 0 {
 		server.TokensPerS = 1000 / summary.Latencies.TPOT.Mean
@@ -194,7 +211,7 @@ func (s *startAttempt) fillMetrics(ctx context.Context, server *study.Server, fi
 	return nil
 }
 
-// rowFindings returns the findings of a run that bear on a row's figures. Those on one GPU type become notes.
+// rowFindings returns the findings of a run that bear on a row's metrics. Those on one GPU type become notes.
 func rowFindings(s *metrics.Summary, gpu string) (findings metrics.Findings) {
 	for _, f := range s.Findings {
 		switch f.Code {

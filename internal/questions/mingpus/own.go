@@ -53,6 +53,7 @@ func failingUserLayout(b *config.Base, ownedGPUs int) (*study.Instance, error) {
 	sizes := parallelSizes(b, nil)
 	sizes.DP *= numReplicas(b)
 	instance := &study.Instance{GPUs: sizes.GPUs(), Layout: sizes.String()}
+
 	switch refusal, err := newLayoutSearch(b).Obstacle(nil); {
 	case isLayoutError(err):
 		instance.Reason = usererr.Of(err).Statement()
@@ -74,6 +75,8 @@ func addRemedies(row *study.Smallest, b *config.Base, layouts []layout) {
 	if s, _ := startFirstLayout(b, layouts); s.pool != nil { // with an error it has no pool
 		return
 	}
+
+	// The first remedy is a shorter context, on as many GPUs as the layouts allow.
 	mostGPUsFirst := func(x, y layout) int { return parallelSizes(b, y).GPUs() - parallelSizes(b, x).GPUs() }
 	layouts = slices.SortedStableFunc(slices.Values(layouts), mostGPUsFirst)
 	short, _ := startFirstLayout(withSetting(b, tunable.Context, deploy.ContextStep), layouts)
@@ -81,6 +84,8 @@ func addRemedies(row *study.Smallest, b *config.Base, layouts []layout) {
 		return
 	}
 	row.Shorter = &study.Server{Instance: short.Instance, LongestContext: short.longestContext()}
+
+	// The second remedy is an FP8 KV cache, unless the cache's format is that small already.
 	if short.pool.Sharded.Cache.Bytes <= precision.FP8.Bytes {
 		return
 	}

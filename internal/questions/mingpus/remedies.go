@@ -49,7 +49,7 @@ func appendRemedies[S any](message *usererr.Error, sentences []S) *usererr.Error
 	return message
 }
 
-// Remedies words the changes with which a refused server starts, or says why there are none.
+// Remedies describes the changes with which a refused server starts, or says why there are none.
 func Remedies(retry *deploy.Retry) (sentences []fmt.Stringer) {
 	s := &remedySearch{Retry: retry}
 	if sizes := s.startingSizes(); sizes != nil {
@@ -135,7 +135,7 @@ func singleValueStrategy(key string, value any, lowersLimits bool) remedyStrateg
 	return remedyStrategy{candidates: candidates, lowersLimits: lowersLimits}
 }
 
-// assignments returns the words that make the changes, with the lowered limits last.
+// assignments returns the arguments that make the changes, with the lowered limits last.
 func (r *remedy) assignments() fmt.Stringer {
 	var main, limits []any
 	for _, key := range slices.Sorted(maps.Keys(r.changes)) {

@@ -16,7 +16,7 @@ import (
 // settingChanges holds new values of settings by their keys.
 type settingChanges = map[string]any
 
-// shortestContext is the least context that a remedy offers.
+// shortestContext is the minimum context that a remedy offers.
 const shortestContext = 2048
 
 // usualSequences is tried first in place of a higher max_num_seqs whose recurrent states leave no room.
@@ -78,7 +78,9 @@ func countGPUs(pools []deploy.RetriedPool) (numGPUs int) {
 func (s *remedySearch) startPool(index int, pool deploy.RetriedPool, applied settingChanges, strategy remedyStrategy) settingChanges {
 	withApplied := func(candidate settingChanges) settingChanges {
 		merged := maps.Clone(applied)
-		if s.OwnedGPUs > 1 { // the size may only have been implied by their number
+
+		// The TP size may only have been implied by the number of owned GPUs, so it is set explicitly.
+		if s.OwnedGPUs > 1 {
 			merged[pool.KeyOf(tunable.TensorParallel)] = pool.Engine.TensorParallelSize
 		}
 		for key, value := range candidate {
@@ -119,7 +121,7 @@ func contextOf(d *deploy.Deployment) int {
 
 // lowerLimits makes a candidate start with a shorter context, and if need be with fewer concurrent requests.
 func lowerLimits(search *deploy.LayoutSearch[settingChanges], candidate settingChanges) (mended settingChanges, ok bool) {
-	d, _ := search.Resolve(candidate) // it only lacks memory
+	d, _ := search.Resolve(candidate) // the candidate is valid, and only lacks memory
 	if d.Memory.Weights > d.Memory.Total {
 		return nil, false
 	}
@@ -129,6 +131,7 @@ func lowerLimits(search *deploy.LayoutSearch[settingChanges], candidate settingC
 		return mended, mended != nil
 	}
 
+	// The recurrent states of a hybrid model take memory for each sequence, so fewer sequences may fit.
 	sequences := min(usualSequences, d.Engine.MaxNumSeqs)
 	if shortage, isShortage := errors.AsType[*capacity.Shortage](d.Shortage); isShortage && shortage.MaxSeqs > 0 {
 		sequences = min(sequences, shortage.MaxSeqs)

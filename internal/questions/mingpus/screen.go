@@ -34,6 +34,7 @@ func Lines(r *study.Recommendation, width int) []string {
 	if len(r.Smallest) > 1 {
 		flags = "--gpu NAME " + flags
 	}
+
 	lines := slices.Concat(wrap(describeFit(r)), wrap(describeRemedies(r)), wrap(r.Size.Text+"."), []string{""}, table.Lines(width), wrap(footnote), []string{""},
 		wrap(caveat(r)), wrap("To size a fleet for your load, add its traffic and an SLO:"), []string{"  " + flags})
 	for len(lines) > maxLines && slices.Contains(lines, "") {
@@ -43,7 +44,7 @@ func Lines(r *study.Recommendation, width int) []string {
 	return lines
 }
 
-// caveat says how far the figures can be trusted.
+// caveat says how far the estimates can be trusted.
 func caveat(r *study.Recommendation) string {
 	var tight []string
 	for _, row := range r.Smallest {
@@ -55,6 +56,7 @@ func caveat(r *study.Recommendation) string {
 			tight = append(tight, row.GPU)
 		}
 	}
+
 	text := "These are estimates for the smallest server that starts"
 	if slices.ContainsFunc(r.Smallest, func(row study.Smallest) bool { return row.Given || row.AllGPUs != nil }) {
 		text = "These are estimates"
@@ -84,10 +86,12 @@ func describeFit(r *study.Recommendation) string {
 			enough = append(enough, fmt.Sprint(row.GPUs, " × ", row.GPU))
 		}
 	}
+
 	first := r.Smallest[0]
 	exceedsOneGPU := ownedGPUs == 0 && !first.Given && first.GPUs > 1 && r.Size.Weights > first.Memory
 	doesNotFit := fmt.Sprint(r.Size.Model, " does not fit on ", max(ownedGPUs, 1), " × ")
 	doesNotStart := fmt.Sprintf("Your server (%s, %s) does not start on %s.", r.Size.Model, userLayout, strings.Join(refused, " or "))
+
 	switch {
 	case refused != nil && len(names) == 1 && first.GPUs > 0:
 		return fmt.Sprintf("%s The model fits on %d (%s).", doesNotStart, first.GPUs, layoutLabel(first.Instance))
@@ -117,6 +121,7 @@ func describeRemedies(r *study.Recommendation) string {
 			sentences = append(sentences, fmt.Sprintf("The weights fit on %d × %s, with a context of up to %s (%s).",
 				s.GPUs, row.GPU, human.Counted(s.LongestContext, "token"), layoutLabel(s.Instance)))
 		}
+
 		switch s := row.FP8Cache; {
 		case s == nil:
 		case s.GPUs == 0:
@@ -137,6 +142,7 @@ func layoutLabel(in study.Instance) string {
 }
 
 func gpuTable(r *study.Recommendation) (t *screen.Table, footnote string) {
+	// A GPU count that needs a lower max_num_seqs gets a star, which the footnote explains.
 	var loweredLimits []int
 	gpuCountCell := func(in study.Instance) string {
 		sequences := in.Settings[tunable.Sequences]
@@ -146,11 +152,13 @@ func gpuTable(r *study.Recommendation) (t *screen.Table, footnote string) {
 		loweredLimits = append(loweredLimits, sequences)
 		return fmt.Sprint("*", in.GPUs)
 	}
+
 	formats := slices.Sorted(maps.Keys(r.Size.Quantized))
 	headers := []string{"GPU", "memory", "GPUs needed", "<layout", "longest context", "tokens/s per user"}
 	for _, format := range formats {
 		headers = append(headers, "GPUs ("+strings.ToUpper(format)+")")
 	}
+
 	t = screen.NewTable(headers...)
 	for _, row := range r.Smallest {
 		cells := []any{row.GPU, human.GB(row.Memory), gpuCountCell(row.Instance), row.Layout, countOrDash(float64(row.LongestContext)), countOrDash(row.TokensPerS)}
@@ -163,6 +171,7 @@ func gpuTable(r *study.Recommendation) (t *screen.Table, footnote string) {
 			t.Add(append(cells, slices.Repeat([]any{""}, len(formats))...)...)
 		}
 	}
+
 	if loweredLimits != nil {
 		footnote = fmt.Sprintf("* only with a smaller batch than the default, such as %s=%d", tunable.Sequences, slices.Min(loweredLimits))
 	}

@@ -24,7 +24,7 @@ type Answer struct {
 	Edited    []byte
 	NotEdited error
 
-	bestTrial    *study.Trial // the trial of the best fleet; nil if there is none
+	bestTrial    *study.Trial // nil if there is no best fleet
 	bestPoint    *sweep.Point
 	launchScript []byte
 
@@ -70,6 +70,8 @@ func coverageOf(sp *space.Space) *study.Coverage {
 func (s *Study) buildAnswer(ctx context.Context, sel *search.Selection, gpus int, maxLoad *float64) (*Answer, error) {
 	sp := sel.Space()
 	answer := newAnswer(sp, s.ModelError)
+
+	// Confirmed fleets are announced while the search goes on.
 	s.lastAnnounced = nil
 	sel.OnConfirmed = func(o *search.Outcome, longer *study.Confirmation) {
 		if s.lastAnnounced == nil || o.Cost() < s.lastAnnounced.Cost() {
@@ -78,10 +80,12 @@ func (s *Study) buildAnswer(ctx context.Context, sel *search.Selection, gpus int
 			s.announce(o, early.Best)
 		}
 	}
+
 	best, err := sel.Run(ctx, gpus, &answer.Recommendation)
 	if err != nil {
 		return nil, err
 	}
+
 	if best != nil {
 		setBestFleet(&answer.Recommendation, sp, best)
 		s.announce(best, answer.Best)
@@ -93,6 +97,8 @@ func (s *Study) buildAnswer(ctx context.Context, sel *search.Selection, gpus int
 		answer.Search.NotSearched = append(answer.Search.NotSearched, cacheLimitingKeys(sp.Scope(), best)...)
 	}
 	answer.Maximized = s.Maximize
+
+	// Without a best fleet, the assumptions are tested on the closest one. The tests run concurrently with addDetails.
 	fleet := cmp.Or(best, sel.Closest())
 	lackedTheLoad := best != nil && answer.Best == nil && !answer.Refuted()
 	testsAssumptions := fleet != nil && !lackedTheLoad
@@ -109,6 +115,7 @@ func (s *Study) buildAnswer(ctx context.Context, sel *search.Selection, gpus int
 	if err != nil {
 		return nil, err
 	}
+
 	if testsAssumptions {
 		answer.Findings = sweep.DowngradeTested(answer.Findings, cases, answer.DependsOn)
 	}
@@ -126,7 +133,7 @@ func setBestFleet(r *study.Recommendation, sp *space.Space, best *search.Outcome
 	r.ApplyVerdict()
 }
 
-// announce tells of a confirmed fleet, unless it was the last that it has told of. described is nil if the fleet is void.
+// announce reports a confirmed fleet, unless it was the last one reported. fleet is nil if the fleet is void.
 func (s *Study) announce(o *search.Outcome, fleet *study.Fleet) {
 	if isKnown := s.lastAnnounced != nil && s.lastAnnounced.Key() == o.Key(); isKnown || fleet == nil {
 		return
@@ -137,7 +144,7 @@ func (s *Study) announce(o *search.Outcome, fleet *study.Fleet) {
 	}
 }
 
-// answerStep runs trials for one part of an answer, and returns its warnings. Steps run side by side, so no two of
+// answerStep runs trials for one part of an answer, and returns its warnings. Steps run concurrently, so no two of
 // them may write the same field.
 type answerStep func(context.Context) (metrics.Findings, error)
 
@@ -152,6 +159,7 @@ func (s *Study) addDetails(ctx context.Context, sel *search.Selection, best *sea
 		}
 		answer.Comparisons = sel.Comparisons()
 	}
+
 	steps := []answerStep{func(ctx context.Context) (metrics.Findings, error) {
 		return runBaseline(sweep.For(ctx, study.OfBaseline), sel, answer)
 	}}
@@ -161,6 +169,7 @@ func (s *Study) addDetails(ctx context.Context, sel *search.Selection, best *sea
 			return nil, err
 		})
 	}
+
 	if answer.Best != nil {
 		answer.Alternatives = sel.Alternatives(best)
 		if !best.IsMeasured() {
@@ -169,18 +178,22 @@ func (s *Study) addDetails(ctx context.Context, sel *search.Selection, best *sea
 		answer.Findings.Join(mixedEngineFindings(answer)...)
 		steps = append(steps, s.robustnessSteps(sel, best, answer)...)
 	}
+
 	runStep := func(ctx context.Context, step answerStep) (metrics.Findings, error) { return step(ctx) }
 	findings, err := search.Each(sweep.For(ctx, study.Checking), s.trialBuilder, steps, runStep)
 	if err != nil {
 		return err
 	}
-	if answer.Best != nil && s.skipsOffScreenRuns(answer) && oneFewerMayShow(best, answer) { // it depends on the headroom, so it is no step
+
+	// This run depends on the headroom, so it cannot be one of the concurrent steps.
+	if answer.Best != nil && s.skipsOffScreenRuns(answer) && oneFewerMayShow(best, answer) {
 		more, err := runOneFewer(sweep.For(ctx, study.Checking), sel, best, answer)
 		if err != nil {
 			return err
 		}
 		findings = append(findings, more)
 	}
+
 	if answer.Best != nil {
 		answer.ToBuy = planPurchase(scope.Base, best.Point.Plan)
 		findings = append(findings, editDeployment(scope, best, answer), writeScript(scope, best, answer), longPromptFindings(scope, best),
@@ -191,13 +204,15 @@ func (s *Study) addDetails(ctx context.Context, sel *search.Selection, best *sea
 	return nil
 }
 
-// robustnessSteps returns the steps that find out how much the best fleet depends on the load, the memory and the latency model.
+// robustnessSteps returns the steps that find out how much the best fleet depends on the load, the memory and the
+// latency model.
 func (s *Study) robustnessSteps(sel *search.Selection, best *search.Outcome, a *Answer) (steps []answerStep) {
 	if s.Maximize == "" { // the highest load leaves no margin
 		steps = append(steps, func(ctx context.Context) (metrics.Findings, error) {
 			return findHeadroom(sweep.For(ctx, study.OfHeadroom), sel, best, a)
 		})
 	}
+
 	steps = append(steps,
 		func(ctx context.Context) (_ metrics.Findings, err error) {
 			a.holdsAtUsualUtilization, err = holdsAtUsualUtilization(ctx, sel, best)
@@ -218,13 +233,14 @@ func (s *Study) robustnessSteps(sel *search.Selection, best *search.Outcome, a *
 		},
 		func(ctx context.Context) (metrics.Findings, error) { return checkCommonStart(ctx, sel.Given(), best) },
 	)
+
 	if s.skipsOffScreenRuns(a) {
 		return steps
 	}
 	return append(steps, func(ctx context.Context) (metrics.Findings, error) { return runOneFewer(ctx, sel, best, a) })
 }
 
-// skipsOffScreenRuns reports whether an answer may lack the figures that decide nothing on its first screen.
+// skipsOffScreenRuns reports whether an answer may lack the metrics that decide nothing on its first screen.
 func (s *Study) skipsOffScreenRuns(a *Answer) bool { return s.OnlyScreen && a.Search.Brief }
 
 // mixedEngineFindings warns if the fleets that an answer compares have several engines.

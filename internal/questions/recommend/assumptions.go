@@ -17,7 +17,7 @@ import (
 )
 
 // testAssumptions asks the question under the opposite of each assumption. If the answer has no best fleet, only
-// the opposites run that could give it one. It returns those that it has tried.
+// the sensitivity cases run that could give it one. It returns those that it has tried.
 func (s *Study) testAssumptions(ctx context.Context, sel *search.Selection, fleet *search.Outcome, a *Answer) ([]*sweep.SensitivityCase, error) {
 	isAnswer := a.Best != nil
 	limit := search.UpTo(s.MaxGPUs)
@@ -27,6 +27,7 @@ func (s *Study) testAssumptions(ctx context.Context, sel *search.Selection, flee
 	} else {
 		cases = slices.DeleteFunc(cases, func(sensitivity *sweep.SensitivityCase) bool { return sensitivity.Harder })
 	}
+
 	results, err := search.Each(ctx, s.trialBuilder, cases, func(ctx context.Context, sensitivity *sweep.SensitivityCase) (*study.Dependence, error) {
 		if s.Maximize == "" || isAnswer && a.MaxLoad == nil {
 			return sel.Moves(ctx, sensitivity, fleet, isAnswer, limit)
@@ -34,6 +35,7 @@ func (s *Study) testAssumptions(ctx context.Context, sel *search.Selection, flee
 		maxLoad := *cmp.Or(a.MaxLoad, new(0.0))
 		return sel.LoadUnder(ctx, sensitivity, fleet, s.Maximize, cmp.Or(maxLoad, s.firstLoad()), maxLoad)
 	})
+
 	for _, d := range results {
 		if d != nil {
 			a.DependsOn = append(a.DependsOn, *d)
@@ -47,7 +49,7 @@ type serverVariant struct {
 	applies    bool
 	search     *search.Search
 	change     func(*sweep.Point) []keys.Assignment
-	sizeFactor float64 // a guess, as a multiple of the best fleet
+	sizeFactor float64 // a guess of the result, as a multiple of the best fleet
 	limit      search.Limit
 	result     **study.Fleet
 }
@@ -70,11 +72,13 @@ func (s *Study) sizeVariants(ctx context.Context, sel *search.Selection, best *s
 	withSpeedup := func(factor float64) func(*sweep.Point) []keys.Assignment {
 		return setInPools("latency.speedup", func(pool *run.Pool) any { return cmp.Or(pool.Latency.Speedup, 1) * factor })
 	}
+
 	isCalibrated := slices.ContainsFunc(point.Plan.Pools, func(pool run.Pool) bool {
 		return pool.UsesRoofline() && !pool.Corrected() && pool.Latency.Calibration != "off"
 	})
 	sequences := point.Plan.Pools[0].Engine.MaxNumSeqs
 	isCapped := sequences < usualSequences && scope.Base.Mentions(tunable.Sequences) && !scope.IsOwnAxis(tunable.Sequences)
+
 	var uncapped *study.Fleet
 	var slower *search.Outcome
 	anySize := search.UpTo(oversizeFactor * scope.MaxGPUs)
@@ -86,6 +90,7 @@ func (s *Study) sizeVariants(ctx context.Context, sel *search.Selection, best *s
 		{isCapped, sel.Uses().Checks, setInPools(tunable.Sequences, func(*run.Pool) any { return usualSequences }), 1,
 			search.UpTo(scope.MaxGPUs).Below(best), &uncapped},
 	}, func(v serverVariant) bool { return !v.applies })
+
 	sizeVariant := func(ctx context.Context, v serverVariant) error {
 		o, err := sel.SizeWith(ctx, v.search, best, v.change, v.sizeFactor, v.limit)
 		if o == nil || o.Facts(&scope.Lab.Target).NoStart {
@@ -98,6 +103,7 @@ func (s *Study) sizeVariants(ctx context.Context, sel *search.Selection, best *s
 		return err
 	}
 	err = scope.Lab.Runner.Each(ctx, len(variants), func(ctx context.Context, i int) error { return sizeVariant(ctx, variants[i]) })
+
 	// The screen shows no faster servers, but they decide whether it warns of the calibration, or of slower ones.
 	fasterDecides := gpusOf(sensitivity.Uncalibrated) < answer.Best.GPUs || sensitivity.Slower == nil
 	if err == nil && !ifFaster.applies && fasterDecides {
@@ -106,9 +112,13 @@ func (s *Study) sizeVariants(ctx context.Context, sel *search.Selection, best *s
 	if err != nil {
 		return nil, err
 	}
-	if isCalibrated { // it compares sizes on the best fleet's GPU type
+
+	// The finding compares sizes on the best fleet's GPU type, so it comes before the other types are tried.
+	if isCalibrated {
 		findings = calibrationFinding(answer)
 	}
+
+	// With slower servers, another GPU type may be the cheapest.
 	slower, err = sel.OnAnyGPU(ctx, best, slower, withSpeedup(1/sensitivity.Factor), sensitivity.Factor, anySize)
 	if slower != nil {
 		sensitivity.Slower = search.FleetOf(scope, slower)
@@ -117,6 +127,7 @@ func (s *Study) sizeVariants(ctx context.Context, sel *search.Selection, best *s
 			delete(sensitivity.SlowerChanges, tunable.Router)
 		}
 	}
+
 	if uncapped != nil {
 		findings.Add("sequence_cap", "Your limit of %s for a forward pass decides this answer, because with %d the fleet needs only %s: %s.",
 			human.Plural(sequences, "sequence"), usualSequences, human.Plural(int(uncapped.GPUs), "GPU"),

@@ -21,7 +21,8 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// baselineFindingCodes lists the findings of today's run that bear on the comparison with the answer, besides a failure to start.
+// baselineFindingCodes lists the findings of today's run that bear on the comparison with the answer, besides a failure
+// to start.
 var baselineFindingCodes = []string{"log_differs", "times_in_doubt", "deployment_reading", "instant_startup"}
 
 // runBaseline runs the configuration as it was given, if it says how many instances there are.
@@ -31,6 +32,7 @@ func runBaseline(ctx context.Context, sel *search.Selection, answer *Answer) (fi
 	if !slices.ContainsFunc(scope.Base.Leaves(), func(leaf keys.Leaf) bool { return space.IsCount(leaf.Path) && string(leaf.Value) != "null" }) {
 		return nil, nil
 	}
+
 	outcome := &search.Outcome{}
 	today, err := scope.AsDeployed()
 	if err == nil {
@@ -44,22 +46,27 @@ func runBaseline(ctx context.Context, sel *search.Selection, answer *Answer) (fi
 			return nil, err
 		}
 	}
+
 	if outcome.Status != study.OK {
 		findings.Join(outcome.FindingOfReason("no_baseline", "Today's deployment cannot run as it is described, so there is nothing to compare with"))
 		return findings, nil
 	}
+
 	outcome.Base = outcome.Point.Base
 	answer.Baseline, err = sel.Judged(ctx, outcome)
 	if err != nil {
 		return nil, err
 	}
 	answer.Baseline.Unscaled = lacksAutoscaler(scope.Base, outcome.Point.Plan)
+
+	// Record today's instance counts, and today's value of each key that the search varies.
 	for _, leaf := range today.Leaves() {
 		commonKey := strings.TrimPrefix(strings.TrimPrefix(leaf.Path, space.PrefillSection+"."), space.DecodeSection+".")
 		if space.IsCount(leaf.Path) || sp.Varies(leaf.Path) || sp.Varies(commonKey) {
 			answer.Baseline.Settings = append(answer.Baseline.Settings, study.Member{Key: leaf.Path, Value: leaf.Value})
 		}
 	}
+
 	for _, f := range outcome.Findings() {
 		isRelevant := slo.OfFindings(f).NoStart || slices.Contains(baselineFindingCodes, f.Code)
 		if isRelevant && !slices.Contains(answer.Findings, f) {
@@ -95,6 +102,7 @@ func baselineFindings(scope *space.Scope, today *sweep.Point) (findings metrics.
 			findings.Add("unpriced_baseline", "Today's deployment runs on %s, which has no price: %s.", pool.GPUName(),
 				advice.On("", "name each GPU in --price, as in --price %s", pricesWith(scope, pool.GPUName())))
 		}
+
 		requestedRouter := space.Unquoted(space.PoolSettings(scope.Base, today.Sections[i])[tunable.Router])
 		isRouterAssumed := userFleet != nil && userFleet.Router == nil && pool.Instances*pool.Engine.DPSize > 1
 		if isRouterAssumed && requestedRouter != "" && requestedRouter != pool.Router.Mode {

@@ -7,11 +7,12 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// configureBatchJob treats a trace whose tasks all start together as a batch job, if the target has a deadline for their
-// ends. The job arrives as one burst, so the deadline includes every wait. All tasks must be done by then, unless
-// the user has named a share.
+// configureBatchJob treats a trace whose tasks all start together as a batch job, if the target has a deadline for
+// their ends. The job arrives as one burst, so the deadline includes every wait. All tasks must be done by then, unless
+// the user has named an attainment.
 func (s *Study) configureBatchJob() (err error) {
 	t, c := s.trialBuilder.Trace(s.Base), s.Base.Written()
+
 	// The bound on E2E is a deadline for tasks only if each task is a single call.
 	hasDeadline := c.SLA != nil && (c.SLA.MakespanMs != nil || c.SLA.E2EMs != nil && t.Report().Calls == t.Report().Tasks)
 	isBurst := c.Arrival.Process == "burst" && !c.Arrival.Capped()
@@ -19,6 +20,7 @@ func (s *Study) configureBatchJob() (err error) {
 	if !hasDeadline || !startsTogether {
 		return nil
 	}
+
 	if !s.NamesShare {
 		s.trialBuilder.Target.Attain = 1
 	}
@@ -33,6 +35,7 @@ func cheaperJobFindings(a *Answer) (findings metrics.Findings) {
 	if a.Best.Job == nil {
 		return nil
 	}
+
 	var rivals []*study.Fleet
 	for _, c := range a.Comparisons {
 		rivals = append(rivals, c.Fleet)
@@ -42,12 +45,14 @@ func cheaperJobFindings(a *Answer) (findings metrics.Findings) {
 			rivals = append(rivals, other.Fleet)
 		}
 	}
+
 	cheapest := a.Best
 	for _, f := range rivals {
 		if f != nil && f.Job != nil && f.Job.Cost() < cheapest.Job.Cost() {
 			cheapest = f
 		}
 	}
+
 	if costRatio := cheapest.Job.Cost() / a.Best.Job.Cost(); costRatio < maxCostRatio {
 		findings.Add("cheaper_job", "The answer has the lowest price for an hour, but another fleet ends the job after %s, and so costs %.0f %% less in all: %s. Take that one if you pay only while the job runs.",
 			human.Duration(cheapest.Job.EndMs), 100*(1-costRatio), cheapest.System)

@@ -30,22 +30,26 @@ func cacheLimitingKeys(scope *space.Scope, best *search.Outcome) []string {
 }
 
 // cacheSettings returns what the keys of a file lack to give the KV caches of a point, or nil. It prefers a memory
-// share to a size, which would stay the same if the file is run with another GPU or layout.
+// utilization to a size, which would stay the same if the file is run with another GPU or layout.
 func cacheSettings(file *config.Base, p *sweep.Point) (set []keys.Assignment, key string) {
 	givesSameCaches := func(set []keys.Assignment) bool {
 		return slices.EqualFunc(poolsOfKeys(file, set), p.Plan.Pools, func(a, b run.Pool) bool {
 			return a.Engine.NumGPUBlocks == b.Engine.NumGPUBlocks
 		})
 	}
+
 	var sizes, utilizations []keys.Assignment
 	for i, section := range p.Sections {
 		e := p.Plan.Pools[i].Stated()
 		sizes = append(sizes, space.Assign(tunable.In(section, tunable.Blocks), e.NumGPUBlocks),
 			space.Assign(tunable.In(section, tunable.BlockSize), e.BlockSize))
 	}
+
+	// Nothing is added if the file gives the same caches already, or if even explicit sizes would not.
 	if givesSameCaches(nil) || !givesSameCaches(sizes) {
 		return nil, ""
 	}
+
 	for i, pool := range poolsOfKeys(file, sizes) {
 		if utilization, exists := pool.ShareFor(pool.Engine.NumGPUBlocks); exists {
 			utilizations = append(utilizations, space.Assign(tunable.In(p.Sections[i], tunable.MemoryShare), utilization))
@@ -65,6 +69,7 @@ func poolsOfKeys(b *config.Base, extra []keys.Assignment) []run.Pool {
 	for _, l := range b.Leaves() {
 		sources.Set = append(sources.Set, l.Path+"="+string(l.Value))
 	}
+
 	b, err := config.LoadBase(sources)
 	if err != nil {
 		return nil

@@ -50,19 +50,21 @@ func checkClosedLoop(ctx context.Context, s *search.Search, best *search.Outcome
 	if !s.Space().Scope().Traffic.ClosedLoop || best.Point.Plan.SLA.BoundsTasks() {
 		return nil, nil
 	}
+
 	large := best.AuxiliaryWith().WithCounts(best.Counts...).Times(oversizeFactor)
 	o, err := s.Run(ctx, large, false)
 	if err != nil || o.Status != study.OK {
 		return nil, err
 	}
+
 	const e2e = summarykey.MeanE2EMs
 	findings.Add("closed_loop", "Requests wait for earlier ones, so a slow fleet gets less load: they take %s on average, and %s on four times the fleet. If that matters, add an SLO on e2e or on slowdown.",
 		human.Duration(best.Figure(e2e)), human.Duration(o.Figure(e2e)))
 	return findings, nil
 }
 
-// bestFleetFindings returns the findings of the best fleet's run that bear on the answer, and warns of a trace that is too
-// short. A trace should span 10 minutes, and 20 times the p90 of a call.
+// bestFleetFindings returns the findings of the best fleet's run that bear on the answer, and warns of a trace that is
+// too short. A trace should span 10 minutes, and 20 times the p90 of a call.
 func bestFleetFindings(sp *space.Space, best *search.Outcome, confirmation *study.Confirmation) metrics.Findings {
 	findings := best.FindingsUnder(&sp.Scope().Lab.Target)
 	if slices.ContainsFunc(sp.Shapes(), routesByProgram) {
@@ -71,6 +73,7 @@ func bestFleetFindings(sp *space.Space, best *search.Outcome, confirmation *stud
 	if !best.Reached() {
 		findings.Join(sweep.Shortfall(best.Trial)...)
 	}
+
 	const minSpanMs, minCalls = 600e3, 20
 	settledMs := best.SettledMs()
 	heldLongEnough := confirmation != nil && confirmation.Holds && confirmation.SpanMs >= settledMs
@@ -90,6 +93,7 @@ func bestFleetFindings(sp *space.Space, best *search.Outcome, confirmation *stud
 		findings.Add("short_trace", "The arrivals span only %s, so the fleet may meet the SLO only because the trace ends before its queues have grown: use at least %s of traffic.",
 			human.Duration(best.SpanMs), human.Duration(needMs))
 	}
+
 	if best.WorstWindow == nil {
 		findings.Join(sweep.IdleWindow(&sp.Scope().Lab.Target)...)
 	}
@@ -120,20 +124,25 @@ func checkLaterTraffic(ctx context.Context, trialBuilder *sweep.TrialBuilder, be
 	if !cutShort || plan.Assumed != nil || plan.Arrival.Users != nil || plan.Arrival.Profile != nil || spanMs >= hourMs {
 		return nil, nil
 	}
+
 	p, err := trialBuilder.Point(best.Base.Without("limits"))
 	if err != nil {
 		return nil, err
 	}
+
+	// The run is cut to about an hour, either by time or by the number of tasks that fill an hour.
 	if plan.Arrival.Mode == workload.ModeTrace || plan.Arrival.Capped() {
 		p.Variation.SpanMs = hourMs
 	} else {
 		p.Variation.Tasks = int(min(math.Ceil(float64(best.Load.Tasks)*hourMs/best.Figure(summarykey.DurationMs)), math.MaxInt32))
 	}
+
 	o := &search.Outcome{}
 	o.Trial, err = trialBuilder.Run(ctx, p, false)
 	if err != nil {
 		return nil, err
 	}
+
 	if o.Status == study.OK && !o.Meets(&trialBuilder.Target) {
 		findings.Add("later_traffic", "Without --limit, on the %s requests of the first %s, this fleet misses the SLO: %s. Size it on the busiest part of the trace.",
 			human.Count(o.Figure(summarykey.NumRequests)), human.Duration(o.SpanMs), describeMiss(o))
@@ -141,7 +150,7 @@ func checkLaterTraffic(ctx context.Context, trialBuilder *sweep.TrialBuilder, be
 	return findings, nil
 }
 
-// describeMiss says how a whole run has missed the target.
+// describeMiss says how a complete run has missed the target.
 func describeMiss(o *search.Outcome) string {
 	switch {
 	case o.Status != study.OK:

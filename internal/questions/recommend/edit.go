@@ -40,6 +40,8 @@ func editDeployment(scope *space.Scope, best *search.Outcome, a *Answer) (findin
 	if e.files == nil {
 		return nil
 	}
+
+	// The files can be edited only if the pools and the engine stay. Otherwise the user must start new servers.
 	var targets []manifest.Target
 	if e.hasSamePools() {
 		for i := range e.files.Pools {
@@ -53,6 +55,7 @@ func editDeployment(scope *space.Scope, best *search.Outcome, a *Answer) (findin
 			e.addManualStep("start %s of %s as the pool %q, with the command in %s", human.Plural(p.Instances, "server"), p.Engine.Backend, cmp.Or(p.Name, "all"), study.LaunchFile)
 		}
 	}
+
 	for i := range e.best.Plan.Pools {
 		if step := checkpointStep(scope.Base, e.best, i); step != "" {
 			e.addManualStep("%s", step)
@@ -61,11 +64,13 @@ func editDeployment(scope *space.Scope, best *search.Outcome, a *Answer) (findin
 	if r := e.files.Router; r != nil && r.Outgrown(best.InFlight()) != "" {
 		e.addManualStep("%s", r.Outgrown(best.InFlight()))
 	}
+
 	edit, err := e.files.Edit(targets, e.manualSteps...)
 	a.NotEdited = cmp.Or(a.NotEdited, err)
 	if a.NotEdited == nil {
 		a.Edited = edit.Text
 	}
+
 	a.Deployment = &study.Edit{
 		Files: e.files.Files(), Lines: edit.Lines,
 		Changes: append([]string{}, edit.Changes...), ByHand: append([]string{}, edit.ByHand...),
@@ -94,21 +99,27 @@ func (e *deploymentEditor) buildTarget(i int) (manifest.Target, error) {
 	pool := &e.best.Plan.Pools[i]
 	userPool := e.files.Pools[i]
 	site := e.files.Sites[i]
+
 	var model *arch.Model
 	target := manifest.Target{Servers: pool.Instances, Simulated: pool.GPU, Needs: pool.Needs()}
 	if pool.Sharded != nil {
 		model = pool.Checkpoint()
-		if site.GPU != "" || len(e.scope.GPUs) > 1 || slices.Concat(e.scope.Axes, e.scope.Also).Sets(e.scope.Fixed, tunable.GPU) { // otherwise the user only described the nodes
+
+		// Unless the files name a GPU or the search has chosen one, the GPU only describes the user's nodes.
+		if site.GPU != "" || len(e.scope.GPUs) > 1 || slices.Concat(e.scope.Axes, e.scope.Also).Sets(e.scope.Fixed, tunable.GPU) {
 			target.GPU = pool.GPUName()
 		}
 	}
+
 	if served, err := e.scope.Base.Loader().Model(userPool.Command().Model()); err == nil && model != nil && served.Name != model.Name {
 		e.addManualStep("serve the model %s", model.Name)
 	}
+
 	current, err := userPool.Translate(model)
 	if err != nil {
 		return target, err
 	}
+
 	engines := e.chooseEngineCount(i, current.Replicas)
 	target.Servers = (pool.Instances + engines - 1) / engines
 	settings := space.PoolSettings(e.best.Base, e.best.Sections[i])
@@ -116,8 +127,11 @@ func (e *deploymentEditor) buildTarget(i int) (manifest.Target, error) {
 	if cache := &e.best.Plan.Cache; pool.Role != metrics.DecodePool {
 		target.HostGiB = float64(engines) * max(cache.L1GiB, pool.HostGiB(cache))
 	}
+
 	e.addRouterSteps(i, engines, settings)
 	maps.DeleteFunc(settings, func(key string, _ json.RawMessage) bool { return strings.HasPrefix(key, "cluster.router.") })
+
+	// A setting that equals the default of the user's engine version needs no new flag in the files.
 	atDefault := e.scope.AtEngineDefault(e.best, i)
 	if utilization, differs := servercmd.EarlierShare(pool.Engine.Backend, userPool.Command().Version); differs && string(settings[utilization.Key]) == utilization.Value {
 		atDefault = append(atDefault, utilization.Key)
@@ -125,11 +139,12 @@ func (e *deploymentEditor) buildTarget(i int) (manifest.Target, error) {
 	if caching, isOff := servercmd.EarlierCaching(pool.Engine.Backend, userPool.Command().Version, model); isOff && !pool.Engine.EnablePrefixCaching {
 		atDefault = append(atDefault, caching.Key)
 	}
-	for _, key := range atDefault { // the files need no new flag for these
+	for _, key := range atDefault {
 		if !slices.ContainsFunc(current.Settings, func(s servercmd.Setting) bool { return s.Key == key }) {
 			delete(settings, key)
 		}
 	}
+
 	revision, err := userPool.Command().Changes(model, settings, engines)
 	target.Changes = revision.Changes
 	for _, key := range revision.Flagless {
@@ -169,16 +184,19 @@ func (e *deploymentEditor) addRouterSteps(i, engines int, settings map[string]js
 	current := map[string]string{tunable.Router: "random"}
 	if r := e.files.Router; r != nil {
 		t, untranslatable := r.Translate(role)
-		if untranslatable != nil { // the user has said what stands for it
+		if untranslatable != nil { // the user has said which router to simulate in its place
 			return
 		}
 		for _, s := range t.Settings {
 			current[s.Key] = s.Value
 		}
 	}
+
+	// A single rank needs no router.
 	if p.Instances*p.Engine.DPSize == 1 {
 		return
 	}
+
 	poolLabel := strings.TrimSpace(role + " servers")
 	if e.files.Router == nil && p.Router.Mode == routing.VLLMDP {
 		if p.Router.InstancesPerServer > engines { // the edit has parted the ranks that vLLM balanced
@@ -186,9 +204,11 @@ func (e *deploymentEditor) addRouterSteps(i, engines int, settings map[string]js
 		}
 		return
 	}
+
 	for _, s := range e.files.Pools[i].Command().Balancer(engines) { // only vLLM's own balancer has these keys
 		delete(settings, s.Key)
 	}
+
 	if p.Router.Mode != current[tunable.Router] {
 		e.replacesRouter = true
 		e.addManualStep("put the router %s in front of the %s", p.Router.Mode, poolLabel)

@@ -24,10 +24,13 @@ func restrictToFit(b *config.Base, gpus []string, axes sweep.Grid) (*config.Base
 	if latency.Path == "" || space.IsRoofline(b) {
 		return b, nil
 	}
+
 	if len(gpus) > 1 && !axes.Sets(b, "latency.path") {
 		return nil, usererr.New("--gpu names %d GPU types, but %s was measured on one", len(gpus), latency.Path).
 			Remedy("Give only the GPU that was measured.")
 	}
+
+	// An axis may change the GPU, the model or the layout only if it also changes the file of times.
 	for _, key := range []string{
 		tunable.GPU, tunable.Model,
 		tunable.TensorParallel, tunable.DataParallel, tunable.ExpertParallel, tunable.PipelineParallel,
@@ -39,11 +42,13 @@ func restrictToFit(b *config.Base, gpus []string, axes sweep.Grid) (*config.Base
 			}
 		}
 	}
+
 	text, _ := textfile.ReadFile(latency.Path) // building the model reports a bad file
 	card, err := fit.ReadCard(latency.Path, text)
 	if err != nil || card.Settings == nil || card.Deployment == nil || axes.Sets(b, "latency.path") {
 		return b, nil
 	}
+
 	settings, deployment := card.Settings, card.Deployment
 	return fillUnsetKeys(b, []keyValue{
 		{tunable.GPU, settings.GPU}, {tunable.Model, settings.ModelName}, {tunable.Engine, deployment.Backend},

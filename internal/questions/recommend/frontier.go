@@ -47,17 +47,19 @@ func closedLoopOf(b *config.Base) *config.Base {
 }
 
 // newFrontier lists the shapes of a frontier. They have no buckets, one router and the engine's defaults, unless
-// the user varies those. The lab must have opened the trace.
+// the user varies those. The trial builder must have opened the trace.
 func newFrontier(ctx context.Context, trialBuilder *sweep.TrialBuilder, constraints space.Constraints) (*frontierSearch, error) {
 	userConfig, t := constraints.Base, trialBuilder.Trace(constraints.Base)
 	constraints.Base = closedLoopOf(userConfig)
 	constraints.Borders = nil
 	constraints.AutoBorders = false
+
 	scope, err := space.NewScope(trialBuilder, constraints)
 	if err != nil {
 		return nil, err
 	}
-	scope = scope.WithBase(constraints.Base.Without("limits")) // they have chosen the calls, and must not end a run
+	scope = scope.WithBase(constraints.Base.Without("limits")) // the limits have chosen the calls, and must not end a run
+
 	f := &frontierSearch{scope: scope, traceReport: t.Report()}
 	if !scope.Traffic.MultiStep {
 		f.callCycle, err = cycleOf(t, scope.Traffic.Released())
@@ -67,13 +69,17 @@ func newFrontier(ctx context.Context, trialBuilder *sweep.TrialBuilder, constrai
 	} else if userConfig.Written().Limits.Requests != nil {
 		f.noEffectFindings.Join(metrics.NoEffect("--limit", "the users of --frontier repeat the whole trace"))
 	}
-	changed := keys.Diff(new(config.Defaults()), userConfig.Written()) // a load flag also resets other keys
+
+	// A load flag also resets other keys, so only the keys that differ from their defaults get a finding.
+	changed := keys.Diff(new(config.Defaults()), userConfig.Written())
 	for _, key := range loadKeys {
 		isChanged := slices.ContainsFunc(changed, func(other string) bool { return keys.Within(other, key) })
 		if userConfig.Written().SLA == nil && userConfig.Fixes(key) && isChanged {
 			f.noEffectFindings.Join(metrics.NoEffect(userConfig.NameOf(key), "--frontier sets the load itself"))
 		}
 	}
+
+	// The user's axes are not held constant, and neither is the router of a deployment.
 	heldValues := scope.UsualValues()
 	maps.DeleteFunc(heldValues, func(axis, _ string) bool {
 		return slices.Contains(scope.UserAxes().Names(), axis) || axis == tunable.Router && scope.Base.Deployment() != nil
@@ -98,9 +104,11 @@ func (f *frontierSearch) answerWithoutSLO(ctx context.Context, modelError float6
 	if err != nil {
 		return nil, err
 	}
+
 	a.Findings.Join(f.space.Findings()...)
 	a.Search.Trials = len(points)
 	a.Results = f.resultTable(points)
+
 	for _, point := range points {
 		if point.Status == study.OK {
 			a.Trace = point.Trace()
@@ -108,6 +116,7 @@ func (f *frontierSearch) answerWithoutSLO(ctx context.Context, modelError float6
 			break
 		}
 	}
+
 	if len(a.Frontier) == 0 && points != nil {
 		reason := cmp.Or(points[0].Reason, "no run completed an output of several tokens, so none has a speed")
 		excluded := study.Exclusion{Reason: reason, Shapes: len(f.space.Shapes()), Advice: points[0].ReasonAdvice}
@@ -122,6 +131,7 @@ func (f *frontierSearch) addTo(ctx context.Context, a *Answer) (points []*loadPo
 	if err != nil {
 		return nil, err
 	}
+
 	points = slices.Concat(pointsByGPU...)
 	a.Frontier = []study.FrontierPoint{}
 	var findings metrics.Findings
@@ -131,6 +141,7 @@ func (f *frontierSearch) addTo(ctx context.Context, a *Answer) (points []*loadPo
 			findings.Join(f.findingsOf(point)...)
 		}
 	}
+
 	for _, finding := range findings {
 		if !a.Findings.Has(finding.Code) {
 			a.Findings.Join(finding.AtMost(metrics.Caution)) // it is about one run of many
@@ -147,10 +158,12 @@ func (f *frontierSearch) searchGPU(ctx context.Context, shapes []*space.Shape) (
 	if err != nil {
 		return nil, err
 	}
+
 	roundSpeedPoints, err := f.runAtRoundSpeeds(ctx, sweeps)
 	if err != nil {
 		return nil, err
 	}
+
 	singles := slices.Concat(append(sweeps, roundSpeedPoints)...)
 	splits, err := f.runSplits(ctx, space.OfKind(shapes, space.PairedPools), singles)
 	return append(singles, splits...), err
@@ -187,6 +200,7 @@ func (f *frontierSearch) frontierPoint(point *loadPoint) study.FrontierPoint {
 		InputPerOutput: study.Known(point.Figure(summarykey.TotalInputTokens) / point.Figure(summarykey.TotalOutputTokens)),
 		CachedShare:    study.Known(point.Figure(study.ReuseColumn)),
 	}
+
 	if point.Kind == space.PairedPools {
 		p.Pools = study.SplitPools
 	}
@@ -205,11 +219,13 @@ func (f *frontierSearch) label(point *loadPoint, withCounts bool) string {
 			pools[i] = strconv.Itoa(d.Instances) + " × " + d.Layout
 		}
 	}
+
 	parts := append([]string{strings.Join(pools, " + ")}, point.Levers()...)
 	for _, axis := range f.scope.UserAxes().Names() {
 		layoutKeys := []string{tunable.GPU, tunable.TensorParallel, tunable.DataParallel, tunable.ExpertParallel, tunable.PipelineParallel}
 		isInLayout := slices.ContainsFunc(layoutKeys, func(key string) bool { return strings.HasSuffix(axis, key) })
 		if label := point.Labels()[axis]; label != "" && label != space.DefaultValue && !isInLayout {
+			// A bare number or boolean says nothing, so it gets the last part of its key.
 			if _, err := strconv.ParseFloat(label, 64); err == nil || label == "true" || label == "false" {
 				label = axis[strings.LastIndexByte(axis, '.')+1:] + " " + label
 			}

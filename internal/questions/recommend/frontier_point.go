@@ -67,13 +67,14 @@ func (f *frontierSearch) concurrencyKey() string {
 // which any stretch has the mean lengths of all, so a short run stands for the whole trace.
 func (f *frontierSearch) stretch(point *loadPoint) *run.Stretch {
 	slots := point.numSlots
-	cacheTokens := 0.0 // tokens
+	cacheTokens := 0.0
 	for i, p := range point.Pools() {
 		cacheTokens += float64(float64(point.Counts[i]*p.Engine.DPSize) * float64(p.Engine.NumGPUBlocks*p.Engine.BlockSize))
 	}
 	if point.Base.Written().Cluster.Cache.Tiered() {
 		cacheTokens = math.Inf(1)
 	}
+
 	warmUp := max(warmUpCallsPerSlot*slots, min(f.callCycle.Warming(cacheTokens), maxCacheWarmUpCalls))
 	measured := min(max(minMeasuredPerSlot*slots, usualMeasuredCalls), maxMeasuredPerSlot*slots)
 	return &run.Stretch{Cycle: f.callCycle, Of: f.callCycle.Len(), Slots: slots, WarmUp: warmUp, Measured: measured}
@@ -88,20 +89,22 @@ func (f *frontierSearch) numSampleTasks(users int) (tasks int) {
 	return max(minSampleTasks, int(minSampleCalls/f.callsPerTask()), users/2)
 }
 
-// userWindowS returns the time for which users are measured. like is a similar run of one instance, or nil
+// userWindowS returns the time for which users are measured. similar is a similar run of one instance, or nil
 // for a pilot.
 func (f *frontierSearch) userWindowS(users int, similar *loadPoint) (seconds float64) {
 	const maxWindowS = 30 * 24 * 3600
 	if similar == nil {
 		return pilotWindowS
 	}
+
 	callsPerRound := float64(min(f.numSampleTasks(users), f.traceReport.Tasks)) * f.callsPerTask()
 	calls := min(max(minUserCalls, sampleRounds*callsPerRound), maxUserCalls)
 	seconds = math.Ceil(calls * float64(similar.numSlots) / (similar.callsPerS * float64(users)))
 	return min(max(minWindowS, seconds), maxWindowS)
 }
 
-// configureLoad resolves the configuration of a run, with a load that keeps its slots busy until they have been measured.
+// configureLoad resolves the configuration of a run, with a load that keeps its slots busy until they have been
+// measured.
 func (f *frontierSearch) configureLoad(point, similar *loadPoint) error {
 	const unlimitedS = 1_000_000_000
 	b, answerTokens, err := point.Configure()
@@ -109,6 +112,7 @@ func (f *frontierSearch) configureLoad(point, similar *loadPoint) error {
 		return err
 	}
 	point.Base = b
+
 	assignments := []keys.Assignment{space.Assign(f.concurrencyKey(), point.numSlots)}
 	variation := run.Variation{AnswerTokens: answerTokens}
 	if f.scope.Traffic.MultiStep { // a population chooses its own warm-up
@@ -118,6 +122,7 @@ func (f *frontierSearch) configureLoad(point, similar *loadPoint) error {
 		variation.Stretch = f.stretch(point)
 		assignments = append(assignments, space.Assign("metrics.warm_up.tasks", variation.Stretch.WarmUp), space.Assign("arrival.profile.duration_s", unlimitedS), space.Assign("arrival.profile.grace_s", 0))
 	}
+
 	point.Point, err = f.scope.Vary(point.Base.Without("arrival.concurrency"), assignments...)
 	if err == nil {
 		point.Point.Variation = variation
@@ -125,26 +130,31 @@ func (f *frontierSearch) configureLoad(point, similar *loadPoint) error {
 	return err
 }
 
-// runAt runs a candidate at a concurrency. like is as in [frontierSearch.userWindowS].
+// runAt runs a candidate at a concurrency. similar is as in [frontierSearch.userWindowS].
 func (f *frontierSearch) runAt(ctx context.Context, c space.Candidate, slots int, similar *loadPoint) (point *loadPoint, err error) {
 	point = &loadPoint{Outcome: &search.Outcome{Candidate: c}, numSlots: slots}
 	if err := f.configureLoad(point, similar); err != nil {
 		point.Trial = sweep.Refusal(err)
 		return point, nil
 	}
+
 	point.Trial, err = f.scope.Lab.Run(ctx, point.Point, false)
 	if err != nil {
 		return nil, err
 	}
+
 	callsPerS, tokensPerS := point.Figure(summarykey.RequestThroughput), point.Figure(summarykey.OutputThroughput)
 	if !(callsPerS > 0 && tokensPerS > 0 && point.meanCallS() > 0) {
 		return point, nil
 	}
 	point.callsPerS = callsPerS
 	point.tokensPerS = tokensPerS
+
+	// This was the pilot run. Its rate of calls sets the window of the real run.
 	if f.scope.Traffic.MultiStep && similar == nil {
 		return f.runAt(ctx, c, slots, point)
 	}
+
 	// Little's law gives a steadier throughput than counting the calls that end inside the window, some of
 	// which had only the rest of an answer.
 	if itlMs := point.Figure(summarykey.MeanITLMs); !f.scope.Traffic.MultiStep && itlMs > 0 {

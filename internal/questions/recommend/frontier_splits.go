@@ -21,9 +21,9 @@ type poolMatch struct {
 const (
 	// maxDecoders is the most decode instances over which a match spreads the cost of its prefill pool.
 	maxDecoders = 4
-	// prefillUtilization is the share of its highest rate at which a prefill pool is planned.
+	// prefillUtilization is the fraction of its highest rate at which a prefill pool is planned.
 	prefillUtilization = 0.9
-	// A match with more decode instances is preferred only below this share of the cost of a smaller one.
+	// A match with more decode instances is preferred only below this fraction of the cost of a smaller one.
 	worthwhileCostRatio = 0.9
 )
 
@@ -37,12 +37,15 @@ func (f *frontierSearch) runSplits(ctx context.Context, pairs []*space.Shape, si
 		}
 		matches = append(matches, groupMatches...)
 	}
+
+	// A match is simulated only if no other match and no single pool beats it in both speed and cost.
 	matches = study.Pareto(matches, func(m poolMatch) (speed, cost float64) { return m.decodeRun.userSpeed(), m.costPerCall })
 	matches = slices.DeleteFunc(matches, func(m poolMatch) bool {
 		return slices.ContainsFunc(singles, func(point *loadPoint) bool {
 			return point.hasSpeed() && point.userSpeed() >= m.decodeRun.userSpeed() && point.Cost()/point.callsPerS <= m.costPerCall
 		})
 	})
+
 	return search.Each(ctx, f.scope.Lab, matches, func(ctx context.Context, m poolMatch) (*loadPoint, error) {
 		slots := m.Counts[space.Decode] * m.decodeRun.numSlots
 		if !f.scope.Traffic.MultiStep { // some calls are in the prefill pool
@@ -61,7 +64,9 @@ func (f *frontierSearch) matchPools(ctx context.Context, pairs []*space.Shape) (
 	if err != nil {
 		return nil, err
 	}
-	maxCallsPerS := map[*space.Part]float64{} // calls a second
+
+	// Find the highest rate of each prefill part, and the best rate per GPU and cost per call among all parts.
+	maxCallsPerS := map[*space.Part]float64{}
 	maxRatePerGPU, prefillCost := 0.0, math.Inf(1)
 	for i, shape := range prefills {
 		for _, point := range sweeps[i] {
@@ -70,6 +75,7 @@ func (f *frontierSearch) matchPools(ctx context.Context, pairs []*space.Shape) (
 			prefillCost = min(prefillCost, point.Cost()/(prefillUtilization*point.callsPerS))
 		}
 	}
+
 	decodes := f.scope.Isolate(pairs, space.Decode, nil)
 	sweeps, err = search.Each(ctx, f.scope.Lab, decodes, func(ctx context.Context, shape *space.Shape) ([]*loadPoint, error) {
 		return f.sweepUntil(ctx, shape, func(last, point *loadPoint) bool {
@@ -81,6 +87,7 @@ func (f *frontierSearch) matchPools(ctx context.Context, pairs []*space.Shape) (
 	if err != nil {
 		return nil, err
 	}
+
 	for _, point := range slices.Concat(sweeps...) {
 		if !point.hasSpeed() {
 			continue
@@ -95,8 +102,8 @@ func (f *frontierSearch) matchPools(ctx context.Context, pairs []*space.Shape) (
 	return matches, nil
 }
 
-// cheapestMatch returns the pair with the lowest cost for a call whose decode instances each run as in point. highest
-// has the most calls a second that one instance of each prefill part serves.
+// cheapestMatch returns the pair with the lowest cost for a call whose decode instances each run as in point.
+// maxCallsPerS has the most calls a second that one instance of each prefill part serves.
 func (f *frontierSearch) cheapestMatch(point *loadPoint, pairs []*space.Shape, maxCallsPerS map[*space.Part]float64) (best poolMatch, found bool) {
 	for decoders := 1; decoders <= maxDecoders; decoders++ {
 		callsPerS := float64(decoders) * point.callsPerS
@@ -104,10 +111,12 @@ func (f *frontierSearch) cheapestMatch(point *loadPoint, pairs []*space.Shape, m
 			prefillers := math.Ceil(callsPerS / (prefillUtilization * maxCallsPerS[shape.Part(space.Prefill)]))
 			c := shape.WithCounts(int(min(prefillers, float64(f.scope.MaxGPUs))), decoders)
 			m := poolMatch{c, point, c.Cost() / callsPerS}
+
 			costToBeat := best.costPerCall
 			if found && decoders > best.Counts[space.Decode] {
 				costToBeat *= worthwhileCostRatio
 			}
+
 			if c.NumGPUs() > f.scope.MaxGPUs || found && m.costPerCall >= costToBeat {
 				continue
 			}

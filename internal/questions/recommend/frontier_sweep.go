@@ -12,7 +12,7 @@ import (
 
 const (
 	// A sweep ends when doubling the concurrency multiplies the throughput by less than minDoublingGain. The time
-	// of a call must also grow by the factor crowding, or else the run has merely drawn other calls.
+	// of a call must also grow by the factor minLatencyGrowth, or else the run has merely sampled other calls.
 	minDoublingGain  = 1.1
 	minLatencyGrowth = 1.4
 	maxSlots         = 1 << 16
@@ -25,7 +25,7 @@ const (
 )
 
 // sweepUntil runs a concurrency sweep: one instance in each pool of a shape, with 1, 2, 4, … slots for each
-// data-parallel rank. It ends when the throughput levels off or the users get too slow. enough, if set, gets the
+// data-parallel rank. It ends when the throughput levels off or the users get too slow. shouldStop, if set, gets the
 // last two runs and may end it earlier.
 func (f *frontierSearch) sweepUntil(ctx context.Context, shape *space.Shape, shouldStop func(last, point *loadPoint) bool) (points []*loadPoint, err error) {
 	var last *loadPoint
@@ -33,6 +33,7 @@ func (f *frontierSearch) sweepUntil(ctx context.Context, shape *space.Shape, sho
 	if shape.IsAuxiliary() && f.scope.Traffic.MultiStep {
 		firstSlots = max(firstSlots, minSplitUsers)
 	}
+
 	for slots := firstSlots; slots <= maxSlots; slots *= 2 {
 		point, err := f.runAt(ctx, space.Smallest(shape), slots, last)
 		if err != nil {
@@ -43,6 +44,7 @@ func (f *frontierSearch) sweepUntil(ctx context.Context, shape *space.Shape, sho
 			return nil, err
 		}
 		points = append(append(points, cliffPoints...), point)
+
 		mayAllPause := last == nil && f.scope.Traffic.MultiStep // so few users may all have paused
 		if point.Status != study.OK || point.tokensPerS == 0 && !mayAllPause {
 			break
@@ -50,6 +52,7 @@ func (f *frontierSearch) sweepUntil(ctx context.Context, shape *space.Shape, sho
 		if point.tokensPerS == 0 {
 			continue
 		}
+
 		saturated := last != nil && point.tokensPerS < minDoublingGain*last.tokensPerS && point.meanCallS() > minLatencyGrowth*last.meanCallS()
 		if last == nil {
 			minSpeed = min(minUserSpeed, point.userSpeed()/4)
@@ -73,11 +76,13 @@ func (f *frontierSearch) bisectCliff(ctx context.Context, b speedBracket) (runs 
 		if b.fast == nil || b.slow.Status != study.OK || b.slow.tokensPerS >= b.fast.tokensPerS || b.slow.numSlots-b.fast.numSlots < 2 {
 			break
 		}
+
 		point, err := f.runAt(ctx, b.fast.Candidate, (b.fast.numSlots+b.slow.numSlots)/2, b.fast)
 		if err != nil {
 			return nil, err
 		}
 		runs = append(runs, point)
+
 		isPlateau := b.slow.tokensPerS > plateauRatio*max(b.fast.tokensPerS, point.tokensPerS)
 		if isPlateau {
 			break
@@ -88,6 +93,7 @@ func (f *frontierSearch) bisectCliff(ctx context.Context, b speedBracket) (runs 
 			b.slow = point
 		}
 	}
+
 	slices.SortFunc(runs, func(a, b *loadPoint) int { return a.numSlots - b.numSlots })
 	return runs, nil
 }
@@ -105,6 +111,7 @@ func (f *frontierSearch) sweepAll(ctx context.Context, shapes []*space.Shape) ([
 	if err != nil {
 		return nil, err
 	}
+
 	front := paretoFront(slices.Concat(plainSweeps...))
 	dpSweeps, err := search.Each(ctx, f.scope.Lab, lists.Filter(shapes, hasDPRanks), func(ctx context.Context, shape *space.Shape) ([]*loadPoint, error) {
 		return f.sweepUntil(ctx, shape, func(last, point *loadPoint) bool { return isDominated(last, point, front) })
@@ -132,6 +139,8 @@ func (b speedBracket) interpolate(speed float64) (slots int, cost float64) {
 	from, to := b.fast.userSpeed(), b.slow.userSpeed()
 	fraction := max(0, (1/(speedMargin*speed)-1/from)/(1/to-1/from))
 	addedSlots := int(fraction * float64(b.slow.numSlots-b.fast.numSlots))
+
+	// The slots were rounded down, so the throughput is interpolated at the speed that they give.
 	reachedSpeed := 1 / (1/from + float64(float64(addedSlots)/float64(b.slow.numSlots-b.fast.numSlots)*(1/to-1/from)))
 	tokensPerS := b.fast.tokensPerS + float64((from-reachedSpeed)/(from-to)*(b.slow.tokensPerS-b.fast.tokensPerS))
 	return b.fast.numSlots + addedSlots, b.fast.Cost() / tokensPerS
@@ -144,6 +153,7 @@ func (f *frontierSearch) runAtRoundSpeeds(ctx context.Context, sweeps [][]*loadP
 	if front == nil {
 		return nil, nil
 	}
+
 	speeds := study.RoundSpeeds(front[len(front)-1].userSpeed())
 	runs, err := search.Each(ctx, f.scope.Lab, speeds, func(ctx context.Context, speed float64) ([]*loadPoint, error) {
 		cheapest := front[slices.IndexFunc(front, func(point *loadPoint) bool { return point.userSpeed() >= speed })]
@@ -183,11 +193,13 @@ func (f *frontierSearch) narrowBracket(ctx context.Context, b speedBracket, spee
 		if slots == b.fast.numSlots {
 			break
 		}
+
 		point, err := f.runAt(ctx, b.fast.Candidate, slots, b.fast)
 		if err != nil {
 			return nil, err
 		}
 		runs = append(runs, point)
+
 		switch {
 		case !point.hasSpeed(), point.userSpeed() >= speed && point.userSpeed() < closeEnough*speed:
 			return runs, nil

@@ -30,6 +30,7 @@ func (a *Answer) Config(dir string) []byte {
 	if a.bestPoint == nil {
 		return nil
 	}
+
 	text := launch.Comment(a.Best.System)
 	if p := a.bestPoint.Plan; p.RoutesByProgram() {
 		text += launch.Comment(fmt.Sprintf("Simulate it with --policy and the command of %s: a configuration never starts a program.", p.Program.Name))
@@ -37,6 +38,7 @@ func (a *Answer) Config(dir string) []byte {
 	if f := a.bestPoint.Plan.Pools[0].Facts; f.MaxImages != nil || f.DefaultPriority != nil {
 		text += launch.Comment("No key holds the server's limit on images or its default priority: to simulate them, give --server-command again.")
 	}
+
 	base, _ := withScheduling(withoutOverridden(a.bestPoint), a.bestPoint).With(space.Assign(sweep.Attain, a.Target.Attain)) // a valid assignment
 	if set, key := cacheSettings(base, a.bestPoint); set != nil {
 		text += launch.Comment("The server's version, attention backend or report gave the answer another KV cache than these keys would. So " + key +
@@ -53,6 +55,7 @@ func withoutOverridden(p *sweep.Point) *config.Base {
 	for _, l := range p.Base.Leaves() {
 		paths = append(paths, l.Path)
 	}
+
 	var overridden []string
 	for _, path := range paths {
 		inherited := slices.ContainsFunc(p.Sections, func(section string) bool { return !slices.Contains(paths, section+"."+path) })
@@ -66,7 +69,8 @@ func withoutOverridden(p *sweep.Point) *config.Base {
 // Launch returns launch.sh, which starts the best fleet. It is nil without one.
 func (a *Answer) Launch() []byte { return a.launchScript }
 
-// holdsAtUsualUtilization reports whether the best fleet needs none of the memory shares that Reprise has assumed for it.
+// holdsAtUsualUtilization reports whether the best fleet needs none of the GPU memory utilizations that Reprise has
+// assumed for it.
 func holdsAtUsualUtilization(ctx context.Context, sel *search.Selection, best *search.Outcome) (bool, error) {
 	p := best.Point
 	var change []keys.Assignment
@@ -76,6 +80,7 @@ func holdsAtUsualUtilization(ctx context.Context, sel *search.Selection, best *s
 			change = append(change, space.Assign(tunable.In(section, key), values[key]))
 		}
 	}
+
 	if change == nil {
 		return true, nil
 	}
@@ -87,16 +92,20 @@ func writeScript(scope *space.Scope, best *search.Outcome, a *Answer) (findings 
 	fleet := fleetToLaunch(scope, best.Point, best.System(), best.InFlight())
 	fleet.HoldsAtUsualShare = a.holdsAtUsualUtilization
 	script := launch.Write(fleet)
+
+	// A limit that the script has lowered replaces the search's repair of the same key.
 	for _, l := range script.Lowered {
 		replaced := func(r study.Repair) bool { return r.Key == l.Key && r.Pool == l.Pool }
 		a.Best.Repairs = append(slices.DeleteFunc(slices.Clone(a.Best.Repairs), replaced), study.Repair(l))
 	}
+
 	a.launchScript = script.Text
 	a.Router = script.Router
 	a.Command = script.Single
 	a.ServerCommand = script.Server
 	a.Speculates = slices.ContainsFunc(fleet.Plan.Pools, func(p run.Pool) bool { return p.Engine.Speculative != nil })
 	a.NoCommand = !script.Starts
+
 	for _, sentence := range script.Missing {
 		findings.Add("not_launched", "%s is not the whole fleet. %s", study.LaunchFile, sentence)
 	}
@@ -108,15 +117,19 @@ func fleetToLaunch(scope *space.Scope, p *sweep.Point, title string, inFlight fl
 	f := launch.Fleet{Title: title, Plan: p.Plan, InFlight: inFlight, LongestCall: scope.Traffic.LongestCall(), CallsTools: scope.Traffic.CallsTools}
 	for i, section := range p.Sections {
 		settings := space.PoolSettings(p.Base, section)
-		for _, key := range scope.AtEngineDefault(p, i) { // only the user's own setting needs a flag then
+
+		// A value at the engine's default needs no flag, unless the user or the pool's own section has set it.
+		for _, key := range scope.AtEngineDefault(p, i) {
 			isCommon := space.PoolSettings(p.Base.Without(key), section)[key] == nil
 			if isCommon && space.PoolSettings(b, section)[key] == nil {
 				delete(settings, key)
 			}
 		}
+
 		addCorrectionSettings(settings, &p.Plan.Pools[i])
 		f.Pools = append(f.Pools, launch.Pool{Settings: settings, Own: userServer(b, &p.Plan.Pools[i]), Checkpoint: checkpointStep(b, p, i)})
 	}
+
 	if userFleet := b.Fleet(); userFleet != nil {
 		f.Router = userFleet.Router
 	}
@@ -134,6 +147,7 @@ func addCorrectionSettings(settings map[string]json.RawMessage, p *run.Pool) {
 			settings[key] = json.RawMessage(strconv.Itoa(*limit))
 		}
 	}
+
 	if !p.Corrected() {
 		return
 	}
@@ -154,13 +168,17 @@ func checkpointStep(b *config.Base, p *sweep.Point, i int) string {
 	if model == nil || weights == "" {
 		return ""
 	}
+
 	storedFormat, todaysFormat := model.Weights[arch.Experts], ""
 	if today, err := b.AsDeployed(); err == nil {
 		todaysFormat = space.Unquoted(space.PoolSettings(today, p.Sections[i])[tunable.Weights])
 	}
-	if f, err := precision.Find(todaysFormat); err == nil && servercmd.NeedsCheckpoint(storedFormat, todaysFormat) { // so the user has that one
+
+	// If today's servers use a format that needs its own checkpoint, the user has that checkpoint.
+	if f, err := precision.Find(todaysFormat); err == nil && servercmd.NeedsCheckpoint(storedFormat, todaysFormat) {
 		storedFormat = f
 	}
+
 	if weights == todaysFormat || !servercmd.NeedsCheckpoint(storedFormat, weights) {
 		return ""
 	}
@@ -174,15 +192,20 @@ func userServer(b *config.Base, p *run.Pool) launch.Own {
 	if fleet == nil {
 		return launch.Own{}
 	}
+
 	pool := fleet.Pools[len(fleet.Pools)-1]
 	if i := slices.IndexFunc(fleet.Pools, func(userPool servercmd.Pool) bool { return userPool.Role == launch.Role(p) }); i >= 0 {
 		pool = fleet.Pools[i]
 	}
-	served, err := b.Loader().Model(pool.Command().Model()) // a path on another machine is what the user says it is
+
+	// A path on another machine cannot be loaded, and counts as the model that the user has named. An inferred model is
+	// compared by its dimensions instead of its name.
+	served, err := b.Loader().Model(pool.Command().Model())
 	isOtherModel := err == nil && p.Sharded != nil && served.Name != p.Sharded.Model.Name
 	if isOtherModel && checkpoint.Inferred(pool.Command().Model(), served) {
 		isOtherModel = served.Hidden != p.Sharded.Model.Hidden || served.Depth() != p.Sharded.Model.Depth()
 	}
+
 	return launch.Own{
 		Command: pool.Command(), Role: pool.Role,
 		Alone:      pool.Role == "" && (pool.Servers <= 1 || b.Deployment() != nil),

@@ -17,7 +17,7 @@ import (
 type loadAttempt struct {
 	load           float64
 	selection      *search.Selection
-	guessedGPUs    int             // estimated number of GPUs, or 0
+	guessedGPUs    int             // 0 without an estimate
 	confirmedFleet *search.Outcome // the cheapest fleet that was confirmed; nil if the load does not fit
 }
 
@@ -29,6 +29,7 @@ func (s *Study) maximizeLoad(ctx context.Context) (*Answer, error) {
 	bracket := sweep.NewBracket(s.Maximize)
 	overshot := false
 	bracket.Propose = func() float64 { return s.proposeLoad(bracket, highestFit, overshot) }
+
 	err := bracket.Narrow(s.firstLoad(), func(load float64) (sweep.Verdict, error) {
 		sp, err := s.spaceAt(ctx, load)
 		if err != nil && ctx.Err() == nil && first != nil {
@@ -39,11 +40,14 @@ func (s *Study) maximizeLoad(ctx context.Context) (*Answer, error) {
 		if err != nil {
 			return sweep.Unknown, err
 		}
+
 		attempt, err := s.tryLoad(ctx, sp, load, highestFit)
 		if err != nil {
 			return sweep.Unknown, err
 		}
 		first = cmp.Or(first, attempt)
+
+		// A fleet that passes without having reached the load does not show whether the load fits.
 		holds := attempt.confirmedFleet != nil
 		if holds && !attempt.confirmedFleet.Reached() {
 			if highestFit != nil { // otherwise the answer is at this load, and has these findings itself
@@ -53,6 +57,7 @@ func (s *Study) maximizeLoad(ctx context.Context) (*Answer, error) {
 			}
 			return sweep.Unknown, nil
 		}
+
 		if s.Attempted != nil {
 			s.Attempted(load, search.FleetOf(sp.Scope(), attempt.confirmedFleet))
 		}
@@ -66,12 +71,15 @@ func (s *Study) maximizeLoad(ctx context.Context) (*Answer, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	// If no load fits, the answer describes the first one that was tried.
 	final := first
 	var maxLoad *float64
 	if highestFit != nil {
 		final = highestFit
 		maxLoad = &highestFit.load
 	}
+
 	s.selection = final.selection
 	a, err := s.buildAnswer(ctx, final.selection, final.guessedGPUs, maxLoad)
 	if err != nil {
@@ -89,9 +97,9 @@ func (s *Study) firstLoad() float64 {
 	return 1
 }
 
-// proposeLoad proposes the next load, or returns 0. fits is the highest load that fits, or nil. Until one fails, the load
-// grows in proportion to the unused GPUs: if 4 of 16 GPUs serve it, it is multiplied by 4. overshot says that this has
-// just failed, so the answer probably lies a little below.
+// proposeLoad proposes the next load, or returns 0. highestFit is the highest load that fits, or nil. Until one fails,
+// the load grows in proportion to the unused GPUs: if 4 of 16 GPUs serve it, it is multiplied by 4. overshot says that
+// this has just failed, so the answer probably lies a little below.
 func (s *Study) proposeLoad(b *sweep.Bracket, highestFit *loadAttempt, overshot bool) float64 {
 	const step = 1.15
 	switch {
@@ -134,6 +142,7 @@ func (s *Study) tryLoad(ctx context.Context, sp *space.Space, load float64, lowe
 		}
 		attempt.guessedGPUs = min(s.MaxGPUs, int(float64(lower.confirmedFleet.NumGPUs())*load/lower.load))
 	}
+
 	attempt.confirmedFleet, err = attempt.selection.FindAny(ctx, attempt.guessedGPUs)
 	return attempt, err
 }

@@ -29,6 +29,8 @@ func countNodes(b *config.Base, plan run.Plan, spares int) (n study.Nodes) {
 		plan.Pools[i].Instances += spares
 		f.Pools = append(f.Pools, launch.Pool{Own: userServer(b, &plan.Pools[i])})
 	}
+
+	// A pool without a price makes the sum NaN, which stands for an unknown price.
 	usd := 0.0
 	for _, node := range launch.Nodes(&f) {
 		n.Nodes++

@@ -26,20 +26,20 @@ type Question struct {
 	Maximize string
 	// Frontier asks for the cost of a token at each speed. Base then needs no target.
 	Frontier bool
-	// NamesShare reports that the user has chosen the share that must meet the target.
+	// NamesShare reports that the user has chosen the fraction of the requests that must meet the target.
 	NamesShare bool
-	ModelError float64 // the share by which pass times may be off
+	ModelError float64 // the fraction by which pass times may be off
 
-	// OnlyScreen says that nobody sees more of the answer than its first screen. A brief answer then lacks the figures
+	// OnlyScreen says that nobody sees more of the answer than its first screen. A brief answer then lacks the metrics
 	// that decide nothing there.
 	OnlyScreen bool
 
-	// Better, if set, hears of each fleet that is cheaper than those before. It is not confirmed yet.
+	// Better, if set, is called with each fleet that is cheaper than those before. It is not confirmed yet.
 	Better func(*study.Fleet)
-	// Answered, if set, hears of the first fleet that is confirmed, of each cheaper one, and of the best fleet if that
-	// is yet another.
+	// Answered, if set, is called with the first fleet that is confirmed, with each cheaper one, and with the best
+	// fleet if that is yet another.
 	Answered func(*study.Fleet)
-	// Attempted, if set, hears of each load that Maximize has tried, with a fleet that holds it or nil.
+	// Attempted, if set, is called with each load that Maximize has tried, and a fleet that holds it or nil.
 	Attempted func(load float64, holds *study.Fleet)
 }
 
@@ -64,16 +64,20 @@ func Prepare(ctx context.Context, trialBuilder *sweep.TrialBuilder, q Question) 
 	if err := checkQuestion(&s.Question); err != nil {
 		return nil, err
 	}
+
 	trialBuilder.Excerpts = !q.Thorough && trialBuilder.Target.WindowMs == nil
 	if err := trialBuilder.Open(s.Base, nil); err != nil {
 		return nil, err
 	}
+
+	// Without an SLO, the frontier is the whole answer.
 	if q.Frontier {
 		s.frontier, err = newFrontier(ctx, trialBuilder, s.Constraints)
 		if err != nil || s.Base.Written().SLA == nil {
 			return s, err
 		}
 	}
+
 	if err := s.configureBatchJob(); err != nil {
 		return nil, err
 	}
@@ -92,12 +96,15 @@ func (s *Study) Run(ctx context.Context) (a *Answer, err error) {
 			a.NotRead = s.trialBuilder.Trace(s.Base).Report().NotRead
 		}
 	}()
+
+	// A finding on the trace that would void any answer makes the search needless.
 	if voids := rundir.TraceFindings(s.trialBuilder.Trace(s.Base), true).Of(metrics.Void); voids != nil && s.space != nil {
 		a = newAnswer(s.space, s.ModelError)
 		a.Findings = voids
 		a.Results.Target = &a.Target
 		return a, nil
 	}
+
 	if s.space == nil {
 		return s.frontier.answerWithoutSLO(sweep.For(ctx, study.OfFrontier), s.ModelError)
 	}
@@ -114,6 +121,7 @@ func (s *Study) sizeFleet(ctx context.Context) (*Answer, error) {
 	if s.Maximize != "" {
 		return s.maximizeLoad(ctx)
 	}
+
 	s.selection = search.NewSelection(s.space, s.Effort)
 	if s.Better != nil {
 		s.selection.Announce(s.Better)
@@ -135,12 +143,15 @@ func checkQuestion(q *Question) error {
 	if err := checkComplete(q); err != nil {
 		return err
 	}
+
 	sla := cmp.Or(q.Base.Written().SLA, &metrics.SLA{})
 	if q.Maximize == sweep.Concurrency && q.Base.Written().Arrival.Capped() {
 		return usererr.New("--concurrency max cannot be used with --rate or --arrival").
 			Because("they set the load, which a higher concurrency does not raise").
 			Remedy("Remove them, or search with --rate max instead.")
 	}
+
+	// The empty name stands for the requests without a class SLO.
 	classes := []string{""}
 	for _, c := range sla.OwnTargets() {
 		classes = append(classes, c.Name)
@@ -152,6 +163,7 @@ func checkQuestion(q *Question) error {
 				Advise("", "Add one, such as --slo 'ttft<=2s,tpot<=%vms'.", *limits.ITLMs)
 		}
 	}
+
 	axes := slices.Concat(q.Axes, q.Also)
 	for _, key := range commonSections {
 		for _, axis := range axes {
@@ -162,6 +174,7 @@ func checkQuestion(q *Question) error {
 			}
 		}
 	}
+
 	for _, axis := range axes {
 		if space.IsCount(axis.Name) {
 			return sweep.CannotVary(&axis, axis.Name).Because("the search sets the numbers of instances").

@@ -51,7 +51,7 @@ func NewBracket(axis string) *Bracket {
 	return &Bracket{Fails: math.Inf(1), Precision: defaultPrecision, Least: minScale, Most: math.Inf(1), integerLoads: CountsSlots(axis)}
 }
 
-// MostPercent is the highest load, in percent of the given one, up to which headroom is sought.
+// MaxHeadroomPercent is the highest load, in percent of the given one, up to which headroom is sought.
 const MostPercent = 200
 
 // NewHeadroom returns the search for the highest percentage of a load that holds, in steps of so many points.
@@ -70,6 +70,7 @@ func (b *Bracket) Narrow(first float64, try func(load float64) (Verdict, error))
 	if load == 0 {
 		load = b.nextLoad()
 	}
+
 	for ; load >= b.Least && load <= b.Most; load = b.nextLoad() {
 		verdict, err := try(load)
 		switch {
@@ -100,11 +101,13 @@ func (b *Bracket) nextLoad() float64 {
 	if isNarrow {
 		return 0
 	}
+
 	if b.Propose != nil {
 		if load := b.Propose(); b.contains(load) {
 			return load
 		}
 	}
+
 	switch {
 	case b.Grid != nil:
 		return candidates[(len(candidates)-1)/2]

@@ -18,7 +18,7 @@ import (
 	"github.com/reprise-sim/reprise/trace/experts"
 )
 
-// Digest returns the name of a trial. It covers all that decides its figures and findings: the program,
+// Digest returns the name of a trial. It covers all that decides its metrics and findings: the program,
 // the resolved configuration, the files as package input gives them to the run, and the rules for scoring
 // and aborting. It hashes whole values, so a new key, or a new field of a point or a target, counts by itself.
 func (l *TrialBuilder) Digest(p *Point, abort bool) (string, error) {
@@ -30,12 +30,15 @@ func (l *TrialBuilder) Digest(p *Point, abort bool) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	target := l.Target
 	target.SLA = nil        // the plan's SLA is the one that counts
 	target.TraceDigest = "" // likewise
+
 	if !abort {
 		target.Attain = 0
 	}
+
 	parts := []any{l.Build, json.RawMessage(identity), p, p.Plan.Findings, p.traceDigest, policy, target}
 	for i := range p.Plan.Pools {
 		latencyDigest, err := l.latencyDigest(p.Base.Loader(), &p.Plan.Pools[i].Latency)
@@ -60,7 +63,7 @@ func (l *TrialBuilder) cachedDigest(key any, digest func() (string, error)) (str
 	return cached.(func() (string, error))()
 }
 
-// fileDigest returns the name and the digest of a file or a folder. Results show the name, but not the place.
+// fileDigest returns the name and the digest of a file or a folder. Results show the name, but not the path.
 func (l *TrialBuilder) fileDigest(path string) (string, error) {
 	type file string
 	return l.cachedDigest(file(path), func() (string, error) {
@@ -77,6 +80,7 @@ func (l *TrialBuilder) latencyDigest(loader *predict.Loader, s *latency.Settings
 		if s.Model != "fitted" {
 			return Digest(parts...)
 		}
+
 		text, _ := textfile.ReadFile(s.Path) // building the model reports a bad file
 		if card, err := fit.ReadCard(s.Path, text); err == nil && card.Settings != nil {
 			paths := []string{card.Settings.Kernels}
@@ -99,7 +103,7 @@ func hardwareOf(loader *predict.Loader, s *latency.Settings) []any {
 	model, _ := loader.Model(s.ModelName)
 	if model != nil {
 		model = new(*model)
-		model.Source = "" // the place of its file
+		model.Source = "" // the path of its file
 	}
 	return []any{fmt.Sprint(gpu), model}
 }
@@ -108,6 +112,8 @@ func hardwareOf(loader *predict.Loader, s *latency.Settings) []any {
 func traceDigest(t trace.Trace) (string, error) {
 	report := *t.Report()
 	report.Files = slices.Clone(report.Files)
+
+	// The files count by their content, so their paths are cleared.
 	var expertDigests []string
 	for i := range report.Files {
 		path := experts.Find(report.Files[i].Path)

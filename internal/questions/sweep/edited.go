@@ -19,7 +19,7 @@ import (
 // replaces only its own text.
 var editableFiles = []string{study.ConfigFile, study.LaunchFile}
 
-// checksumFile holds them in the format of sha256sum.
+// checksumFile holds those checksums in the format of sha256sum.
 const checksumFile = ".written.sha256"
 
 // ChecksumLine returns the line that sha256sum prints for a file with some text.
@@ -32,7 +32,7 @@ func (f *Folder) predatesChecksums() bool {
 	return !f.hasFile(checksumFile) && f.hasFile(study.RecommendationFile)
 }
 
-// checkUnedited refuses to replace an editable file that the command has not written as it is now.
+// checkUnedited returns an error if an editable file differs from what the command wrote.
 func (f *Folder) checkUnedited() error {
 	if f.store.Overwrite || f.predatesChecksums() {
 		return nil
@@ -70,11 +70,13 @@ func (f *Folder) backUpEditable(content map[string][]byte) error {
 	if f.store.Overwrite || !f.predatesChecksums() {
 		return nil
 	}
+
 	for _, name := range editableFiles {
 		text, err := f.readFile(name)
 		if errors.Is(err, fs.ErrNotExist) || err == nil && bytes.Equal(text, content[name]) {
 			continue
 		}
+
 		backupPath := f.path(name + ".earlier")
 		if err == nil {
 			err = atomicfile.WriteFile(backupPath, text)
@@ -96,6 +98,7 @@ func (f *Folder) writeEditable(content map[string][]byte, write func() error) er
 	if err := f.backUpEditable(content); err != nil {
 		return err
 	}
+
 	var oldChecksums, newChecksums string
 	for _, name := range editableFiles {
 		if text, err := f.readFile(name); err == nil && !f.store.Overwrite {
@@ -105,16 +108,18 @@ func (f *Folder) writeEditable(content map[string][]byte, write func() error) er
 			newChecksums += ChecksumLine(name, content[name])
 		}
 	}
-	if f.store.Overwrite { // an edited file stays one until it is replaced
+	if f.store.Overwrite { // an edited file counts as edited until it is replaced
 		checksums, _ := f.readFile(checksumFile)
 		oldChecksums = string(checksums)
 	}
+
 	if err := atomicfile.WriteFile(f.path(checksumFile), []byte(oldChecksums+newChecksums)); err != nil {
 		return err
 	}
 	if err := write(); err != nil {
 		return err
 	}
+
 	if info, err := os.Stat(f.path(study.LaunchFile)); err == nil && info.Mode().IsRegular() {
 		// Whoever may read the script may run it. A file system without modes may refuse that.
 		_ = os.Chmod(f.path(study.LaunchFile), info.Mode()|info.Mode()&0o444>>2)

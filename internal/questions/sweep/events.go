@@ -69,16 +69,18 @@ func LiveEvent(g Grid, label string, t *study.Trial, target *study.Target) study
 
 type purposeKey struct{}
 
-// For returns a context in which the trials of [TrialBuilder.Run] have a purpose. Without one, they are those of a search.
+// WithPurpose returns a context in which the trials of [TrialBuilder.Run] have a purpose. Without one, they are those
+// of a search.
 func For(ctx context.Context, purpose study.Purpose) context.Context {
 	return context.WithValue(ctx, purposeKey{}, purpose)
 }
 
-// emitCandidate tells of a trial that is no row of a grid.
+// emitCandidate emits the event of a trial that is not a row of a grid.
 func (l *TrialBuilder) emitCandidate(ctx context.Context, p *Point, t *study.Trial) {
 	if l.Tell == nil {
 		return
 	}
+
 	row := study.Row{Trial: t, Unreached: isLoadUnreached(nil, t)}
 	row.Purpose, _ = ctx.Value(purposeKey{}).(study.Purpose)
 	switch {
@@ -89,10 +91,12 @@ func (l *TrialBuilder) emitCandidate(ctx context.Context, p *Point, t *study.Tri
 	default:
 		row.Purpose = cmp.Or(row.Purpose, study.Searching)
 	}
+
 	if t.Verdict(&l.Target) == slo.NoStart {
 		row.Trial = new(*t)
 		row.Reason = study.WouldNotStart
 	}
+
 	point := row.Point(&l.Target)
 	point.System = run.DescribeSystem(p.Plan)
 	point.Load = loadOfArrivals(&p.Plan.Arrival)

@@ -33,6 +33,7 @@ func (l *TrialBuilder) Thinning(t trace.Trace, c *config.Config) int {
 	report := t.Report()
 	arrival := c.Arrival
 	arrival.ImplyMode()
+
 	calls := float64(report.Calls) * min(1, *cmp.Or(arrival.Scale, new(1.0)))
 	limits := c.Limits
 	if t.Header().Format == frommeans.Format { // the limit is the size of its job
@@ -42,9 +43,12 @@ func (l *TrialBuilder) Thinning(t trace.Trace, c *config.Config) int {
 	if n := limits.Requests; n != nil && !frommeans.IsJob(&arrival) && float64(*n) >= float64(report.Calls)*math.Ceil(*cmp.Or(arrival.Scale, new(1.0))) {
 		limits.Requests = nil // it is never reached
 	}
+
 	playsWholeTrace := limits == workload.Limits{} && c.Metrics == metrics.Window{} && arrival.Profile == nil
 	isOpenLoop := arrival.Mode == workload.ModeTrace && arrival.Users == nil && !arrival.Capped()
 	spanMs := (report.LastMs - report.FirstMs) / arrival.Speedup
+
+	// Thin the traffic as far as both the minimum duration and the minimum calls of an excerpt allow.
 	every := 0.0
 	switch {
 	case !l.Excerpts, !playsWholeTrace || !isOpenLoop || c.SLA == nil:
@@ -68,6 +72,7 @@ func ForExcerpt(b *config.Base, every int) *config.Base {
 	if every == 0 || !frommeans.IsJob(&c.Arrival) {
 		return b
 	}
+
 	var shorter []keys.Assignment
 	bounds := []*float64{c.SLA.TTFTMs, c.SLA.E2EMs, c.SLA.MakespanMs}
 	for i, key := range []string{"sla.ttft_ms", "sla.e2e_ms", "sla.makespan_ms"} {
@@ -78,6 +83,7 @@ func ForExcerpt(b *config.Base, every int) *config.Base {
 	if calls := c.Limits.Requests; calls != nil {
 		shorter = append(shorter, newAssignment("limits.requests", *calls/every))
 	}
+
 	b, _ = b.With(shorter...) // valid assignments
 	return b
 }
@@ -89,10 +95,11 @@ const (
 	burstsPart
 )
 
-// missesByPart has the misses that each part of an excerpt stands for, as shares of the log.
+// missesByPart has the misses that each part of an excerpt stands for, as fractions of the log.
 type missesByPart [3]float64
 
-// attainment estimates that of the log. The sample and the peak estimate the same misses, so the worse one counts.
+// attainment estimates the attainment of the whole log. The sample and the peak estimate the same misses, so the worse
+// one counts.
 func (m missesByPart) attainment() float64 {
 	return 1 - max(m[samplePart], m[peakPart]) - m[burstsPart]
 }
@@ -107,6 +114,7 @@ func (l *TrialBuilder) RunExcerpt(ctx context.Context, p *Point, every int, abor
 	if err != nil {
 		return nil, err
 	}
+
 	var combined study.Trial
 	var overall, lowest missesByPart
 	for i, part := range []transform.Part{samplePart: excerpt.Sample, peakPart: excerpt.Peak, burstsPart: excerpt.Bursts} {
@@ -115,6 +123,7 @@ func (l *TrialBuilder) RunExcerpt(ctx context.Context, p *Point, every int, abor
 		if isEmpty || i == peakPart && hasFailed { // the peak can only lower the estimate of the sample
 			continue
 		}
+
 		partPoint := *p
 		partPoint.trace = part.Trace
 		partPoint.traceDigest += fmt.Sprintf(" part %d of one in %d", i, every)
@@ -122,14 +131,17 @@ func (l *TrialBuilder) RunExcerpt(ctx context.Context, p *Point, every int, abor
 		if err != nil || t.Lowest == nil {
 			return t, err
 		}
+
 		if i == samplePart {
 			combined = *t
 		}
 		overall[i] = float64(part.Share * (1 - *t.Attainment))
 		lowest[i] = float64(part.Share * (1 - *t.Lowest))
 	}
+
 	combined.Attainment = new(overall.attainment())
 	combined.Lowest = new(lowest.attainment())
+
 	// Chance decides how many copies fall into a short burst, so a log that is in memory confirms such a pass.
 	hasCopies := *cmp.Or(p.Plan.Arrival.Scale, new(1.0)) > 1
 	burstsMatter := lowest[burstsPart] > (1-l.Target.Attain)/4
@@ -142,7 +154,7 @@ func (l *TrialBuilder) RunExcerpt(ctx context.Context, p *Point, every int, abor
 	return &combined, nil
 }
 
-// excerptOf returns that of a point's trace, which is made once.
+// excerptOf returns the excerpt of a point's trace, which is made once.
 func (l *TrialBuilder) excerptOf(p *Point, every int) (*transform.Excerpt, error) {
 	const minuteMs = 60e3
 	cached, _ := l.excerpts.LoadOrStore([2]any{p.trace.Report(), every}, sync.OnceValues(func() (*transform.Excerpt, error) {

@@ -12,10 +12,11 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// An answer is made firm in two steps. A longer run corrects it for chance, and for a queue that grows too slowly
-// to show (repetition.go). Then the opposite of each assumption shows whether the answer rests on it (opposites.go).
+// An answer is confirmed in two steps. A longer run corrects it for chance, and for a queue that grows too slowly to
+// show (repetition.go). Then a sensitivity case for each assumption shows whether the answer rests on it
+// (sensitivity_cases.go).
 
-// Tolerance is the factor by which an opposite must move an answer to be worth a row.
+// Tolerance is the factor by which a sensitivity case must move an answer to be worth a row.
 const Tolerance = 1.15
 
 // lowerUntilHolds returns the first load that holds as it falls in steps of 4 %, or 0. After some steps the load
@@ -25,6 +26,7 @@ func lowerUntilHolds(axis string, passedLoad float64, holds func(load float64) (
 		step     = 0.96
 		maxSteps = 6
 	)
+
 	b := NewBracket(axis)
 	b.Most = passedLoad
 	steps := 0
@@ -35,17 +37,20 @@ func lowerUntilHolds(axis string, passedLoad float64, holds func(load float64) (
 		}
 		return b.Times(b.Fails, step)
 	}
+
 	err = b.Narrow(passedLoad, holds)
 	return b.Meets, err
 }
 
-// LoadUnder tests a highest load against an opposite, under which try runs a load. One trial shows that the answer
-// holds within the [Tolerance]. Otherwise the new load is found to a tenth. If the answer is 0, any load that holds moves
-// it. LoadUnder returns nil if the opposite cannot run.
+// LoadUnder tests a highest load against a sensitivity case, under which try runs a load. One trial shows that the
+// answer holds within the [Tolerance]. Otherwise the new load is found to a tenth. If the answer is 0, any load that
+// holds moves it. LoadUnder returns nil if the case cannot run.
 func (l *TrialBuilder) LoadUnder(c *SensitivityCase, axis string, answer float64, try func(load float64) (*study.Trial, error)) (*study.Dependence, error) {
 	const maxFactor = 32 // factor on the answer
 	bracket := NewBracket(axis)
 	bracket.Precision = 1.1
+
+	// Start one tolerance away from the answer, on the side to which the case can move it.
 	first := 1.0
 	if answer > 0 {
 		bracket.Least = max(bracket.Least, answer/maxFactor)
@@ -55,14 +60,18 @@ func (l *TrialBuilder) LoadUnder(c *SensitivityCase, axis string, answer float64
 	if c.Harder {
 		first = max(bracket.Least, cmp.Or(bracket.Times(answer, 1/Tolerance), answer))
 	}
+
 	dependence := c.Dependence()
 	err := bracket.Narrow(first, func(load float64) (Verdict, error) {
 		t, err := try(load)
 		if err != nil || t.Status == study.Refused && dependence.Trials == 0 {
 			return Unknown, err
 		}
+
 		dependence.Trials++
 		holds := t.Meets(&l.Target) && (c.Harder || t.Reached())
+
+		// The answer stands if a harder case holds just below it, or an easier case misses just above it.
 		if dependence.Trials == 1 && answer > 0 && holds == c.Harder {
 			return Unknown, nil
 		}
@@ -71,6 +80,7 @@ func (l *TrialBuilder) LoadUnder(c *SensitivityCase, axis string, answer float64
 	if err != nil || dependence.Trials == 0 {
 		return nil, err
 	}
+
 	dependence.Moves = bracket.Meets > 0 || c.Harder && bracket.HasFailed()
 	if !dependence.Moves {
 		bracket.Meets = answer
@@ -81,11 +91,12 @@ func (l *TrialBuilder) LoadUnder(c *SensitivityCase, axis string, answer float64
 	return dependence, nil
 }
 
-// PointUnder resolves a configuration under an opposite, which may be nil, and on a repetition of its traffic.
+// PointUnder resolves a configuration under a sensitivity case, which may be nil, and on a repetition of its traffic.
 func (l *TrialBuilder) PointUnder(c *SensitivityCase, r Repetition, b *config.Base) (*Point, error) {
 	if c == nil {
 		return r.Point(l, b)
 	}
+
 	original := l.tracesBySettings[traceKey(b)]
 	set := c.Set
 	if c.poolChanges != nil {
@@ -95,6 +106,7 @@ func (l *TrialBuilder) PointUnder(c *SensitivityCase, r Repetition, b *config.Ba
 		}
 		set = c.poolChanges(fleet)
 	}
+
 	b, err := b.With(set...)
 	if err != nil {
 		return nil, err
@@ -103,6 +115,7 @@ func (l *TrialBuilder) PointUnder(c *SensitivityCase, r Repetition, b *config.Ba
 	if err != nil {
 		return nil, err
 	}
+
 	p.Opposite = c.Name
 	p.Variation.Continued = c.continuesConversations
 	p.traceDigest = original.digest
@@ -113,8 +126,8 @@ func (l *TrialBuilder) PointUnder(c *SensitivityCase, r Repetition, b *config.Ba
 	return p, err
 }
 
-// DowngradeTested returns some findings, with a note in place of each caution whose opposite has run. The guess that
-// the prompts of a session extend each other becomes a note without one, since it seldom changes a fleet.
+// DowngradeTested returns the findings, with a note in place of each caution whose sensitivity case has run. The guess
+// that the prompts of a session extend each other becomes a note without a case, since it seldom changes a fleet.
 func DowngradeTested(findings metrics.Findings, cases []*SensitivityCase, ran []study.Dependence) (downgraded metrics.Findings) {
 	for _, f := range findings {
 		if f.Assumption == tasks.SessionsOnly {

@@ -37,6 +37,7 @@ func NewFolder(dir string, names []string, overwrite bool) (*Folder, error) {
 	if dir == "" {
 		return nil, nil
 	}
+
 	f := &Folder{Dir: dir, fileNames: names, store: &trial.Store{Dir: filepath.Join(dir, study.TrialsDir), Overwrite: overwrite}}
 	if info, err := os.Stat(dir); err == nil && !info.IsDir() {
 		return nil, usererr.New("--out must be a folder, but %s is a file", dir).Remedy("Choose another --out.")
@@ -44,6 +45,8 @@ func NewFolder(dir string, names []string, overwrite bool) (*Folder, error) {
 	if f.hasFile(rundir.InfoFile) {
 		return nil, usererr.New("the folder %s already holds a run", dir).Remedy("Choose another --out.")
 	}
+
+	// Without a folder of trials, even files with this command's names come from elsewhere.
 	foreign := []string{f.otherSummaryFile()}
 	if !f.hasFile(study.TrialsDir) {
 		foreign = append(foreign, names...)
@@ -97,6 +100,7 @@ func (f *Folder) Write(content map[string][]byte) error {
 			writers[name] = atomicfile.Bytes(text)
 		}
 	}
+
 	if f == nil || !slices.Contains(f.fileNames, study.LaunchFile) {
 		return f.writeFiles(writers)
 	}
@@ -112,12 +116,15 @@ func (f *Folder) writeFiles(content map[string]func(io.Writer) error) error {
 	if f == nil {
 		return nil
 	}
+
 	remove := func(name string) error {
 		if err := os.Remove(f.path(name)); !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 		return nil
 	}
+
+	// The summary file is removed first and written last, so an incomplete folder has none.
 	err := errors.Join(remove(f.otherSummaryFile()), remove(f.fileNames[len(f.fileNames)-1]))
 	for _, name := range f.fileNames {
 		switch {

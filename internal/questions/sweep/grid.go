@@ -30,7 +30,7 @@ const (
 	Users       = "arrival.users"
 )
 
-// Attain is the key of the share that a trial must reach.
+// Attain is the key of the SLO attainment that a trial must reach.
 const Attain = "sla.attain"
 
 // IsLoad reports whether a key sets the load.
@@ -47,7 +47,7 @@ func (g Grid) Size() int {
 	return size
 }
 
-// Check refuses a grid that is too large, that has unknown keys or values of a wrong type, or in which
+// Check rejects a grid that is too large, that has unknown keys or values of a wrong type, or in which
 // two axes set one key.
 func (g Grid) Check(base *config.Base) error {
 	if g.Size() > MaxPoints {
@@ -58,21 +58,25 @@ func (g Grid) Check(base *config.Base) error {
 		return usererr.New("the grid has %s points, more than the limit of %s", human.Count(size), human.Count(MaxPoints)).
 			Remedy("Vary fewer settings, or give fewer values.")
 	}
+
 	axisByKey := map[string]*keys.Axis{}
 	for i := range g {
 		axis, seenLabels := &g[i], map[string]bool{}
 		if err := g.checkAxisName(i); err != nil {
 			return err
 		}
+
 		for _, v := range axis.Values {
 			changed, err := base.With(v.Set...)
 			if err != nil {
 				return err
 			}
+
 			if seenLabels[v.Label] {
 				return usererr.New("%s has the value %s twice", subjectOf(axis), v.Label).At(axis.At).Remedy("List each value once.")
 			}
 			seenLabels[v.Label] = true
+
 			for _, leaf := range changed.Changes(base) {
 				if keys.Within(leaf.Path, "output") {
 					return CannotVary(axis, leaf.Path).Because("trials write no files").
@@ -139,13 +143,15 @@ func (g Grid) Sets(base *config.Base, key string) bool {
 			if !slices.ContainsFunc(v.Set, func(a keys.Assignment) bool { return keys.Within(key, a.Key) && a.Key != key }) {
 				return slices.ContainsFunc(v.Set, func(a keys.Assignment) bool { return keys.Within(a.Key, key) })
 			}
+
+			// The value assigns a whole section above the key, so only applying it shows whether the key is set.
 			changed, _ := base.With(v.Set...) // Check reports errors
 			return slices.ContainsFunc(changed.Changes(base), func(l keys.Leaf) bool { return keys.Within(l.Path, key) })
 		})
 	})
 }
 
-// Settings returns the keys in which a configuration differs from the base that it was made from.
+// ChangedSettings returns the keys in which a configuration differs from the base that it was made from.
 func Settings(changed, base *config.Base) study.Object {
 	settings := study.Object{}
 	for _, leaf := range changed.Changes(base) {
@@ -164,7 +170,7 @@ func subjectOf(axis *keys.Axis) string {
 	return axis.Name
 }
 
-// CannotVary refuses a key that an axis sets. It names the key unless the place of the axis does.
+// CannotVary returns the error for a key that an axis must not set. It names the key unless the place of the axis does.
 func CannotVary(axis *keys.Axis, key string) *usererr.Error {
 	subject := key
 	if key == axis.Name {
@@ -173,7 +179,7 @@ func CannotVary(axis *keys.Axis, key string) *usererr.Error {
 	return usererr.New("%s cannot be varied", subject).At(axis.At)
 }
 
-// checkAxisName refuses an axis with the name of an earlier one, or of a column of the results.
+// checkAxisName rejects an axis with the name of an earlier one, or of a column of the results.
 func (g Grid) checkAxisName(i int) error {
 	axis := &g[i]
 	switch {

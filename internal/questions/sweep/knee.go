@@ -43,6 +43,7 @@ func findKnees(results *study.Results) (knees []study.Knee) {
 		for n < len(rows) && slices.Equal(rows[n].Labels[:last], rows[0].Labels[:last]) {
 			n++
 		}
+
 		markKeepsUp(rows[:n])
 		knee := kneeOf(results.Axes, rows[:n], results.Target)
 		knee.Labels = rows[0].Labels[:last]
@@ -57,12 +58,13 @@ func findKnees(results *study.Results) (knees []study.Knee) {
 // markKeepsUp marks the rows of a series whose fleet keeps up with passes at the slow end of their range. Passes
 // that take k times as long load a fleet as k times the traffic does, so a row at that load shows it.
 func markKeepsUp(rows []study.Row) {
-	maxKeptUpLoad := 0.0 // load without a long queue
+	maxKeptUpLoad := 0.0 // the highest load without a long queue
 	for _, r := range rows {
 		if r.Status == study.OK && !r.Unreached && r.Strain() == metrics.KeptUp {
 			maxKeptUpLoad = max(maxKeptUpLoad, r.AtLoad)
 		}
 	}
+
 	for i := range rows {
 		r := &rows[i]
 		ranges := r.StoredRanges()
@@ -81,6 +83,7 @@ func kneeOf(axes []string, rows []study.Row, target *study.Target) (knee study.K
 		return r.Status != study.OK || isOutsideSearch
 	})
 	sortByLoad(series)
+
 	hasLonger := slices.ContainsFunc(series, func(r study.Row) bool { return r.Longer })
 	passes := func(r study.Row) bool { return r.Meets(target) }
 	for i := range series {

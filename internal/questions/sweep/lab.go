@@ -30,17 +30,17 @@ type TrialBuilder struct {
 	// Excerpts says that traffic with a [TrialBuilder.Thinning] is searched on its excerpt. Set it before [TrialBuilder.Open].
 	Excerpts bool
 
-	// Judge, if set, checks the summary of each trial of a sweep that ran whole. Its error goes into the row.
+	// Judge, if set, checks the summary of each trial of a sweep that ran to its end. Its error goes into the row.
 	Judge func(summary []byte) error
-	// Tell, if set, hears of each trial and each knee. Goroutines call it side by side.
+	// Tell, if set, receives an event for each trial and each knee. Goroutines call it concurrently.
 	Tell func(study.Event)
 	// SlowerFactor, if above 0, makes a sweep repeat its loads with passes that take so many times as long.
 	SlowerFactor float64
 
-	tracesBySettings map[string]openedTrace // by their settings
-	rebuiltTraces    []*frommetrics.Trace   // see [Folder.Keep]
-	digests          sync.Map               // see [TrialBuilder.cachedDigest]
-	excerpts         sync.Map               // see [TrialBuilder.excerptOf]
+	tracesBySettings map[string]openedTrace
+	rebuiltTraces    []*frommetrics.Trace // see [Folder.Keep]
+	digests          sync.Map             // see [TrialBuilder.cachedDigest]
+	excerpts         sync.Map             // see [TrialBuilder.excerptOf]
 }
 
 // Point is a configuration that is ready to run. Its exported fields are part of a trial's [TrialBuilder.Digest].
@@ -75,14 +75,18 @@ func (l *TrialBuilder) Point(b *config.Base) (*Point, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	p := &Point{Base: b, Plan: resolved.Plan(), Sections: resolved.Sections(), resolved: resolved, trace: l.Trace(b)}
 	p.traceDigest = l.tracesBySettings[traceKey(b)].digest
+
 	var prices []keys.Assignment
 	for i, pool := range p.Plan.Pools {
 		usd, known := l.Prices[pool.GPUName()]
 		if !known || pool.USDPerGPUHour != nil && *pool.USDPerGPUHour == usd {
 			continue
 		}
+
+		// If all pools have the same GPU, one price for the cluster covers those without a price.
 		section := p.Sections[i]
 		hasOtherGPU := func(other run.Pool) bool { return other.Latency.GPU != pool.Latency.GPU }
 		if pool.USDPerGPUHour == nil && !slices.ContainsFunc(p.Plan.Pools, hasOtherGPU) {
@@ -93,6 +97,8 @@ func (l *TrialBuilder) Point(b *config.Base) (*Point, error) {
 	if prices == nil {
 		return p, nil
 	}
+
+	// Resolve again with the prices in the configuration.
 	b, err = b.With(prices...)
 	if err != nil {
 		return nil, err
@@ -133,6 +139,7 @@ func (l *TrialBuilder) runWith(
 	if err != nil {
 		return Refusal(err), input.Unchanged()
 	}
+
 	target := l.Target
 	spec := trial.Spec{Plan: p.Plan, Trace: p.trace, Target: &target, Abort: abort, Today: p.Today,
 		RangeCheck: p.RangeCheck, Variation: p.Variation, Digest: digest,
@@ -145,7 +152,7 @@ func (l *TrialBuilder) runWith(
 	return outcome(ctx, spec)
 }
 
-// Refusal returns the trial of an impossible point.
+// RefusedTrial returns the trial of an impossible point.
 func Refusal(err error) *study.Trial {
 	remedy := usererr.Of(err).Advice()
 	if problems, ok := err.(keys.Problems); ok {

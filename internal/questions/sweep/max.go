@@ -43,6 +43,7 @@ func (g Grid) SearchLast() (Grid, error) {
 	if i < 0 {
 		return g, nil
 	}
+
 	search, others := g[i], slices.Delete(slices.Clone(g), i, i+1)
 	switch {
 	case !slices.Contains(Searchable, search.Name):
@@ -143,7 +144,7 @@ func (l *TrialBuilder) prepareSearch(base *config.Base, g Grid) error {
 	return CheckSearch(g, arrival.Mode, &l.Target)
 }
 
-// CheckSearch refuses a search that cannot end: without a bound on latencies, a closed loop passes at any size.
+// CheckSearch rejects a search that cannot end: without a bound on latencies, a closed loop passes at any size.
 func CheckSearch(g Grid, mode string, target *study.Target) error {
 	axis := &g[len(g)-1]
 	if closedLoop := CountsSlots(axis.Name) || mode == workload.ModeConcurrency; closedLoop && target.SLA == nil {
@@ -163,11 +164,13 @@ func (l *TrialBuilder) searchKnees(ctx context.Context, base *config.Base, g Gri
 	if err != nil {
 		return nil, err
 	}
+
 	var rows, slower []study.Row
 	for i := range searches {
 		rows = append(rows, searches[i].rows...)
 		slower = append(slower, searches[i].slowerRows...)
 	}
+
 	sweep := summarizeSearch(g.Names(), rows, l.Target)
 	if l.SlowerFactor > 0 {
 		l.addSlower(sweep, slower)
@@ -175,6 +178,7 @@ func (l *TrialBuilder) searchKnees(ctx context.Context, base *config.Base, g Gri
 	for i := range searches {
 		sweep.DependsOn = append(sweep.DependsOn, searches[i].dependsOn...)
 	}
+
 	if shard != Whole {
 		sweep.Knees = nil
 	}
@@ -191,6 +195,7 @@ func SearchLive(g Grid, target study.Target, try func(label string) (*study.Tria
 		}
 		return row, err
 	})
+
 	s := summarizeSearch(g.Names(), rows, target)
 	s.Live = true
 	s.Unfinished = err != nil
@@ -209,8 +214,8 @@ func summarizeSearch(axes []string, rows []study.Row, target study.Target) *stud
 	return s
 }
 
-// searchFindings returns the findings of a search. Those of the loads that were neither given nor end at a knee are notes,
-// except that the servers would not start, which holds at any load.
+// searchFindings returns the findings of a search. Those of the loads that were neither given nor end at a knee are
+// notes, except that the servers would not start, which holds at any load.
 func searchFindings(s *study.Sweep) metrics.Findings {
 	shown := s.Rows
 	shown.Rows = slices.DeleteFunc(slices.Clone(shown.Rows), func(r study.Row) bool {
@@ -220,10 +225,12 @@ func searchFindings(s *study.Sweep) metrics.Findings {
 			return slices.Equal(k.Labels, r.Labels[:len(k.Labels)]) && endsAtKnee
 		})
 	})
+
 	findings := groupFindings(&shown)
 	if lacksWindows(shown.Rows) {
 		findings.Join(IdleWindow(&s.Target)...)
 	}
+
 	codes := findings.Codes()
 	for _, f := range s.Findings {
 		switch {
@@ -237,8 +244,9 @@ func searchFindings(s *study.Sweep) metrics.Findings {
 	return findings
 }
 
-// searchMaxLoad searches for the highest load, and returns the rows by rising load, also with an error. A load that cannot
-// run, or that passes without being reached, ends the search. No load from missed on holds, even if it passes by chance.
+// searchMaxLoad searches for the highest load, and returns the rows by rising load, also with an error. A load that
+// cannot run, or that passes without being reached, ends the search. No load from minMissedLoad on holds, even if it
+// passes by chance.
 func searchMaxLoad(axes []string, first, minMissedLoad float64, target *study.Target, try func(load float64) (study.Row, error)) (rows []study.Row, err error) {
 	err = NewBracket(axes[len(axes)-1]).Narrow(first, func(load float64) (Verdict, error) {
 		row, err := try(load)
@@ -249,6 +257,8 @@ func searchMaxLoad(axes []string, first, minMissedLoad float64, target *study.Ta
 		if row.Meets(target) && (isLoadUnreached(axes, row.Trial) || hasIdleSlots(axes, &row)) {
 			return Unknown, nil
 		}
+
+		// A row that misses only for lack of slots sends the search upwards too.
 		return VerdictOf(row.Meets(target) && load < minMissedLoad || lacksSlots(axes, &row, target)), nil
 	})
 	sortByLoad(rows)

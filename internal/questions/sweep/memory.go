@@ -14,8 +14,8 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// checkMemory refuses a large log of which a study cannot hold what it needs: all calls, or with a [TrialBuilder.Thinning] those
-// of the excerpt. The sizes are estimates, and may exceed the limit by the factor slack.
+// checkMemory rejects a large log of which a study cannot hold what it needs: all calls, or with a
+// [TrialBuilder.Thinning] those of the excerpt. The sizes are estimates, and may exceed the limit by the factor slack.
 func checkMemory(t trace.Trace, every int, limit memory.Limit, slack float64) error {
 	const (
 		scoredCallBytes  = 150
@@ -25,10 +25,12 @@ func checkMemory(t trace.Trace, every int, limit memory.Limit, slack float64) er
 		liveHeapFraction = 0.75 // the collector needs the rest
 		sliceFraction    = 0.25 // a slice is also copied
 	)
+
 	r := t.Report()
 	if limit.Bytes == 0 || r.Rows <= maxSmallRows || !r.Independent {
 		return nil
 	}
+
 	calls := float64(r.Calls)
 	callBytes := float64(keptCallBytes)
 	if h := t.Header(); h.Depth == trace.Blocks {
@@ -38,6 +40,8 @@ func checkMemory(t trace.Trace, every int, limit memory.Limit, slack float64) er
 	if neededBytes <= slack*liveHeapFraction*limit.Bytes {
 		return nil
 	}
+
+	// Advise a slice of the trace that fits, in whole thousands of calls.
 	maxSliceCalls := int(sliceFraction*limit.Bytes/(scoredCallBytes+callBytes)) / 1000 * 1000
 	fromFlag, err := busiestFlag(t, float64(maxSliceCalls)/calls)
 	if err != nil {
@@ -51,13 +55,15 @@ func checkMemory(t trace.Trace, every int, limit memory.Limit, slack float64) er
 			"reprise trace slice FILE%s --calls %d --out peak.jsonl.zst", fromFlag, maxSliceCalls)
 }
 
-// busiestFlag returns --from-ms for the shortest time in which a share of the tasks arrive, or "" if they lack times.
+// busiestFlag returns --from-ms for the shortest time in which a fraction of the tasks arrive, or "" if they lack
+// times.
 func busiestFlag(t trace.Trace, fraction float64) (flag string, err error) {
 	var releaseMs []float64
 	err = trace.Each(t, func(task *trace.Task) error {
 		releaseMs = append(releaseMs, task.ReleaseMs)
 		return nil
 	})
+
 	shortestMs := math.Inf(1)
 	for i, endMs := range releaseMs[int(fraction*float64(len(releaseMs))):] {
 		if endMs-releaseMs[i] < shortestMs && t.Report().Untimed == 0 {
@@ -68,8 +74,8 @@ func busiestFlag(t trace.Trace, fraction float64) (flag string, err error) {
 	return flag, err
 }
 
-// checkMemoryEarly is [checkMemory] on a sample of a log's lines, because validating millions of rows takes a minute. It
-// leaves close cases to the check of the whole log, and also any log whose sample cannot be read.
+// checkMemoryEarly is [checkMemory] on a sample of a log's lines, because validating millions of rows takes a minute.
+// It leaves close cases to the check of the whole log, and also any log whose sample cannot be read.
 func (l *TrialBuilder) checkMemoryEarly(c *config.Config, limit memory.Limit) error {
 	const slack = 1.5
 	settings := c.Trace
@@ -80,6 +86,7 @@ func (l *TrialBuilder) checkMemoryEarly(c *config.Config, limit memory.Limit) er
 	if numLines <= maxSmallRows {
 		return nil
 	}
+
 	f, err := os.CreateTemp("", "reprise-")
 	if err != nil {
 		return nil
@@ -87,11 +94,14 @@ func (l *TrialBuilder) checkMemoryEarly(c *config.Config, limit memory.Limit) er
 	defer os.Remove(f.Name())
 	defer f.Close()
 	_, _ = f.Write(text) // a part of the sample only lowers the estimate
+
 	settings.Path = []string{f.Name()}
 	t, err := settings.Open()
 	if err != nil {
 		return nil
 	}
+
+	// Scale the sample's counts up to the whole log.
 	r := t.Report()
 	r.Rows *= sampledOneIn
 	r.Calls *= sampledOneIn
@@ -109,17 +119,20 @@ func sampleLines(path string) (text []byte, numLines int) {
 	if info, err := os.Stat(path); err != nil || info.Size() < minBytes {
 		return nil, 0
 	}
+
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, 0
 	}
 	defer f.Close()
+
 	stored := bufio.NewReader(f)
 	magic, _ := stored.Peek(4) // the next read meets the error again
 	r, err := textfile.CompressionOf(magic).Reader(stored)
 	if err != nil {
 		return nil, 0
 	}
+
 	for s := bufio.NewScanner(r); s.Scan(); numLines++ {
 		if numLines%(linesPerRun*sampledOneIn) < linesPerRun {
 			text = append(append(text, s.Bytes()...), '\n')

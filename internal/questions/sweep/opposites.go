@@ -20,7 +20,8 @@ import (
 	"github.com/reprise-sim/reprise/workload"
 )
 
-// SensitivityCase is the reverse of something that an answer assumes. A value that the user has set is no assumption.
+// SensitivityCase is the reverse of something that an answer assumes; docs/design/search.md calls it an opposite. A
+// value that the user has set is no assumption.
 type SensitivityCase struct {
 	Name string
 	// Harder says that it can only need a larger fleet. Otherwise it can only need a smaller one.
@@ -40,7 +41,7 @@ type SensitivityCase struct {
 	findingCode string // of the cautions that it replaces, besides the one that states its assumption
 }
 
-// sensitivityCases lists the assumptions that are tested. bench/degraded measures how often each speaks.
+// sensitivityCases lists the assumptions that are tested. bench/degraded measures how often each moves an answer.
 var sensitivityCases = []SensitivityCase{
 	{Name: "harder_traffic", Harder: true, prepare: harderTraffic, remedy: "a request log"},
 	{Name: "easier_traffic", prepare: easierTraffic, remedy: "a request log"},
@@ -61,7 +62,7 @@ var sensitivityCases = []SensitivityCase{
 	{Name: "tight_memory", Harder: true, prepare: hasTightCache, poolChanges: smallerCache, condition: "the KV cache is one GB smaller", remedy: "the server's start-up log", findingCode: "tight_memory"},
 }
 
-// Opposites returns the opposite of each assumption that a point makes.
+// Opposites returns the sensitivity case of each assumption that a point makes.
 func (p *Point) Opposites() (cases []*SensitivityCase) {
 	for _, c := range sensitivityCases {
 		if c.prepare(&c, p) {
@@ -71,7 +72,7 @@ func (p *Point) Opposites() (cases []*SensitivityCase) {
 	return cases
 }
 
-// Dependence returns the entry of an opposite that does not move the answer, without its value.
+// Dependence returns the entry of a case that does not move the answer, without its value.
 func (c *SensitivityCase) Dependence() *study.Dependence {
 	d := &study.Dependence{Assumption: c.Name, Harder: c.Harder, Text: fmt.Sprintf("if %s; %s would settle it", c.condition, c.remedy)}
 	d.Condition = "if " + cmp.Or(c.plainCondition, c.condition)
@@ -125,12 +126,14 @@ func (p *Point) allowsSpread(spread float64) bool {
 	return p.Plan.Assumed.OpenSpread && err == nil
 }
 
-// harderTraffic widens the lengths only if the arrivals are not open. With bursts too, no real trace is as hard.
+// harderTraffic adds bursts if Poisson arrivals are assumed, and otherwise widens the lengths. With both, no real trace
+// is as hard.
 func harderTraffic(c *SensitivityCase, p *Point) bool {
 	const spread = 1.5
 	if p.Plan.Assumed == nil {
 		return false
 	}
+
 	switch t := *p.Plan.Assumed; {
 	case p.assumesPoisson():
 		c.addCondition(burstsCondition, "", burstyArrivals...)
@@ -153,6 +156,7 @@ func easierTraffic(c *SensitivityCase, p *Point) bool {
 	if t == nil {
 		return false
 	}
+
 	c.easedSettings = map[string]string{}
 	if t.Spread > 0 && p.allowsSpread(0) {
 		c.easeTraffic("all lengths are equal", "(trace.spread=0)", "trace.spread", 0)
@@ -161,6 +165,7 @@ func easierTraffic(c *SensitivityCase, p *Point) bool {
 			c.addCondition("the clients start one after another, unlike a benchmark's", "")
 		}
 	}
+
 	cachedTokens := int(t.Cached * t.Input)
 	hasPauses := p.Plan.Arrival.Mode == workload.ModeTrace && p.Plan.Arrival.Rate != nil && p.trace.Header().Extended
 	if cachedTokens > t.SystemPrompt && !p.Base.Mentions("trace.shared_prefix") {
@@ -186,10 +191,12 @@ func otherLengths(c *SensitivityCase, p *Point) bool {
 	if c.Harder {
 		standardErrors = 2
 	}
+
 	maxContext := math.MaxInt32
 	for i := range p.Plan.Pools {
 		maxContext = min(maxContext, p.Plan.Pools[i].LongestRequest())
 	}
+
 	c.rereadTrace = func() (trace.Trace, error) { return transform.MoveLengths(p.trace, standardErrors, maxContext) }
 	return p.HasFewRows() && run.LengthsOnly(p.trace)
 }
@@ -199,7 +206,7 @@ func burstsOfFewRows(c *SensitivityCase, p *Point) bool {
 	return p.HasFewRows() && p.assumesPoisson() && p.trace.Report().Summary != ""
 }
 
-// readerAssumes prepares the opposite of a guess that the reader of a log has listed.
+// readerAssumes prepares the case for a guess that the reader of a log has listed.
 func readerAssumes(c *SensitivityCase, p *Point) bool {
 	for _, a := range p.trace.Report().Assumptions {
 		if a.Name == c.Name {
@@ -231,8 +238,8 @@ func withRouter(mode string) func(*Point) []keys.Assignment {
 	}
 }
 
-// mayBeConversations needs a prefix cache, and arrivals in time, whether logged or drawn. A log with its own times must also
-// show a sign of them, or else every such log would get the row.
+// mayBeConversations needs a prefix cache, and arrivals in time, whether logged or drawn. A log with its own times must
+// also show a sign of conversations, or else every such log would get the row.
 func mayBeConversations(c *SensitivityCase, p *Point) bool {
 	a := &p.Plan.Arrival
 	hasTimes := a.Rate != nil || a.Mode == workload.ModeTrace && a.Users == nil && a.DrawnArrivals() == nil
@@ -241,6 +248,7 @@ func mayBeConversations(c *SensitivityCase, p *Point) bool {
 	if !hasTimes || !hasPrefixCache || !readerAssumes(c, p) {
 		return false
 	}
+
 	if r := p.trace.Report(); r.Untimed > 0 || r.LastMs == r.FirstMs || r.Calls < fewRows {
 		return true
 	}
@@ -248,7 +256,7 @@ func mayBeConversations(c *SensitivityCase, p *Point) bool {
 	return showsConversations || err != nil // its trials report the error
 }
 
-// assumesAcceptance leaves the caution in place if it also doubts that the server can load its drafts.
+// assumesAcceptance leaves the caution in place if it also warns that the server may not load its drafts.
 func assumesAcceptance(c *SensitivityCase, p *Point) bool {
 	c.findingCode = c.Name
 	for i := range p.Plan.Pools {

@@ -16,13 +16,13 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// rebuiltTracePath is where the folder of a study keeps rebuilt traffic. The name follows the content, so that a study on a
-// later period replaces nothing that an earlier answer needs.
+// rebuiltTracePath is where the folder of a study keeps rebuilt traffic. The name follows the content, so that a study
+// on a later period replaces nothing that an earlier answer needs.
 func rebuiltTracePath(dir string, t trace.Trace) string {
 	return filepath.Join(dir, fmt.Sprintf("rebuilt-%.8s.jsonl", strings.TrimPrefix(rundir.Digest(t), "sha256:")))
 }
 
-// Keep stores the rebuilt traffic that a lab has opened.
+// Keep stores the rebuilt traffic that a [TrialBuilder] has opened.
 func (f *Folder) Keep(l *TrialBuilder) error {
 	for _, t := range l.rebuiltTraces {
 		if err := atomicfile.Write(rebuiltTracePath(f.Dir, t), t.Write); err != nil {
@@ -41,7 +41,7 @@ func (p *Point) WithKeptTrace(b *config.Base, dir string) *config.Base {
 	return b
 }
 
-// checkVariedPaths refuses a secret in the value of an axis, which the results name.
+// checkVariedPaths rejects a secret in the value of an axis, which the results name.
 func checkVariedPaths(base, varied *config.Base) error {
 	for _, path := range varied.Written().Trace.Path {
 		if path != traffic.Public(path) && !slices.Contains(base.Written().Trace.Path, path) {

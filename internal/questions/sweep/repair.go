@@ -25,7 +25,7 @@ type Repair struct {
 }
 
 // Limits lowers the sequences to a power of two and then the context, as far as the servers need it.
-// A limit that stays is 0. It reports false if they start with no limits.
+// A limit that stays is 0. It reports false if no limits let them start.
 func (r Repair) Limits() (sequences, context int, ok bool) {
 	minSequences, minContext := 1, (r.LongestCall+ContextStep-1)/ContextStep*ContextStep
 	if r.FixedSequences {
@@ -37,17 +37,23 @@ func (r Repair) Limits() (sequences, context int, ok bool) {
 	if minSequences+minContext == 0 || r.Start(minSequences, minContext) == nil {
 		return 0, 0, false
 	}
+
+	// Find the most sequences with which the servers start at the shortest context.
 	pool := r.Start(0, minContext)
 	for next := 1024; pool == nil; next /= 2 {
 		sequences = next
 		pool = r.Start(sequences, minContext)
 	}
+
+	// Keep the context if fewer sequences are enough.
 	if r.Start(sequences, 0) != nil {
 		return sequences, 0, true
 	}
 	if !r.Longest {
 		return sequences, minContext, true
 	}
+
+	// Try the estimate of the longest context, and bisect below it if the servers do not start.
 	maxContext := max(minContext, pool.LoweredContext(r.Context))
 	if r.Start(sequences, maxContext) != nil {
 		return sequences, maxContext, true

@@ -10,7 +10,7 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// minHitRateGap is the share of the prompt tokens from which lost cache hits may decide between two systems.
+// minHitRateGap is the fraction of the prompt tokens from which lost cache hits may decide between two systems.
 const minHitRateGap = 0.1
 
 // hitRateFindings warns if a system misses the target with far fewer cache hits than one that meets it under the
@@ -20,9 +20,11 @@ func hitRateFindings(results *study.Results) (findings metrics.Findings) {
 	if slices.ContainsFunc(results.Axes, changesReuse) {
 		return nil
 	}
+
 	name := func(row *study.Row) string {
 		return study.PointName(results.Axes, func(i int) string { return row.Labels[i] })
 	}
+
 	winners := map[string]*study.Row{} // by load: of the passing rows, the one that reuses most
 	for i := range results.Rows {
 		row := &results.Rows[i]
@@ -31,6 +33,7 @@ func hitRateFindings(results *study.Results) (findings metrics.Findings) {
 			winners[load] = row
 		}
 	}
+
 	for i := range results.Rows {
 		loser := &results.Rows[i]
 		winner := winners[trafficKey(results.Axes, loser)]

@@ -19,7 +19,7 @@ type kneeSearch struct {
 	pointIndex    int
 	explicitLoads []float64 // the loads that the user has named beside the search
 
-	// predictedKnee, if set, is the knee with the predicted passes, and this series has the slower ones.
+	// predictedKnee is set if this search runs with slower passes. It is the knee at the predicted speed.
 	predictedKnee *study.Knee
 
 	rows             []study.Row // by rising load
@@ -46,11 +46,12 @@ func (s *kneeSearch) holds(row *study.Row) bool {
 	return row.Meets(&s.builder.Target) && !row.Unreached && !hasIdleSlots(s.grid.Names(), row)
 }
 
-// runAll runs the series, and then the slower one if the lab asks for that.
+// runAll runs the search, and then the slower one if the builder asks for that.
 func (s *kneeSearch) runAll(ctx context.Context) error {
 	if err := s.search(ctx); err != nil || s.builder.SlowerFactor == 0 {
 		return err
 	}
+
 	// A load far above the knee takes long to simulate, and would miss again.
 	loads := slices.DeleteFunc(slices.Clone(s.explicitLoads), func(load float64) bool { return s.knee.Fails != nil && load >= *s.knee.Fails })
 	slow := kneeSearch{builder: s.builder, base: s.base, grid: s.grid, pointIndex: s.pointIndex, explicitLoads: loads, predictedKnee: &s.knee}
@@ -59,7 +60,8 @@ func (s *kneeSearch) runAll(ctx context.Context) error {
 	return err
 }
 
-// search runs the given loads, finds the highest load on the given traffic, confirms it, and tries the opposites.
+// search runs the explicit loads, finds the highest load on the given traffic, confirms it, and runs the sensitivity
+// cases.
 func (s *kneeSearch) search(ctx context.Context) error {
 	s.repetitionByLoad = map[float64]Repetition{}
 	minMissedLoad := math.Inf(1)
@@ -73,14 +75,17 @@ func (s *kneeSearch) search(ctx context.Context) error {
 			minMissedLoad = min(minMissedLoad, load)
 		}
 	}
+
 	instances := 0
 	if p, err := s.pointAt(1); err == nil { // else the first row has the reason
 		for i := range p.Plan.Pools {
 			instances += p.Plan.Pools[i].Instances
 		}
 	}
+
 	first := firstLoad(s.axis(), max(1, instances))
 	searchRows, err := searchMaxLoad(s.grid.Names(), first, minMissedLoad, &s.builder.Target, func(load float64) (study.Row, error) {
+		// An explicit load has already run, so its row is reused.
 		if i := slices.Index(s.explicitLoads, load); i >= 0 {
 			row := s.rows[i]
 			row.Purpose = study.Searching
@@ -89,12 +94,14 @@ func (s *kneeSearch) search(ctx context.Context) error {
 		return s.tryLoad(ctx, load, study.Searching)
 	})
 	s.rows = append(searchRows, s.rows...)
+
 	if err == nil {
 		err = s.confirmMaxLoad(ctx, searchRows, minMissedLoad)
 	}
 	if err == nil {
 		err = s.addLoads(ctx)
 	}
+
 	sortByLoad(s.rows)
 	for i := range s.rows {
 		s.builder.finishRow(&s.rows[i])
@@ -108,12 +115,14 @@ func (s *kneeSearch) tryLoad(ctx context.Context, load float64, purpose study.Pu
 	if err != nil || !row.Meets(&s.builder.Target) {
 		return row, err
 	}
+
 	p, _ := s.pointAt(load) // it has run
 	r, ok := RepetitionOf(p.Plan, row.Trial)
 	if !ok || r.Exempts(row.Trial) {
 		return row, nil
 	}
 	s.repetitionByLoad[load] = r
+
 	choseLength := s.axis() == Rate || p.Plan.Assumed != nil // the user has not said how long the traffic lasts
 	if choseLength && !row.Reached() {
 		return s.runLoad(ctx, load, purpose, r)
@@ -121,7 +130,7 @@ func (s *kneeSearch) tryLoad(ctx context.Context, load float64, purpose study.Pu
 	return row, nil
 }
 
-// addLoads confirms each given load that has passed above the knee. If there is a slower curve to draw, it also runs
+// addLoads confirms each explicit load that has passed above the knee. If there is a slower curve to draw, it also runs
 // a quarter and a half of the knee, where a search may have no loads.
 func (s *kneeSearch) addLoads(ctx context.Context) error {
 	maxLoad := *cmp.Or(s.knee.Meets, new(0.0))
@@ -135,6 +144,7 @@ func (s *kneeSearch) addLoads(ctx context.Context) error {
 			s.rows = append(s.rows, longerRow)
 		}
 	}
+
 	knee := cmp.Or(s.predictedKnee, &s.knee).Meets
 	if s.builder.SlowerFactor == 0 || knee == nil {
 		return nil
@@ -144,6 +154,7 @@ func (s *kneeSearch) addLoads(ctx context.Context) error {
 		if load < minScale || slices.ContainsFunc(s.rows, func(r study.Row) bool { return r.AtLoad == load }) {
 			continue
 		}
+
 		row, err := s.tryLoad(ctx, load, study.OnCurve)
 		if err != nil {
 			return err
@@ -153,7 +164,7 @@ func (s *kneeSearch) addLoads(ctx context.Context) error {
 	return nil
 }
 
-// updateKnee finds the knee of the rows so far.
+// updateKnee finds the knee of the rows so far, and emits its event.
 func (s *kneeSearch) updateKnee() {
 	s.knee = findKnees(&study.Results{Axes: s.grid.Names(), Rows: s.rows, Target: &s.builder.Target})[0]
 	s.knee.Searched = true
@@ -164,8 +175,8 @@ func (s *kneeSearch) updateKnee() {
 	s.builder.emit(study.Event{Event: study.EventKnee, Knee: &eventKnee})
 }
 
-// confirmMaxLoad confirms the highest load that the search has passed below missed, and tries the opposites on the load
-// that holds.
+// confirmMaxLoad confirms the highest load that the search has passed below minMissedLoad, and runs the sensitivity
+// cases on the load that holds.
 func (s *kneeSearch) confirmMaxLoad(ctx context.Context, searchRows []study.Row, minMissedLoad float64) (err error) {
 	var passedRow study.Row
 	for _, row := range searchRows {
@@ -173,6 +184,7 @@ func (s *kneeSearch) confirmMaxLoad(ctx context.Context, searchRows []study.Row,
 			passedRow = row
 		}
 	}
+
 	maxLoad := passedRow.AtLoad
 	repetition := s.repetitionByLoad[maxLoad]
 	if repetition.Copies > 0 && !passedRow.Longer {
@@ -182,11 +194,15 @@ func (s *kneeSearch) confirmMaxLoad(ctx context.Context, searchRows []study.Row,
 		return err
 	}
 	s.updateKnee()
+
+	// Sensitivity cases need an answer at the predicted speed: a highest load, or that even the lowest load misses.
 	lowest := &s.rows[0]
 	nothingMeets := lowest.Status == study.OK && lowest.Reason == "" && !lowest.Meets(&s.builder.Target) && !lowest.Undecided()
 	if s.predictedKnee != nil || maxLoad == 0 && !nothingMeets {
 		return nil
 	}
+
+	// The cases can skip the repetition if the given traffic has led to nearly the same answer.
 	p, _ := s.pointAt(cmp.Or(maxLoad, lowest.AtLoad)) // it has run
 	givenSuffices := !passedRow.Longer && maxLoad*defaultPrecision >= passedRow.AtLoad && !p.HasFewRows()
 	if givenSuffices {
@@ -195,7 +211,7 @@ func (s *kneeSearch) confirmMaxLoad(ctx context.Context, searchRows []study.Row,
 	return s.runSensitivityCases(ctx, p, maxLoad, repetition)
 }
 
-// runSensitivityCases tests the highest load of a point. If that is 0, only the opposites run that could give it one.
+// runSensitivityCases tests the highest load of a point. If that is 0, only the cases run that could give it one.
 func (s *kneeSearch) runSensitivityCases(ctx context.Context, p *Point, maxLoad float64, longer Repetition) error {
 	cases := slices.DeleteFunc(p.Opposites(), func(c *SensitivityCase) bool { return c.Harder && maxLoad == 0 })
 	for _, c := range cases {
@@ -205,6 +221,7 @@ func (s *kneeSearch) runSensitivityCases(ctx context.Context, p *Point, maxLoad 
 			if err != nil {
 				return Refusal(err), nil
 			}
+
 			p.markInner()
 			t, err := s.builder.runWith(ctx, s.builder.Runner.Outcome, p, true)
 			if err == nil {
@@ -215,11 +232,14 @@ func (s *kneeSearch) runSensitivityCases(ctx context.Context, p *Point, maxLoad 
 		if err != nil {
 			return err
 		}
+
 		if d != nil {
 			d.Labels = s.rows[0].Labels[:len(s.grid)-1]
 			s.dependsOn = append(s.dependsOn, *d)
 		}
 	}
+
+	// A caution about an assumption becomes a note once its case has run.
 	for i := range s.rows {
 		if row := &s.rows[i]; row.Status == study.OK {
 			row.Trial = row.WithFindings(DowngradeTested(row.Findings(), cases, s.dependsOn))
@@ -231,18 +251,20 @@ func (s *kneeSearch) runSensitivityCases(ctx context.Context, p *Point, maxLoad 
 // confirmByLongerRuns adds the longer runs of a load that has passed, and returns the load that holds, or 0.
 func (s *kneeSearch) confirmByLongerRuns(ctx context.Context, passedLoad float64, longer Repetition) (float64, error) {
 	const wellBelow = 0.85
-	lastHoldingRow := -1 // the row that has held
+	lastHoldingRow := -1
 	maxLoad, err := lowerUntilHolds(s.axis(), passedLoad, func(load float64) (Verdict, error) {
 		row, err := s.runLoad(ctx, load, study.Confirming, longer)
 		if err != nil {
 			return Unknown, err
 		}
+
 		s.rows = append(s.rows, row)
 		if s.holds(&row) {
 			lastHoldingRow = len(s.rows) - 1
 		}
 		return VerdictOf(s.holds(&row) || row.Status == study.Refused), nil // the screen gives the reason of a refusal
 	})
+
 	if lastHoldingRow >= 0 && maxLoad <= wellBelow*passedLoad {
 		findings := s.rows[lastHoldingRow].Findings()
 		findings.AddAtMost(metrics.Note, "fragile", "A load of %v seemed sustainable on the given traffic, but only %v is in a longer run with another seed.", passedLoad, maxLoad)

@@ -28,17 +28,20 @@ var Whole = Shard{0, 1}
 // Size returns the number of a grid's points in the shard.
 func (s Shard) Size(g Grid) int { return (g.Size() - s.Index + s.Of - 1) / s.Of }
 
-// Prepare checks a grid and reads its traces. It refuses a grid of which no point is possible.
+// Prepare checks a grid and reads its traces. It rejects a grid of which no point is possible.
 func (l *TrialBuilder) Prepare(base *config.Base, g Grid) error {
 	if g.Searches() {
 		return l.prepareSearch(base, g)
 	}
+
 	if err := g.Check(base); err != nil {
 		return err
 	}
 	if err := l.Open(base, g); err != nil {
 		return err
 	}
+
+	// One point that can run is enough.
 	var firstErr error
 	for i := range g.Size() {
 		p, err := l.pointAt(base, g, i)
@@ -49,11 +52,13 @@ func (l *TrialBuilder) Prepare(base *config.Base, g Grid) error {
 			l.Target.SLA = cmp.Or(l.Target.SLA, p.Plan.SLA)
 			return nil
 		}
+
 		if changedErr := input.Unchanged(); changedErr != nil {
 			return changedErr
 		}
 		firstErr = cmp.Or(firstErr, err)
 	}
+
 	if g.Size() > 1 {
 		return errors.Join(usererr.New("no point of the grid can run, and the first fails as follows"), firstErr)
 	}
@@ -73,11 +78,13 @@ func (l *TrialBuilder) Sweep(ctx context.Context, base *config.Base, g Grid, sha
 	if g.Searches() {
 		return l.searchKnees(ctx, base, g, shard)
 	}
+
 	rows, err := l.runRows(ctx, base, g, shard, false)
 	if err != nil {
 		return nil, err
 	}
 	s := Conclude(g.Names(), rows, l.Target)
+
 	if l.SlowerFactor > 0 {
 		slower, err := l.runRows(ctx, base, g, shard, true)
 		if err != nil {
@@ -85,6 +92,8 @@ func (l *TrialBuilder) Sweep(ctx context.Context, base *config.Base, g Grid, sha
 		}
 		l.addSlower(s, slower)
 	}
+
+	// A shard may hold only a part of each series, so it reports no knees.
 	if shard != Whole {
 		s.Knees = nil
 	}
@@ -119,6 +128,7 @@ func (l *TrialBuilder) runRow(ctx context.Context, base *config.Base, g Grid, ch
 	}
 	row.Longer = opts.repetition.Copies > 0
 	row.Purpose = opts.purpose
+
 	if err == nil && opts.slower {
 		b, err = l.slowerConfig(b)
 	}
@@ -126,12 +136,15 @@ func (l *TrialBuilder) runRow(ctx context.Context, base *config.Base, g Grid, ch
 	if err == nil {
 		p, err = opts.repetition.Point(l, b)
 	}
+
+	// An impossible point gets a refused trial, and the sweep goes on.
 	if err != nil {
 		row.Trial = Refusal(err)
 		l.Runner.Count()
 		l.emitRow(g.Names(), &row, opts.slower)
 		return row, nil
 	}
+
 	p.RangeCheck = opts.rangeCheck
 	if opts.purpose != study.Given {
 		p.markInner()
@@ -145,12 +158,13 @@ func (l *TrialBuilder) runRow(ctx context.Context, base *config.Base, g Grid, ch
 	case row.Verdict(&l.Target) == slo.NoStart:
 		row.Reason = study.WouldNotStart
 	}
+
 	row.Unreached = isLoadUnreached(g.Names(), row.Trial)
 	l.emitRow(g.Names(), &row, opts.slower)
 	return row, nil
 }
 
-// finishRow judges the trial of a row, if it has one, and keeps only as much of it as the results show.
+// finishRow checks the trial of a row, if it has one, and keeps only as much of it as the results show.
 func (l *TrialBuilder) finishRow(row *study.Row) {
 	if row.Trial == nil {
 		return
@@ -173,6 +187,8 @@ func describePoint(axes, labels []string) string {
 func Conclude(axes []string, rows []study.Row, target study.Target) *study.Sweep {
 	sweep := &study.Sweep{Schema: study.SweepSchema, Version: study.Version, Target: target, Axes: axes, DependsOn: []study.Dependence{}}
 	sweep.Rows = study.Results{Axes: axes, Rows: rows, Target: &sweep.Target}
+
+	// The first row that names a system supplies the description of the sweep.
 	for i := range rows {
 		if sweep.System == "" {
 			sweep.System = rows[i].System()
@@ -186,6 +202,7 @@ func Conclude(axes []string, rows []study.Row, target study.Target) *study.Sweep
 			}
 		}
 	}
+
 	sweep.Job = areJobs(axes, rows)
 	for i := range rows {
 		rows[i].Unreached = isLoadUnreached(axes, rows[i].Trial)
@@ -193,16 +210,19 @@ func Conclude(axes []string, rows []study.Row, target study.Target) *study.Sweep
 			rows[i].Queue = nil
 		}
 	}
+
 	if len(axes) > 0 && IsLoad(axes[len(axes)-1]) {
 		sweep.Knees = findKnees(&sweep.Rows)
 		sweep.Points = pointsOf(&sweep.Rows, false)
 	} else if sweep.Job {
 		sweep.Points = pointsOf(&sweep.Rows, false)
 	}
+
 	sweep.Findings = groupFindings(&sweep.Rows)
 	if i := slices.IndexFunc(rows, func(r study.Row) bool { return hasIdleSlots(axes, &r) }); i >= 0 {
 		sweep.Findings.AddAtMost(metrics.Caution, "load_not_reached", "No arrival waited at the concurrency limit of %d, so that limit did not set the load: leave out --rate to reach it.", *rows[i].Load.Concurrency)
 	}
+
 	var pools []metrics.Deployment
 	for i := range rows {
 		pools = append(pools, rows[i].Deployments()...)
@@ -243,12 +263,14 @@ func groupFindings(results *study.Results) (findings metrics.Findings) {
 		exampleRow, numTrials int
 		allEqual              bool
 	}
+
 	var kinds []*kind
 	numRan := 0
 	for i := range results.Rows {
 		if results.Rows[i].Status == study.OK {
 			numRan++
 		}
+
 		var seen []*kind
 		for _, f := range rowFindings(&results.Rows[i], results.Target) {
 			index := slices.IndexFunc(kinds, func(k *kind) bool {
@@ -263,6 +285,7 @@ func groupFindings(results *study.Results) (findings metrics.Findings) {
 			if index < 0 {
 				index, kinds = len(kinds), append(kinds, &kind{Finding: f, exampleRow: i, allEqual: true})
 			}
+
 			k := kinds[index]
 			k.numTrials = k.numTrials + 1
 			k.allEqual = k.allEqual && k.Finding == f
@@ -273,6 +296,7 @@ func groupFindings(results *study.Results) (findings metrics.Findings) {
 			}
 		}
 	}
+
 	for _, k := range kinds {
 		if k.numTrials < numRan {
 			k.Finding = k.AtMost(metrics.Caution) // the other rows are answers
@@ -322,6 +346,7 @@ func Rising(g Grid, target study.Target, try func(label string) (*study.Trial, e
 		rows = append(rows, liveRow(g[0].Name, v.Label, study.Given))
 	}
 	sortByLoad(rows)
+
 	failures := 0
 	for i := range rows {
 		row := &rows[i]
@@ -338,6 +363,7 @@ func Rising(g Grid, target study.Target, try func(label string) (*study.Trial, e
 			failures++
 		}
 	}
+
 	s = Conclude(g.Names(), rows, target)
 	s.Live = true
 	s.Unfinished = err != nil

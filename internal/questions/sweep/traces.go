@@ -22,11 +22,13 @@ type openedTrace struct {
 }
 
 // Open reads the traces of a grid. It keeps a single one in memory, unless that is large and has an excerpt, and of
-// several as many as are [Small] together. The others are read again for each trial, and must not change.
+// several as many as [AreSmallTraces] accepts. The others are read again for each trial, and must not change.
 func (l *TrialBuilder) Open(base *config.Base, g Grid) error {
 	const maxPooled = 3 // large traces, each of which stays in memory once it is scaled or repeated
 	l.tracesBySettings = map[string]openedTrace{}
 	l.Target.SLA = base.Written().SLA
+
+	// Only the axes that change the trace matter here.
 	g = slices.DeleteFunc(slices.Clone(g), func(a keys.Axis) bool { return !Grid{a}.Sets(base, "trace") })
 	var opened []trace.Trace
 	for i := range g.Size() {
@@ -43,6 +45,7 @@ func (l *TrialBuilder) Open(base *config.Base, g Grid) error {
 		if err := checkVariedPaths(base, cfg); err != nil {
 			return err
 		}
+
 		keyBeforeOpen := traceKey(cfg)
 		t, err := cfg.OpenTrace()
 		if err != nil {
@@ -52,6 +55,7 @@ func (l *TrialBuilder) Open(base *config.Base, g Grid) error {
 		if rebuilt, ok := t.(*frommetrics.Trace); ok {
 			l.rebuiltTraces = append(l.rebuiltTraces, rebuilt)
 		}
+
 		var entry openedTrace
 		if g.Size() == 1 {
 			entry, err = l.loadOnlyTrace(t, cfg.Written())
@@ -64,9 +68,12 @@ func (l *TrialBuilder) Open(base *config.Base, g Grid) error {
 		if g.Size() <= maxPooled || Small(opened...) {
 			entry.trace = transform.Pooled(entry.trace)
 		}
+
+		// Opening a trace can add to its settings, so it is stored under both keys.
 		l.tracesBySettings[keyBeforeOpen] = entry
 		l.tracesBySettings[traceKey(cfg)] = entry
 	}
+
 	if g.Size() == 1 {
 		l.Target.TraceDigest = rundir.Digest(opened[0])
 	}
@@ -80,7 +87,7 @@ func (l *TrialBuilder) Use(base *config.Base, t trace.Trace) error {
 	return err
 }
 
-// loadOnlyTrace returns the source of all trials of a study, or refuses it if the memory is too small.
+// loadOnlyTrace prepares the one trace that all trials of a study use. It returns an error if the memory is too small.
 func (l *TrialBuilder) loadOnlyTrace(t trace.Trace, c *config.Config) (openedTrace, error) {
 	every := l.Thinning(t, c)
 	if err := checkMemory(t, every, memory.Available(), 1); err != nil {
@@ -128,7 +135,7 @@ func Small(traces ...trace.Trace) bool {
 	return rows <= maxSmallRows && bytes <= maxBytes
 }
 
-// checkFilesUnchanged refuses a file that has changed between two ways of reading it.
+// checkFilesUnchanged rejects a file that has changed between two ways of reading it.
 func checkFilesUnchanged(traces []trace.Trace) error {
 	digests := map[string]string{}
 	for _, t := range traces {

@@ -27,10 +27,12 @@ func (t Traffic) Run(ctx context.Context, l *TrialBuilder, b *config.Base, abort
 	if err != nil {
 		return Refusal(err), nil, nil
 	}
+
 	p.Variation.AnswerTokens = t.AnswerTokens
 	p.NoGaps = t.NoGaps
 	p.markInner()
 	p.Inner = p.Inner || t.NoFullLoad
+
 	result, err := l.RunExcerpt(ctx, p, t.Every, abort)
 	return result, p, err
 }

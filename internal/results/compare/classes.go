@@ -25,6 +25,7 @@ func (c *comparison) classGroups() (groups []Group) {
 			entriesByClass[name] = sides
 		}
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(entriesByClass)) {
 		g := Group{Name: name}
 		for _, m := range c.groupMeasures() {
@@ -42,6 +43,7 @@ func classMean(entries []gjson.Result, m *Measure) float64 {
 	for _, e := range entries {
 		values = append(values, runs.Number(e.Get(m.Summary)))
 	}
+
 	switch {
 	case values == nil:
 		return float64(missingNumber)

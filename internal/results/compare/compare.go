@@ -40,7 +40,7 @@ type Options struct {
 	SameWorkload bool
 }
 
-// resampleSeed makes draws repeatable: the same runs give the same result.
+// resampleSeed makes resampling repeatable: the same runs give the same result.
 const resampleSeed = 42
 
 // comparedRun is a run with its derived data.
@@ -51,12 +51,12 @@ type comparedRun struct {
 	equivalentBaseRun *comparedRun // a base run whose trace is another file with the same times and lengths, or nil
 	partner           *comparedRun // the other side's run with the same trace and seed; nil unless all runs have one
 	referenceRows     []int32      // for each request, its row in [comparison.referenceRun], or −1
-	numPaired         int          // requests that have such a row
+	numPaired         int          // requests that have a row in the reference run
 	tasks             []runs.Task
 	workFacts         []runFact
-	// usesPrefixHitRatio is set if the prefixes that its prompts share stand for its cached tokens.
+	// usesPrefixHitRatio is set if the cached tokens are inferred from the prefixes that the run's prompts share.
 	usesPrefixHitRatio bool
-	// figureValues holds the value of each figure, and its draws under Stretches.
+	// figureValues holds the value of each figure, and its resampled values under Stretches.
 	figureValues map[figureVariant]stats.Drawn
 }
 
@@ -73,7 +73,7 @@ type comparison struct {
 	runsBySide     [2][]*comparedRun
 	overlap        workOverlap
 	lostAsInfinite bool         // lost requests count as infinitely slow
-	bootstrap      *stats.Draws // nil unless stretches give intervals
+	bootstrap      *stats.Draws // nil unless the method Stretches gives intervals
 	pairsBySample  [][]int      // the pairs of each sample, as indexes of a side; nil unless the runs pair up
 }
 
@@ -91,6 +91,7 @@ func Runs(base, new []*runs.Run, o Options) (*Result, error) {
 func newComparison(base, new []*runs.Run, options Options) (*comparison, error) {
 	c := &comparison{options: options, Result: Result{Schema: "reprise.compare", Version: 1, Level: stats.Level,
 		Show: cmp.Or(options.Show, 0.03), Warnings: []string{}, Regressions: []string{}}}
+
 	base = c.withoutInterrupted(base)
 	new = c.withoutInterrupted(new)
 	for side, list := range [][]*runs.Run{base, new} {
@@ -103,17 +104,22 @@ func newComparison(base, new []*runs.Run, options Options) (*comparison, error) 
 			c.runsBySide[side] = append(c.runsBySide[side], compared)
 		}
 	}
+
+	// Match the runs of the two sides. Pairing may reorder each side, so allRuns is built afterwards.
 	c.findEquivalentRuns()
 	obstacle := c.pairRuns()
 	c.allRuns = slices.Concat(c.runsBySide[:]...)
 	c.IsTimedLoop = (options.SameWorkload || c.repeatsAReplaysLoad()) && !slices.ContainsFunc(c.allRuns, func(r *comparedRun) bool { return !r.Timed() })
 	c.excuseTimeLimit()
+
 	c.Base = describeSide(base, new)
 	c.New = describeSide(new, base)
 	if c.Pairing != nil {
 		c.Base.setCounts(base...)
 		c.New.setCounts(new...)
 	}
+
+	// Choose the figures first, because prepareRun loads the tasks only if a figure needs them.
 	c.findOverlap()
 	c.lostAsInfinite = options.Failures == FailuresInfinite || options.Failures != FailuresIgnore && slices.ContainsFunc(c.allRuns, (*comparedRun).hasFailures)
 	c.fallBackToPrefixHits()
@@ -121,19 +127,24 @@ func newComparison(base, new []*runs.Run, options Options) (*comparison, error) 
 	if err := c.forEachRun(c.prepareRun); err != nil {
 		return nil, err
 	}
+
+	// Decide whether the runs allow a verdict, and by which statistical method.
 	c.Changed = c.changedSettings()
 	c.compareWork()
 	c.noteLessWork()
 	c.chooseMethod(obstacle)
 	c.describeLogs()
 	c.checkDraftReuse()
+
 	if err := c.forEachRun(c.computeFigures); err != nil {
 		return nil, err
 	}
 	c.estimateAll()
+
 	c.Parts, c.Pairs = c.breakdown(), c.requestPairs()
 	c.Classes = c.classGroups()
 	c.collectFindings()
+
 	groups, err := c.requestGroups()
 	if err != nil {
 		return nil, fmt.Errorf("--by: %w", err)
@@ -152,6 +163,7 @@ func (c *comparison) withoutInterrupted(side []*runs.Run) (complete []*runs.Run)
 			complete = append(complete, r)
 		}
 	}
+
 	if complete == nil {
 		return side
 	}
@@ -164,6 +176,7 @@ func validateSide(side []*runs.Run) error {
 		return usererr.New("one side of the comparison has no run").
 			Remedy("Name runs both before and after --, as in: reprise compare BASE -- NEW")
 	}
+
 	seen := map[string]bool{}
 	for _, r := range side {
 		dir, err := filepath.Abs(r.Dir)
@@ -192,6 +205,8 @@ func describeSide(side, other []*runs.Run) Side {
 	for _, r := range side {
 		s.Runs = append(s.Runs, r.Name)
 	}
+
+	// Several runs are named after their folder if all are repetitions in it, and the other side has none there.
 	isSibling := func(o *runs.Run) bool { return o.IsRepetition() && filepath.Dir(o.Dir) == filepath.Dir(r.Dir) }
 	switch {
 	case len(side) == 1:
@@ -231,12 +246,14 @@ func (c *comparison) prepareRun(r *comparedRun) (err error) {
 			r.numPaired++
 		}
 	}
+
 	if slices.ContainsFunc(c.Figures, func(f Figure) bool { return f.latency == Makespan }) {
 		r.tasks, err = r.Tasks()
 		if err != nil {
 			return err
 		}
 	}
+
 	r.workFacts, err = c.collectWorkFacts(r)
 	return err
 }
@@ -251,9 +268,11 @@ func (c *comparison) chooseFigures() {
 			primary = withDefaults
 		}
 	}
+
 	var others []Figure
 	for _, m := range allMeasures() {
-		if m.quantile == 0.9 && !c.isTail(&m) { // another percentile takes its place
+		// The chosen tail percentile takes the place of p90 among the figures that are printed by default.
+		if m.quantile == 0.9 && !c.isTail(&m) {
 			m.Common = false
 		} else if c.isTail(&m) {
 			m.Common = m.latency != ITL
@@ -262,6 +281,7 @@ func (c *comparison) chooseFigures() {
 			m.subject = m.Subject() + " per " + c.Unit
 			m.Label += " per " + c.Unit
 		}
+
 		switch {
 		case slices.Contains(primary, m.Key):
 			c.Figures = append(c.Figures, Figure{Measure: m, Primary: true})
@@ -276,7 +296,7 @@ func (c *comparison) chooseFigures() {
 
 // reuseMatters reports whether the cache hit ratio may explain a difference. A server's cache may be off, or warm.
 func (c *comparison) reuseMatters() bool {
-	const minChange = 0.02 // as a share of the input tokens
+	const minChange = 0.02 // as a fraction of the input tokens
 	hits := c.summaryMeanBySide(cacheHitRatioPath)
 	return c.Base.Live || c.New.Live || math.Abs(hits[1]-hits[0]) >= minChange
 }
@@ -337,14 +357,17 @@ func (c *comparison) isBatchJob() bool {
 }
 
 func (c *comparison) defaultPrimary() []string {
-	if c.isBatchJob() && c.adaptsPrimary() { // its requests wait by design
+	// The requests of a batch job wait by design, so only the job's total time counts.
+	if c.isBatchJob() && c.adaptsPrimary() {
 		return []string{durationKey}
 	}
+
 	tail := c.tailPercentile()
 	keys := []string{tail + "_e2e", tail + "_tpot", tail + "_ttft"}
 	if c.Unit == PerTask && !slices.ContainsFunc(c.allRuns, func(r *comparedRun) bool { return r.OutlastedByTasks() }) {
 		keys[0] = tail + "_makespan"
 	}
+
 	// In an open loop below saturation the arrivals decide the throughput.
 	if slices.ContainsFunc(c.allRuns, func(r *comparedRun) bool {
 		isLogOfBurst := r.IsLog() && math.IsInf(r.Load().Rate, 1)
@@ -352,6 +375,8 @@ func (c *comparison) defaultPrimary() []string {
 	}) {
 		keys = append(keys, outputThroughputKey)
 	}
+
+	// A benchmark's summary may lack the tail percentile. Fall back to the median, or else drop the figure.
 	for i, key := range keys {
 		if !c.allSummariesHave(key) {
 			keys[i] = strings.Replace(key, tail, "p50", 1)

@@ -15,14 +15,15 @@ func (r *comparedRun) acceptedDrafts() (d *draftreuse.Run) {
 	return d
 }
 
-// checkDraftReuse gives each side its share of accepted drafts, and withholds the verdicts if its server has learnt
-// the outputs. Runs of separate replays know nothing of each other, so each is also held against the first.
+// checkDraftReuse sets each side's fraction of accepted drafts, and withholds the verdicts if its server has learnt the
+// outputs. Runs of separate replays know nothing of each other, so each is also compared with the earliest.
 func (c *comparison) checkDraftReuse() {
 	for i, side := range []*Side{&c.Base, &c.New} {
 		withDrafts := slices.DeleteFunc(slices.Clone(c.runsBySide[i]), func(r *comparedRun) bool { return r.acceptedDrafts() == nil })
 		if len(withDrafts) == 0 {
 			continue
 		}
+
 		first := slices.MinFunc(withDrafts, func(a, b *comparedRun) int { return a.Info.Wall.Started.Compare(b.Info.Wall.Started) })
 		hasLearnt := slices.ContainsFunc(withDrafts, func(r *comparedRun) bool { return r.acceptedDrafts().Exceeded() != nil })
 		var sum draftreuse.Count
@@ -34,6 +35,7 @@ func (c *comparison) checkDraftReuse() {
 			}
 			sum.Add(d.Count)
 		}
+
 		side.DraftShare = new(sum.Share())
 		if hasLearnt && c.Method != Crossed {
 			c.NoVerdict = "the " + sideNames[i] + " server has learnt the replayed outputs, so it is faster than on new work"

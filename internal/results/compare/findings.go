@@ -19,16 +19,20 @@ func FindingsOf(side []*runs.Run) (findings metrics.Findings) {
 	if len(side) == 1 {
 		return side[0].Findings()
 	}
+
 	for _, r := range side {
 		earlier := findings
 		for _, f := range r.Findings() {
 			if earlier.Of(f.Weight).Has(f.Code) {
 				continue
 			}
+
+			// A finding that is identical in all runs needs no count of runs.
 			if !slices.ContainsFunc(side, func(other *runs.Run) bool { return !slices.Contains(other.Findings(), f) }) {
 				findings.Join(f)
 				continue
 			}
+
 			runsWithCode := slices.DeleteFunc(slices.Clone(side), func(other *runs.Run) bool { return !other.Findings().Has(f.Code) })
 			findings.Join(f.Reworded("%s Found in %d of %d runs, first in %s.", f.Text, len(runsWithCode), len(side), r.Name))
 		}
@@ -41,6 +45,7 @@ func (c *comparison) collectFindings() {
 	for _, name := range c.Interrupted {
 		c.Findings.Add("unfinished_repetitions", "The comparison leaves out %s, which was interrupted.", name)
 	}
+
 	c.warnOfLessWork()
 	c.warnOfPauses()
 	c.warnOfWarmCache()
@@ -50,6 +55,7 @@ func (c *comparison) collectFindings() {
 	if c.changesSection("sla.") {
 		c.Findings.Add("targets_differ", "The sides have different SLOs, so attainment and goodput are not comparable; give both the same --slo.")
 	}
+
 	for side := range c.runsBySide {
 		if c.Method == Repeats {
 			c.warnOfOrder(side)
@@ -58,6 +64,7 @@ func (c *comparison) collectFindings() {
 			c.warnOfBimodalRuns(side)
 		}
 	}
+
 	for i, side := range []*Side{&c.Base, &c.New} {
 		for _, f := range side.Findings {
 			c.Warnings = append(c.Warnings, sideNames[i]+": "+f.Text)
@@ -94,10 +101,12 @@ func (c *comparison) warnOfLessWork() {
 // verdict is against it anyway. Such pauses are too few to move a percentile of the gaps.
 func (c *comparison) warnOfPauses() {
 	const minPauseMs, factor = 1000, 5
-	var maxITLMs [2][]float64 // the longest ITL of each run
+	var maxITLMs [2][]float64 // by side and run
 	for _, r := range c.allRuns {
 		maxITLMs[r.side] = append(maxITLMs[r.side], r.Figure(summarykey.MaxITLMs))
 	}
+
+	// Verdicts describe the new side, so "better" is against the base side.
 	for side, isAgainst := range [...]func(Verdict) bool{Verdict.Better, Verdict.Worse} {
 		pauseMs := slices.Min(maxITLMs[side])
 		otherPauseMs := slices.Max(maxITLMs[1-side])
@@ -152,6 +161,7 @@ func (c *comparison) warnOfOneTrace() {
 	if basePolicy != nil && newPolicy != nil {
 		samePolicy = *basePolicy == *newPolicy && !c.changesSection("policy.")
 	}
+
 	if c.Method == Stretches && c.NoVerdict == "" && !samePolicy {
 		c.Findings.Add("one_trace", "The verdicts may not hold on other traffic, because a policy program can settle early into a state that lasts for the whole run: "+
 			"run both sides on five traces from reprise trace resample, and compare all ten runs.")

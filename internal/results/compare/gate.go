@@ -68,8 +68,8 @@ func (g Gate) CheckLive(hasSLO bool) error {
 // minLoads is the number of loads at all of which an unchanged system is worse by chance once in 32 times.
 const minLoads = 5
 
-// checkGates lists the gates that fail, and those that could never fail, for the loads of two systems. Loads with
-// too few repeats for a verdict stand in for each other's.
+// checkGates lists the gates that fail, and those that could never fail, for the loads of two systems. If a load has
+// too few repeats for a verdict, the runs at the other loads count as its repeats.
 func checkGates(loads ...*comparison) {
 	options := loads[0].options
 	var numBaseRuns, numNewRuns int
@@ -77,6 +77,7 @@ func checkGates(loads ...*comparison) {
 		numBaseRuns += len(c.runsBySide[0])
 		numNewRuns += len(c.runsBySide[1])
 	}
+
 	for _, g := range options.Gates {
 		withinLimit := func(c *comparison) bool { return !g.exceededBy(c.figureByKey(g.Key)) }
 		evidence := crossLoadEvidence{
@@ -87,12 +88,14 @@ func checkGates(loads ...*comparison) {
 			c.checkGate(g, evidence)
 		}
 	}
+
+	// These cases block the gates whatever the figures show.
 	for _, c := range loads {
 		switch {
 		case len(options.Gates) == 0:
 		case c.cannotWin(&c.New):
 			c.Regressions = append(c.Regressions, "the new side "+c.New.LessWork)
-		case c.Interrupted != nil: // it may have been stopped because the server hung
+		case c.Interrupted != nil: // a run may have been stopped because the server hung
 			c.Unchecked = append(c.Unchecked, "no gate can pass until replay --resume completes "+strings.Join(c.Interrupted, " and "))
 		case c.overlap.whyNoGatePasses != "" && len(c.Regressions)+len(c.Unchecked) == 0:
 			c.Unchecked = append(c.Unchecked, "no gate can pass: "+c.overlap.whyNoGatePasses)
@@ -117,12 +120,16 @@ func (c *comparison) isExactCount(f *Figure) bool {
 
 func (c *comparison) checkGate(g Gate, evidence crossLoadEvidence) {
 	f := c.gatedFigure(g.Key)
+
+	// An exact figure has no noise, so exceeding the limit fails the gate without a significance test.
 	exact := !c.Base.Live && !c.New.Live || c.isExactCount(f)
 	undecided := !exact && (c.NoVerdict != "" || f.Verdict == "")
+
 	fail := func(f *Figure, basis string) {
 		c.Regressions = append(c.Regressions, fmt.Sprintf("%s is %s, limit %s%s", f.Key, f.worsening(), human.Percent(g.Limit), basis))
 	}
 	leaveUnchecked := func(why string) { c.Unchecked = append(c.Unchecked, g.Key+" can get no verdict: "+why) }
+
 	switch exceeded := g.exceededBy(f); {
 	case f.Verdict == NotMeasured:
 		leaveUnchecked(f.Reason)
@@ -195,6 +202,7 @@ func (f *Figure) worsening() string {
 	case !f.Ratio.Known():
 		change = "from 0"
 	}
+
 	switch {
 	case f.higherIsBetter():
 		return "lower: " + change

@@ -31,6 +31,7 @@ func ParseGrouping(text string) (g Grouping, err error) {
 	if !hasLimits {
 		return g, nil
 	}
+
 	for limit := range strings.SplitSeq(limits, ",") {
 		n, err := strconv.ParseUint(strings.TrimSpace(limit), 10, 31)
 		isAscending := g.Limits == nil || float64(n) > slices.Max(g.Limits)
@@ -70,6 +71,7 @@ func (c *comparison) requestGroups() (groups []Group, err error) {
 		return nil, usererr.New("%s has no per_request.csv, so its requests cannot be grouped", c.allRuns[i].Name).
 			Remedy("Repeat the run with --set output.per_request=true, or remove --by.")
 	}
+
 	names, groupOf := c.lengthGroups()
 	if by.ByBucket {
 		names, groupOf, err = c.bucketGroups()
@@ -77,6 +79,7 @@ func (c *comparison) requestGroups() (groups []Group, err error) {
 	if err != nil {
 		return nil, err
 	}
+
 	rowsByGroup := map[*comparedRun][][]int{}
 	for _, r := range c.allRuns {
 		rowsByGroup[r] = make([][]int, len(names))
@@ -84,6 +87,7 @@ func (c *comparison) requestGroups() (groups []Group, err error) {
 			rowsByGroup[r][k] = append(rowsByGroup[r][k], i)
 		}
 	}
+
 	for _, name := range names {
 		groups = append(groups, Group{Name: name})
 	}
@@ -95,6 +99,7 @@ func (c *comparison) requestGroups() (groups []Group, err error) {
 				values[k][r.side] = append(values[k][r.side], evaluate(rowsByGroup[r][k]))
 			}
 		}
+
 		mean := stats.GeometricMean
 		if m.latency == nil {
 			mean = stats.Mean
@@ -103,6 +108,8 @@ func (c *comparison) requestGroups() (groups []Group, err error) {
 			groups[k].Figures = append(groups[k].Figures, GroupFigure{m.Key, m.Label, m.Unit, valuesOf(mean(v[0]), mean(v[1]))})
 		}
 	}
+
+	// The first figure of a group is its number of requests.
 	return slices.DeleteFunc(groups, func(g Group) bool { return g.Figures[0].Base+g.Figures[0].New == 0 }), nil
 }
 
@@ -138,6 +145,7 @@ func (c *comparison) rowsEvaluator(r *comparedRun, m Measure) func(rows []int) f
 		return n
 	}
 	calls := func(rows []int) float64 { return count(r.servedByRow, rows) + count(r.lostByRow, rows) }
+
 	switch m.Key {
 	case groupCalls:
 		return calls
@@ -150,6 +158,8 @@ func (c *comparison) rowsEvaluator(r *comparedRun, m Measure) func(rows []int) f
 		}
 		return func(rows []int) float64 { return count(good, rows) / calls(rows) }
 	}
+
+	// NaN leaves a lost request out, because stats.Sorted drops it.
 	ifLost := math.NaN()
 	if c.lostAsInfinite {
 		ifLost = math.Inf(1)
@@ -182,6 +192,7 @@ func (c *comparison) lengthGroups() (names []string, groupOf func(*comparedRun) 
 		limits = []float64{256, 1024, 4096, 16384, 65536, 262144}
 	}
 	limits = slices.Compact(slices.Sorted(slices.Values(limits)))
+
 	from := 0.0
 	for _, limit := range limits {
 		names, from = append(names, fmt.Sprintf("%s to %s tokens", human.Count(from), human.Count(limit))), limit+1
@@ -196,12 +207,13 @@ func (c *comparison) lengthGroups() (names []string, groupOf func(*comparedRun) 
 }
 
 // bucketGroups gives each request the bucket that it had in the first run with buckets, so that a
-// group holds the same requests on both sides. If the runs pair up, that run's side guides each pair.
+// group holds the same requests on both sides. If the runs pair up, each pair uses the buckets of its run on that side.
 func (c *comparison) bucketGroups() (names []string, groupOf func(*comparedRun) []int, err error) {
 	i := slices.IndexFunc(c.allRuns, func(r *comparedRun) bool { return r.Summary.Get(summarykey.NumBuckets).Int() > 1 })
 	if i < 0 {
 		return nil, nil, usererr.New("no run has several buckets").Remedy("Use --by prompt-length instead.")
 	}
+
 	bucketRun := c.allRuns[i]
 	bucketRunFor := func(r *comparedRun) *comparedRun {
 		switch {
@@ -216,10 +228,13 @@ func (c *comparison) bucketGroups() (names []string, groupOf func(*comparedRun) 
 		return nil, nil, usererr.New("the runs replay different traces, so their buckets hold different requests").
 			Remedy("Use --by prompt-length instead.")
 	}
+
 	groupByBucket := map[string]int{}
 	for k, name := range bucketRun.Summary.Get(summarykey.BucketNames).Array() {
 		groupByBucket[name.Str], names = k, append(names, fmt.Sprintf("bucket %s of %s", name.Str, sideNames[bucketRun.side]))
 	}
+
+	// One more group collects the requests that have no counterpart or no bucket in the run with buckets.
 	noBucketGroup := len(names)
 	return append(names, "no bucket of "+sideNames[bucketRun.side]), func(r *comparedRun) []int {
 		groups := slices.Repeat([]int{noBucketGroup}, r.Requests.Len)

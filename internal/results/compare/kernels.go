@@ -17,7 +17,7 @@ import (
 const minKernelChange = 0.1
 
 // kernelFactor is the error of a predicted ratio of throughputs in eight of ten published pairs. linkFactor takes its
-// place, and is also the least factor for a verdict, if the ratio depends on an assumed PCIe link.
+// place, and is also the minimum factor for a verdict, if the ratio depends on an assumed PCIe link.
 const kernelFactor, linkFactor = 1.25, 1.5
 
 // kernelKeys choose speculation, CUDA graphs and kernels.
@@ -42,10 +42,12 @@ func (c *comparison) noteKernelChanges() {
 	if c.Method != Paired && c.Method != Stretches {
 		return
 	}
+
 	otherPools := slices.ContainsFunc(slices.Collect(maps.Keys(poolTraits)), c.changesPools)
 	c.otherKernels = otherPools || slices.ContainsFunc(kernelKeys, c.changesKey)
 	otherHardware := c.changesPools(tunable.GPU) || c.changesPools(tunable.TensorParallel)
 	c.assumesLink = otherHardware && slices.ContainsFunc(c.allPools(), reducesOverAssumedLink)
+
 	switch {
 	case c.otherKernels:
 		if rules := c.commonRules(); rules != "" { // another version can reverse a gain
@@ -113,7 +115,8 @@ func (r *Result) WithinModelError(f *Figure) bool {
 	return r.otherKernels && !isCount && isSmall
 }
 
-// withholdForModelError takes back the verdict on such a figure. No further run would give one.
+// withholdForModelError takes back the verdict on a change within the latency model's error. No further run would give
+// one.
 func (c *comparison) withholdForModelError(f *Figure) {
 	if f.Verdict != Withheld && c.WithinModelError(f) {
 		f.Verdict = Withheld

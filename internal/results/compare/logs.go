@@ -36,10 +36,12 @@ func mixesLoads(logs []*comparedRun) bool {
 	if logs[0].logReportsLoad() {
 		return false
 	}
+
 	maxRatio := 4.0
 	if logs[0].IsSummary() {
 		maxRatio = 1.25
 	}
+
 	minRate := math.Inf(1)
 	maxRate := 0.0
 	for _, r := range logs {
@@ -59,12 +61,15 @@ func (c *comparison) warnOfWarmCache() {
 	if !c.Base.Log || !c.New.Log || hitsKnown {
 		return
 	}
+
 	var ttft, tpot [2]float64 // means over the logs of a side
 	for _, r := range c.allRuns {
 		numLogs := float64(len(c.runsBySide[r.side]))
 		ttft[r.side] += stats.Quantile(stats.Sorted(r.OfMeasured(TTFT.Column)), quickest) / numLogs
 		tpot[r.side] += stats.Quantile(stats.Sorted(r.OfMeasured(TPOT.Column)), quickest) / numLogs
 	}
+
+	// A faster server shortens TTFT and TPOT alike, while cache hits mainly shorten TTFT.
 	for side, name := range sideNames {
 		ttftRatio := ttft[side] / ttft[1-side]
 		if ttftRatio < suspectRatio*min(1, tpot[side]/tpot[1-side]) {
@@ -81,16 +86,19 @@ func (r *comparedRun) trafficFacts() (facts []runFact) {
 			facts = append(facts, runFact{name, format(v)})
 		}
 	}
+
 	add("completed requests/s", r.Figure(summarykey.RequestThroughput), human.Number)
 	prompts := stats.Sorted(r.Requests.Numbers("input_tokens"))
 	add("median prompt tokens", stats.Quantile(prompts, 0.5), human.Count)
 	add("p99 prompt tokens", stats.Quantile(prompts, 0.99), human.Count)
 	add("mean output tokens", r.Figure(summarykey.TotalOutputTokens)/r.Figure(summarykey.AccountingCompleted), human.Count)
 	add("cached share", r.Figure(summarykey.CacheHitRatio), FormatShare)
+
 	servers := "one, or not named"
 	if n := r.Figure(summarykey.NumInstances); n > 1 {
 		servers = strconv.Itoa(int(n))
 	}
+
 	classes := []string{}
 	for _, class := range r.Summary.Get(summarykey.PerClass).Array() {
 		percent := 100 * class.Get("requests").Float() / r.Figure(summarykey.AccountingOffered)
@@ -102,7 +110,7 @@ func (r *comparedRun) trafficFacts() (facts []runFact) {
 	return append(facts, runFact{"servers", servers}, runFact{"classes", strings.Join(classes, ", ")})
 }
 
-// FormatShare formats a share of a comparison.
+// FormatShare formats a fraction in a comparison as a percentage.
 func FormatShare(v float64) string {
 	if v >= 0.1 { // as the attainment of a first screen is rounded
 		v = human.Attained(v) / 100

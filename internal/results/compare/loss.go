@@ -14,9 +14,9 @@ import (
 // requestCoverage says which requests of a run its figures cover, by the rules of [metrics.Measurement].
 type requestCoverage struct {
 	metrics.Measurement
-	servedByRow, lostByRow []bool // by row: it completed inside the window; it was due but did not complete
-	numLostWithoutRow      int    // lost calls without a row
-	numCutOff              int64  // the calls among Lost that the two fields above leave out; see [comparison.excuseTimeLimit]
+	servedByRow, lostByRow []bool // served: completed inside the window; lost: was due but did not complete
+	numLostWithoutRow      int
+	numCutOff              int64 // the calls among Lost that lostByRow and numLostWithoutRow leave out; see [comparison.excuseTimeLimit]
 }
 
 func (r *comparedRun) computeCoverage() {
@@ -24,6 +24,8 @@ func (r *comparedRun) computeCoverage() {
 	r.numLostWithoutRow = int(r.Lost)
 	arrival, end := r.Requests.Numbers("arrival_ms"), r.Requests.Numbers("end_ms")
 	cutOffMs, windowEndMs := r.Figure(summarykey.TasksProfileCutOffMs), r.StartMs+float64(1000*runs.Number(r.Setting("metrics.window_s"))) // or NaN
+
+	// Find the longest E2E, and the earliest arrival among the requests that completed after the warm-up.
 	maxE2EMs, firstArrivalMs := 0.0, math.Inf(1)
 	for i, completed := range r.Completed {
 		if completed {
@@ -33,6 +35,9 @@ func (r *comparedRun) computeCoverage() {
 			firstArrivalMs = min(firstArrivalMs, arrival[i])
 		}
 	}
+
+	// An incomplete request is lost, with two exceptions: it belongs to the warm-up or arrived after the window, or the
+	// planned end cut it off before it had taken longer than the slowest completed request.
 	for i, completed := range r.Completed {
 		switch {
 		case completed:
@@ -68,6 +73,7 @@ func (r *comparedRun) makespans(ifLost float64) []float64 {
 			lostTasks[taskIDs.At(i)] = true
 		}
 	}
+
 	values := make([]float64, len(r.tasks))
 	for i, t := range r.tasks {
 		switch {
@@ -85,16 +91,16 @@ func (r *comparedRun) makespans(ifLost float64) []float64 {
 // shortfall is the part of some work that was not done.
 type shortfall struct{ missed, due float64 }
 
-// exceeds requires a larger amount and a larger share, since a faster system is given more work in a
+// exceeds requires a larger amount and a larger fraction, since a faster system is given more work in a
 // fixed time.
 func (s shortfall) exceeds(other shortfall) bool {
 	return s.missed > other.missed*(1+roundingTolerance) && !(s.missed/s.due <= other.missed/other.due)
 }
 
-// sideShortfalls is the work of a side, as a mean over its runs.
+// sideShortfalls is the work that a side left undone, as a mean over its runs.
 type sideShortfalls struct {
 	calls, tokens    shortfall // in the window
-	rejectedOrFailed shortfall // rejected and failed calls of the whole run
+	rejectedOrFailed shortfall // calls of the whole run
 }
 
 func shortfallsOf(side []*comparedRun) (s sideShortfalls) {
@@ -105,6 +111,7 @@ func shortfallsOf(side []*comparedRun) (s sideShortfalls) {
 		s.rejectedOrFailed.due += r.Figure(summarykey.AccountingOffered)
 		r.addTokenShortfall(&s.tokens)
 	}
+
 	for _, sum := range []*float64{&s.calls.missed, &s.calls.due, &s.tokens.missed, &s.tokens.due, &s.rejectedOrFailed.missed, &s.rejectedOrFailed.due} {
 		*sum /= float64(len(side))
 	}
@@ -117,6 +124,7 @@ func (r *comparedRun) addTokenShortfall(s *shortfall) {
 	output := r.Requests.Numbers("output_tokens")
 	requested := r.Requests.Numbers("requested_output_tokens")
 	lengthsForced := r.Info.Live == nil || r.Info.Live.Level > 0 // otherwise the model chose the lengths
+
 	for i := range input {
 		tokens := input[i] + requested[i]
 		switch {
@@ -149,6 +157,7 @@ func (c *comparison) noteLessWork() {
 			side.LessWork = c.fewerWithinLimit(i)
 		}
 	}
+
 	c.New.LessWork = cmp.Or(c.overlap.fewerTasks, c.New.LessWork, c.overlap.fewerCalls)
 }
 

@@ -20,7 +20,7 @@ type Measure struct {
 	Common     bool   `json:"-"`           // printed without --all
 
 	subject  string   // the label without its statistic; "" if it has none
-	latency  *Latency // nil for a rate or a share
+	latency  *Latency // nil for a rate or a fraction
 	quantile float64  // 0 for a mean
 	perUnit  bool     // it is an amount for each request or task
 }
@@ -113,6 +113,7 @@ func allMeasures() (measures []Measure) {
 		common        bool
 	}{{"mean", "mean", 0, false}, {"p50", "median", 0.5, true}, {"p75", "p75", 0.75, false},
 		{"p90", "p90", 0.9, true}, {"p95", "p95", 0.95, false}, {"p99", "p99", 0.99, true}}
+
 	for _, l := range Latencies {
 		for _, s := range statistics {
 			isMain := l == TTFT || l == TPOT
@@ -134,6 +135,7 @@ func Key(name string) (string, error) {
 	case "prefix_cache_reused_ratio":
 		key = cacheHitRatioKey
 	}
+
 	measures := allMeasures()
 	if i := slices.IndexFunc(measures, func(m Measure) bool { return m.Key == key || m.Summary == name }); i >= 0 && name != "" {
 		return measures[i].Key, nil

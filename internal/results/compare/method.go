@@ -13,10 +13,10 @@ import (
 )
 
 const (
-	minRequests       = 200 // for intervals over stretches
-	minSegments       = 8   // in which requests must arrive
+	minRequests       = 200 // for intervals of the method Stretches
+	minSegments       = 8   // tenths of the run in which requests must arrive
 	minTasks          = 50  // for intervals of makespans
-	minPairedFraction = 0.9 // share of the requests that simulated runs must have in common
+	minPairedFraction = 0.9 // of the requests that simulated runs must have in common
 	minRepeats        = 4   // live runs per side for a verdict
 )
 
@@ -47,6 +47,7 @@ func (c *comparison) chooseMethod(obstacle string) {
 			c.NoVerdict = reason + "; " + cmp.Or(obstacle, c.adviseSeeds())
 		}
 	}
+
 	c.noteKernelChanges()
 	if c.changesSection("metrics.") {
 		c.NoVerdict = "the sides have different warm-ups or windows"
@@ -102,6 +103,7 @@ func (c *comparison) fewRequestsReason() string {
 			return fmt.Sprintf("%s completed %s; intervals need %d", r.Name, human.Plural(n, "measured request"), minRequests)
 		}
 	}
+
 	segments := c.segmentsByRow(c.allRuns[0])
 	slices.Sort(segments)
 	if n := len(slices.Compact(segments)); n < minSegments {
@@ -111,7 +113,7 @@ func (c *comparison) fewRequestsReason() string {
 }
 
 // autocorrelationReason returns a reason to withhold verdicts if the number of requests in the system stays
-// correlated across stretches. It does so near saturation, and also if it follows a load curve.
+// correlated across the tenths of the run. It does so near saturation, and also if it follows a load curve.
 func (c *comparison) autocorrelationReason() string {
 	isAutocorrelated := func(r *comparedRun) bool {
 		n := r.numArrived()
@@ -120,6 +122,7 @@ func (c *comparison) autocorrelationReason() string {
 	if !slices.ContainsFunc(c.allRuns, isAutocorrelated) {
 		return ""
 	}
+
 	cause := "the load or the queues change slowly"
 	if i := slices.IndexFunc(c.allRuns, func(r *comparedRun) bool { return r.Summary.Get(summarykey.Saturated).Bool() }); i >= 0 {
 		cause = c.allRuns[i].Name + " is saturated"
@@ -139,6 +142,7 @@ func (r *comparedRun) sinceStart(column string) []float64 {
 	if len(times) == 0 || max(arrival[0], r.StartMs) == 0 {
 		return times
 	}
+
 	times = slices.Clone(times)
 	for i := range times {
 		times[i] -= max(arrival[0], r.StartMs)
@@ -146,7 +150,7 @@ func (r *comparedRun) sinceStart(column string) []float64 {
 	return times
 }
 
-// segmentsByRow assigns each request to a stretch by its arrival in the reference run. An unpaired
+// segmentsByRow assigns each request to a segment, a tenth of the run, by its arrival in the reference run. An unpaired
 // request uses its own arrival.
 func (c *comparison) segmentsByRow(r *comparedRun) []uint8 {
 	referenceArrivals, segments := c.referenceRun(r).sinceStart("arrival_ms"), make([]uint8, r.Requests.Len)
@@ -154,6 +158,7 @@ func (c *comparison) segmentsByRow(r *comparedRun) []uint8 {
 	if n == 0 {
 		return segments
 	}
+
 	lastArrivalMs := slices.Max(referenceArrivals[:n])
 	for i, arrivalMs := range r.sinceStart("arrival_ms") {
 		if row := r.referenceRows[i]; row >= 0 {

@@ -34,6 +34,7 @@ func (c *comparison) requestPairs() *Pairs {
 	if len(c.allRuns) > 2 || base.Digest() != new.Digest() {
 		return nil
 	}
+
 	before, after := base.OfMeasured(E2E.Column), new.OfMeasured(E2E.Column)
 	pairs, ids := &Pairs{Lost: []Pair{}}, new.Requests.Texts("request_id")
 	var differences []float64
@@ -41,6 +42,8 @@ func (c *comparison) requestPairs() *Pairs {
 		if row < 0 || math.IsNaN(after[i]-before[row]) {
 			continue
 		}
+
+		// Round to nanoseconds, so that floating-point noise does not count as a difference.
 		diffMs := math.Round((after[i]-before[row])*1e6) / 1e6
 		differences = append(differences, diffMs)
 		switch {
@@ -56,10 +59,13 @@ func (c *comparison) requestPairs() *Pairs {
 	if differences == nil {
 		return nil
 	}
+
 	slices.Sort(differences)
 	pairs.P5 = stats.Quantile(differences, 0.05)
 	pairs.P50 = stats.Quantile(differences, 0.5)
 	pairs.P95 = stats.Quantile(differences, 0.95)
+
+	// Keep only the requests that slowed down the most.
 	slices.SortFunc(pairs.Lost, func(a, b Pair) int {
 		return cmp.Or(cmp.Compare(b.New-b.Base, a.New-a.Base), cmp.Compare(a.Request, b.Request))
 	})

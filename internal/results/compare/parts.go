@@ -11,7 +11,7 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// The parts of E2E, as indexes of [PartNames] and [Means].
+// The parts of E2E, as indexes of [PartNames] and [PartMeans].
 const (
 	partRouting = iota
 	partQueue
@@ -51,6 +51,7 @@ func PartNamesOf(runList ...*runs.Run) [partCount]PartName {
 		pools := r.Deployments()
 		return len(pools) != 1 || pools[0].Instances != 1 || r.Figure(summarykey.ScalingStarted) > 0 || r.Info.Policy != nil
 	}
+
 	names := PartNames
 	names[partRouting].Label = "tokenization"
 	if slices.ContainsFunc(runList, (*runs.Run).IsLive) {
@@ -125,6 +126,7 @@ func queuedLoadsNs(r *runs.Run, rows []int32) (ns int64) {
 	if !r.Requests.Has("load_wait_ms") {
 		return 0
 	}
+
 	loadWaitMs, queueMs := r.Requests.Numbers("load_wait_ms"), r.Requests.Numbers("queue_ms")
 	var waitsOutsideQueue [][]float64
 	for _, column := range []string{"reload_wait_ms", "prefetch_ms"} {
@@ -132,6 +134,7 @@ func queuedLoadsNs(r *runs.Run, rows []int32) (ns int64) {
 			waitsOutsideQueue = append(waitsOutsideQueue, r.Requests.Numbers(column))
 		}
 	}
+
 	for _, i := range rows {
 		ms := loadWaitMs[i]
 		for _, part := range waitsOutsideQueue {
@@ -146,7 +149,7 @@ func queuedLoadsNs(r *runs.Run, rows []int32) (ns int64) {
 }
 
 // Split breaks down the mean E2E of the given rows. It sums integer nanoseconds and assigns the
-// remainder to rest.
+// remainder to partRest.
 func Split(r *runs.Run, detail Detail, rows []int32) (means Means) {
 	sum := func(column string) (ns int64) { // differences of sums stay right if the sums wrap around
 		if !r.Requests.Has(column) {
@@ -160,17 +163,21 @@ func Split(r *runs.Run, detail Detail, rows []int32) (means Means) {
 		}
 		return ns
 	}
+
 	var partsNs [partCount]int64
 	partsNs[partRouting] = sum("lag_ms") + sum("router_queue_ms")
 	if !r.IsLive() && hasAllValues(r, "arrival_ms", "submit_ms") {
 		partsNs[partRouting] = sum("submit_ms") - sum("arrival_ms")
 	}
+
+	// A simulation's queue_ms includes the wait for KV loads, which is a part of its own.
 	if detail >= detailPhases && !r.IsLive() {
 		partsNs[partKVLoads], partsNs[partKVTransfer] = queuedLoadsNs(r, rows), sum("reserve_ms")+sum("transfer_ms")+sum("decode_queue_ms")
 		partsNs[partQueue] = sum("queue_ms") - partsNs[partKVLoads]
-		partsNs[partKVLoads] += sum("prefetch_ms") // it precedes the submission
+		partsNs[partKVLoads] += sum("prefetch_ms") // a prefetch precedes the submission
 		partsNs[partRouting] -= sum("prefetch_ms")
 	}
+
 	switch {
 	case detail == detailFull:
 		partsNs[partOwnPrefill], partsNs[partOthersPrefill] = sum("own_prefill_ms"), sum("others_prefill_ms")
@@ -186,17 +193,19 @@ func Split(r *runs.Run, detail Detail, rows []int32) (means Means) {
 		partsNs[partOwnPrefill] = sum("ttft_ms") - partsNs[partRouting] - partsNs[partQueue] - partsNs[partKVLoads] - partsNs[partKVTransfer]
 		partsNs[partDecode] = sum("e2e_ms") - sum("ttft_ms")
 	}
+
 	partsNs[partRest] = sum("e2e_ms")
 	for _, ns := range partsNs[:partRest] {
 		partsNs[partRest] -= ns
 	}
+
 	for k, ns := range partsNs {
 		means[k] = float64(ns) / 1e6 / float64(len(rows))
 	}
 	return means
 }
 
-// Slowest lists, for each share, the rows of that share of the measured requests with the longest E2E.
+// Slowest lists, for each fraction, the rows of that fraction of the measured requests with the longest E2E.
 func Slowest(r *runs.Run, fractions ...float64) (rows [][]int32) {
 	e2e := r.OfMeasured(E2E.Column)
 	sorted := stats.Sorted(e2e)
@@ -210,6 +219,7 @@ func slowestRows(e2e, sorted []float64, fraction float64) (rows []int32) {
 	if len(sorted) == 0 {
 		return nil
 	}
+
 	n := max(1, int(math.Round(fraction*float64(len(sorted)))))
 	var ties []int32
 	for i, ms := range e2e {
@@ -249,6 +259,7 @@ func (c *comparison) breakdown() *Breakdown {
 		}
 		runList = append(runList, r.Run)
 	}
+
 	detail := DetailOf(runList...)
 	var common, slowest [2]Means
 	for i, r := range c.allRuns {
@@ -260,6 +271,7 @@ func (c *comparison) breakdown() *Breakdown {
 			slowest[r.side][k] += slow[k] / n
 		}
 	}
+
 	total := PartName{"e2e", "mean " + E2E.Label, E2E.Definition}
 	b := &Breakdown{Note: detail.Note(), Total: Part{
 		total, total.Label, common[0].Total(), common[1].Total(), slowest[0].Total(), slowest[1].Total(),
@@ -274,14 +286,15 @@ func (c *comparison) breakdown() *Breakdown {
 // runs of different traces have none in common, so each contributes all its completed requests.
 func (c *comparison) commonRows() [][]int32 {
 	rows := make([][]int32, len(c.allRuns))
-	completionCounts := map[*comparedRun][]int{} // by reference and its row
-	runsPerReference := map[*comparedRun]int{}   // how many runs use each reference
+	completionCounts := map[*comparedRun][]int{} // by reference run and row: how many runs completed the request
+	runsPerReference := map[*comparedRun]int{}
 	for k, r := range c.allRuns {
 		reference := c.referenceRun(r)
 		if runsPerReference[reference] == 0 {
 			completionCounts[reference] = make([]int, reference.Requests.Len)
 		}
 		runsPerReference[reference]++
+
 		for i, ms := range r.Requests.Numbers(E2E.Column) {
 			if !r.servedByRow[i] || math.IsNaN(ms) {
 				continue
@@ -292,9 +305,11 @@ func (c *comparison) commonRows() [][]int32 {
 			}
 		}
 	}
+
 	if slices.ContainsFunc(c.allRuns, func(r *comparedRun) bool { return r.Digest() != c.referenceRun(r).Digest() }) {
 		return rows
 	}
+
 	for k, r := range c.allRuns {
 		reference := c.referenceRun(r)
 		rows[k] = slices.DeleteFunc(rows[k], func(i int32) bool {

@@ -9,7 +9,7 @@ import (
 // effectiveSettings returns the settings of each run, with inherited values filled in for pools that
 // have no section of their own. It deletes redundant entries from keys.
 func (c *comparison) effectiveSettings(keys map[string]string) map[*comparedRun]map[string]string {
-	settingsByRun, poolDeviates := map[*comparedRun]map[string]string{}, map[string]bool{} // split: some pool deviates from the key
+	settingsByRun, poolDeviates := map[*comparedRun]map[string]string{}, map[string]bool{}
 	for _, r := range c.allRuns {
 		settings := Settings(r.Run)
 		settingsByRun[r] = settings
@@ -20,11 +20,15 @@ func (c *comparison) effectiveSettings(keys map[string]string) map[*comparedRun]
 			}
 		}
 	}
+
+	// A pool's key is redundant if no pool deviates from the common value.
 	maps.DeleteFunc(keys, func(key, _ string) bool {
 		commonKey, _ := runs.Overridden(key)
 		return commonKey != "" && !poolDeviates[commonKey]
 	})
-	maps.DeleteFunc(keys, func(key, _ string) bool { // no pool uses the common value
+
+	// A common key is redundant if both the prefill and the decode pool override it.
+	maps.DeleteFunc(keys, func(key, _ string) bool {
 		return keys["cluster.prefill."+key] != "" && keys["cluster.decode."+key] != ""
 	})
 	return settingsByRun

@@ -15,6 +15,7 @@ func (c *comparison) fallBackToPrefixHits() {
 	if !slices.ContainsFunc(c.allRuns, func(r *comparedRun) bool { return *r.PrefixHitRatio > 0 }) {
 		return
 	}
+
 	for _, r := range c.allRuns {
 		r.usesPrefixHitRatio = true
 	}
@@ -22,7 +23,7 @@ func (c *comparison) fallBackToPrefixHits() {
 		"and their gates are judged by those prefixes, as an unlimited cache would hold them; record on a real server to see what it caches.")
 }
 
-// hitRatio returns the share of a run's prompt tokens that count as cached, or NaN.
+// hitRatio returns the fraction of a run's prompt tokens that count as cached, or NaN.
 func (r *comparedRun) hitRatio() float64 {
 	if r.usesPrefixHitRatio {
 		return *r.PrefixHitRatio

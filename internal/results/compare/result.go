@@ -39,7 +39,7 @@ func (n Number) MarshalJSON() ([]byte, error) {
 type Method string
 
 const (
-	Stretches  Method = "stretches"    // simulations of one trace; intervals cover other traffic
+	Stretches  Method = "stretches"    // simulations of one trace, resampled by tenths; intervals cover other traffic
 	Paired     Method = "paired"       // simulations that pair up by trace and seed; intervals cover more such pairs
 	Repeats    Method = "repeats"      // live runs, two or more per side; intervals cover more runs
 	Single     Method = "single"       // live runs, only one on a side; no intervals
@@ -123,7 +123,7 @@ type Side struct {
 	Measured *metrics.Measurement `json:"measured"`
 	LessWork string               `json:"less_work,omitempty"` // how it did less than the other side, over all runs
 	Findings metrics.Findings     `json:"findings"`            // findings of all its runs
-	// DraftShare is the share of the output tokens of all its replays that were accepted drafts; nil if not known.
+	// DraftShare is the fraction of the output tokens of all its replays that were accepted drafts; nil if not known.
 	DraftShare *float64 `json:"accepted_draft_share,omitempty"`
 }
 

@@ -35,6 +35,7 @@ func (c *comparison) pairRuns() (obstacle string) {
 	if slices.ContainsFunc(allRuns, func(r *comparedRun) bool { return r.IsLive() }) {
 		return ""
 	}
+
 	slices.SortStableFunc(allRuns, func(a, b *comparedRun) int { return cmp.Compare(a.Name, b.Name) })
 	keys := pairingKeys(allRuns)
 	runsByKey := [2]map[string]*comparedRun{{}, {}}
@@ -44,6 +45,7 @@ func (c *comparison) pairRuns() (obstacle string) {
 		}
 		runsByKey[r.side][keys[r]] = r
 	}
+
 	var paired [2][]*comparedRun
 	for _, r := range allRuns {
 		switch partner := runsByKey[1-r.side][keys[r]]; {
@@ -54,12 +56,15 @@ func (c *comparison) pairRuns() (obstacle string) {
 			paired[1] = append(paired[1], partner)
 		}
 	}
+
+	// If the runs of each side are all alike, their pairs are only one sample.
 	switch {
 	case len(paired[0]) < 2, allAlike(paired[0]) && allAlike(paired[1]):
 		return ""
 	case obstacle != "":
 		return obstacle
 	}
+
 	c.runsBySide = paired
 	for i, base := range paired[0] {
 		base.partner = paired[1][i]
@@ -69,7 +74,7 @@ func (c *comparison) pairRuns() (obstacle string) {
 	return ""
 }
 
-// pairingKeys identifies the trace of each run, and the seeds that all of the runs have.
+// pairingKeys returns a key for each run, made of its trace and its values of the seeds that all of the runs have.
 func pairingKeys(allRuns []*comparedRun) map[*comparedRun]string {
 	settings := map[*comparedRun]map[string]string{}
 	keys := map[*comparedRun]string{}
@@ -77,6 +82,7 @@ func pairingKeys(allRuns []*comparedRun) map[*comparedRun]string {
 		settings[r] = Settings(r.Run)
 		keys[r] = r.Digest()
 	}
+
 	for _, key := range slices.Sorted(maps.Keys(settings[allRuns[0]])) {
 		lacksKey := func(r *comparedRun) bool { return settings[r][key] == "" }
 		if !strings.HasSuffix(key, "seed") || slices.ContainsFunc(allRuns, lacksKey) {
@@ -89,7 +95,7 @@ func pairingKeys(allRuns []*comparedRun) map[*comparedRun]string {
 	return keys
 }
 
-// allAlike reports whether the runs have one trace and the same figures, as if nothing drew from their seeds.
+// allAlike reports whether the runs have one trace and the same figures, as if their seeds had no effect.
 func allAlike(side []*comparedRun) bool {
 	for _, m := range allMeasures() {
 		differs := func(r *comparedRun) bool {
@@ -108,18 +114,20 @@ func (c *comparison) findSamples() {
 	for i, r := range c.runsBySide[0] {
 		byTrace[r.Digest()] = append(byTrace[r.Digest()], i)
 	}
+
 	if len(byTrace) == 1 {
 		c.pairsBySample = slices.Collect(slices.Chunk(byTrace[c.runsBySide[0][0].Digest()], 1))
 		c.Pairing = &Pairing{Samples: len(c.pairsBySample), Of: OfSeeds}
 		return
 	}
+
 	for _, digest := range slices.Sorted(maps.Keys(byTrace)) {
 		c.pairsBySample = append(c.pairsBySample, byTrace[digest])
 	}
 	c.Pairing = &Pairing{Samples: len(c.pairsBySample), Of: OfTraces}
 }
 
-// referenceRun returns the run whose requests those of r are held against: the base run of its pair, or else
+// referenceRun returns the run whose requests those of r are compared with: the base run of its pair, or else
 // the first base run.
 func (c *comparison) referenceRun(r *comparedRun) *comparedRun {
 	switch {
@@ -131,7 +139,6 @@ func (c *comparison) referenceRun(r *comparedRun) *comparedRun {
 	return r.partner
 }
 
-// choosePairedMethod chooses the method [Paired].
 func (c *comparison) choosePairedMethod() {
 	c.Method = Paired
 	c.Assumption = "each trace is an independent sample of the traffic"
@@ -163,10 +170,14 @@ func (c *comparison) estimatePairs(f *Figure, e *Estimate) (_ stats.Change, reas
 	allValues := slices.Concat(e.runValues[:]...)
 	mean := stats.GeometricMean
 	test := stats.Paired
+
+	// Attainment can be 0, and a geometric mean needs positive values.
 	if f.Key == attainmentKey || slices.Min(allValues) <= 0 {
 		mean = stats.Mean
 		test = stats.PairedMeans
 	}
+
+	// The pairs of one sample are not independent, so they are averaged before the test.
 	var samples [2][]float64
 	for side, values := range e.runValues {
 		for _, pairs := range c.pairsBySample {
@@ -177,10 +188,12 @@ func (c *comparison) estimatePairs(f *Figure, e *Estimate) (_ stats.Change, reas
 			samples[side] = append(samples[side], mean(stats.Sorted(sampleValues)))
 		}
 	}
+
 	v := valuesOf(mean(stats.Sorted(samples[0])), mean(stats.Sorted(samples[1])))
 	e.Base = v.Base
 	e.New = v.New
 	e.Ratio = v.Ratio
+
 	switch {
 	case math.IsInf(slices.Max(allValues), 1):
 		return lossChange(e.runValues), "lost calls make it infinite in some runs"

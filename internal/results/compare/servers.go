@@ -12,7 +12,7 @@ import (
 	"github.com/reprise-sim/reprise/rundir"
 )
 
-// contextLength names the most tokens that a server takes in a request.
+// contextLength names the maximum number of tokens that a server takes in a request.
 const contextLength = "context length"
 
 // sizedAtStart lists what a server derives from the memory that it finds, so that a restart may change it.
@@ -35,6 +35,7 @@ func (r *comparedRun) serverSettings() (facts []runFact) {
 		return nil
 	}
 	defer f.Close()
+
 	rows := csv.NewReader(f)
 	rows.ReuseRecord = true
 	header, _ := rows.Read()
@@ -45,6 +46,7 @@ func (r *comparedRun) serverSettings() (facts []runFact) {
 	if min(timeCol, targetCol, nameCol, labelsCol) < 0 {
 		return nil
 	}
+
 	// Settings do not change in a run, and the file may be large. Reading ends when a server is scraped so
 	// often that all others have had their turn.
 	const maxScrapes = 10
@@ -58,6 +60,7 @@ func (r *comparedRun) serverSettings() (facts []runFact) {
 			facts = append(facts, settingsIn(row[labelsCol])...)
 		}
 	}
+
 	slices.SortFunc(facts, func(a, b runFact) int { return cmp.Or(cmp.Compare(a.name, b.name), cmp.Compare(a.value, b.value)) })
 	return slices.Compact(facts)
 }

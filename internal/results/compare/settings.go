@@ -33,10 +33,13 @@ func Settings(r *runs.Run) map[string]string {
 		}
 	}
 	walk("", gjson.ParseBytes(r.Info.Config))
+
+	// Without a CPU offload tier, its bandwidth has no effect.
 	const offloadPrefix = "cluster.cache.l1_"
 	if !slices.ContainsFunc([]string{"blocks", "gib", "ratio"}, func(size string) bool { return r.Setting(offloadPrefix+size).Float() > 0 }) {
-		delete(flat, offloadPrefix+"gbps") // there is nothing to load from
+		delete(flat, offloadPrefix+"gbps")
 	}
+
 	if p := r.Info.Policy; p != nil {
 		flat[policyKey] = fmt.Sprintf("%s (%.15s)", p.Name, p.Digest)
 	}
@@ -52,6 +55,7 @@ func Choices(runList []*runs.Run) []map[string]string {
 	for _, r := range runList {
 		c.allRuns = append(c.allRuns, &comparedRun{Run: r})
 	}
+
 	keys, settings := c.varyingKeys()
 	choices := make([]map[string]string, len(runList))
 	for i, r := range c.allRuns {
@@ -75,6 +79,7 @@ func (c *comparison) varyingKeys() ([]string, map[*comparedRun]map[string]string
 		maps.Copy(allKeys, Settings(r.Run))
 	}
 	settings := c.effectiveSettings(allKeys)
+
 	var keys, userKeys []string
 	for _, key := range slices.Sorted(maps.Keys(allKeys)) {
 		values := map[string]bool{}
@@ -86,11 +91,13 @@ func (c *comparison) varyingKeys() ([]string, map[*comparedRun]map[string]string
 		if len(values) < 2 {
 			continue
 		}
+
 		keys = append(keys, key)
 		if c.isUserSet(key, settings) {
 			userKeys = append(userKeys, key)
 		}
 	}
+
 	return slices.DeleteFunc(keys, func(key string) bool {
 		return !slices.Contains(userKeys, key) && slices.ContainsFunc(userKeys, func(cause string) bool { return mayExplain(cause, key) })
 	}), settings
@@ -104,11 +111,14 @@ func (c *comparison) supportsKey(r *comparedRun, key string) bool {
 		section = section[:strings.LastIndexByte(section, '.')]
 		setting = r.Setting(section)
 	}
+
 	// The run has the key itself, an unset section or a shorter list.
 	isPresent := setting.Exists() && (section == key || !setting.IsObject())
 	if key == policyKey || isPresent {
 		return true
 	}
+
+	// Another run of the same version and kind can show that the program has the key.
 	return slices.ContainsFunc(c.allRuns, func(other *comparedRun) bool {
 		return other.Info.Tool == r.Info.Tool && other.Info.Kind == r.Info.Kind && other.Setting(key).Exists()
 	})

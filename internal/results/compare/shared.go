@@ -44,6 +44,7 @@ func (c *comparison) findOverlap() {
 	if severalCalls || overlap.onlyTasks {
 		c.Unit = PerTask
 	}
+
 	otherChoices := c.meanBySide(func(r *comparedRun) float64 { return float64(r.traceInfo().OtherChoices) })
 	switch base, new := c.runsBySide[0][0], c.runsBySide[1][0]; {
 	case !base.IsLog() && !new.IsLog() && base.Run.Digest() != new.Run.Digest() && !nearlyEqual(otherChoices[0], otherChoices[1]):
@@ -51,14 +52,18 @@ func (c *comparison) findOverlap() {
 	case base.logReportsLoad() && new.logReportsLoad() && !runs.SameLoad(base.Run, new.Run):
 		overlap.whyNoGatePasses = "the benchmarks differ in their rate, concurrency or lengths"
 	}
+
 	if slices.ContainsFunc(c.allRuns, func(r *comparedRun) bool { return r.CoversPeriod() }) {
 		return
 	}
+
+	// Each pair of counts holds the base side's, then the new side's.
 	fewer := func(n [2]float64) bool { return n[1]*(1+roundingTolerance) < n[0] }
 	offeredCalls := c.meanBySide(func(r *comparedRun) float64 { return float64(r.WholeRun().Calls) })
 	if fewer(offeredCalls) && fewer(c.summaryMeanBySide(summarykey.AccountingCompleted)) {
 		overlap.fewerCalls = fmt.Sprintf("was given %s calls, against %s", human.Short(offeredCalls[1]), human.Short(offeredCalls[0]))
 	}
+
 	if !overlap.onlyTasks {
 		return
 	}
@@ -93,23 +98,26 @@ func (r *comparedRun) hasPromptsOf(other *comparedRun) bool {
 	if bothReportLoad && !runs.SameLoad(r.Run, other.Run) {
 		return false
 	}
+
 	if r.IsSummary() || other.IsSummary() {
 		meanInput, _ := r.MeanLengths()
 		otherMeanInput, _ := other.MeanLengths()
 		return math.Abs(meanInput-otherMeanInput) <= tolerance*meanInput
 	}
+
 	lengths := r.Requests.Numbers("input_tokens")
 	otherLengths := other.Requests.Numbers("input_tokens")
 	if bothReportLoad {
 		return isSubMultiset(lengths, otherLengths) || isSubMultiset(otherLengths, lengths)
 	}
+
 	starts := r.Requests.Numbers("arrival_ms")
 	near := func(a, b float64) bool { return math.Abs(a-b) <= max(minJitterMs, tolerance*starts[len(starts)-1]) }
 	return slices.EqualFunc(starts, other.Requests.Numbers("arrival_ms"), near) && (isSubMultiset(lengths, otherLengths) || isSubMultiset(otherLengths, lengths))
 }
 
-// isSubMultiset reports whether all has each of some lengths at least as often. A failed request's length may be an
-// unknown 0.
+// isSubMultiset reports whether superset has each length of subset at least as often. A failed request's length may be
+// an unknown 0.
 func isSubMultiset(subset, superset []float64) bool {
 	remaining := map[float64]int{}
 	for _, length := range superset {

@@ -24,6 +24,7 @@ func Systems(base, new []*runs.Run, o Options) (results []*Result, err error) {
 	} else if !slices.ContainsFunc(slices.Concat(base, new), func(r *runs.Run) bool { return !r.IsLog() }) {
 		return compareByLoad(groupRuns(base, runs.SameLoad), groupRuns(new, runs.SameLoad), o)
 	}
+
 	newSystems := groupRuns(new, same)
 	for _, a := range groupRuns(base, sameSystem) {
 		for _, b := range newSystems {
@@ -37,7 +38,7 @@ func Systems(base, new []*runs.Run, o Options) (results []*Result, err error) {
 	return results, nil
 }
 
-// areVariants reports whether recordings are held against a single one. Their mean would then allow no verdict on
+// areVariants reports whether recordings are compared with a single one. Their mean would then allow no verdict on
 // the agent, and might hide a worse version of it behind a better one.
 func areVariants(base, new []*runs.Run) bool {
 	isOther := func(r *runs.Run) bool { return r.Digest() != base[0].Digest() }
@@ -54,6 +55,7 @@ func compareByLoad(base, new [][]*runs.Run, o Options) (results []*Result, err e
 		r, err := Runs(base[0], new[0], o)
 		return []*Result{r}, err
 	}
+
 	slices.SortStableFunc(base, func(a, b []*runs.Run) int { return compareLoads(a[0], b[0]) })
 	allGroups := slices.Concat(base, new)
 	var loads []*comparison
@@ -64,6 +66,7 @@ func compareByLoad(base, new [][]*runs.Run, o Options) (results []*Result, err e
 			unmatched = append(unmatched, baseGroup)
 			continue
 		}
+
 		c, err := newComparison(baseGroup, new[i], o)
 		if err != nil {
 			return nil, err
@@ -73,12 +76,15 @@ func compareByLoad(base, new [][]*runs.Run, o Options) (results []*Result, err e
 		loads = append(loads, c)
 		results = append(results, &c.Result)
 	}
+
 	if loads == nil {
 		return nil, usererr.New("%w", ErrNoCommonLoad).
 			Remedy("Compare benchmarks with the same rate, concurrency and lengths.").
 			Remedy("The base side has %s.", listLoads(unmatched, allGroups)).
 			Remedy("The new side has %s.", listLoads(new, allGroups))
 	}
+
+	// The first comparison reports the loads that only one side has. By now, new holds only its unmatched groups.
 	first := loads[0]
 	if oneSided := slices.Concat(unmatched, new); oneSided != nil {
 		finding := metrics.NoEffect(listLoads(oneSided, allGroups), "the other side has no run with that load and those lengths")
@@ -88,6 +94,7 @@ func compareByLoad(base, new [][]*runs.Run, o Options) (results []*Result, err e
 	if unmatched != nil {
 		first.overlap.whyNoGatePasses = "the new side has no run like " + listLoads(unmatched, allGroups)
 	}
+
 	checkGates(loads...)
 	return results, nil
 }

@@ -24,9 +24,9 @@ func (c *comparison) excuseTimeLimit() {
 	}
 }
 
-// excuseCutOff moves the calls that the time limit cut or left unsent from the lost ones to [requestCoverage].numCutOff.
-// A call that the server had stalled or starved stays lost: it had taken longer than every completed call, by more
-// than its own tokens explain. In a batch job, calls wait that long by design.
+// excuseCutOff moves the calls that the time limit cut or left unsent from the lost ones to
+// [requestCoverage].numCutOff. A call that the server had stalled or starved stays lost: it had taken longer than every
+// completed call, by more than its own tokens explain. In a batch job, calls wait that long by design.
 func (r *comparedRun) excuseCutOff() {
 	const slack = 2 // a longer context makes each token slower
 	arrival, end := r.Requests.Numbers("arrival_ms"), r.Requests.Numbers("end_ms")
@@ -40,6 +40,7 @@ func (r *comparedRun) excuseCutOff() {
 			maxTPOTMs = tpot[i]
 		}
 	}
+
 	reasons, mayWait := r.Requests.Texts("reason"), r.IsBatchJob()
 	for i, lost := range r.lostByRow {
 		isInTime := end[i]-arrival[i] <= maxE2EMs+float64(slack*tokens[i]*maxTPOTMs)
@@ -48,7 +49,9 @@ func (r *comparedRun) excuseCutOff() {
 			r.numCutOff++
 		}
 	}
-	if !r.Timed() { // a timed run has not counted them
+
+	// A timed run has not counted its unsent calls as lost.
+	if !r.Timed() {
 		unsent := min(r.numLostWithoutRow, int(r.Summary.Get(summarykey.AccountingReasons).Get("not_released."+string(metrics.TimeCap)).Int()))
 		r.numLostWithoutRow -= unsent
 		r.numCutOff += int64(unsent)

@@ -6,7 +6,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/runs"
 )
 
-// Digest identifies the run's requests. It is that of its twin, if it has one.
+// Digest identifies the run's requests. It is that of its equivalent base run, if it has one.
 func (r *comparedRun) Digest() string {
 	if r.equivalentBaseRun != nil {
 		return r.equivalentBaseRun.Digest()
@@ -14,13 +14,14 @@ func (r *comparedRun) Digest() string {
 	return r.Run.Digest()
 }
 
-// findEquivalentRuns lets a new run whose trace no base run has stand beside one with the same requests. What else their
-// traces say, such as priorities, is then the change under test.
+// findEquivalentRuns matches each new run whose trace no base run has to a base run with the same requests. What else
+// their traces say, such as priorities, is then the change under test.
 func (c *comparison) findEquivalentRuns() {
 	for _, r := range c.runsBySide[1] {
 		if slices.ContainsFunc(c.runsBySide[0], func(base *comparedRun) bool { return base.Digest() == r.Digest() }) {
 			continue
 		}
+
 		i := slices.IndexFunc(c.runsBySide[0], r.hasContentOf)
 		if i < 0 {
 			i = slices.IndexFunc(c.runsBySide[0], r.hasRequestsOf)
@@ -41,7 +42,7 @@ func (r *comparedRun) hasContentOf(base *comparedRun) bool {
 	return r.hasShapeOf(base) && r.traceInfo().Content == base.traceInfo().Content
 }
 
-// differsOnlyInPriorities reports whether the run did the work of its twin. A priority is a setting.
+// differsOnlyInPriorities reports whether the run did the work of its equivalent base run. A priority is a setting.
 func (r *comparedRun) differsOnlyInPriorities() bool {
 	return r.equivalentBaseRun != nil && r.hasContentOf(r.equivalentBaseRun)
 }
@@ -55,10 +56,12 @@ func (r *comparedRun) hasRequestsOf(base *comparedRun) bool {
 	if r.IsLive() || base.IsLive() || r.Requests.Len == 0 || r.Requests.Len != base.Requests.Len {
 		return false
 	}
+
 	columns := []string{"input_tokens", "requested_output_tokens"}
 	if r.Setting("arrival.mode").Str != "concurrency" || r.HasTasks() {
 		columns = append(columns, "arrival_ms")
 	}
+
 	rows := runs.Pair(base.Run, r.Run)
 	for _, column := range columns {
 		baseValues := base.Requests.Numbers(column)

@@ -17,6 +17,8 @@ func (c *comparison) computeFigures(r *comparedRun) error {
 	if bootstrap == nil {
 		bootstrap = &stats.Draws{}
 	}
+
+	// A value of NaN leaves the lost requests out, and +Inf counts them as infinitely slow.
 	for _, l := range Latencies {
 		if l == Makespan || l.Column != "" && c.bootstrap != nil {
 			c.resampleLatency(r, l, bootstrap, r.latencySample(l, segments, math.NaN()), false)
@@ -28,6 +30,8 @@ func (c *comparison) computeFigures(r *comparedRun) error {
 	if c.bootstrap != nil {
 		r.resampleRates(bootstrap, segments)
 	}
+
+	// The summary's value replaces the one computed from the rows, but the resamples stay.
 	for _, f := range c.Figures {
 		if f.perUnit {
 			r.figureValues[figureVariant{key: f.Key}] = stats.Drawn{All: c.amountPerUnit(r, &f.Measure)}
@@ -49,6 +53,7 @@ func (c *comparison) amountPerUnit(r *comparedRun, m *Measure) float64 {
 	case m.Key == modelTimeKey:
 		total = r.ModelMs()
 	}
+
 	if c.Unit == PerTask {
 		return total / r.CountTasks()
 	}
@@ -78,11 +83,14 @@ func (r *comparedRun) latencySample(l *Latency, segments []uint8, ifLost float64
 		}
 		return stats.NewSample(r.makespans(ifLost), taskSegments)
 	}
+
 	values, segments := r.latencies(l, ifLost), slices.Clip(segments)
 	if r.Calls > r.Lost && !slices.ContainsFunc(values, func(ms float64) bool { return ms < math.Inf(1) }) {
 		return stats.NewSample(nil, nil) // completed calls lack this latency
 	}
-	for i := range r.numLostWithoutRow { // they have no arrival, so all stretches share them
+
+	// Lost calls without a row have no arrival, so they are spread evenly over the segments.
+	for i := range r.numLostWithoutRow {
 		values, segments = append(values, ifLost), append(segments, uint8(i%stats.Stretches))
 	}
 	return stats.NewSample(values, segments)
@@ -110,17 +118,21 @@ func (r *comparedRun) resampleRates(bootstrap *stats.Draws, segments []uint8) {
 		return t
 	}
 	sumServed := func(name string) stats.Totals { return sumBySegment(r.servedByRow, r.Requests.Numbers(name)) }
+
+	// Clamp the arrivals to the window's start, so that no segment's duration includes the warm-up.
 	ones, arrival := slices.Repeat([]float64{1}, r.Requests.Len), slices.Clone(r.Requests.Numbers("arrival_ms"))
 	for i, arrivalMs := range arrival {
 		arrival[i] = max(arrivalMs, r.StartMs)
 	}
 	durationsMs := stats.Durations(arrival, segments, r.EndMs)
+
 	served := sumBySegment(r.servedByRow, ones)
 	good := sumBySegment(r.meetsSLOByRow(), ones)
 	due := sumBySegment(r.lostByRow, ones)
 	for k := range due {
 		due[k] += served[k] + float64(r.numLostWithoutRow)/stats.Stretches
 	}
+
 	r.figureValues[figureVariant{key: outputThroughputKey}] = bootstrap.Ratio(r.scaleToProduced(sumServed("output_tokens")), durationsMs)
 	r.figureValues[figureVariant{key: requestThroughputKey}] = bootstrap.Ratio(served, durationsMs)
 	r.figureValues[figureVariant{key: goodputKey}] = bootstrap.Ratio(good, durationsMs)
@@ -140,7 +152,7 @@ func (r *comparedRun) scaleToProduced(tokens stats.Totals) stats.Totals {
 	return tokens
 }
 
-// meetsSLOByRow marks the requests that were served in full and meet all latency targets of their class.
+// meetsSLOByRow marks the requests that were served in full and meet the SLO of their class.
 func (r *comparedRun) meetsSLOByRow() []bool {
 	ttft := r.latencies(TTFT, math.NaN())
 	tpot := r.Requests.Numbers(TPOT.Column)
@@ -148,6 +160,7 @@ func (r *comparedRun) meetsSLOByRow() []bool {
 	output, requested := r.Requests.Numbers("output_tokens"), r.Requests.Numbers("requested_output_tokens")
 	sla, classes := r.Targets(), r.Requests.Texts("class")
 	above := func(ms float64, bound *float64) bool { return bound != nil && ms > *bound }
+
 	good := make([]bool, r.Requests.Len)
 	for i := range good {
 		limits := sla.For(classes.At(i))

@@ -25,11 +25,14 @@ func TotalsOfRun(dir string) (t Totals, err error) {
 	if err != nil {
 		return t, err
 	}
+
 	t = Totals{Turns: r.Figure(summarykey.AccountingCompleted), InputTokens: r.Figure(summarykey.TotalInputTokens),
 		OutputTokens: r.Figure(summarykey.TotalOutputTokens), ModelMs: r.Requests.Sum("model_ms")}
 	if r.Info.Interrupted {
 		t.interruptedDir = dir
 	}
+
+	// In a simulation, a call's model time runs from its first admission to its last token.
 	if !r.IsLive() && r.Requests.Len > 0 {
 		t.ModelMs = 0
 		admitted := r.OfCompleted("first_admit_ms", 0)
@@ -37,6 +40,7 @@ func TotalsOfRun(dir string) (t Totals, err error) {
 			t.ModelMs += last - admitted[i]
 		}
 	}
+
 	t.ToolCalls, t.ToolMs, err = r.Tools()
 	return t, err
 }
@@ -47,6 +51,7 @@ func TotalsOfRecording(recording trace.Trace) (t Totals, err error) {
 	if err != nil {
 		return t, err
 	}
+
 	for {
 		task, err := tasks.Next()
 		if err == io.EOF {
@@ -131,6 +136,7 @@ func Vary(free, replayed []Totals) (*Variation, error) {
 		return nil, usererr.New("--variation needs at least 2 repetitions on each side that ran to their end, but a side has %d", n).
 			Remedy("Name more runs on that side, or repeat the replay with -n 5")
 	}
+
 	v := &Variation{Schema: "reprise.variation", Version: 1, Free: len(free), Replayed: len(replayed), Interrupted: interruptedDirs}
 	for _, total := range variedTotals {
 		describe := func(side []Totals) (mean, cv Number) {
@@ -140,6 +146,7 @@ func Vary(free, replayed []Totals) (*Variation, error) {
 			}
 			return Number(stats.Mean(values)), Number(stats.Variation(values))
 		}
+
 		s := Spread{Key: total.key, Label: total.label, Factor: missingNumber}
 		s.FreeMean, s.Free = describe(free)
 		s.ReplayedMean, s.Replayed = describe(replayed)

@@ -17,7 +17,7 @@ const roundingTolerance = 1e-9
 
 func nearlyEqual(a, b float64) bool { return max(a, b) <= min(a, b)*(1+roundingTolerance) }
 
-// estimateAll compares every figure and judges the primary ones.
+// estimateAll compares every figure and gives the primary ones their verdicts.
 func (c *comparison) estimateAll() {
 	var primary []*Figure
 	for i := range c.Figures {
@@ -43,6 +43,8 @@ func (c *comparison) countLostAsInfinite(f *Figure) {
 	if slices.ContainsFunc(c.allRuns, (*comparedRun).hasFailures) {
 		f.Completed = new(valuesOf(float64(f.Base), float64(f.New)))
 	}
+
+	// Infinite points at the figure's own estimate, so that it also gets the verdict.
 	f.Estimate, f.Infinite = *f.Infinite, &f.Estimate
 }
 
@@ -58,17 +60,21 @@ func (c *comparison) estimate(f *Figure, lostAsInfinite bool) *Estimate {
 		}
 		resampled[r.side], e.runValues[r.side] = append(resampled[r.side], d), append(e.runValues[r.side], d.All)
 	}
+
 	e.Base, e.New = Number(stats.GeometricMean(e.runValues[0])), Number(stats.GeometricMean(e.runValues[1]))
 	if f.Key == attainmentKey { // one run with 0 would make the geometric mean 0
 		e.Base, e.New = Number(stats.Mean(e.runValues[0])), Number(stats.Mean(e.runValues[1]))
 	}
 	e.BaseSpread, e.NewSpread = Number(stats.Variation(e.runValues[0])), Number(stats.Variation(e.runValues[1]))
+
 	if f.dependsOnCache() && !e.Base.Known() && !e.New.Known() {
 		e.Reason = "neither side reports cached tokens"
 	}
 	if e.Verdict == NotMeasured {
 		return e
 	}
+
+	// Changes are tested on logarithms, so values of 0 and infinity need their own cases.
 	allValues := slices.Concat(e.runValues[:]...)
 	switch {
 	case c.Method == Paired:
@@ -84,14 +90,18 @@ func (c *comparison) estimate(f *Figure, lostAsInfinite bool) *Estimate {
 		e.Ratio = e.New / e.Base
 		e.change, e.Reason = c.testChange(f, e, resampled)
 	}
+
 	low, high := e.change.Interval(stats.Confidence)
 	e.Low, e.High = Number(math.Exp(low)), Number(math.Exp(high))
+
+	// Equal values are the same whatever the test says. Paired runs need to be equal only within each pair.
 	if nearlyEqual(slices.Min(allValues), slices.Max(allValues)) || c.Method == Paired && slices.EqualFunc(e.runValues[0], e.runValues[1], nearlyEqual) {
 		e.change.P = max(e.change.P, 1) // NaN stays NaN
 		e.Verdict = Same
 		e.Ratio = 1
 		e.Reason = ""
 	}
+
 	if f.Primary {
 		e.P = Number(e.change.P)
 	}
@@ -150,13 +160,16 @@ func (c *comparison) testChange(f *Figure, e *Estimate, resampled [2][]stats.Dra
 	case f.latency == Makespan && len(c.allRuns[0].tasks) < minTasks:
 		return untested, fmt.Sprintf("fewer than %d tasks", minTasks) + needsSeeds
 	}
+
 	change := c.bootstrap.Compare(resampled[0], resampled[1])
 	if math.IsNaN(change.Error) && slices.ContainsFunc(c.allRuns, (*comparedRun).hasFailures) {
 		return change, "some parts of the run lose too many requests"
 	} else if math.IsNaN(change.Error) {
 		return change, "per_request.csv has too few values"
 	}
-	if f.Key == "mean_ttft" { // its intervals cover only 79 to 91 %
+
+	// The intervals of the mean TTFT have a coverage of only 79 to 91 %, so it gets no p-value.
+	if f.Key == "mean_ttft" {
 		change.P = math.NaN()
 	}
 	return change, ""
@@ -165,12 +178,14 @@ func (c *comparison) testChange(f *Figure, e *Estimate, resampled [2][]stats.Dra
 // extremeChange handles a figure that is 0 in some run, or a percentile that falls among the lost
 // requests. Only the sign of the change is meaningful.
 func (c *comparison) extremeChange(e *Estimate, primary bool) stats.Change {
+	// Clamp the values, so that their logarithms are finite.
 	var clamped [2][]float64
 	for side, values := range e.runValues {
 		for _, v := range values {
 			clamped[side] = append(clamped[side], min(max(v, 1e-300), 1e300))
 		}
 	}
+
 	change := stats.Untested(stats.Welch(clamped[0], clamped[1]).Log)
 	switch {
 	case c.Method == Repeats && primary:
@@ -192,22 +207,28 @@ func (c *comparison) assignVerdicts(figures []*Figure) {
 	for _, f := range figures {
 		pValues = append(pValues, f.change.P)
 	}
+
+	// An untested figure has a p-value of NaN, which stats.Sorted drops.
 	numTested := len(stats.Sorted(pValues))
 	numBase, numNew := len(c.runsBySide[0]), len(c.runsBySide[1])
 	if c.Method == Repeats && c.NoVerdict == "" && !hasEnoughRuns(numBase, numNew, numTested) {
 		c.NoVerdict = fmt.Sprintf("%d and %d runs are too few for %d primary figures: add runs, or name fewer with --primary", numBase, numNew, numTested)
 	}
+
 	for i, adjusted := range stats.Holm(pValues) {
 		f := figures[i]
 		f.AdjustedP = Number(adjusted)
 		if f.Verdict != "" || math.IsNaN(adjusted) {
 			continue
 		}
+
 		if c.NoVerdict == "" {
 			f.Verdict, f.Reason = f.verdict(), cmp.Or(f.Reason, f.disagreement(numTested))
 			c.withholdForLessWork(&f.Estimate)
 			c.withholdForModelError(f)
 		}
+
+		// If a figure has an interval but shows no difference, estimate how much more data would detect one.
 		switch {
 		case f.Verdict != "" && f.Verdict != NotShown, !f.Low.Known():
 		case c.Method == Paired:

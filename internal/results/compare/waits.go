@@ -11,10 +11,11 @@ import (
 // recordedTimeNote continues the reason for no verdict if the traces give their tasks different waits or
 // tool times, which change a makespan whatever the system does. Otherwise it returns "".
 func (c *comparison) recordedTimeNote() string {
-	const minFraction = 0.01 // as a share of the mean makespan
+	const minFraction = 0.01 // of the mean makespan
 	if c.overlap.sameRequests || c.changesSection("arrival.") {
 		return ""
 	}
+
 	waits := c.summaryMeanBySide(summarykey.TasksMeanWaitingMs)
 	tools := c.summaryMeanBySide(summarykey.TasksMeanInToolsMs)
 	model := c.summaryMeanBySide(summarykey.TasksMeanInModelMs)
@@ -22,6 +23,7 @@ func (c *comparison) recordedTimeNote() string {
 	if !(changeMs > minFraction*(waits[0]+tools[0]+model[0])) {
 		return ""
 	}
+
 	formatChange := func(ms [2]float64) string { return human.Duration(ms[0]) + " → " + human.Duration(ms[1]) }
 	return fmt.Sprintf("; a mean task spends %s in recorded waits, %s in tools and %s in the model; p90_e2e leaves waits and tools out",
 		formatChange(waits), formatChange(tools), formatChange(model))

@@ -26,6 +26,8 @@ type runFact struct{ name, value string }
 func (c *comparison) differences(factsOf func(*comparedRun) []runFact) []Difference {
 	var order []string
 	valuesByName := map[string]*[2][]string{}
+
+	// Collect the distinct values of each fact on each side.
 	for _, r := range c.allRuns {
 		var partnerFacts []runFact
 		if r.partner != nil {
@@ -43,6 +45,7 @@ func (c *comparison) differences(factsOf func(*comparedRun) []runFact) []Differe
 			}
 		}
 	}
+
 	differences := []Difference{}
 	for _, name := range order {
 		base := valuesByName[name][0]
@@ -78,6 +81,7 @@ func (c *comparison) collectWorkFacts(r *comparedRun) ([]runFact, error) {
 	}
 	digest = strings.TrimPrefix(digest, "sha256:")
 	facts := []runFact{{"trace", digest[:min(len(digest), 12)]}}
+
 	bothLogs := c.Base.Log && c.New.Log
 	switch {
 	case bothLogs && c.overlap.sameRequests:
@@ -87,6 +91,7 @@ func (c *comparison) collectWorkFacts(r *comparedRun) ([]runFact, error) {
 	case r.equivalentBaseRun != nil && !r.differsOnlyInPriorities():
 		facts[0].value += " (the same times and lengths, so it may differ in priorities or prefixes)"
 	}
+
 	for _, t := range r.Info.Traces {
 		if t.Partitions != nil { // the digest does not cover them
 			facts = append(facts, runFact{"folders of the trace", fmt.Sprintf("%s (%.8x)", joinFew(t.Partitions), sha256.Sum256(fmt.Append(nil, t.Partitions)))})
@@ -98,9 +103,12 @@ func (c *comparison) collectWorkFacts(r *comparedRun) ([]runFact, error) {
 	if c.Base.Live && c.New.Live && r.Setting("arrival.users").Exists() {
 		facts = append(facts, runFact{"spread of think times", human.Percent(r.Setting("arrival.think_spread").Num)})
 	}
+
+	// In a timed closed loop the counts below are results, not properties of the workload.
 	if c.IsTimedLoop {
 		return append(facts, c.timedLoopWork(r)...), nil
 	}
+
 	addCount := func(name string, n float64) {
 		if !math.IsNaN(n) {
 			facts = append(facts, runFact{name, human.Count(n)})
@@ -117,6 +125,7 @@ func (c *comparison) collectWorkFacts(r *comparedRun) ([]runFact, error) {
 	if !c.overlap.sameRequests || r.equivalentBaseRun != nil || bothLogs {
 		addCount("further choices", float64(r.traceInfo().OtherChoices))
 	}
+
 	if reference := c.referenceRun(r); reference.Requests.Len > 0 && r.Requests.Len > 0 && reference.Digest() == r.Digest() {
 		name := reference.Name
 		if r.partner != nil {
@@ -125,20 +134,27 @@ func (c *comparison) collectWorkFacts(r *comparedRun) ([]runFact, error) {
 		addCount("requests not in "+name, float64(r.Requests.Len-r.numPaired))
 		addCount("requests with other token counts", r.countLengthMismatches(reference))
 	}
+
+	// Each entry holds a fact's name and its path in the replay's summary.
 	for _, f := range []runFact{{"forced tokens", "fidelity.tokens_forced"}, {"verified tokens", "fidelity.tokens_verified"},
 		{"executed tools", "tools.run"}, {"failed tools", "tools.failed"}} {
 		addCount(f.name, runs.Number(r.Live.Get(f.value)))
 	}
-	if forced := r.Live.Get("fidelity.experts_forced"); forced.Exists() { // its size depends on the cache hits, which are a result
+
+	// The number of forced experts depends on the cache hits, which are a result, so only yes or no is compared.
+	if forced := r.Live.Get("fidelity.experts_forced"); forced.Exists() {
 		verified := r.Live.Get("fidelity.experts_verified").Int()
 		answer := map[bool]string{false: "no", true: "yes"}
 		facts = append(facts, runFact{"forced experts", answer[forced.Int() > 0]}, runFact{"verified experts", answer[verified > 0 && verified == forced.Int()]})
 	}
+
 	calls, ms, err := r.Tools()
 	addCount("tool calls", calls)
 	if r.Live.Get("tools.run").Int() == 0 { // the time of executed tools is a result
 		addCount("ms in tools", ms)
 	}
+
+	// List every outcome that any run has, so that a count of 0 is compared too.
 	kinds, outcomes := map[string]float64{}, r.Outcomes()
 	for _, other := range c.allRuns {
 		maps.Copy(kinds, other.Outcomes())
@@ -210,6 +226,7 @@ func (c *comparison) changedSettings() []Difference {
 		if c.Base.Live != c.New.Live && r.cacheSalt() != "" {
 			facts = append(facts, runFact{"cache_salt", r.cacheSalt()})
 		}
+
 		if live := r.Info.Live; live != nil {
 			for _, t := range live.Targets {
 				facts = append(facts, runFact{"server", cmp.Or(t.Server, "unknown")}, runFact{"served model", t.Model})
@@ -221,6 +238,7 @@ func (c *comparison) changedSettings() []Difference {
 			flags := cmp.Or(r.Info.ServerCommand, &rundir.ServerCommand{}).Unmodelled
 			facts = append(facts, runFact{"flags that the simulation ignores", cmp.Or(strings.Join(flags, " "), "none")})
 		}
+
 		facts = append(facts, r.serverSettings()...)
 		if r.Info.Tool.Version == "" { // a program that uses the library wrote the run
 			return facts

@@ -24,7 +24,7 @@ func (c *Count) Add(other Count) {
 	c.Outputs += other.Outputs
 }
 
-// Share returns the share of the output tokens that were accepted drafts.
+// Share returns the fraction of the output tokens that were accepted drafts.
 func (c Count) Share() float64 { return float64(c.Accepted) / float64(c.Outputs) }
 
 // Between returns what a server counted between two readings. It is nil if one is nil, or if the server restarted.
@@ -48,8 +48,9 @@ type Run struct {
 	Earlier []Earlier `json:"earlier,omitempty"`
 }
 
-// minFractionGain is the rise of the share that counts in a long run. A short one needs 1 ÷ √tokens more, which is about
-// three standard deviations of the difference between two sampled outputs if a draft is accepted with p = 2/3.
+// minFractionGain is the rise of the accepted fraction that counts in a long run. A short one needs 1 ÷ √tokens more,
+// which is about three standard deviations of the difference between two sampled outputs if a draft is accepted with p
+// = 2/3.
 const minFractionGain = 0.03
 
 // Exceeded returns the first earlier pass in which the server accepted clearly fewer drafts, or nil. A run with

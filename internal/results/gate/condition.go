@@ -18,14 +18,14 @@ import (
 type summaryMetric struct {
 	path  string
 	units unitScale
-	// worseDirection is the direction, '<' or '>', in which the figure gets worse if dropping work can improve
+	// worseDirection is the direction, '<' or '>', in which the metric gets worse if dropping work can improve
 	// it, and otherwise 0.
 	worseDirection byte
 	// pathWithLost is the path of the same percentile with lost calls counted as infinitely slow.
 	pathWithLost string
 }
 
-// The figures that bound the share of lost calls.
+// The metrics that bound the fraction of lost calls.
 const (
 	attainmentName = "attainment"
 	lostName       = "lost"
@@ -50,7 +50,7 @@ var metricsByName = map[string]summaryMetric{
 
 var latencyNamePattern = regexp.MustCompile(`^(mean|min|max|median|p50|p75|p90|p95|p99)_(ttft|tpot|itl|e2e|makespan)(?:_latency)?(?:_ms)?$`)
 
-// lookupMetric finds a figure by its short name or its key in summary.json.
+// lookupMetric finds a metric by its short name or its key in summary.json.
 func lookupMetric(name string) (summaryMetric, bool) {
 	if match := latencyNamePattern.FindStringSubmatch(name); match != nil {
 		stem := strings.NewReplacer("p50", "median", "e2e", "e2e_latency").Replace(match[1] + "_" + match[2])
@@ -62,6 +62,7 @@ func lookupMetric(name string) (summaryMetric, bool) {
 		}
 		return metric, true
 	}
+
 	if name == "prefix_cache_reused_ratio" {
 		return summaryMetric{path: name, units: fractionUnits, worseDirection: '<'}, true
 	}
@@ -84,7 +85,7 @@ type Condition struct {
 var findingCodePattern = regexp.MustCompile(`^[a-z][a-z0-9_]*$`)
 
 // ParseConditions parses conditions like "p99_ttft>800ms,attainment<99%,overload". A single word that
-// is neither a figure nor [SLO] is taken for the code of a finding.
+// is neither a metric nor [SLO] is taken for the code of a finding.
 func ParseConditions(list string) ([]Condition, error) {
 	var conditions []Condition
 	for text := range strings.SplitSeq(list, ",") {
@@ -95,15 +96,17 @@ func ParseConditions(list string) ([]Condition, error) {
 		}
 
 		_, isMetric := lookupMetric(word)
-		if findingCodePattern.MatchString(word) && (!isMetric || word == "rejected") { // rejected is both
+		if findingCodePattern.MatchString(word) && (!isMetric || word == "rejected") { // "rejected" is both a metric and a finding's code
 			conditions = append(conditions, Condition{comparison: comparison{text: word}, findingCode: word})
 			continue
 		}
+
 		parsed, err := parseComparisons(text, "p99_ttft>800ms")
 		if err != nil {
 			return nil, err
 		}
 		term := parsed[0]
+
 		metric, known := lookupMetric(term.name)
 		if !known {
 			return nil, usererr.Unknown("", "figure", term.name, nil).
@@ -113,6 +116,8 @@ func ParseConditions(list string) ([]Condition, error) {
 		if !strings.ContainsAny(term.operator, "<>") {
 			return nil, usererr.Invalid(usererr.Words("the operator in %q", term.text), term.operator, ">, >=, < or <=")
 		}
+
+		// The metric "lost" is a count of calls, or with a percent sign a fraction of them.
 		if metric.path == metricsByName[lostName].path && term.unit == "%" {
 			metric.units = fractionUnits
 		}
@@ -130,15 +135,15 @@ func (c Condition) String() string { return c.text }
 // Code returns the code of the finding that the condition asks for, or "" if it asks for none.
 func (c Condition) Code() string { return c.findingCode }
 
-// NeedsSLO reports whether the figure exists only in a run with latency targets.
+// NeedsSLO reports whether the metric exists only in a run with latency targets.
 func (c Condition) NeedsSLO() bool {
 	return c.IsVerdict() || strings.HasPrefix(c.path, "goodput") || c.path == attainmentName
 }
 
 // Check returns an error for each condition that holds for the text of a summary.json.
 //
-// Dropping work never passes a condition. A figure without a value fails it, and percentiles count
-// lost calls as infinitely slow. Other figures cannot count them, so they fail as soon as a call is
+// Dropping work never passes a condition. A metric without a value fails it, and percentiles count
+// lost calls as infinitely slow. Other metrics cannot count them, so they fail as soon as a call is
 // lost or cut short, unless a condition on lost or attainment says how many may be.
 func Check(conditions []Condition, summary []byte) (failures []error) {
 	r := runSummary{Result: gjson.ParseBytes(summary)}
@@ -150,6 +155,7 @@ func Check(conditions []Condition, summary []byte) (failures []error) {
 		boundsAttainment := c.path == attainmentName && c.operator[0] == '<'
 		return boundsLost || boundsAttainment
 	})
+
 	for _, c := range conditions {
 		if why := c.whyHolds(&r); why != "" {
 			failures = append(failures, fmt.Errorf("%v: %s", c, why))
@@ -176,6 +182,8 @@ func (c Condition) whyHolds(r *runSummary) string {
 	if why := c.classesBelowLimit(r); why != "" {
 		return why
 	}
+
+	// Dropping work can help a run to pass only if the condition points in the metric's worse direction.
 	limitsWorsening := c.operator[0] == c.worseDirection
 	countsLost := limitsWorsening && c.pathWithLost != ""
 	v := c.valueIn(r, countsLost && r.numLost > 0)
@@ -187,6 +195,9 @@ func (c Condition) whyHolds(r *runSummary) string {
 	case c.holdsFor(v):
 		return fmt.Sprintf("%s is %.7g%s", c.name, v, c.suffix(r, countsLost))
 	}
+
+	// The metric passes, but may leave calls out. A percentile that counts lost calls covers them all, except that a
+	// call that was cut short still lowers the E2E.
 	uncounted := r.numLost + r.numClipped
 	if countsLost && strings.Contains(c.path, "e2e") {
 		uncounted = r.numClipped
@@ -211,6 +222,7 @@ func (c Condition) classesBelowLimit(r *runSummary) string {
 	if c.path != attainmentName || c.operator[0] != '<' {
 		return ""
 	}
+
 	var missed []string
 	for _, class := range r.Get("per_class").Array() {
 		if v := class.Get(attainmentName); v.Type == gjson.Number && c.holdsFor(v.Num) {
@@ -220,7 +232,7 @@ func (c Condition) classesBelowLimit(r *runSummary) string {
 	return strings.Join(missed, "; ")
 }
 
-// valueIn returns the figure, or NaN.
+// valueIn returns the metric, or NaN.
 func (c Condition) valueIn(r *runSummary, countsLost bool) float64 {
 	value := r.Get(c.path)
 	switch {
@@ -238,7 +250,7 @@ func (c Condition) valueIn(r *runSummary, countsLost bool) float64 {
 	return math.Inf(1)
 }
 
-// suffix returns the unit of the figure, or what it counts.
+// suffix returns the unit of the metric, or what it counts.
 func (c Condition) suffix(r *runSummary, countsLost bool) string {
 	switch {
 	case countsLost && r.numLost > 0:

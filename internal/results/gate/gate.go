@@ -13,7 +13,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
-// comparison is one comparison of a comma-separated list.
+// comparison is one item of a comma-separated list, such as p99_ttft>800ms.
 type comparison struct{ text, name, operator, number, unit string }
 
 var comparisonPattern = regexp.MustCompile(`^([a-z][\w.]*) *(<=|>=|<|>|=|:) *(\d+\.?\d*|\.\d+) *([a-zµ%/]*)$`)
@@ -50,7 +50,7 @@ var (
 	plainUnits    = unitScale{map[string]string{"": "", "/s": ""}, nil, "a number without a unit"}
 )
 
-// value returns the term's number in the scale's base unit.
+// value returns the comparison's number in the scale's base unit.
 func (c comparison) value(s unitScale) (float64, error) {
 	exponent, known := s.exponents[c.unit]
 	v, err := strconv.ParseFloat(c.number+exponent, 64)
@@ -96,6 +96,7 @@ func ParseSLO(list string) (map[string]*float64, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	targets := map[string]*float64{}
 	for _, term := range terms {
 		key := slaKeys[strings.TrimSuffix(term.name, "_ms")]
@@ -104,6 +105,7 @@ func ParseSLO(list string) (map[string]*float64, error) {
 			unit = factorUnits
 		}
 		limit, err := term.value(unit)
+
 		switch {
 		case key == "" && attainmentFlags(terms) != "":
 			return nil, usererr.New("%q limits a percentile, but an SLO limits each request", term.text).
@@ -133,7 +135,7 @@ func ParseSLO(list string) (map[string]*float64, error) {
 // tokenSpeedName matches the usual names for the output tokens per second of a request.
 var tokenSpeedName = regexp.MustCompile(`^(o?tps|tok(en)?s?_(per_)?s(ec(ond)?)?|speed|interactivity|output_token_throughput_per_user)$`)
 
-// speedToTPOTMs returns the milliseconds per token of a least speed such as tps>20, and 0 for any other term.
+// speedToTPOTMs returns the milliseconds per token of a minimum speed such as tps>20, and 0 for any other comparison.
 func speedToTPOTMs(t comparison) float64 {
 	tokensPerSecond, err := t.value(plainUnits)
 	if err != nil || tokensPerSecond == 0 || t.operator[0] == '<' || !tokenSpeedName.MatchString(t.name) {
@@ -146,7 +148,8 @@ func speedToTPOTMs(t comparison) float64 {
 var percentileName = regexp.MustCompile(`^p(\d\d)\.?(\d*)_|_p(\d\d)\.?(\d*)$`)
 
 // attainmentFlags rewrites targets such as p99_ttft<=2s as the flags that ask for the same, or returns "". One
-// share holds for all targets together, so it is the highest. A percentile of ITL counts gaps, and has no such flags.
+// attainment holds for all targets together, so it is the highest. A percentile of ITL counts gaps, and has no such
+// flags.
 func attainmentFlags(terms []comparison) string {
 	var targets []string
 	maxPercent := 0.0
@@ -160,6 +163,7 @@ func attainmentFlags(terms []comparison) string {
 			maxPercent = max(maxPercent, percent)
 			name = strings.Replace(name, m[0], "", 1)
 		}
+
 		if slaKeys[name] == "" || t.operator[0] == '>' {
 			return ""
 		}

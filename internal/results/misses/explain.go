@@ -19,7 +19,7 @@ type Explanation struct {
 	Text   string `json:"text"`
 	// Causes holds the main cause and any further ones.
 	Causes   []Reason          `json:"causes"`
-	Evidence map[Cause]float64 `json:"evidence"` // the share of the misses for which each test holds
+	Evidence map[Cause]float64 `json:"evidence"` // the fraction of the misses for which each test holds
 
 	Judged     string   `json:"judged"` // calls or tasks
 	Measured   int64    `json:"measured"`
@@ -45,7 +45,7 @@ type Reason struct {
 	Pool   string  `json:"pool,omitempty"`
 	Text   string  `json:"text"` // continues "because"
 
-	holdsOverall bool // it holds for the misses as a whole
+	holdsOverall bool // the cause holds for the misses as a whole
 }
 
 // Latencies returns the latencies whose bounds were missed.
@@ -53,7 +53,7 @@ func (x *Explanation) Latencies() []*Latency {
 	return slices.DeleteFunc([]*Latency{x.Makespan, x.TTFT, x.TPOT, x.E2E}, func(l *Latency) bool { return l == nil || l.Missed == 0 })
 }
 
-// ShareIn returns the share of the completed misses that lost their time in a pool.
+// ShareIn returns the fraction of the completed misses that lost their time in a pool.
 func (x *Explanation) ShareIn(bucket int32, role metrics.Pool) float64 {
 	return x.fractionByPool[poolKey{bucket, role}]
 }
@@ -63,7 +63,7 @@ func (x *Explanation) Has(c Cause) bool {
 	return slices.ContainsFunc(x.Causes, func(r Reason) bool { return r.Cause == c })
 }
 
-// delayList is a list in which those of one call are neighbours.
+// delayList is a list of delays in which those of one call are adjacent.
 type delayList []*callDelay
 
 func (all delayList) filter(keep func(*callDelay) bool) delayList {
@@ -74,7 +74,7 @@ func (all delayList) withCause(c Cause) delayList {
 	return all.filter(func(d *callDelay) bool { return slices.Contains(d.causes, c) })
 }
 
-// weightedSum adds up a weighted figure over the first delay of each call.
+// weightedSum adds up a value over the first delay of each call.
 func (all delayList) weightedSum(valueOf func(*callDelay) float64) (total float64) {
 	for i, d := range all {
 		if i == 0 || all[i-1].Miss != d.Miss {
@@ -87,7 +87,7 @@ func (all delayList) weightedSum(valueOf func(*callDelay) float64) (total float6
 // weight returns the number of misses that the delays stand for.
 func (all delayList) weight() float64 { return all.weightedSum(func(*callDelay) float64 { return 1 }) }
 
-// meanWorkFraction returns the mean share that some tokens have in the work that delayed the calls.
+// meanWorkFraction returns the mean fraction that some tokens have in the work that delayed the calls.
 func (all delayList) meanWorkFraction(tokens func(prefillWork) float64) float64 {
 	if len(all) == 0 {
 		return 0
@@ -95,7 +95,7 @@ func (all delayList) meanWorkFraction(tokens func(prefillWork) float64) float64 
 	return all.weightedSum(func(d *callDelay) float64 { return d.workFraction(tokens(d.work)) }) / all.weight()
 }
 
-// mostCommon returns the value that most of the delays have, and the share of the calls that have it.
+// mostCommon returns the value that most of the delays have, and the fraction of the calls that have it.
 func mostCommon[T comparable](delays delayList, valueOf func(*callDelay) T) (value T, maxFraction float64) {
 	seen := map[T]bool{}
 	for _, d := range delays {
@@ -119,16 +119,17 @@ func evictedTokens(w prefillWork) float64    { return w.evictedTokens }
 func elsewhereTokens(w prefillWork) float64  { return w.elsewhereTokens }
 func longPromptTokens(w prefillWork) float64 { return w.longPromptTokens }
 
-// The shares of the misses from which a cause is named.
+// The minimum fractions of the misses at which a cause is named.
 const (
 	mainFraction    = 0.5
 	furtherFraction = 0.2
-	// symptomFraction is higher: a test fails for some of the misses that have its cause, and these then show only a symptom.
+	// symptomFraction is higher: a test fails for some of the misses that have its cause, and these then show only a
+	// symptom.
 	symptomFraction = 1.0 / 3
 	maxCauses       = 3
 )
 
-// diagnosis weighs the delays of a run.
+// diagnosis derives the causes of a run's misses from their delays.
 type diagnosis struct {
 	*Run
 	missCounts
@@ -152,12 +153,14 @@ func (r *Run) Explain(sample []*Miss) *Explanation {
 	if l := r.latencyBreakdown(boundE2E); l.Missed > 0 {
 		result.E2E = l
 	}
+
 	if counts.numMissed > 0 {
 		diag := &diagnosis{Run: r, missCounts: counts, numCutOffTasks: result.CutOff, evidence: result.Evidence}
 		tester := r.newCauseTester(sample, ofTasks)
 		for _, m := range sample {
 			diag.delays = append(diag.delays, tester.delaysOf(m)...)
 		}
+
 		result.Causes = diag.reasons()
 		result.Cause = &result.Causes[0].Cause
 		result.Bucket = result.Causes[0].Bucket
@@ -166,6 +169,7 @@ func (r *Run) Explain(sample []*Miss) *Explanation {
 			result.fractionByPool[p.poolKey] = diag.delays.filter(func(d *callDelay) bool { return poolOf(d) == p }).weight() / float64(max(1, counts.numMissed-counts.numLost))
 		}
 	}
+
 	result.Text = r.explanationText(result)
 	result.Lowest = result.Attainment
 	if name, c := r.lowestClass(); c.numMissed > 0 {
@@ -181,12 +185,13 @@ func (v *diagnosis) missFraction(delays delayList) float64 {
 	return math.Round(precision*(delays.weight()/float64(v.numMissed))) / precision
 }
 
-// holdsOverall reports whether a cause holds for half of the misses. Those that are about a share of the work
-// also hold if its mean over the misses reaches that share.
+// holdsOverall reports whether a cause holds for half of the misses. A cause that is about a fraction of the work also
+// holds if the mean over the misses reaches that fraction.
 func (v *diagnosis) holdsOverall(c Cause) bool {
 	if v.evidence[c] >= mainFraction {
 		return true
 	}
+
 	evicted, elsewhere := v.delays.meanWorkFraction(evictedTokens), v.delays.meanWorkFraction(elsewhereTokens)
 	switch c {
 	case LongPrompts:
@@ -203,6 +208,7 @@ func (v *diagnosis) holdsOverall(c Cause) bool {
 // the load unless other causes together explain more. Idle instances come before bursts and caches, because
 // the other instances then have too little time and memory.
 func (v *diagnosis) mainCause() Cause {
+	// The last cause, Load, is the fallback.
 	specific := causesByPriority[:len(causesByPriority)-1]
 	if v.missFraction(v.delays.withCause(Uneven).filter(poolHasIdle)) >= mainFraction {
 		specific = slices.Insert(slices.Clone(specific), slices.Index(specific, Burst), Uneven)
@@ -210,6 +216,7 @@ func (v *diagnosis) mainCause() Cause {
 	if i := slices.IndexFunc(specific, v.holdsOverall); i >= 0 {
 		return specific[i]
 	}
+
 	strongest := slices.MaxFunc(specific, func(a, b Cause) int { return cmp.Compare(v.evidence[a], v.evidence[b]) })
 	if v.evidence[Load] < mainFraction && v.evidence[strongest] >= v.evidence[Load] {
 		return strongest
@@ -233,17 +240,21 @@ func (v *diagnosis) isIndependent(c, first Cause) bool {
 }
 
 // reasons returns the main cause, then those of the misses that it leaves unexplained, and then independent
-// ones that hold for the same misses. They are ranked by share, after a main cause that holds for half.
+// ones that hold for the same misses. They are ranked by their fraction of the misses, after a main cause that holds
+// for half.
 func (v *diagnosis) reasons() []Reason {
 	for _, c := range causesByPriority {
 		v.evidence[c] = v.missFraction(v.delays.withCause(c))
 	}
 	v.evidence[Lost] = float64(v.numLost) / float64(v.numMissed)
+
 	first, unexplained := v.takeCause(v.mainCause(), v.delays)
 	reasons := []Reason{first}
 	isNamed := func(c Cause) bool {
 		return slices.ContainsFunc(reasons, func(r Reason) bool { return r.Cause == c || isCache(r.Cause) && isCache(c) })
 	}
+
+	// Load may be named again, because the load of another pool is a separate cause.
 	for _, c := range causesByPriority {
 		if isNamed(c) && c != Load {
 			continue
@@ -255,12 +266,14 @@ func (v *diagnosis) reasons() []Reason {
 			unexplained = rest
 		}
 	}
+
 	for _, c := range causesByPriority {
 		if !isNamed(c) && v.holdsOverall(c) && v.isIndependent(c, first.Cause) && first.Cause != Tools {
 			further, _ := v.takeCause(c, v.delays)
 			reasons = append(reasons, further)
 		}
 	}
+
 	unranked := reasons
 	if first.holdsOverall {
 		unranked = reasons[1:]
@@ -271,11 +284,14 @@ func (v *diagnosis) reasons() []Reason {
 
 func isCache(c Cause) bool { return c == CacheTooSmall || c == CacheElsewhere }
 
-// takeCause returns the reason of the delays that have a cause, and the other delays. The load of each pool is a cause of its own.
+// takeCause returns the reason of the delays that have a cause, and the other delays. The load of each pool is a cause
+// of its own.
 func (v *diagnosis) takeCause(c Cause, candidates delayList) (Reason, delayList) {
 	if c == Lost {
 		return Reason{Cause: c, Share: v.evidence[c], Text: v.whyLost(), holdsOverall: v.holdsOverall(c)}, candidates
 	}
+
+	// A reason names a pool only if two thirds of its misses were delayed there. Load always has one pool.
 	matching := candidates.withCause(c)
 	p, poolFraction := mostCommon(matching, poolOf)
 	if c == Load {
@@ -283,6 +299,7 @@ func (v *diagnosis) takeCause(c Cause, candidates delayList) (Reason, delayList)
 	} else if poolFraction < 2.0/3 || c == Tools || c == ClientLag {
 		p = nil
 	}
+
 	reason := Reason{Cause: c, Share: v.missFraction(matching), holdsOverall: v.holdsOverall(c)}
 	if p != nil && len(v.Summary.PerBucket) > 1 {
 		reason.Bucket = v.bucketName(p.bucket)
@@ -290,11 +307,14 @@ func (v *diagnosis) takeCause(c Cause, candidates delayList) (Reason, delayList)
 	if p != nil && p.role != metrics.Aggregated && c != SlowTransfer {
 		reason.Pool = p.role.String()
 	}
+
+	// These causes can hold through the mean work of all delays, so their text quotes that mean.
 	quoted := matching
 	if len(candidates) == len(v.delays) && reason.holdsOverall && (isCache(c) || c == LongPrompts) {
 		quoted = candidates
 	}
 	reason.Text = v.causeText(&reason, quoted, p)
+
 	taken := map[*callDelay]bool{}
 	for _, d := range matching {
 		taken[d] = true

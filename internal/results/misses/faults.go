@@ -18,6 +18,8 @@ const aftermathMs = 60_000
 // readFaults returns the periods of the faults in fleet.csv.
 func readFaults(dir string) (periods []faultPeriod, err error) {
 	t, err := (&runs.Run{Dir: dir}).Table(rundir.FleetFile, runs.Columns{Texts: []string{"order"}, Numbers: []string{"time_ms"}})
+
+	// Overlapping faults make one period, which ends after the last of them has recovered.
 	numActive := 0
 	for i, atMs := range t.Numbers("time_ms") {
 		switch t.Texts("order").At(i) {
@@ -45,6 +47,7 @@ func (r *Run) faultsMatter(misses func(*Call) bool) bool {
 	if r.faults == nil {
 		return false
 	}
+
 	var during, outside missCounts
 	for _, c := range r.calls {
 		n := &outside

@@ -34,21 +34,21 @@ type pool struct {
 
 	longPromptThreshold int32     // prompts above this length are unusually long
 	arrivalsMs          []float64 // in order
-	arrivalsPerMs       float64   // mean arrivals per ms
+	arrivalsPerMs       float64   // the mean
 }
 
 // rank is what one scheduler with its KV cache did.
 type rank struct {
-	fleetIndex              int // in the fleet
+	fleetIndex              int
 	pool                    *pool
 	openCalls, runningCalls callSpans
 	prefills                timeSeries[prefillWork] // by the time at which they were computed
 }
 
-// prefillWork sums up prompts.
+// prefillWork sums up the prefills of some calls.
 type prefillWork struct {
-	computedTokens, evictedTokens, elsewhereTokens, longPromptTokens float64 // tokens
-	passMs, loadMs                                                   float64 // in passes: in all, and waiting for loads
+	computedTokens, evictedTokens, elsewhereTokens, longPromptTokens float64
+	passMs, loadMs                                                   float64 // time in forward passes: the total, and the part spent waiting for KV loads
 }
 
 //lint:ignore U1000 a type parameter calls it, which staticcheck does not see
@@ -142,6 +142,7 @@ func (f *fleet) ensureRank(poolID poolKey, instance, number int32) *rank {
 	if existing := f.ranks[key]; existing != nil {
 		return existing
 	}
+
 	if f.ranks == nil {
 		f.ranks = map[rankKey]*rank{}
 	}
@@ -170,6 +171,7 @@ func (r *Run) buildTimeSeries() {
 		promptLengths[p] = append(promptLengths[p], c.Input)
 		p.arrivalsMs = append(p.arrivalsMs, c.arrivalMs)
 	}
+
 	window := r.measurement()
 	for _, p := range r.fleet.pools {
 		p.fixedSize, p.numIdle = r.sizeOf(p)
@@ -179,9 +181,12 @@ func (r *Run) buildTimeSeries() {
 			p.measureRate(&window)
 		}
 	}
+
+	// This needs each pool's longPromptThreshold from above.
 	for _, c := range r.calls {
 		c.addToRanks()
 	}
+
 	for _, p := range r.fleet.pools {
 		p.openCalls.accumulate()
 		for _, k := range p.ranks {
@@ -197,6 +202,7 @@ func (c *Call) addToRanks() {
 	addStay := func(k *rank, fromMs, admitMs, toMs float64) {
 		k.pool.openCalls.add(fromMs, toMs, c.Input)
 		k.openCalls.add(fromMs, toMs, c.Input)
+		// On average, a running call holds the KV of its prompt and of half of its output.
 		k.runningCalls.add(admitMs, toMs, c.Input+c.Output/2)
 	}
 	if c.handedOff() {
@@ -205,6 +211,7 @@ func (c *Call) addToRanks() {
 	} else {
 		addStay(c.decodeRank, c.arrivalMs, c.admitMs, c.endMs)
 	}
+
 	w := prefillWork{computedTokens: c.computedTokens(), evictedTokens: float64(c.evictedTokens), elsewhereTokens: float64(c.elsewhereTokens),
 		passMs: c.partsMs[partOwnPrefill] + c.inPassLoadMs, loadMs: c.inPassLoadMs}
 	if c.Input > c.prefillRank.pool.longPromptThreshold {
@@ -238,6 +245,7 @@ func (r *Run) sizeOf(p *pool) (ranks, idle int) {
 	if s.Scaling != nil && s.Scaling.Started+s.Scaling.Stopped > 0 {
 		return 0, 0
 	}
+
 	var requests []int64
 	var maxRequests int64
 	for _, instance := range s.PerInstance {
@@ -246,11 +254,14 @@ func (r *Run) sizeOf(p *pool) (ranks, idle int) {
 			maxRequests = max(maxRequests, instance.Requests)
 		}
 	}
+
 	for _, n := range requests {
 		if 10*n < maxRequests && len(r.faults) == 0 {
 			idle++
 		}
 	}
+
+	// Idle instances count only if they are a tenth of the pool or more.
 	if 10*idle < len(requests) {
 		idle = 0
 	}
@@ -264,7 +275,7 @@ func (r *Run) bucketName(bucket int32) string {
 	return r.Summary.PerBucket[bucket].Name
 }
 
-// peakSize returns the most ranks that the pool had.
+// peakSize returns the maximum number of ranks that the pool had.
 func (p *pool) peakSize() (n int) {
 	for _, k := range p.ranks {
 		n = max(n, p.sizeAt(k.openCalls.starts[0].atMs))

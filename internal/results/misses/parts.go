@@ -33,8 +33,8 @@ const (
 	partTransfer
 	partDecodeQueue
 	partFirstStep
-	partRouterHold // by a policy program, before the routing
-	partUnreported // by a server that says nothing of its queue
+	partRouterHold // held by a policy program, before the routing
+	partUnreported // at a server that says nothing of its queue
 	partRest
 
 	partDecode // the first part after the first token
@@ -46,7 +46,7 @@ const (
 	partCount
 )
 
-// partNames holds the key of each part, and the words for many calls and for one. Parts on both sides of the
+// partNames holds the key of each part, and the sentences for many calls and for one. Parts on both sides of the
 // first token may share a key.
 var partNames = [partCount]struct{ key, plural, singular string }{
 	partRouting:        {"routing", "They were tokenized and sent to the engine.", "It was tokenized and sent to the engine."},
@@ -76,8 +76,8 @@ var partNames = [partCount]struct{ key, plural, singular string }{
 // partTimes holds the ms that a call spent in each part. They add up to its E2E.
 type partTimes [partCount]float64
 
-// timeSplitter is the time that no part has been given yet. Logged durations may overlap, so each part gets at most
-// what is left, and the parts add up to the latency.
+// timeSplitter assigns the time that is left of a latency to its parts. Logged durations may overlap, so each part gets
+// at most what is left, and the parts add up to the latency.
 type timeSplitter struct {
 	*partTimes
 	leftMs float64
@@ -94,12 +94,16 @@ func splitLatency(r *rundir.Record) (t partTimes) {
 	firstMs := optional.IfNaN(r.FirstMs, r.EndMs)
 	beforeFirstToken := timeSplitter{&t, firstMs - r.ArrivalMs}
 	afterFirstToken := timeSplitter{&t, optional.IfNaN(r.LastMs, r.EndMs) - firstMs}
+
+	// Split the decode phase before the TTFT, which gets only the recomputation that does not fit after the first
+	// token.
 	if r.Split.Present && !math.IsNaN(r.Split.DecodeMs) {
 		afterFirstToken.assign(partDecode, r.Split.DecodeMs)
 		afterFirstToken.assign(partRecomputeLater, r.Split.RecomputeMs)
 		afterFirstToken.assign(partInterruptions, afterFirstToken.leftMs)
 	}
 	afterFirstToken.assign(partDecode, afterFirstToken.leftMs)
+
 	if r.Live != nil {
 		beforeFirstToken.assign(partRouterHold, r.RouterQueueMs)
 		beforeFirstToken.assignLiveParts(r.Live)
@@ -110,6 +114,7 @@ func splitLatency(r *rundir.Record) (t partTimes) {
 		t[partRouterHold] = min(t[partRouting], optional.IfNaN(r.RouterQueueMs, 0))
 		t[partRouting] -= t[partRouterHold]
 	}
+
 	beforeFirstToken.assign(partRest, beforeFirstToken.leftMs)
 	return t
 }
@@ -126,15 +131,18 @@ func (s *timeSplitter) assignLiveParts(c *rundir.LiveCall) {
 func (s *timeSplitter) assignSimulatedParts(r *rundir.Record) {
 	reserveMs := reservedFirstMs(r)
 	s.assign(partReserve, reserveMs)
-	prefetchMs := optional.IfNaN(r.Tiers.PrefetchMs, 0) // it precedes the submission
+
+	// A prefetch and the preprocessing of images precede the submission, so they are taken out of the routing time.
+	prefetchMs := optional.IfNaN(r.Tiers.PrefetchMs, 0)
 	queuedLoadsMs := max(0, min(r.Tiers.LoadWaitMs-r.Tiers.ReloadWaitMs-prefetchMs, r.QueueMs))
-	if m := r.Images; m != nil { // they precede the submission too
+	if m := r.Images; m != nil {
 		s.assign(partOwnImages, m.HostMs)
 		s.assign(partImageQueue, m.QueueMs-m.HostMs)
 	}
 	s.assign(partRouting, r.SubmitMs-r.ArrivalMs-reserveMs-prefetchMs-s.partTimes[partOwnImages]-s.partTimes[partImageQueue])
 	s.assign(partKVLoads, prefetchMs+queuedLoadsMs)
 	s.assign(partQueue, r.QueueMs-queuedLoadsMs)
+
 	if r.Handoff != nil {
 		p := r.TTFTParts()
 		s.assign(partReserve, p.Reserve)
@@ -142,6 +150,7 @@ func (s *timeSplitter) assignSimulatedParts(r *rundir.Record) {
 		s.assign(partDecodeQueue, p.DecodeQueue)
 		s.assign(partFirstStep, p.FirstStep)
 	}
+
 	if !r.Split.Present || math.IsNaN(r.Split.OwnPrefillMs) {
 		s.assign(partOwnPrefill, r.PrefillMs)
 		return
@@ -167,6 +176,7 @@ func (c *Call) moveLoadOutOfPrefill(ms float64) {
 	if hiddenByCompute {
 		return
 	}
+
 	prefill := timeSplitter{t, t[partOwnPrefill] + t[partOthersPrefill]}
 	t[partOwnPrefill] = 0
 	t[partOthersPrefill] = 0
@@ -225,7 +235,7 @@ func (parts Parts) MarshalJSON() ([]byte, error) {
 	return object.MarshalJSON()
 }
 
-// meanParts turns the sum of n times into parts.
+// meanParts turns the sum of n times into the mean of each part.
 func (t *partTimes) meanParts(n int64) (parts Parts, totalMs float64) {
 	const minMs = 1e-6 // times are whole nanoseconds
 	for p, sum := range t {
@@ -270,11 +280,14 @@ func (r *Run) latencyBreakdown(b latencyBound) *Latency {
 		sum.add(&callParts, partRouting, partCount, 1)
 		limits = lists.AppendMissing(limits, c.limitMs(b))
 	}
+
 	latency.Parts, latency.MeanMs = sum.meanParts(latency.Missed)
 	latency.heading = boundNames[b] + " above the SLO of their class"
 	if len(limits) == 1 {
 		latency.heading = boundNames[b] + " above " + formatLimit(limits[0])
 	}
+
+	// A live server does not separate the time of other requests' prompts.
 	for i, p := range latency.Parts {
 		if r.Live() && p.Key == partNames[partOwnPrefill].key {
 			latency.Parts[i].Words = "Their new prompt tokens were prefilled, beside any other prompts."
@@ -321,6 +334,7 @@ func OfRequest(r *rundir.Record) (ttftLines, tpotLines []string) {
 				totalMs += ms
 			}
 		}
+
 		if parts == nil {
 			return nil
 		}
@@ -329,7 +343,7 @@ func OfRequest(r *rundir.Record) (ttftLines, tpotLines []string) {
 	return lines(boundTTFT), lines(boundTPOT)
 }
 
-// inUnitOf formats a part with the unit and the decimals of its whole.
+// inUnitOf formats a part with the unit and the decimals of its total.
 func inUnitOf(ms, totalMs float64) string {
 	const longMs = 100_000
 	if totalMs >= longMs {

@@ -18,10 +18,12 @@ func (r *Run) Played(t trace.Trace) (_ trace.Trace, err error) {
 	if s := r.Summary.Tasks; s != nil && s.Profile != nil {
 		return r.repeatedTasks(t, s.Profile.Users > 0)
 	}
+
 	var stored struct{ Arrival workload.Settings }
 	if r.Live() || json.Unmarshal(r.Info.Config, &stored) != nil || stored.Arrival.Scale == nil {
 		return t, nil
 	}
+
 	t, err = workload.Drawn(t, stored.Arrival.DrawnArrivals(), r.Info.Seed)
 	if err != nil {
 		return nil, err
@@ -37,11 +39,13 @@ func (r *Run) repeatedTasks(t trace.Trace, joinsSessions bool) (_ trace.Trace, e
 			return nil, err
 		}
 	}
+
 	pool, err := transform.LoadForRounds(t, nil)
 	if err != nil {
 		return nil, err
 	}
 	positions := r.positionsIn(pool)
+
 	return &tasks.Derived{Head: t.Header(), Counts: *t.Report(), Open: func() (trace.Source, error) {
 		next := 0
 		return tasks.Func(func() (*trace.Task, error) {
@@ -61,6 +65,8 @@ func (r *Run) positionsIn(pool *transform.Pool) (positions []int) {
 		indexByID[pool.Repeated(i).ID] = i
 		positions = append(positions, i)
 	}
+
+	// The id of a repeated task is the original id, the round mark and the number of the round.
 	for _, c := range r.calls {
 		name, number, _ := strings.Cut(c.Task, tasks.RoundMark)
 		round, _ := strconv.ParseUint(number, 10, 31)
@@ -68,6 +74,7 @@ func (r *Run) positionsIn(pool *transform.Pool) (positions []int) {
 			positions = append(positions, int(round-1)*pool.Len()+i)
 		}
 	}
+
 	slices.Sort(positions)
 	return slices.Compact(positions)
 }

@@ -1,6 +1,6 @@
 // Package misses finds out why the calls or tasks of a run missed its target.
 //
-// [Read] loads a run folder and judges it. A caller that has the trace or a simulator adds what the
+// [Read] loads a run folder and checks it against the target. A caller that has the trace or a simulator adds what the
 // folder cannot tell: which prefixes had been computed before, and how long a call takes alone.
 // [Run.Explain] then names the causes. The package simulates nothing.
 package misses
@@ -40,9 +40,9 @@ type Call struct {
 	Images        *metrics.Images // nil without images
 
 	class                          string
-	cachedTokens                   int32     // tokens that came from a cache; −1 if a server did not say
+	cachedTokens                   int32     // −1 if a server did not say
 	evictedTokens, elsewhereTokens int32     // computed tokens that its own rank, or only another one, had computed before
-	loadTier                       tier.Tier // from which it waited longest for blocks
+	loadTier                       tier.Tier // the tier from which it waited longest for blocks
 	hostBlocks                     int32     // came through the host memory
 	inPassLoadMs                   float64   // the part of its loads for which its passes waited
 
@@ -55,7 +55,7 @@ type Call struct {
 	policyDelayMs                  float64 // for which a policy program held it back, with its tokenizing
 	partsMs                        partTimes
 
-	isMeasured, lostInstance bool // lostInstance: it lost its instance
+	isMeasured, lostInstance bool
 	slo                      *metrics.SLA
 	missedBounds             [numBounds]bool
 }
@@ -70,7 +70,7 @@ func (c *Call) tpotMs() float64         { return (c.endMs - c.firstTokenMs) / c.
 func (c *Call) missesSLO() bool         { return c.missedBounds != [numBounds]bool{} }
 func (c *Call) handedOff() bool         { return c.prefillRank != c.decodeRank }
 
-// Run is a run folder, held against a target.
+// Run is a run folder, checked against a target.
 type Run struct {
 	*rundir.Run
 	// Target is the caller's, or else the run's. Without either, it bounds TTFT by [tailOf], or E2E
@@ -93,6 +93,7 @@ func Read(dir string, target *metrics.SLA) (*Run, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	r := &Run{Run: stored, Target: target}
 	if g := stored.Summary.Goodput; target == nil && g != nil {
 		r.Target = &g.SLA
@@ -108,10 +109,13 @@ func Read(dir string, target *metrics.SLA) (*Run, error) {
 			r.Target.E2EMs, r.assumedTargetName = tailOf(times.E2E, "E2E")
 		}
 	}
+
 	var queues metrics.Queues
 	if err := r.readCalls(&queues); err != nil {
 		return nil, err
 	}
+
+	// The stored summary judged the queues by the run's own SLO. Only the caller's target replaces that summary.
 	underTarget := r.Summary
 	if target != nil || r.targetIsAssumed {
 		queues.Restate(&underTarget)
@@ -120,6 +124,7 @@ func Read(dir string, target *metrics.SLA) (*Run, error) {
 	if target != nil {
 		r.Summary = underTarget
 	}
+
 	r.faults, err = readFaults(dir)
 	return r, err
 }
@@ -161,6 +166,7 @@ func (r *Run) readCalls(queues *metrics.Queues) error {
 		return err
 	}
 	defer rows.Close()
+
 	window, sloByClass := r.measurement(), map[string]*metrics.SLA{}
 	var row rundir.Record
 	for numRows := int64(0); ; numRows++ {
@@ -174,31 +180,36 @@ func (r *Run) readCalls(queues *metrics.Queues) error {
 		case row.Status != metrics.Completed:
 			continue
 		}
+
 		if sloByClass[row.Class] == nil {
 			sloByClass[row.Class] = new(r.Target.For(row.Class))
 		}
 		if window.Contains(row.EndMs) {
 			queues.Add(0, &row.Row, r.Target)
 		}
+
 		c := r.newCall(&row)
 		c.slo = sloByClass[row.Class]
 		if r.Logged() && math.IsNaN(row.FirstMs+row.LastMs) {
 			c.slo = r.checkableBounds(*c.slo, &row)
 		}
 		c.checkSLO(&row, &window)
+
+		// A log's row with neither a first nor a last token has no latency to check.
 		c.isMeasured = c.isMeasured && !(r.Logged() && math.IsNaN(row.FirstMs) && math.IsNaN(row.LastMs))
 		r.calls = append(r.calls, c)
 	}
 }
 
-// checkableBounds returns the bounds that a log's row can be held against, although it lacks its first or last token.
-// A whole latency within a bound on TTFT or TPOT shows that bound to be met.
+// checkableBounds returns the bounds that a log's row can be checked against, although it lacks its first or last
+// token. A whole latency within a bound on TTFT or TPOT shows that bound to be met.
 func (r *Run) checkableBounds(slo metrics.SLA, row *rundir.Record) *metrics.SLA {
 	drop := func(bound **float64, atMostMs float64) (undecided bool) {
 		undecided = *bound != nil && !(atMostMs <= **bound)
 		*bound = nil
 		return undecided
 	}
+
 	undecidedTPOT := drop(&slo.ITLMs, row.E2EMs/float64(max(1, row.OutputTokens-1)))
 	undecidedTTFT := math.IsNaN(row.FirstMs) && drop(&slo.TTFTMs, row.E2EMs)
 	undecidedE2E := math.IsNaN(row.LastMs) && drop(&slo.E2EMs, math.NaN())
@@ -218,7 +229,9 @@ func (r *Run) newCall(row *rundir.Record) *Call {
 		arrivalMs: row.ArrivalMs, firstTokenMs: optional.IfNaN(row.FirstMs, row.EndMs), endMs: optional.IfNaN(row.LastMs, row.EndMs),
 		admitMs: optional.IfNaN(row.AdmitMs, row.ArrivalMs), partsMs: splitLatency(row), lostInstance: row.Loss != nil, Images: row.Images,
 	}
-	if r.Logged() { // it has no times between the arrival and the first token
+
+	// A log has no times between the arrival and the first token.
+	if r.Logged() {
 		c.partsMs[partUnreported] += c.partsMs[partRest]
 		c.partsMs[partRest] = 0
 	}
@@ -228,6 +241,8 @@ func (r *Run) newCall(row *rundir.Record) *Call {
 	if row.Admissions == 0 {
 		c.cachedTokens = -1
 	}
+
+	// Blame the loads on the tier that supplied the most blocks, or on the store if prefetching took most of the wait.
 	for source := tier.Device + 1; source < tier.Count; source++ {
 		if blocks := *row.Tiers.From(source); blocks > 0 && (c.loadTier == tier.Device || blocks > *row.Tiers.From(c.loadTier)) {
 			c.loadTier = source
@@ -237,6 +252,7 @@ func (r *Run) newCall(row *rundir.Record) *Call {
 		c.loadTier = tier.Store
 	}
 	c.hostBlocks = max(0, row.Tiers.L1) + max(0, row.Tiers.Storage)
+
 	c.prefillEndMs = c.firstTokenMs
 	c.decodeAdmitMs = c.admitMs
 	c.decodeRank = r.fleet.ensureRank(poolKey{c.Bucket, row.Pool()}, row.Instance, row.Rank)
@@ -250,16 +266,18 @@ func (r *Run) newCall(row *rundir.Record) *Call {
 	return c
 }
 
-// checkSLO holds a call against its bounds as the summary does. One that was cut short counts as lost.
+// checkSLO checks a call against its bounds as the summary does. One that was cut short counts as lost.
 func (c *Call) checkSLO(row *rundir.Record, window *metrics.Measurement) {
 	c.isMeasured = window.Contains(row.EndMs) && row.Reason != metrics.ContextClipped
 	slo := *c.slo
+	// A first token from before the window does not count.
 	if window.Windowed && row.FirstMs <= window.StartMs {
 		slo.TTFTMs = nil
 	}
 	if !c.isMeasured || slo == (metrics.SLA{}) || slo.Good(&row.Row) {
 		return
 	}
+
 	for b, singleBound := range [numBounds]metrics.SLA{{TTFTMs: slo.TTFTMs}, {ITLMs: slo.ITLMs}, {E2EMs: slo.E2EMs}} {
 		c.missedBounds[b] = singleBound != metrics.SLA{} && !singleBound.Good(&row.Row)
 	}
@@ -270,7 +288,7 @@ func (c *Call) limitMs(b latencyBound) float64 {
 	return *cmp.Or([numBounds]*float64{c.slo.TTFTMs, c.slo.ITLMs, c.slo.E2EMs}[b], new(math.Inf(1)))
 }
 
-// missCounts says how many calls or tasks were judged, and how many of them missed. The lost ones are among those.
+// missCounts counts the measured calls or tasks, and those that missed. numMissed includes numLost.
 type missCounts struct{ total, numMissed, numLost int64 }
 
 func (c missCounts) attainment() float64 { return float64(c.total-c.numMissed) / float64(c.total) }
@@ -292,7 +310,7 @@ func countMisses(calls []*Call, m metrics.Measurement) missCounts {
 	return n
 }
 
-// lowestClass returns the class that attains least. Its count is zero unless classes have their own targets.
+// lowestClass returns the class with the lowest attainment. Its count is zero unless classes have their own targets.
 func (r *Run) lowestClass() (name string, lowest missCounts) {
 	if r.Target.OwnTargets() == nil {
 		return "", missCounts{}
@@ -309,13 +327,14 @@ func (r *Run) lowestClass() (name string, lowest missCounts) {
 // AnyMissed reports whether a call missed the target.
 func (r *Run) AnyMissed() bool { return r.countCalls().numMissed > 0 }
 
-// decidingCounts returns the count that decides the attainment: that of the calls, or of the tasks if theirs is lower.
+// decidingCounts returns the counts that decide the attainment: those of the calls, or of the tasks if theirs is lower.
 func (r *Run) decidingCounts() (n missCounts, ofTasks bool) {
 	n = r.countCalls()
 	t := r.tasks
 	if t == nil || t.total == 0 {
 		return n, false
 	}
+
 	onlyTasks := r.Target.For("") == metrics.SLA{} && r.Target.Classes == nil
 	onlyTasksMatter := onlyTasks && n.numMissed == 0 || n.total == 0
 	if onlyTasksMatter || t.attainment() < n.attainment() {

@@ -22,7 +22,7 @@ type lateTask struct {
 	sampledMs, aloneMs float64 // the E2E of its calls that were run alone: in the run, and alone
 }
 
-// taskOutcomes holds the tasks of a run against their bounds.
+// taskOutcomes says how the tasks of a run did against their bounds.
 type taskOutcomes struct {
 	missCounts
 	numCutOff int64 // tasks that were lost because the run ended first
@@ -32,7 +32,7 @@ type taskOutcomes struct {
 var taskColumns = runs.Columns{Texts: []string{"task_id", "status", "resumed"},
 	Numbers: []string{"start_ms", "makespan_ms", "in_model_ms", "in_tools_ms", "waiting_ms"}}
 
-// JudgeTasks holds the tasks that started inside the window against the target's bounds for tasks, if it has
+// JudgeTasks checks the tasks that started inside the window against the target's bounds for tasks, if it has
 // any. aloneMs returns the makespan of a task alone. If it is nil, a bound on the slowdown is left out.
 func (r *Run) JudgeTasks(aloneMs func(task string) float64) error {
 	if !r.Target.BoundsTasks() {
@@ -42,6 +42,7 @@ func (r *Run) JudgeTasks(aloneMs func(task string) float64) error {
 	if err != nil {
 		return err
 	}
+
 	const rounding = 1e-9 // a makespan is a difference of large times
 	r.tasks = &taskOutcomes{lateByID: map[string]*lateTask{}}
 	limitMs := *cmp.Or(r.Target.MakespanMs, new(math.Inf(1)))
@@ -49,15 +50,18 @@ func (r *Run) JudgeTasks(aloneMs func(task string) float64) error {
 	inModel := rows.Numbers("in_model_ms")
 	inTools := rows.Numbers("in_tools_ms")
 	waiting := rows.Numbers("waiting_ms")
+
 	for i, makespanMs := range rows.Numbers("makespan_ms") {
 		if table.Truth(rows.Texts("resumed").At(i)) == "true" || !r.startsInside(starts[i]) {
 			continue
 		}
+
 		id := rows.Texts("task_id").At(i)
 		allowedMs := limitMs
 		if r.Target.Slowdown != nil && aloneMs != nil && aloneMs(id) > 0 {
 			allowedMs = min(allowedMs, *r.Target.Slowdown*aloneMs(id))
 		}
+
 		r.tasks.total++
 		switch status := rows.Texts("status").At(i); {
 		case !strings.EqualFold(status, metrics.Completed.String()):
@@ -74,6 +78,7 @@ func (r *Run) JudgeTasks(aloneMs func(task string) float64) error {
 			}
 		}
 	}
+
 	for _, c := range r.calls {
 		if late := r.tasks.lateByID[c.Task]; late != nil {
 			late.callsMs += c.endMs - c.arrivalMs
@@ -92,6 +97,7 @@ func (r *Run) makespanBreakdown() *Latency {
 	if r.tasks == nil {
 		return nil
 	}
+
 	var sum partTimes
 	seen := map[*lateTask]bool{}
 	for _, c := range r.calls {
@@ -108,6 +114,7 @@ func (r *Run) makespanBreakdown() *Latency {
 			sum[partPauses] += t.pausesMs
 		}
 	}
+
 	var limitTexts []string
 	if ms := r.Target.MakespanMs; ms != nil {
 		limitTexts = append(limitTexts, formatLimit(*ms))
@@ -115,6 +122,7 @@ func (r *Run) makespanBreakdown() *Latency {
 	if factor := r.Target.Slowdown; factor != nil {
 		limitTexts = append(limitTexts, human.Short(*factor)+" times that on an idle fleet")
 	}
+
 	l := &Latency{Missed: int64(len(seen)), heading: "Task time above " + strings.Join(limitTexts, " or "), unit: "task"}
 	l.Parts, l.MeanMs = sum.meanParts(l.Missed)
 	return l

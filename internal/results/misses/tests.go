@@ -40,9 +40,9 @@ var causesByPriority = []Cause{
 
 const (
 	longPromptFactor = 4       // times the 90th percentile makes a prompt unusually long
-	repeatFraction   = 1.0 / 3 // share of the work, from which its repetition is a cause
-	busyFraction     = 0.7     // share of the time, from which a prefill rank is busy
-	fullFraction     = 0.8     // share of the KV cache, from which it keeps calls waiting
+	repeatFraction   = 1.0 / 3 // of the work, at which repeated prefill is a cause
+	busyFraction     = 0.7     // of the time, at which a prefill rank is busy
+	fullFraction     = 0.8     // of the KV cache or of max_num_seqs, at which calls have to wait
 )
 
 // Miss is a call that missed a bound, or one of a task that did.
@@ -56,17 +56,18 @@ type Miss struct {
 	task   *lateTask // nil if calls are judged
 }
 
-// maxSampledMisses limits the misses that are examined. Shares among 1,000 are right within about 3 points.
+// maxSampledMisses limits the misses that are examined. Fractions among 1,000 are right within about 3 points.
 const maxSampledMisses = 1000
 
 // Misses returns the misses that completed, or an even sample of them.
 func (r *Run) Misses() []*Miss {
 	counts, ofTasks := r.decidingCounts()
 	missed := lists.Filter(r.calls, func(c *Call) bool { return r.isMiss(c, ofTasks) })
+
 	sample := make([]*Miss, min(len(missed), maxSampledMisses))
 	totalWeight := 0.0
 	for i := range sample {
-		// The golden ratio moves the pick within its stretch, so that no router's period decides the sample.
+		// The golden ratio moves the pick within its range of misses, so that no router's period decides the sample.
 		from, to := i*len(missed)/len(sample), (i+1)*len(missed)/len(sample)
 		c := missed[from+i*618%1000*(to-from)/1000]
 		m := &Miss{Call: c, LoneTTFTMs: math.NaN(), LoneTPOTMs: math.NaN(), weight: 1}
@@ -77,6 +78,8 @@ func (r *Run) Misses() []*Miss {
 		sample[i] = m
 		totalWeight += m.weight
 	}
+
+	// Scale the weights so that they add up to the number of completed misses.
 	for _, m := range sample {
 		m.weight *= float64(counts.numMissed-counts.numLost) / totalWeight
 	}
@@ -111,15 +114,15 @@ const (
 type callDelay struct {
 	*Miss
 	bound            latencyBound
-	beforeFirstToken bool        // the time was lost before the first token
-	rank             *rank       // where it was lost
+	beforeFirstToken bool        // when the time was lost
+	rank             *rank       // where the time was lost
 	work             prefillWork // what its rank computed meanwhile
 	limit            queueLimit
 	tier             tier.Tier // Device: it waited for stores, not for loads
-	causes           []Cause   // in their order; Load if there is no other
+	causes           []Cause   // those that hold, by priority; Load if there is no other
 }
 
-// causeTester applies the tests.
+// causeTester tests which causes hold for each delay.
 type causeTester struct {
 	*Run
 	faultsMatter bool
@@ -133,12 +136,15 @@ func (r *Run) newCauseTester(sample []*Miss, ofTasks bool) *causeTester {
 	r.buildTimeSeries()
 	tester := &causeTester{Run: r, minTPOTMs: math.Inf(1)}
 	tester.faultsMatter = r.faultsMatter(func(c *Call) bool { return r.isMiss(c, ofTasks) })
+
 	for _, m := range sample {
 		if m.task != nil && !math.IsNaN(m.LoneTTFTMs) {
 			m.task.sampledMs += m.endMs - m.arrivalMs
 			m.task.aloneMs += m.loneE2EMs()
 		}
 	}
+
+	// If a miss lacks its latencies on an idle instance, the TPOTs of the run's own calls stand in for them.
 	if !slices.ContainsFunc(sample, func(m *Miss) bool { return math.IsNaN(m.LoneTTFTMs) }) {
 		return tester
 	}
@@ -171,6 +177,7 @@ func (t *causeTester) delaysOf(m *Miss) (delays []*callDelay) {
 			delays = append(delays, t.locateDelays(m, b)...)
 		}
 	}
+
 	for _, d := range delays {
 		t.assignCauses(d)
 	}
@@ -180,17 +187,20 @@ func (t *causeTester) delaysOf(m *Miss) (delays []*callDelay) {
 // locateDelays finds where a call lost the time by which it missed a bound. Both sides of a hand-off count if each
 // took longer than the bound on TTFT.
 func (t *causeTester) locateDelays(m *Miss, b latencyBound) []*callDelay {
+	// A missed E2E is blamed on the phase that took the most extra time: before the first token, or after it.
 	beforeFirstToken := b == boundTTFT
 	if b == boundE2E {
 		usualTPOTMs := optional.IfNaN(m.LoneTPOTMs, min(t.minTPOTMs, m.tpotMs()))
 		beforeFirstToken = m.ttftMs()-optional.IfNaN(m.LoneTTFTMs, 0) >= float64((m.tpotMs()-usualTPOTMs)*m.numTokenGaps())
 	}
+
 	delayOn := func(k *rank) *callDelay {
 		return &callDelay{Miss: m, bound: b, beforeFirstToken: beforeFirstToken, rank: k}
 	}
 	if !beforeFirstToken || !m.handedOff() {
 		return []*callDelay{delayOn(m.decodeRank)}
 	}
+
 	afterMs := m.afterPrefillMs()
 	beforeMs := m.ttftMs() - afterMs
 	both := []*callDelay{delayOn(m.prefillRank), delayOn(m.decodeRank)}
@@ -205,7 +215,7 @@ func (t *causeTester) locateDelays(m *Miss, b latencyBound) []*callDelay {
 
 // assignCauses applies the tests to a delay.
 func (t *causeTester) assignCauses(d *callDelay) {
-	const maxTokenizingMs = 1000 // at most
+	const maxTokenizingMs = 1000
 	// In front of a fleet that cannot keep up, if only during a peak, a holding policy has only moved the queue.
 	heldByChoice := d.partsMs[partRouterHold] > d.ttftMs()/2 && t.strain == metrics.KeptUp
 	if d.beforeFirstToken && (heldByChoice || d.policyDelayMs > max(maxTokenizingMs, d.ttftMs()/2)) {
@@ -213,6 +223,7 @@ func (t *causeTester) assignCauses(d *callDelay) {
 		d.causes = []Cause{HeldBack}
 		return
 	}
+
 	m, untilMs := d.Miss, d.endMs
 	if d.beforeFirstToken {
 		untilMs = m.prefillEndMs
@@ -222,6 +233,7 @@ func (t *causeTester) assignCauses(d *callDelay) {
 	if isHeldBack && d.waitsForDecodes() {
 		d.work.evictedTokens = 0
 	}
+
 	repeatsPrefill := d.workFraction(d.work.evictedTokens+d.work.elsewhereTokens) >= repeatFraction
 	holds := map[Cause]bool{
 		Tools:          m.task != nil && m.task.outsideTooLong(),
@@ -239,6 +251,7 @@ func (t *causeTester) assignCauses(d *callDelay) {
 		HeldBack:       isHeldBack,
 		Interrupted:    d.bound == boundTPOT && t.wasInterrupted(d),
 	}
+
 	d.causes = slices.DeleteFunc(slices.Clone(causesByPriority), func(c Cause) bool { return !holds[c] })
 	if len(d.causes) == 0 {
 		d.causes = []Cause{Load}
@@ -252,7 +265,7 @@ func (d *callDelay) waitsForDecodes() bool {
 	return noRoom && d.work.passMs*d.workFraction(d.work.evictedTokens) < repeatFraction*d.ttftMs()
 }
 
-// workFraction returns tokens as a share of the work that delayed the call.
+// workFraction returns tokens as a fraction of the work that delayed the call.
 func (d *callDelay) workFraction(tokens float64) float64 {
 	return tokens / max(1, d.work.computedTokens)
 }
@@ -313,6 +326,7 @@ func (d *callDelay) hasSlowStore() bool {
 		d.tier = d.loadTier
 		return true
 	}
+
 	if d.work.loadMs > d.work.passMs/2 {
 		d.tier = tier.Host
 		return true
@@ -342,6 +356,7 @@ func (d *callDelay) hasUnevenLoad() bool {
 	if d.rank != d.prefillRank {
 		atMs = d.prefillEndMs
 	}
+
 	p := d.rank.pool
 	numOtherRanks, rankCalls := p.sizeAt(atMs)-1, d.rank.openCalls.loadBefore(atMs).calls
 	if p.numIdle > 0 {
@@ -353,6 +368,7 @@ func (d *callDelay) hasUnevenLoad() bool {
 // checkHeldBack tests whether the call mostly queued although its rank had time to spare, and notes the limit.
 func (t *causeTester) checkHeldBack(d *callDelay) bool {
 	queuedMs, admitMs := d.partsMs[partQueue], d.admitMs
+	// A rank has time to spare if the call's TPOT was at most twice that on an idle instance.
 	hasSpareTime := d.Output > 1 && d.tpotMs() <= 2*optional.IfNaN(d.LoneTPOTMs, t.minTPOTMs)
 	switch {
 	case !d.handedOff():
@@ -365,6 +381,8 @@ func (t *causeTester) checkHeldBack(d *callDelay) bool {
 	if !hasSpareTime || queuedMs <= d.ttftMs()/2 {
 		return false
 	}
+
+	// Infer the limit from the calls that ran at the admission. A MaxSeqs of 0 means that the limits are unknown.
 	p, running := d.rank.pool, d.rank.runningCalls.loadDuring(justBefore(admitMs), admitMs)
 	switch {
 	case p.MaxSeqs == 0:
@@ -378,7 +396,8 @@ func (t *causeTester) checkHeldBack(d *callDelay) bool {
 	return true
 }
 
-// wasInterrupted tests whether other prompts took most of the decoding, and the TTFT could have paid for smaller passes.
+// wasInterrupted tests whether other prompts took most of the decoding, and the TTFT could have paid for smaller
+// passes.
 func (t *causeTester) wasInterrupted(d *callDelay) bool {
 	othersMs := d.partsMs[partInterruptions]
 	if t.Live() {

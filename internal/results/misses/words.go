@@ -11,7 +11,7 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// explanationText words an explanation: how many missed, and a sentence for each cause.
+// explanationText says how many missed, and adds a sentence for each cause.
 func (r *Run) explanationText(x *Explanation) string {
 	measured := human.Counted(x.Measured, human.Task(x.Judged == "calls"))
 	switch {
@@ -24,12 +24,14 @@ func (r *Run) explanationText(x *Explanation) string {
 	case x.Missed == 0:
 		return fmt.Sprintf("None of %s missed the SLO.", measured)
 	}
+
 	outcome := "missed the SLO"
 	if r.targetIsAssumed && x.Lost == 0 {
 		outcome = "took longer than the run's " + r.assumedTargetName
 	} else if r.targetIsAssumed {
 		outcome = "were lost or took longer than the run's " + r.assumedTargetName
 	}
+
 	first, extent := x.Causes[0], "mostly"
 	if !first.holdsOverall && len(x.Causes) > 1 {
 		extent = percent(first.Share) + " of them"
@@ -63,13 +65,14 @@ var limitTexts = [numQueueLimits]string{
 	limitKVMemory:    "a full KV cache",
 }
 
-// causeText words a cause from the delays that have it. p is their pool, or nil.
+// causeText describes a cause from the delays that have it. p is their pool, or nil.
 func (v *diagnosis) causeText(r *Reason, delays delayList, p *pool) string {
 	in := ""
 	if r.location() != "" {
 		in = " in " + r.location()
 	}
 	repeated := percent(delays.meanWorkFraction(evictedTokens)+delays.meanWorkFraction(elsewhereTokens)) + " of the work that delayed them was repeated prefill"
+
 	switch r.Cause {
 	case Tools:
 		return "their tools and think times alone take longer than the SLO allows, which no fleet can change"
@@ -116,12 +119,15 @@ func (v *diagnosis) causeText(r *Reason, delays delayList, p *pool) string {
 	case Interrupted:
 		return "other prompts" + in + " interrupted their decoding, while their TTFT had time to spare"
 	}
+
+	// The cause is Load. It is only the fallback, so do not blame the fleet's size if the queue was not observed.
 	if v.Logged() {
 		return "they were delayed by something that the log does not show, such as a queue or a stall"
 	}
 	if unseen, _ := mostCommon(delays, func(d *callDelay) bool { return d.beforeFirstToken && d.partsMs[partUnreported] > 0 }); unseen {
 		return "they were delayed by something that the replay does not show, such as a queue or a stall"
 	}
+
 	if v.followsPermanentFault(delays) {
 		return cmp.Or(r.location(), "the fleet") + " is too small for the load after " + v.faultText("")
 	}
@@ -131,8 +137,8 @@ func (v *diagnosis) causeText(r *Reason, delays delayList, p *pool) string {
 	return cmp.Or(r.location(), "the fleet") + " is too small for the load"
 }
 
-// arrivedBeforeScaleUp reports whether most of the delayed calls arrived while a growing pool, which may be nil, was below its
-// largest size.
+// arrivedBeforeScaleUp reports whether most of the delayed calls arrived while a growing pool, which may be nil, was
+// below its largest size.
 func (v *diagnosis) arrivedBeforeScaleUp(delays delayList, p *pool) bool {
 	grew := p != nil && p.fixedSize == 0 && v.Summary.Scaling.Started > 0
 	if !grew {
@@ -148,6 +154,7 @@ func (v *diagnosis) whyLost() string {
 	if 2*v.numCutOffTasks > v.numLost {
 		return "the run ended before they did"
 	}
+
 	text, maxCount := "they did not complete", int64(0)
 	outcomes := v.Summary.Accounting.Reasons
 	for _, status := range slices.Sorted(maps.Keys(outcomes)) {

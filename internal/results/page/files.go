@@ -25,6 +25,7 @@ func (f *Files) Add(path string, render func(io.Writer) error) error {
 	if path == "" {
 		return nil
 	}
+
 	path = filepath.Clean(path)
 	switch info, err := os.Stat(path); {
 	case slices.Contains(f.paths, path):
@@ -35,6 +36,7 @@ func (f *Files) Add(path string, render func(io.Writer) error) error {
 	case !f.Overwrite && info.Size() > 0 && !isGenerated(path):
 		return usererr.New("the file %s already exists", path).Remedy("Choose another name, or add --overwrite.")
 	}
+
 	var content bytes.Buffer
 	if err := render(&content); err != nil {
 		return usererr.New("%s cannot be made: %w", path, err)
@@ -69,6 +71,7 @@ func (f *Files) Write() (written []string, err error) {
 			return nil, fmt.Errorf("%s: %w", path, err)
 		}
 	}
+
 	for i, path := range f.paths {
 		if err := os.Rename(tempPaths[i], path); err != nil {
 			return written, fmt.Errorf("%s: %w", path, err)

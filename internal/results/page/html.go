@@ -68,7 +68,7 @@ func swatch(colour string, opacity float64) g.Node {
 	return h.SVG(h.Aria("hidden", "true"), rectangle(0, 1, colour, opacity))
 }
 
-// rectangle fills a part of the width of an svg element. from and width are shares of it.
+// rectangle fills a part of the width of an svg element. from and width are fractions of it.
 func rectangle(from, width float64, colour string, opacity float64) g.Node {
 	return g.Rawf(`<rect x="%.2f%%" width="%.2f%%" height="100%%" fill="%s" fill-opacity="%g"/>`, 100*from, 100*width, cssColour(colour), opacity)
 }
@@ -111,6 +111,8 @@ func htmlGrid(t Table) g.Node {
 			return h.Th(h.Scope("col"), h.Class(c.Style), OfRun(c.Run), WithTooltip(c.Text, c.Help))
 		})))
 	}
+
+	// An empty row separates groups of rows, each of which gets its own tbody.
 	var bodies, rows g.Group
 	for _, row := range t.Rows {
 		if len(row) == 0 {
@@ -137,6 +139,7 @@ func HTMLPlot(p Plot, width, height float64, below ...g.Node) g.Node {
 	if len(p.Series) > 0 {
 		content = g.Group{h.Div(h.Class("plot"), Labelled("img", p.Title), g.Raw(p.inlineSVG(width, height))), g.Group(below)}
 	}
+
 	var targets g.Group
 	for _, s := range p.Series {
 		if s.Dashed {

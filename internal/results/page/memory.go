@@ -67,6 +67,8 @@ func (m Memory) Bar() g.Node {
 	if m.Excess > 0 {
 		colour = "soft"
 	}
+
+	// If the model does not fit, the bar spans more than the GPU's memory.
 	barBytes := max(m.Total, m.Weights+m.Runtime+m.Cache, m.Usable+m.Excess)
 	var bar, keys g.Group
 	addSegment := func(name string, from, bytes float64, colour string, opacity float64) {
@@ -75,10 +77,12 @@ func (m Memory) Bar() g.Node {
 			keys = append(keys, h.Span(h.Class("key"), swatch(colour, opacity), g.Text(name+" "+human.Fixed(bytes/1e9, 1))))
 		}
 	}
+
 	addSegment("weights", 0, m.Weights, colour, 1)
 	addSegment("runtime", m.Weights, m.Runtime, "runtime", 1)
 	addSegment("cache", m.Weights+m.Runtime, m.Cache, colour, cacheOpacity)
 	addSegment("too much", m.Usable, m.Excess, "bad", 1)
+
 	title := cmp.Or(m.Title, "Memory per GPU") + ", " + human.Fixed(m.Total/1e9, 1) + " GB"
 	return h.Div(h.Class("memory"), h.P(h.Span(g.Text(title)), h.Span(g.Text(m.Remark))), h.SVG(h.Aria("hidden", "true"), bar), h.P(keys))
 }

@@ -66,21 +66,24 @@ func (o *Opening) Render(controls ...g.Node) g.Node {
 	}
 }
 
-// adjustedForFindings returns the opening as its findings allow it. A caution takes the green from the headline.
-// A void takes the place of the answer, and the green from every tile.
+// adjustedForFindings returns the opening as its findings allow it. A caution removes the headline's green style. A
+// void finding replaces the answer, and removes the green style from every tile.
 func (o Opening) adjustedForFindings() *Opening {
 	if o.Answer.Style == Good && o.Findings.Of(metrics.Caution) != nil {
 		o.Answer.Style = ""
 	}
+
 	voids := o.Findings.Of(metrics.Void)
 	if voids == nil {
 		return &o
 	}
+
 	var texts []string
 	for _, f := range voids {
 		texts = append(texts, f.Text+" ["+f.Code+"]")
 	}
 	o.Answer = Answer{Headline: texts[0], Style: Bad, Reasons: texts[1:]}
+
 	o.Tiles = withoutGoodStyle(o.Tiles)
 	o.Cards = slices.Clone(o.Cards)
 	for i := range o.Cards {
@@ -167,7 +170,7 @@ func ListOf(names []string) string {
 	return strings.Join(names, "")
 }
 
-// AtRate words a rate of requests in a unit that suits it.
+// AtRate formats a rate of requests in a unit that suits it.
 func AtRate(perSecond float64) string {
 	switch {
 	case perSecond >= 1:
@@ -191,7 +194,7 @@ func CostTile(usdPerHour, usdPerMillion, gpus float64) Tile {
 	return Tile{Value: human.Missing, Name: "cost", Remark: "no GPUs or price given"}
 }
 
-// AttainmentTile shows the share of the requests within the target, and whether that is enough.
+// AttainmentTile shows the fraction of the requests within the target, and whether that is enough.
 func AttainmentTile(attainment *float64, met bool) Tile {
 	if met {
 		return Tile{Value: Attained(attainment) + " ✓", plainValue: Attained(attainment), Name: "within the SLO", style: Good}

@@ -42,7 +42,7 @@ type Axis struct {
 
 // Units that only axes have.
 const (
-	Tail      = "tail" // −log10(1 − share), which gives p99.9 as much room as p90
+	Tail      = "tail" // −log10(1 − quantile), which gives p99.9 as much room as p90
 	USD       = "usd"
 	ClockTime = "time" // ms since the start of the run
 )
@@ -137,6 +137,7 @@ func Between(a, b [][2]float64) [][2]float64 {
 	if from >= to {
 		return nil
 	}
+
 	back := clipCurve(b, from, to)
 	slices.Reverse(back)
 	return append(clipCurve(a, from, to), back...)

@@ -37,6 +37,7 @@ func (p *Plot) scaleOf(axis int, pixels float64) axisScale {
 		s.ticks = multiples(timeStep((s.To-s.From)/10), s.From, s.To)
 	case s.Log && s.Unit == USD: // prices span few decades, so each has ticks at 1, 2 and 5
 		s.ticks = []float64{roundStep(low)}
+		// roundStep rounds up. Steps are at most a factor of 2.5 apart, so this gives the step below.
 		if s.ticks[0] > low {
 			s.ticks[0] = roundStep(s.ticks[0] / 2.6)
 		}
@@ -55,6 +56,8 @@ func (p *Plot) scaleOf(axis int, pixels float64) axisScale {
 		if high == s.From && s.From > 0 {
 			step = roundStep(s.From / 100)
 		}
+
+		// Extend the range to whole steps, and to at least one. The 1e-9 absorbs rounding errors.
 		first := math.Floor(s.From/step + 1e-9)
 		s.low, s.high = step*first, step*max(first+1, math.Ceil(high/step-1e-9))
 		if s.Unit == "share" && s.low >= 1 {

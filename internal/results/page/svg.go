@@ -50,6 +50,7 @@ func (p *Plot) WriteSVG(w io.Writer) error {
 	text := func(x, y float64, anchor, colour, text string) {
 		c.printf(`<text x="%g" y="%g" text-anchor="%s" fill="%s">%s</text>`+"\n", x, y, anchor, c.colour(colour), escape(text))
 	}
+
 	text(16, 40, "start", "soft", p.Help)
 	y := top + c.height + 2*lineHeight
 	if len(p.Series) == 0 {
@@ -58,6 +59,8 @@ func (p *Plot) WriteSVG(w io.Writer) error {
 		c.drawArea(p, fmt.Sprintf(`x="%g" y="%g" width="%g"`, left, top, c.width))
 		text(left+float64(c.width/2), y, "middle", "soft", p.X.Label)
 	}
+
+	// The legend goes below the plot, and each of its lines makes the image higher.
 	for _, s := range p.Series {
 		c.printf(`<circle cx="%g" cy="%g" r="4.5" fill="%s"/>`, left, y+lineHeight, c.colour(s.ColourName()))
 		for _, line := range human.Wrap(s.Name, int(c.width/letterWidth)) {
@@ -65,6 +68,7 @@ func (p *Plot) WriteSVG(w io.Writer) error {
 			text(left+12, y+4, "start", "ink", line)
 		}
 	}
+
 	_, err := fmt.Fprintf(w, `<svg xmlns="http://www.w3.org/2000/svg" role="img" width="%g" height="%g" viewBox="0 0 %[1]g %[2]g" font-family="sans-serif" font-size="12">
 <metadata>%s</metadata><title>%s</title><rect width="100%%" height="100%%" fill="%s"/><text x="16" y="22" font-size="15" font-weight="bold" fill="%s">%[4]s</text>
 %[7]s</svg>
@@ -79,13 +83,14 @@ func (p *Plot) inlineSVG(width, height float64) string {
 	return c.String()
 }
 
-// drawArea draws a plot that has series. place holds the attributes that position it.
+// drawArea draws a plot that has series. position holds the attributes that position it.
 func (c *canvas) drawArea(p *Plot, position string) {
 	c.x, c.y = p.scaleOf(0, c.width), p.scaleOf(1, c.height)
 	c.printf(`<svg %s height="%g" overflow="visible">`+"\n", position, c.height)
 	c.drawPhases(p.Phases)
 	c.drawAxes()
 	c.drawRules(p.Limit, p.Floor, p.Here)
+
 	// This viewport cuts lines at the sides and at fixed ends. It is higher than the area, so that a line along zero stays whole.
 	top, bottom := -5.0, 105.0 // percent
 	if p.Y.Max > 0 {
@@ -100,6 +105,7 @@ func (c *canvas) drawArea(p *Plot, position string) {
 		c.drawSeries(s)
 	}
 	c.WriteString("</svg>\n")
+
 	c.drawEvents(p.Events)
 	c.drawMarks(c.withinAxes(p.Series))
 	c.WriteString("</svg>\n")
@@ -111,6 +117,7 @@ func (c *canvas) drawAxes() {
 	prevLabelEnd := -c.width
 	for _, v := range c.x.ticks {
 		label, x := c.x.tickLabel(v), float64(c.width*c.x.fractionOf(v))
+		// On a tail axis, leave out a label that would overlap the previous one.
 		if half := float64(textWidth(label) / 2); c.x.Unit == Tail && x-half < prevLabelEnd {
 			label = ""
 		} else {
@@ -118,6 +125,7 @@ func (c *canvas) drawAxes() {
 		}
 		c.printf(`<svg x="%.2f%%" overflow="visible">`+line+`<text y="100%%" dy="17">%s</text></svg>`+"\n", 100*c.x.fractionOf(v), "y2", c.colour("grid"), label)
 	}
+
 	c.printf(`</g><g class="y" text-anchor="end" fill="%s">`, c.colour("soft"))
 	for _, v := range c.y.ticks {
 		c.printf(`<svg y="%.2f%%" overflow="visible">`+line+`<text x="-8" y="4">%s</text></svg>`+"\n", 100*(1-c.y.fractionOf(v)), "x2", c.colour("grid"), c.y.tickLabel(v))
@@ -132,11 +140,13 @@ func (c *canvas) drawSeries(s Series) {
 	if len(line) == 1 { // a line without length is a dot, which no width of the area distorts
 		line, thickness = [][2]float64{line[0], line[0]}, 7
 	}
+
 	c.printf(`<g data-run="%d"`, s.Run)
 	if s.Dashed || s.Uncertain {
 		c.WriteString(` stroke-dasharray="5 5"`)
 	}
 	c.WriteString(">")
+
 	if s.Band != nil {
 		c.printf(`<polygon fill="%s" fill-opacity="%g" points="%s"/>`, colour, bandOpacity, c.formatPoints(s.Band))
 	}
@@ -150,11 +160,13 @@ func (c *canvas) drawRules(limit, floor, here *Rule) {
 			`<line x2="100%%" y1="%.2[2]f%%" y2="%.2[2]f%%" stroke="%[1]s" stroke-dasharray="5 4"/><text x="6" y="%.2[2]f%%" dy="-6">%s</text></g>`+"\n",
 			c.colour("bad"), 100*(1-c.y.fractionOf(limit.At)), escape(limit.Label))
 	}
+
 	if floor != nil && c.y.inRange(floor.At) {
 		c.printf(`<g class="limit" fill="%s"><rect y="%.2f%%" width="100%%" height="%.2f%%" fill-opacity="0.05"/>`+
 			`<line x2="100%%" y1="%.2[2]f%%" y2="%.2[2]f%%" stroke="%[1]s" stroke-dasharray="5 4"/><text x="6" y="%.2[2]f%%" dy="15">%[4]s</text></g>`+"\n",
 			c.colour("bad"), 100*(1-c.y.fractionOf(floor.At)), 100*c.y.fractionOf(floor.At), escape(floor.Label))
 	}
+
 	if here != nil && c.x.fractionOf(here.At) <= 1 {
 		c.printf(`<svg class="here" x="%.2f%%" overflow="visible"><line y2="100%%" stroke="%s" stroke-dasharray="2 3"/><text y="-6" text-anchor="middle" fill="%s">%s</text></svg>`+"\n",
 			100*c.x.fractionOf(here.At), c.colour("soft"), c.colour("ink"), escape(here.Label))
@@ -168,6 +180,8 @@ func (c *canvas) drawPhases(phases []Phase) {
 		to := c.x.fractionOf(p.ToMs)
 		c.printf(`<svg class="phase" data-from="%g" data-to="%g" x="%.2f%%" width="%.2f%%"><title>%s, not measured</title>`, p.FromMs, p.ToMs, 100*from, 100*(to-from), p.Name)
 		c.printf(`<rect width="100%%" height="100%%" fill="%s" fill-opacity="%.2f"/>`, c.colour("soft"), 0.12*float64(len(phases)-i))
+
+		// A name that has no room on a phone gets the class "wide".
 		if room := float64(c.width * (to - from)); room >= textWidth(p.Name) {
 			class := ""
 			if float64(phoneWidth*(to-from)) < textWidth(p.Name) {
@@ -244,6 +258,8 @@ func (c *canvas) drawMarks(series []Series) {
 	dot := func(m Mark, width float64) box {
 		return box{float64(width * c.x.fractionOf(m.At[0])), float64(c.height * (1 - c.y.fractionOf(m.At[1]))), 10, 10}
 	}
+
+	// Reserve the boxes of all dots first, so that no name covers a later dot.
 	var taken, takenOnPhone []box
 	for _, s := range series {
 		for _, m := range s.Marks {
@@ -251,6 +267,7 @@ func (c *canvas) drawMarks(series []Series) {
 		}
 	}
 	dots := slices.Clone(taken)
+
 	for _, s := range series {
 		for _, m := range s.Marks {
 			point := dot(m, c.width)
@@ -264,10 +281,12 @@ func (c *canvas) drawMarks(series []Series) {
 			if m.Letter != "" {
 				c.printf(`<text class="letter" y="3.7" text-anchor="middle" font-size="10.5" font-weight="bold" pointer-events="none" fill="%s">%s</text>`, c.colour("bg"), escape(m.Letter))
 			}
+
 			if m.Name == "" || m.Letter != "" {
 				c.WriteString("</svg>\n")
 				continue
 			}
+
 			if label, found := placeLabel(point, textWidth(m.Name), c.width, dots, taken); found {
 				class, phoneLabel := "wide", label
 				phoneLabel.x += dot(m, phoneWidth).x - point.x

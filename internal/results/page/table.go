@@ -92,6 +92,7 @@ func WriteMarkdown(w io.Writer, tables []Table) error {
 	for _, f := range findings.Of(metrics.Void) {
 		blocks = append(blocks, "**"+markdownFinding(f)+"**\n")
 	}
+
 	for _, t := range tables {
 		cautions := ""
 		for _, f := range t.Findings.Of(metrics.Caution) {
@@ -105,6 +106,7 @@ func WriteMarkdown(w io.Writer, tables []Table) error {
 			blocks = append(blocks, escapeMarkdown(t.Note)+"\n")
 		}
 	}
+
 	if notes := findings.Of(metrics.Note); notes != nil {
 		blocks = append(blocks, "Notes: "+escapeMarkdown(strings.Join(notes.Codes(), ", "))+"\n")
 	}
@@ -122,6 +124,7 @@ func (t *Table) markdown() string {
 		}
 		return b.String()
 	}
+
 	alignmentRow := make([]Cell, len(t.Head))
 	for i, c := range t.Head {
 		alignmentRow[i].Text = "--:"
@@ -129,6 +132,7 @@ func (t *Table) markdown() string {
 			alignmentRow[i].Text = "---"
 		}
 	}
+
 	for _, row := range slices.Concat([][]Cell{t.Head, alignmentRow}, t.Rows) {
 		for _, c := range row {
 			text := escapeMarkdown(c.Text)

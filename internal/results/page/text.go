@@ -19,6 +19,7 @@ func WriteText(w io.Writer, tables []Table, colour bool) error {
 	width := cmp.Or(screen.Width(w), screen.Standard)
 	findings, notesIn := findingsIn(tables)
 	closingFindings := findings
+
 	for _, t := range tables {
 		lines := t.lines(width, colour)
 		if t.HoldsCautions {
@@ -29,6 +30,7 @@ func WriteText(w io.Writer, tables []Table, colour bool) error {
 			blocks = append(blocks, strings.Join(lines, "\n")+"\n")
 		}
 	}
+
 	if lines := closingFindings.Closing(width, notesIn); lines != nil {
 		blocks = append(blocks, strings.Join(lines, "\n")+"\n")
 	}

@@ -14,7 +14,7 @@ import (
 // OrNaN returns an optional figure, or NaN if it is missing.
 func OrNaN(v *float64) float64 { return *cmp.Or(v, new(math.NaN())) }
 
-// Attained formats a share with one decimal. It rounds down, so that a miss never looks like the target.
+// Attained formats an attainment with one decimal. It rounds down, so that a miss never looks like the target.
 func Attained(attainment *float64) string { return human.Attainment(OrNaN(attainment)) }
 
 // Dollars formats a price, which may be NaN, with at least two decimals, and whole cents with no more.
@@ -42,7 +42,7 @@ func Plural(n float64, thing string) string {
 	return thing + "s"
 }
 
-// Requests words a number of requests.
+// Requests formats a number of requests.
 func Requests(n float64) string {
 	return human.Count(n) + Plural(n, " request")
 }
@@ -86,7 +86,7 @@ func Ranges(e *metrics.Expected) string {
 	return ListOf(parts)
 }
 
-// HourlyPrice words the price of an hour, or returns "" if it is not known.
+// HourlyPrice formats the price of an hour, or returns "" if it is not known.
 func HourlyPrice(usd float64) string {
 	if usd > 0 {
 		return Dollars(usd) + " an hour"
@@ -94,7 +94,7 @@ func HourlyPrice(usd float64) string {
 	return ""
 }
 
-// PriceChange words the price of an hour before and after a change. It gives only the latter if the former is the
+// PriceChange formats the price of an hour before and after a change. It gives only the latter if the former is the
 // same or not known.
 func PriceChange(before, after float64) string {
 	if before > 0 && after > 0 && Dollars(before) != Dollars(after) {

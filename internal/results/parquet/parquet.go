@@ -50,6 +50,7 @@ func schemaOf(header []string) (orderedGroup, error) {
 		}
 		group[name] = pq.Optional(typeOf(name))
 	}
+
 	fields := group.Fields()
 	slices.SortFunc(fields, func(a, b pq.Field) int { return slices.Index(header, a.Name()) - slices.Index(header, b.Name()) })
 	return orderedGroup{group, fields}, nil
@@ -72,6 +73,7 @@ func FromCSV(dst io.Writer, src io.Reader) error {
 	if err != nil {
 		return err
 	}
+
 	out := pq.NewWriter(dst, pq.NewSchema("reprise", schema), pq.Compression(&pq.Zstd), pq.MaxRowsPerRowGroup(1<<17))
 	rows := []pq.Row{make(pq.Row, len(in.Names))}
 	for {
@@ -82,6 +84,7 @@ func FromCSV(dst io.Writer, src io.Reader) error {
 		if err != nil {
 			return err
 		}
+
 		for i, field := range schema.fields {
 			rows[0][i], err = parseCell(in.Header, cells[i], field.Type().Kind(), i)
 			if err != nil {
@@ -96,6 +99,7 @@ func FromCSV(dst io.Writer, src io.Reader) error {
 }
 
 func parseCell(h *table.Header, cell string, kind pq.Kind, column int) (pq.Value, error) {
+	// In an optional column, definition level 1 marks a value, and 0 a null.
 	present := func(v pq.Value) pq.Value { return v.Level(0, 1, column) }
 	switch {
 	case cell == "":

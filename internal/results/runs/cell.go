@@ -21,6 +21,8 @@ func parseNumber(cell []byte) (v float64, ok bool) {
 			digits, scale = 10*digits+uint64(cell[i]-'0'), 10*scale
 		}
 	}
+
+	// Anything but a plain decimal goes to strconv, and so does one that is too long for a uint64.
 	switch {
 	case i == 0 || i < len(cell) || i > 19:
 		v, err := strconv.ParseFloat(string(cell), 64)
@@ -28,6 +30,7 @@ func parseNumber(cell []byte) (v float64, ok bool) {
 	case digits < 1<<53: // both are exact, so the quotient is rounded once
 		return float64(digits) / float64(scale), true
 	}
+
 	// A quotient of at least 63 bits with a sticky bit rounds like the exact one.
 	digitsShift, scaleShift := bits.LeadingZeros64(digits), bits.LeadingZeros64(scale)
 	quotient, remainder := bits.Div64(digits<<digitsShift>>1, digits<<digitsShift<<63, scale<<scaleShift)

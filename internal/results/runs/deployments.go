@@ -26,17 +26,20 @@ func (r *Run) Deployments() (list []metrics.Deployment) {
 	if r.IsLive() {
 		return nil
 	}
+
 	// Older versions stored only the configuration.
 	buckets := r.Setting("cluster.buckets").Array()
 	if len(buckets) == 0 {
 		return r.configuredPools("", "cluster")
 	}
+
 	order := make([]int, len(buckets))
 	for i := range order {
 		order[i] = i
 	}
 	minInputLength := func(i int) int64 { return buckets[i].Get("input_length_min").Int() }
 	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(minInputLength(a), minInputLength(b)) })
+
 	for _, i := range order {
 		list = append(list, r.configuredPools(buckets[i].Get("name").Str, fmt.Sprint("cluster.buckets.", i))...)
 	}
@@ -66,6 +69,7 @@ func (r *Run) configuredPool(name, section string) metrics.Deployment {
 		return r.Setting(r.SettingKey(section + "." + strings.TrimPrefix(key, "cluster.")))
 	}
 	size := func(key string) int { return max(1, int(setting(key).Int())) }
+
 	layout := work.Layout{
 		TP: size(tunable.TensorParallel), DP: size("engine.dp_size"),
 		PP: size("latency.pipeline_parallel_size"), ExpertEP: size("latency.expert_parallel_size"), DCP: size("engine.decode_context_parallel_size"),
@@ -73,14 +77,17 @@ func (r *Run) configuredPool(name, section string) metrics.Deployment {
 	if setting("latency.enable_expert_parallel").Bool() && setting("latency.expert_parallel_size").Int() == 0 {
 		layout.ExpertEP = layout.StageGPUs()
 	}
+
 	gpu := nameOf(setting(tunable.GPU).Str)
 	if known, err := hardware.Find(gpu); err == nil {
 		gpu = known.Name
 	}
+
 	calibratedAs := ""
 	if setting("latency.model").Str == "roofline" && setting("latency.calibration").Str != "off" {
 		calibratedAs = cmp.Or(setting("latency.engine").Str, setting("engine.backend").Str)
 	}
+
 	return metrics.Deployment{
 		Name: name, Instances: max(1, int(r.Setting(section+".num_instances").Int())), Model: nameOf(setting("latency.model_name").Str), GPU: gpu,
 		TensorParallel: layout.TP, DataParallel: layout.DP, PipelineParallel: layout.PP, ExpertParallel: layout.ExpertEP, Layout: layout.String(),

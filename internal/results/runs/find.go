@@ -32,12 +32,14 @@ func Find(path string) ([]string, error) {
 	if err != nil {
 		return nil, usererr.Of(err).Remedy(remedy)
 	}
+
 	var dirs []string
 	for _, e := range entries {
 		if dir := filepath.Join(path, e.Name()); strings.HasPrefix(e.Name(), repetitionPrefix) && isRun(dir) {
 			dirs = append(dirs, dir)
 		}
 	}
+
 	if incomplete := unfinishedReplayError(path); dirs == nil && incomplete != nil {
 		return nil, incomplete.At(path)
 	}
@@ -47,6 +49,7 @@ func Find(path string) ([]string, error) {
 	} else if dirs == nil {
 		return nil, usererr.New("the folder %s holds no run, because it has no %s", path, rundir.InfoFile).Remedy(remedy)
 	}
+
 	slices.SortStableFunc(dirs, func(a, b string) int { return len(a) - len(b) }) // 9 before 10
 	return dirs, nil
 }
@@ -94,6 +97,7 @@ func OpenGroups(paths [][]string, want Columns) ([][]*Run, error) {
 			dirs, groupOf = append(dirs, runDirs...), append(groupOf, slices.Repeat([]int{g}, len(runDirs))...)
 		}
 	}
+
 	opened := make([]*Run, len(dirs))
 	err := Parallel(len(dirs), func(i int) (err error) {
 		opened[i], err = Open(dirs[i], want)
@@ -102,6 +106,7 @@ func OpenGroups(paths [][]string, want Columns) ([][]*Run, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	groups := make([][]*Run, len(paths))
 	for i, r := range opened {
 		r.Name, r.unfinishedErr = shortName(r.Dir, dirs), unfinishedByRun[i]

@@ -22,6 +22,7 @@ func (r *Run) Fleet() (f Fleet, err error) {
 	if err != nil {
 		return f, err
 	}
+
 	times, instance := t.Numbers("time_ms"), t.Numbers("instance")
 	var rowsByTime, currentRows []int
 	for i, ms := range times {
@@ -30,6 +31,7 @@ func (r *Run) Fleet() (f Fleet, err error) {
 		}
 	}
 	slices.SortStableFunc(rowsByTime, func(a, b int) int { return cmp.Compare(times[a], times[b]) })
+
 	sum := func(values []float64) (total float64) {
 		for _, i := range currentRows {
 			total += values[i]
@@ -40,11 +42,14 @@ func (r *Run) Fleet() (f Fleet, err error) {
 	running := t.Numbers("running")
 	used := t.Numbers("kv_blocks_used")
 	blocks := t.Numbers("kv_blocks_total")
+
 	for k, i := range rowsByTime {
 		if r.IsLive() {
 			currentRows = slices.DeleteFunc(currentRows, func(j int) bool { return instance[j] == instance[i] })
 		}
 		currentRows = append(currentRows, i)
+
+		// Emit one point for each time, after the last row with that time.
 		if k+1 < len(rowsByTime) && times[rowsByTime[k+1]] == times[i] {
 			continue
 		}

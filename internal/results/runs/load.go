@@ -48,6 +48,7 @@ func LogConfig(l Load, period bool) json.RawMessage {
 		arrival["mode"] = "concurrency"
 		arrival["concurrency"] = l.Concurrency
 	}
+
 	text, _ := json.Marshal(map[string]any{"arrival": arrival, "run": map[string]bool{"period": period}}) // its numbers are finite
 	return text
 }

@@ -16,11 +16,13 @@ func (r *Run) Reprice(usdPerGPUHour float64) {
 	decoder := json.NewDecoder(strings.NewReader(r.Summary.Raw))
 	decoder.UseNumber()
 	_ = decoder.Decode(&summary) // Open has checked it
+
 	scaling, _ := summary["scaling"].(map[string]any)
 	usd := usdPerGPUHour * r.Figure(summarykey.GPUHours)
 	if scaling == nil || math.IsNaN(usd) {
 		return
 	}
+
 	scaling["usd"] = usd
 	if perMillion, ok := scaling["per_million_output_tokens"].(map[string]any); ok {
 		perMillion["usd"] = usdPerGPUHour * r.Summary.Get(summarykey.GPUHoursPerMillionOutputTokens).Num

@@ -13,7 +13,7 @@ import (
 	"github.com/reprise-sim/reprise/rundir"
 )
 
-// validateDigits refuses requests that lost digits in a spreadsheet: long ids saved as
+// validateDigits rejects requests that lost digits in a spreadsheet: long ids saved as
 // 1.2E+18, or times saved as they were displayed. The maxima in summary.json show the latter.
 func (r *Run) validateDigits() error {
 	path, ids := r.Path(rundir.RequestsFile), r.Requests.Texts("request_id")
@@ -25,6 +25,8 @@ func (r *Run) validateDigits() error {
 			}
 		}
 	}
+
+	// A column was rounded if it lacks the summary's maximum, but has that maximum with three decimals or fewer.
 	for _, names := range [][2]string{{"ttft_ms", summarykey.MaxTTFTMs}, {"tpot_ms", summarykey.MaxTPOTMs}, {"e2e_ms", summarykey.MaxE2EMs}} {
 		c, maxMs := r.Requests.columns[names[0]], r.Figure(names[1])
 		if c == nil || slices.ContainsFunc(c.numbers, func(v float64) bool { return math.Abs(v-maxMs) <= 1e-7*maxMs }) {
@@ -47,11 +49,13 @@ func (r *Run) sortByArrival() {
 	if slices.IsSorted(arrivals) || slices.ContainsFunc(arrivals, math.IsNaN) {
 		return
 	}
+
 	order := make([]int, len(arrivals))
 	for i := range order {
 		order[i] = i
 	}
 	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(arrivals[a], arrivals[b]) })
+
 	r.Completed = reorder(r.Completed, order)
 	for _, c := range r.Requests.columns {
 		old := c.texts

@@ -32,6 +32,7 @@ func (r *Run) Routing() ([]Decisions, error) {
 		return nil, err
 	}
 	defer f.Close()
+
 	var decisions []Decisions
 	indexByReasons, lines := map[[2]string]int{}, bufio.NewScanner(f)
 	lines.Buffer(make([]byte, 1<<18), maxLineBytes)
@@ -42,6 +43,7 @@ func (r *Run) Routing() ([]Decisions, error) {
 			return nil, usererr.New("%s:%d: the line is not a routing decision, because it has no global_reason", f.Name(), lineNumber).
 				Remedy(restoreRemedy)
 		}
+
 		tail := "{" + string(lines.Bytes()[offset:])
 		key := [2]string{gjson.Get(tail, "global_reason").Str, gjson.Get(tail, "local_reason").Str}
 		k, ok := indexByReasons[key]

@@ -55,10 +55,12 @@ func Open(dir string, want Columns) (*Run, error) {
 	if err := jsonfield.UnmarshalText([]byte(info.Raw), &r.Info); err != nil {
 		return nil, usererr.New("%s is not as Reprise wrote it, because %w", r.Path(rundir.InfoFile), err).Remedy(restoreRemedy)
 	}
+
 	r.Summary, err = r.readJSON(rundir.SummaryFile, metrics.SummarySchema, metrics.SummaryVersion)
 	if err != nil {
 		return nil, err
 	}
+
 	r.Live, err = r.readJSON(rundir.LiveFile, "reprise.live", 1)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, err
@@ -74,6 +76,7 @@ func (r *Run) readJSON(file, schema string, version int64) (gjson.Result, error)
 	if err != nil {
 		return gjson.Result{}, err
 	}
+
 	if err := jsonfield.UnmarshalFile(r.Path(file), text, new(json.RawMessage)); err != nil {
 		return gjson.Result{}, usererr.Of(err).Remedy(restoreRemedy)
 	}
@@ -99,12 +102,14 @@ func (r *Run) readRequests(want Columns) (err error) {
 	if err != nil || !r.Requests.Has("request_id") {
 		return err
 	}
+
 	if !r.Requests.Has("status") {
 		return usererr.New("%s:1: the column status is missing", path).Remedy(restoreRemedy)
 	}
 	if offered.Type == gjson.Number && int64(r.Requests.Len)+Unlisted(&r.Info) != offered.Int() {
 		return RequestCountError(path, int64(r.Requests.Len), offered.Int())
 	}
+
 	r.Completed = make([]bool, r.Requests.Len)
 	names := r.Requests.Texts("status")
 	for i := range r.Completed {
@@ -118,6 +123,7 @@ func (r *Run) readRequests(want Columns) (err error) {
 		r.Completed[i] = status == metrics.Completed
 	}
 	delete(r.Requests.columns, "status")
+
 	if err := r.validateDigits(); err != nil {
 		return err
 	}
@@ -178,7 +184,7 @@ func (r *Run) Digest() string {
 	return strings.Join(digests, " ")
 }
 
-// OfCompleted copies a column, substituting other for requests that did not complete.
+// OfCompleted copies a column, substituting fallback for requests that did not complete.
 func (r *Run) OfCompleted(column string, fallback float64) []float64 {
 	values := make([]float64, r.Requests.Len)
 	for i, v := range r.Requests.Numbers(column) {
@@ -213,7 +219,9 @@ func Pair(a, b *Run) []int32 {
 		}
 		return inA
 	}
-	rowByID := make(map[string]int32, a.Requests.Len) // from 1
+
+	// The map holds row + 1, so that an unknown id gives −1.
+	rowByID := make(map[string]int32, a.Requests.Len)
 	for i := range a.Requests.Len {
 		rowByID[trace.CurrentID(idsA.At(i))] = int32(i) + 1
 	}

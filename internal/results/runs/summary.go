@@ -85,6 +85,7 @@ func (r *Run) Findings() (findings metrics.Findings) {
 	} else if s := r.Decode(); s != nil {
 		findings = s.Findings
 	}
+
 	if r.Info.Interrupted && !findings.Has(metrics.InterruptedRun.Code) {
 		findings.Join(metrics.InterruptedRun)
 	}
@@ -101,6 +102,7 @@ func (r *Run) olderFindings() (findings metrics.Findings) {
 	if r.Setting("metrics.warm_up").IsObject() || r.Setting("metrics.window_s").Num > 0 {
 		findings.Add("window_ignored", "The version that wrote this run applied its window to task figures only; run it again.")
 	}
+
 	if faithful := r.Live.Get("faithful"); faithful.Exists() && !faithful.Bool() {
 		findings.Add("unfaithful", "The run is not faithful: calls failed or differ from the recording; live.json lists them.")
 	}

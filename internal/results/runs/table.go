@@ -70,12 +70,13 @@ func (t *Table) Texts(name string) *Texts {
 	return nil
 }
 
-// readTable reads the wanted columns. rows is the expected number of rows.
+// readTable reads the wanted columns.
 func readTable(r io.Reader, file string, want Columns, expectedRows int) (t Table, err error) {
 	in, err := table.OpenResaved(file, r, want.Texts[0])
 	if err != nil {
 		return t, err
 	}
+
 	for columns := t.allocateColumns(in.Names, want, expectedRows); ; t.Len++ {
 		cells, err := in.NextBytes()
 		if err == io.EOF {
@@ -83,6 +84,7 @@ func readTable(r io.Reader, file string, want Columns, expectedRows int) (t Tabl
 		} else if err != nil {
 			return t, err
 		}
+
 		for i, c := range columns {
 			switch {
 			case c == nil:
@@ -101,12 +103,14 @@ func (t *Table) allocateColumns(names []string, want Columns, expectedRows int) 
 	for i, name := range names {
 		keys[i] = table.Key(name)
 	}
+
 	t.columns = map[string]*column{}
 	for k, name := range slices.Concat(want.Texts, want.Numbers) {
 		i := slices.Index(keys, table.Key(name))
 		if i < 0 || columns[i] != nil {
 			continue
 		}
+
 		c := &column{name: name}
 		if k < len(want.Texts) {
 			c.texts = &Texts{offsets: make([]int, 1, expectedRows+1)}
@@ -129,6 +133,8 @@ func (c *column) addNumber(cell []byte, h *table.Header) (ok bool) {
 	if h.Decimal == '.' && len(cell) > 0 {
 		v, ok = parseNumber(cell)
 	}
+
+	// The slow path handles empty cells, surrounding spaces and the file's own number format.
 	if !ok {
 		v, ok = math.NaN(), true
 		cell = bytes.TrimSpace(cell)

@@ -90,6 +90,7 @@ func (r *Run) Tasks() ([]Task, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	ids := file.Texts("task_id")
 	complete := file.Texts("complete")
 	measured := file.Texts("measured")
@@ -98,6 +99,7 @@ func (r *Run) Tasks() ([]Task, error) {
 	var summary metrics.TaskSummary
 	r.decodeSection(summarykey.TasksProfile, &summary.Profile)
 	hasSLO := r.Targets().BoundsTasks()
+
 	for i, ms := range file.Numbers("makespan_ms") {
 		k, ok := indexByID[ids.At(i)]
 		if !ok {
@@ -105,14 +107,19 @@ func (r *Run) Tasks() ([]Task, error) {
 		}
 		t := &tasks[k]
 		t.MakespanMs, t.Completed = ms, table.Truth(complete.At(i)) == "true"
+
 		resumed := table.Truth(file.Texts("resumed").At(i)) == "true"
 		isPartial := hasUsers && resumed
 		isUnmeasured := outlasted || isPartial || table.Truth(measured.At(i)) == "false"
 		leftOut := t.Completed && isUnmeasured
-		if hasSLO { // the column of older folders marks other tasks
+
+		// With an SLO for tasks, ignore the column "measured", because older folders mark other tasks in it.
+		if hasSLO {
 			t.Judged = !resumed && StartsInside(window, &summary, file.Numbers("start_ms")[i])
 			leftOut = !t.Judged
 		}
+
+		// A FirstRow of −1 marks the task for deletion below.
 		if leftOut {
 			t.FirstRow = -1
 		}
@@ -129,7 +136,7 @@ func StartsInside(m metrics.Measurement, s *metrics.TaskSummary, startMs float64
 	return !m.Windowed || startMs >= m.StartMs && startMs < m.EndMs
 }
 
-// Makespans lists the makespans of tasks, with other for a task that did not complete.
+// Makespans lists the makespans of tasks, with fallback for a task that did not complete.
 func Makespans(tasks []Task, fallback float64) []float64 {
 	values := make([]float64, len(tasks))
 	for i, t := range tasks {

@@ -16,6 +16,7 @@ import (
 func unfinishedReplayError(dir string) *usererr.Error {
 	const resume = "repeat the replay command with --resume"
 	entries, _ := os.ReadDir(dir) // Find reports the error
+
 	numPlanned, numComplete := 0, 0
 	var killed []string
 	for _, e := range entries {
@@ -31,6 +32,7 @@ func unfinishedReplayError(dir string) *usererr.Error {
 			numComplete++
 		}
 	}
+
 	progress := fmt.Sprintf("%d of %d repetitions are complete", numComplete, numPlanned)
 	switch {
 	case numComplete == 1:
@@ -38,6 +40,7 @@ func unfinishedReplayError(dir string) *usererr.Error {
 	case numPlanned == 0:
 		progress = "no repetition is complete"
 	}
+
 	switch {
 	case killed != nil:
 		return usererr.New("%s", progress).

@@ -1,7 +1,7 @@
 // Package stats decides whether two sets of runs differ.
 //
 // Its central type is [Change], the logarithm of a ratio with its standard error. [Repeats]
-// estimates one from repeated runs, [Draws] from ten stretches of a single run. The package
+// estimates one from repeated runs, [Bootstrap] from ten time segments of a single run. The package
 // knows neither files nor the names of figures. docs/design/statistics.md gives the reasons.
 package stats
 
@@ -49,6 +49,7 @@ func Holm(p []float64) []float64 {
 		}
 	}
 	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(p[a], p[b]) })
+
 	adjusted, runningMax := slices.Clone(p), 0.0
 	for rank, i := range order {
 		runningMax = max(runningMax, min(1, float64(len(order)-rank)*p[i]))

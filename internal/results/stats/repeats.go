@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	maxExactArrangements   = 200_000 // limit for an exact permutation test
+	maxExactArrangements   = 200_000 // for an exact permutation test
 	numSampledArrangements = 100_000 // Monte Carlo samples above that limit
 )
 
@@ -50,10 +50,14 @@ func permutationTest(a, b []float64, seed uint64) float64 {
 			numExtreme++
 		}
 	}
+
 	if n := arrangements(len(a), len(b)); n <= maxExactArrangements {
 		subsetSums(pooled, len(a), 0, countIfExtreme)
 		return numExtreme / n
 	}
+
+	// Sample the arrangements by a partial Fisher–Yates shuffle. The observed arrangement counts as one more sample, so
+	// p is never 0.
 	random := rand.New(rand.NewPCG(seed, 0))
 	for range numSampledArrangements {
 		for i := range a {
@@ -104,6 +108,7 @@ func RunsNeeded(base, new []float64, numPrimary int, change, level float64) int 
 		return float64(n) >= 2*maxVariance*precisionNeeded(float64(2*n-2), numPrimary, change, level) &&
 			float64(numPrimary)*SmallestP(min(n, 20), min(n, 20)) <= level
 	}
+
 	high := minRuns
 	for high < maxRuns && !isEnough(high) {
 		high *= 2

@@ -86,6 +86,8 @@ func Groups(values []float64) (lower int, found bool) {
 	if n < groupLimits[0].n {
 		return 0, false
 	}
+
+	// The best split explains the largest fraction of the sum of squares, with at least two values in each group.
 	squares := variance(logs) * (n - 1)
 	maxExplained := 0.0
 	logGap := 0.0
@@ -100,7 +102,7 @@ func Groups(values []float64) (lower int, found bool) {
 	return lower, maxExplained > groupLimit(n) && math.Expm1(logGap) > 0.02
 }
 
-// groupLimits holds the share of the sum of squares that the best split of n normal samples
+// groupLimits holds the fraction of the sum of squares that the best split of n normal samples
 // exceeds in 1 % of cases, found by simulation.
 var groupLimits = [...]struct{ n, fraction float64 }{{8, 0.936}, {10, 0.909}, {15, 0.860}, {20, 0.831}, {30, 0.794}}
 

@@ -10,17 +10,17 @@ import (
 )
 
 const (
-	// Stretches is the number of equal time blocks in the block bootstrap. More blocks would be too
-	// short to be independent.
+	// NumSegments is the number of equal time blocks in the block bootstrap. More blocks would be too short to be
+	// independent.
 	Stretches = 10
-	// MemoryLimit is the [Memory] at or above which intervals over stretches are too narrow.
+	// CorrelationLimit is the [CorrelationTime] at or above which the bootstrap's intervals are too narrow.
 	MemoryLimit = 0.3
 
 	numResamples  = 1000
-	numTimePoints = 400 // sample points of Memory
+	numTimePoints = 400 // sample points of CorrelationTime
 )
 
-// Stretch returns the stretch of an arrival, given that arrivals span 0 to last.
+// SegmentOf returns the segment of an arrival, given that arrivals span 0 to last.
 func Stretch(arrival, last float64) uint8 {
 	if !(arrival > 0 && last > 0) {
 		return 0
@@ -28,7 +28,7 @@ func Stretch(arrival, last float64) uint8 {
 	return uint8(min(Stretches-1, arrival/last*Stretches))
 }
 
-// Totals holds one number for each stretch.
+// Totals holds one number for each segment.
 type Totals [Stretches]float64
 
 func (t *Totals) weightedSum(weights *Totals) (total float64) {
@@ -38,9 +38,9 @@ func (t *Totals) weightedSum(weights *Totals) (total float64) {
 	return total
 }
 
-// Draws holds bootstrap resamples of the ten stretches, the same for both sides and all figures.
+// Draws holds bootstrap resamples of the ten segments, the same for both sides and all figures.
 type Draws struct {
-	weights []Totals // how often each stretch is drawn
+	weights []Totals // by resample: how often each segment is picked
 }
 
 // NewDraws returns 1,000 resamples.
@@ -81,20 +81,23 @@ func (d *Draws) Quantile(s *Sample, q float64) Drawn {
 	return d.resample(func(w *Totals) float64 { return s.quantile(w, q) })
 }
 
-// Compare returns the change between two sides. The runs of a side are averaged within each draw. The
-// spread of the draws is the standard error of the change: draws are never treated as samples.
+// Compare returns the change between two sides. The runs of a side are averaged within each resample. The spread of the
+// resamples is the standard error of the change: they are never treated as independent samples.
 func (d *Draws) Compare(base, new []Drawn) Change {
 	logRatio := func(valueOf func(Drawn) float64) float64 { return meanLog(new, valueOf) - meanLog(base, valueOf) }
 	c := Untested(logRatio(func(x Drawn) float64 { return x.All }))
+
 	var logRatios []float64
 	for i := range d.weights {
 		if v := logRatio(func(x Drawn) float64 { return x.Each[i] }); !math.IsNaN(v) {
 			logRatios = append(logRatios, v)
 		}
 	}
-	if 100*len(logRatios) < 99*len(d.weights) { // the figure exists in too few stretches
+	if 100*len(logRatios) < 99*len(d.weights) { // the figure exists in too few segments
 		return c
 	}
+
+	// A bootstrap of n segments underestimates the variance by a factor of (n − 1) ÷ n.
 	c.Freedom = Stretches - 1
 	c.Error = math.Sqrt(variance(logRatios) * Stretches / c.Freedom)
 	switch {
@@ -120,17 +123,17 @@ func Longer(c Change, numPrimary int, change, level float64) float64 {
 	return varianceBound(Stretches-1) * c.Error * c.Error * precisionNeeded(Stretches-1, numPrimary, change, level)
 }
 
-// Sample holds the values of a run, sorted once for the quantiles of all draws.
+// Sample holds the values of a run, sorted once for the quantiles of all resamples.
 type Sample struct {
 	values            []float64
 	segments          []uint8
-	countsBeforeBlock []Totals // counts below each block of values
+	countsBeforeBlock []Totals // of the values below each block of blockLen values
 	sums, counts      Totals
 }
 
 const blockLen = 64
 
-// NewSample sorts values with their stretches. It leaves out NaN.
+// NewSample sorts values with their segments. It leaves out NaN.
 func NewSample(values []float64, segments []uint8) *Sample {
 	s := &Sample{values: make([]float64, 0, len(values)), segments: make([]uint8, 0, len(values))}
 	var bySegment [Stretches][]float64
@@ -139,22 +142,27 @@ func NewSample(values []float64, segments []uint8) *Sample {
 			bySegment[segments[i]] = append(bySegment[segments[i]], v)
 		}
 	}
+
 	n := 0
 	for k, list := range bySegment {
 		slices.Sort(list)
 		s.sums[k] = lists.Sum(list)
 		n += len(list)
 	}
+
+	// Merge the sorted segments. The counts at the start of each block let quantile skip whole blocks.
 	for i := range n {
 		if i%blockLen == 0 {
 			s.countsBeforeBlock = append(s.countsBeforeBlock, s.counts)
 		}
+
 		next, minValue := 0, math.Inf(1)
 		for k := range bySegment {
 			if len(bySegment[k]) > 0 && bySegment[k][0] <= minValue {
 				next, minValue = k, bySegment[k][0]
 			}
 		}
+
 		s.values = append(s.values, minValue)
 		s.segments = append(s.segments, uint8(next))
 		bySegment[next] = bySegment[next][1:]
@@ -168,6 +176,8 @@ func (s *Sample) quantile(weights *Totals, q float64) float64 {
 	if n == 0 {
 		return math.NaN()
 	}
+
+	// Each value counts as often as its segment was picked. Find the block with the wanted index, then scan it.
 	wantedIndex := float64(quantileIndex(n, q))
 	block := sort.Search(len(s.countsBeforeBlock), func(b int) bool { return s.countsBeforeBlock[b].weightedSum(weights) > wantedIndex }) - 1
 	for i, seen := block*blockLen, s.countsBeforeBlock[block].weightedSum(weights); ; i++ {
@@ -178,19 +188,21 @@ func (s *Sample) quantile(weights *Totals, q float64) float64 {
 	}
 }
 
-// Memory returns the correlation time of a run's queues, in stretches: the first lag at which the
+// Memory returns the correlation time of a run's queues, in segments: the first lag at which the
 // autocorrelation of the number of requests in the system, at 400 points, is below 1/e. Times count
 // from the start of the run; an end may be NaN for a request that never ended.
 func Memory(arrival, end []float64) float64 {
 	if len(arrival) == 0 || !(slices.Max(arrival) > 0) {
 		return 0
 	}
+
 	offsets, random := slices.Repeat([]float64{0.5}, numTimePoints), rand.New(rand.NewPCG(0, 0))
 	regular := correlationTimeAt(offsets, arrival, end)
 	for i := range offsets {
 		offsets[i] = random.Float64()
 	}
-	// Evenly spaced arrivals beat against evenly spaced points, which looks like a long memory.
+
+	// Evenly spaced arrivals beat against evenly spaced points, which looks like a long correlation time.
 	if jittered := correlationTimeAt(offsets, arrival, end); jittered < regular/4 {
 		return jittered
 	}
@@ -207,6 +219,8 @@ func correlationTimeAt(offsets, arrival, end []float64) float64 {
 			}
 		}
 	}
+
+	// Record each arrival and end at the next sample point. The running sum is the number of requests in the system.
 	for i := range arrival {
 		add(arrival[i], 1)
 		add(end[i], -1)
@@ -214,6 +228,7 @@ func correlationTimeAt(offsets, arrival, end []float64) float64 {
 	for i := 1; i < numTimePoints; i++ {
 		inSystem[i] += inSystem[i-1]
 	}
+
 	mean := Mean(inSystem)
 	covariance := func(lag int) (total float64) {
 		for i, v := range inSystem[lag:] {
@@ -221,6 +236,7 @@ func correlationTimeAt(offsets, arrival, end []float64) float64 {
 		}
 		return total
 	}
+
 	lag, lagZero := 0, covariance(0)
 	for lag < numTimePoints/2 && covariance(lag)/lagZero >= 1/math.E {
 		lag++
@@ -228,8 +244,8 @@ func correlationTimeAt(offsets, arrival, end []float64) float64 {
 	return float64(lag) / (numTimePoints / Stretches)
 }
 
-// Durations returns the length of each stretch in one run: from its first arrival to the next
-// stretch's first arrival, or to the end of the run.
+// Durations returns the length of each segment in one run: from its first arrival to the next segment's first arrival,
+// or to the end of the run.
 func Durations(arrival []float64, segments []uint8, end float64) (durations Totals) {
 	firstArrival := slices.Repeat([]float64{end}, Stretches+1)
 	for i, k := range segments {

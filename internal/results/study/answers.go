@@ -50,6 +50,7 @@ type Sweep struct {
 
 // WriteJSON writes sweep.json, row by row.
 func (s *Sweep) WriteJSON(dst io.Writer) error {
+	// Encode everything but the rows, and then splice the rows into the empty array.
 	withoutRows := *s
 	withoutRows.Rows = Results{}
 	var text bytes.Buffer
@@ -59,10 +60,12 @@ func (s *Sweep) WriteJSON(dst io.Writer) error {
 	if err := encoder.Encode(&withoutRows); err != nil {
 		return err
 	}
+
 	const opening = "\n  \"rows\": ["
 	head, tail, _ := strings.Cut(text.String(), opening)
 	w := bufio.NewWriter(dst) // it keeps the first error
 	w.WriteString(head + opening)
+
 	for i := range s.Rows.Rows {
 		row, err := json.Marshal(s.Rows.jsonRow(&s.Rows.Rows[i]))
 		if err != nil {
@@ -76,6 +79,7 @@ func (s *Sweep) WriteJSON(dst io.Writer) error {
 		}
 		fmt.Fprintf(w, "\n    %s%s", text.Bytes(), end)
 	}
+
 	w.WriteString(tail)
 	return w.Flush()
 }
@@ -102,6 +106,8 @@ func Read(path, schema string, v any) error {
 	if err != nil {
 		return err
 	}
+
+	// Check the schema first, so that a file of another version is not reported as damaged.
 	var head struct {
 		Schema  string
 		Version int
@@ -110,6 +116,7 @@ func Read(path, schema string, v any) error {
 	if err == nil && (head.Schema != schema || head.Version != Version) {
 		return SchemaError(head.Schema, int64(head.Version), schema, Version).At(path)
 	}
+
 	if err == nil {
 		err = jsonfield.UnmarshalText(text, v)
 	}

@@ -30,7 +30,7 @@ type FrontierPoint struct {
 	MeanTTFTMs    *float64 `json:"mean_ttft_ms"`
 	Digest        string   `json:"digest"`
 
-	// The price of an output token includes so many prompt tokens, of which a share came from the cache.
+	// The price of an output token includes so many prompt tokens, of which a fraction came from the cache.
 	InputPerOutput *float64 `json:"input_tokens_per_output_token"`
 	CachedShare    *float64 `json:"cached_share"`
 }
@@ -48,7 +48,7 @@ func PerMillion(usdPerHour, tokensPerS float64) float64 { return usdPerHour / (0
 // PerUser returns the tokens that a user gets in a second.
 func PerUser(meanTPOTMs float64) float64 { return 1000 / meanTPOTMs }
 
-// tokenColumns derives those columns from the others of a row. column returns NaN for a missing figure.
+// tokenColumns derives the three columns above from the others of a row. column returns NaN for a missing figure.
 // tokensPerS is as in [Row].
 func tokenColumns(column func(string) float64, tokensPerS float64) (o Object) {
 	rate := cmp.Or(tokensPerS, column(summarykey.OutputThroughput))
@@ -95,14 +95,15 @@ func RoundSpeeds(fastest float64) (list []float64) {
 // ComparedSpeeds is how many of the [RoundSpeeds] are compared, from the fastest down.
 const ComparedSpeeds = 8
 
-// Pareto returns the items than which no other is both faster and cheaper, the slowest first. Of equal
-// items it keeps the first.
+// Pareto returns the items that no other item beats in both speed and cost, the slowest first. Of equal items it keeps
+// the first.
 func Pareto[T any](items []T, speedAndCost func(T) (speed, cost float64)) (unbeaten []T) {
 	fastestFirst := slices.SortedStableFunc(slices.Values(items), func(a, b T) int {
 		speedA, costA := speedAndCost(a)
 		speedB, costB := speedAndCost(b)
 		return cmp.Or(cmp.Compare(speedB, speedA), cmp.Compare(costA, costB))
 	})
+
 	minCost := math.Inf(1)
 	for _, item := range fastestFirst {
 		if _, cost := speedAndCost(item); cost < minCost {

@@ -18,6 +18,7 @@ func ShortAxis(name string) string {
 			return pool + " " + ShortAxis(rest)
 		}
 	}
+
 	switch section, rest, _ := strings.Cut(name, "."); section {
 	case "cluster", "engine", "latency", "arrival":
 		return cmp.Or(tunable.Of(name).Short, rest, name)

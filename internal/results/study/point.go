@@ -63,10 +63,12 @@ func (r *Row) Point(target *Target) Point {
 	if usdPerMillion == nil && r.USDPerHour != nil { // a replay's summary has no price
 		usdPerMillion = Known(PerMillion(*r.USDPerHour, rate))
 	}
+
 	job := r.Job()
 	if job != nil && math.IsNaN(job.GPUHours) { // a live server's GPUs may be unknown
 		job = nil
 	}
+
 	return Point{
 		Purpose: r.Purpose, Status: r.Status, Reason: r.Reason, ReasonAdvice: r.ReasonAdvice, Meets: r.meetsTarget(target),
 		Attainment: r.Attainment, Latency: r.LatencyAt(target),

@@ -61,7 +61,7 @@ type Recommendation struct {
 	Findings     metrics.Findings `json:"findings"`
 }
 
-// Fleet is a candidate that ran whole. Settings holds the keys that the search has set, and Digest names
+// Fleet is a candidate that ran to its end. Settings holds the keys that the search has set, and Digest names
 // its trial. Without --window, WorstWindow is the worst quarter of an hour if the arrivals span more than
 // an hour, and otherwise the worst fourth of the run.
 type Fleet struct {
@@ -120,8 +120,8 @@ func (j *Job) Cost() float64 {
 	return optional.Or(j.USD, j.GPUHours)
 }
 
-// Deciding returns the attainment that the target is held against, which is nil without one. If that is below
-// the mean, of is "lowest class" or "worst window".
+// Deciding returns the attainment that is compared with the target, which is nil without one. If that is below the
+// mean, scope is "lowest class" or "worst window".
 func (f *Fleet) Deciding(t *Target) (attainment *float64, scope string) {
 	switch {
 	case f.Lowest == nil || f.Attainment == nil || *f.Lowest >= *f.Attainment:
@@ -283,7 +283,7 @@ type Edit struct {
 	KeepsRouter bool `json:"keeps_router,omitempty"`
 }
 
-// EndRange words the times between which real servers would end a job, or returns "" if they are not known.
+// EndRange formats the times between which real servers would end a job, or returns "" if they are not known.
 func EndRange(endMs float64, e *metrics.Expected) string {
 	if e == nil || e.Output == nil {
 		return ""

@@ -129,7 +129,7 @@ const LongerColumn = "longer_run"
 // OwnColumns are the columns of results.csv between the axes and the figures of the summary.
 var OwnColumns = []string{"status", "reason", "gpus", "usd_per_hour", "attainment", "meets", "digest"}
 
-// ReuseColumn holds the share of the prompt tokens that came from a cache.
+// ReuseColumn holds the fraction of the prompt tokens that came from a cache.
 const ReuseColumn = summarykey.CacheHitRatio
 
 // LowestColumn follows the figures in results.csv. It holds [Score].Lowest.
@@ -143,6 +143,8 @@ func (r *Results) rowColumns(row *Row) (columns Object) {
 	for i, value := range []any{row.Status, row.Reason, row.GPUs, row.USDPerHour, row.Attainment, row.meetsTarget(r.Target), row.Digest} {
 		columns.Add(OwnColumns[i], value)
 	}
+
+	// Add the summary's top-level numbers, unless an axis or a trial column has the same name.
 	leadingColumns := columns[:len(columns):len(columns)]
 	gjson.ParseBytes(row.Summary).ForEach(func(key, value gjson.Result) bool {
 		isMetric := value.Type == gjson.Number || value.Type == gjson.Null
@@ -154,14 +156,18 @@ func (r *Results) rowColumns(row *Row) (columns Object) {
 	if row.Status != OK {
 		return columns
 	}
+
+	// A derived column replaces the summary's only if the row has a better estimate of the rate. It never replaces an
+	// axis.
 	for _, m := range tokenColumns(columns.number, row.TokensPerS) {
 		switch i := slices.IndexFunc(columns, func(other Member) bool { return other.Key == m.Key }); {
 		case i < 0:
 			columns = append(columns, m)
-		case i >= len(leadingColumns) && row.TokensPerS > 0: // else an axis or the summary has it
+		case i >= len(leadingColumns) && row.TokensPerS > 0:
 			columns[i] = m
 		}
 	}
+
 	columns.Add(LowestColumn, row.Lowest)
 	if row.Longer {
 		columns.Add(LongerColumn, true)
@@ -204,6 +210,8 @@ func (r *Results) WriteCSV(dst io.Writer) error {
 	for i, name := range header {
 		indexByName[name], header[i] = i, table.EscapeFormula(name)
 	}
+
+	// Rows can have different columns, so a first pass completes the header.
 	for i := range r.Rows {
 		for _, m := range r.rowColumns(&r.Rows[i]) {
 			if _, known := indexByName[m.Key]; !known {
@@ -211,6 +219,7 @@ func (r *Results) WriteCSV(dst io.Writer) error {
 			}
 		}
 	}
+
 	w := csv.NewWriter(dst)
 	_ = w.Write(header) // w keeps the error
 	for i := range r.Rows {
@@ -224,6 +233,7 @@ func (r *Results) WriteCSV(dst io.Writer) error {
 		}
 		_ = w.Write(cells)
 	}
+
 	w.Flush()
 	return w.Error()
 }
@@ -273,6 +283,7 @@ func ReadRecords(path string) ([]Record, error) {
 	if err != nil {
 		return nil, damagedFileError(path, err)
 	}
+
 	for _, r := range records {
 		r.addMissingColumns()
 	}
@@ -287,6 +298,7 @@ func parseRecords(text []byte) (records []Record, err error) {
 	if len(rows) == 0 || !slices.Contains(rows[0], "status") {
 		return nil, usererr.New("the column status is missing")
 	}
+
 	for _, row := range rows[1:] {
 		record := Record{}
 		for i, cell := range row {

@@ -20,8 +20,8 @@ import (
 // Target is what a trial has to reach.
 type Target struct {
 	SLA         *metrics.SLA `json:"sla"`
-	Attain      float64      `json:"attain"`    // share of the calls that must meet the SLA
-	WindowMs    *float64     `json:"window_ms"` // if set, each window of arrivals must reach that share too
+	Attain      float64      `json:"attain"`    // fraction of the calls that must meet the SLA
+	WindowMs    *float64     `json:"window_ms"` // if set, each window of arrivals must reach that fraction too
 	TraceDigest string       `json:"trace_digest"`
 }
 
@@ -66,13 +66,13 @@ func (t *Target) FigureOf(latency string) string {
 type Status string
 
 const (
-	OK      Status = "ok"      // it ran whole
+	OK      Status = "ok"      // it ran to its end
 	Refused Status = "refused" // its settings are impossible
 	Aborted Status = "aborted" // it was stopped when it could no longer meet the target
 	Skipped Status = "skipped" // it was not started
 )
 
-// Trial is the outcome of one run. Only one that ran whole has a score and a summary.
+// Trial is the outcome of one run. Only one that ran to its end has a score and a summary.
 type Trial struct {
 	Digest     string   `json:"digest"`
 	Status     Status   `json:"status"`
@@ -100,7 +100,7 @@ func (t *Trial) FindingOfReason(code, opening string) metrics.Finding {
 	return metrics.Finding{Code: code, Text: opening + ": " + t.Reason + ".", Advice: t.ReasonAdvice}
 }
 
-// Score says how a run did against its SLA. The shares are nil without an SLA or without such calls.
+// Score says how a run did against its SLA. The attainments are nil without an SLA or without such calls.
 type Score struct {
 	Attainment  *float64 `json:"attainment"`
 	WorstWindow *Window  `json:"worst_window"`
@@ -132,7 +132,7 @@ type Misses struct {
 	TPOT         int64 `json:"tpot"`
 	E2E          int64 `json:"e2e"`
 	NotCompleted int64 `json:"not_completed"`
-	Tasks        int64 `json:"tasks,omitempty"` // no calls, but the tasks that missed their bounds
+	Tasks        int64 `json:"tasks,omitempty"` // counts tasks that missed their bounds, not calls
 }
 
 // Facts returns what the verdict on a trial depends on. Without an SLA, it must have served every call.
@@ -204,7 +204,7 @@ func (t *Trial) SacrificesLongPrompts(target *Target) bool {
 		sacrificesLongest(*t.LongPrompts, *t.Attainment, target.Attain, t.Figure(summarykey.NumRequests))
 }
 
-// sacrificesLongest judges the attainment of the longest twentieth of some calls. They are sacrificed if they
+// sacrificesLongest checks the attainment of the longest twentieth of some calls. They are sacrificed if they
 // miss clearly more often than the target allows, and several times as often as all calls do.
 func sacrificesLongest(longAttainment, overallAttainment, target, numCalls float64) bool {
 	const minMissFraction, minMisses, timesAllowed, timesAll, rounding = 0.1, 2, 2, 4, 1e-9
@@ -220,6 +220,7 @@ func (t *Trial) Brief() *Trial {
 	if t.Summary == nil {
 		return &brief
 	}
+
 	keptKeys := []string{summarykey.Findings, summarykey.Deployments, summarykey.Expected, summarykey.NotRead}
 	var summary Object
 	gjson.ParseBytes(t.Summary).ForEach(func(key, value gjson.Result) bool {
@@ -228,6 +229,7 @@ func (t *Trial) Brief() *Trial {
 		}
 		return true
 	})
+
 	text, _ := summary.MarshalJSON()  // it cannot fail
 	brief.Summary = bytes.Clone(text) // without spare capacity
 	return &brief
@@ -293,7 +295,7 @@ func (t *Trial) FindingsUnder(target *Target) metrics.Findings {
 	return findings
 }
 
-// WithFindings returns a copy of a whole trial whose summary has other findings.
+// WithFindings returns a copy of a completed trial whose summary has other findings.
 func (t *Trial) WithFindings(findings metrics.Findings) *Trial {
 	var summary Object
 	_ = summary.UnmarshalJSON(t.Summary) // it cannot fail
@@ -304,13 +306,14 @@ func (t *Trial) WithFindings(findings metrics.Findings) *Trial {
 	return &other
 }
 
-// Pressure returns the largest share of a latency bound that a whole trial takes at the target's percentile.
+// Pressure returns the largest fraction of a latency bound that a completed trial takes at the target's percentile.
 // The end of a batch job counts against its deadline.
 func (t *Trial) Pressure(target *Target) (fraction float64) {
 	sla := target.SLA
 	if deadlineMs := cmp.Or(sla.MakespanMs, sla.E2EMs); deadlineMs != nil && t.Job() != nil && t.Load.SpanS == 0 {
 		return t.Job().EndMs / *deadlineMs
 	}
+
 	for latency, boundMs := range map[string]*float64{"ttft": sla.TTFTMs, "tpot": sla.ITLMs, "e2e_latency": sla.E2EMs} {
 		ms := t.Figure(target.FigureOf(latency))
 		if boundMs != nil && ms > 0 {

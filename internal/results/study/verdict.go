@@ -18,6 +18,7 @@ func (r *Recommendation) ApplyVerdict() {
 		capped.Join(f.AtMost(r.maxWeight(slo.OfFindings(f))))
 	}
 	r.Findings = capped
+
 	if r.Best == nil {
 		return
 	}
@@ -25,6 +26,7 @@ func (r *Recommendation) ApplyVerdict() {
 		r.useSteadyPrices()
 		return
 	}
+
 	closest := *r.Best
 	closest.Meets = false
 	voided := Recommendation{
@@ -44,7 +46,7 @@ func (r *Recommendation) ApplyVerdict() {
 // Refuted reports whether the winner has failed on the traffic repeated, and no other fleet holds.
 func (r *Recommendation) Refuted() bool { return r.Confirmation != nil && !r.Confirmation.Holds }
 
-// maxWeight returns the most that a finding can weigh in this recommendation, given what it states.
+// maxWeight returns the highest weight that a finding can have in this recommendation, given the facts that it states.
 func (r *Recommendation) maxWeight(facts slo.Facts) metrics.Weight {
 	switch {
 	case facts.NoStart && r.Baseline != nil: // the search itself tries no such fleet

@@ -1,6 +1,6 @@
-// Package summarykey names the figures of summary.json by their paths, in the syntax of gjson.
+// Package summarykey names the metrics of summary.json by their paths, in the syntax of gjson.
 //
-// Stored summaries are read by path, because an older version or a log lacks some figures, and a missing figure
+// Stored summaries are read by path, because an older version or a log lacks some metrics, and a missing metric
 // must not read as 0. With a constant, a misspelt name does not compile. A test finds each path in a summary.
 package summarykey
 

@@ -15,6 +15,7 @@ func (l *Lanes) Take(start, end float64) int {
 		n := l.busy.Pop().number
 		l.free.Push(laneEntry{float64(n), n})
 	}
+
 	n := l.Count
 	if len(l.free) > 0 {
 		n = l.free.Pop().number

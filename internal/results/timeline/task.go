@@ -55,6 +55,7 @@ func Place(t *trace.Task, speedup float64, observed map[string]Observed) Task {
 			for _, e := range n.After {
 				dueMs = max(dueMs, edgeFireMs(e, &t.Nodes[e.From], times[e.From])+e.DelayMs/speedup)
 			}
+
 			o, isObserved := observed[n.ID]
 			switch {
 			case isObserved && math.IsNaN(firstDelayMs):
@@ -68,7 +69,11 @@ func Place(t *trace.Task, speedup float64, observed map[string]Observed) Task {
 		}
 		return firstDelayMs
 	}
-	place(max(0, place(0))) // the delay of the first observed node is the release of the task
+
+	// Place the nodes twice. With a release at 0, the delay of the first observed node gives the task's real release
+	// time.
+	place(max(0, place(0)))
+
 	placed := Task{ID: t.ID}
 	for i, o := range times {
 		if n := &t.Nodes[i]; !math.IsNaN(o.StartMs + o.EndMs) {

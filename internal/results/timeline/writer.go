@@ -132,6 +132,7 @@ func (p *Process) Pass(pass Pass) {
 		p.hasPasses = true
 		p.nameTrack(passTrack, "passes")
 	}
+
 	name := "mixed"
 	if pass.PrefillTokens == 0 {
 		name = "decode"
@@ -161,6 +162,7 @@ func (p *Process) writeRequest(r *metrics.Row, endMs float64) {
 			r.CachedTokens, r.Preemptions, ownPrefill, othersPrefill, decode, recompute)
 	}
 	p.writeSlice(track, "request", r.Request, r.ArrivalMs, endMs, args)
+
 	from := r.ArrivalMs
 	for _, phase := range phasesOf(r) {
 		if to := min(phase.endMs, endMs); to > from {

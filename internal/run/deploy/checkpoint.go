@@ -14,6 +14,7 @@ func (r *resolver) noteCheckpoint() {
 	if sharded.Model.CheckpointBytes == 0 || !checkpoint.Describes(sharded.Model, sharded.Weights) {
 		return
 	}
+
 	effect := "which confirms the estimate of the weights"
 	if scale := checkpoint.LayerScale(sharded.Model, sharded.Weights); scale != 1 {
 		effect = fmt.Sprintf("so the layers take %.2f times their estimated memory", scale)

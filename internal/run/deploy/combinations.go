@@ -117,15 +117,19 @@ func (d *Deployment) checkCombinations(refusals *refusalList) {
 	if name == "" || d.Sharded == nil {
 		return
 	}
+
 	rows := refusedCombinations[d.Engine.Backend]
 	if d.Engine.Backend == "vllm" && d.use.HandOff && !d.use.OtherConnector {
 		rows = slices.Concat(rows, nixlCombinations)
 	}
+
+	// A row holds only if all its traits apply. No trait of a pair applies without a prefill pool.
 	for _, c := range rows {
 		lacks := func(t trait) bool { return t.isPairTrait && d.prefillPeer == nil || !t.appliesTo(d) }
 		if slices.ContainsFunc(c.traits, lacks) {
 			continue
 		}
+
 		kind := BadCombination
 		var traitTexts []string
 		for _, t := range c.traits {
@@ -134,6 +138,7 @@ func (d *Deployment) checkCombinations(refusals *refusalList) {
 				kind = BadPair
 			}
 		}
+
 		rule := name + " refuses " + traitTexts[0]
 		if len(traitTexts) > 1 {
 			rule += " together with " + strings.Join(traitTexts[1:], " and ")

@@ -35,7 +35,7 @@ func (d *Deployment) scaleBlockSizeByDCP() { d.Engine.BlockSize *= d.Engine.DCP(
 // unknown model.
 type attentionKinds struct {
 	modelName, family     string
-	gqaLayers             []*arch.Attention // with grouped-query attention
+	gqaLayers             []*arch.Attention
 	hasWindows, hasStates bool
 	indexer               *arch.Index
 }
@@ -45,6 +45,7 @@ func (d *Deployment) attentionKinds() (k attentionKinds) {
 	if err != nil {
 		return k
 	}
+
 	k.modelName = m.Name
 	k.family = m.Type
 	for _, l := range m.Caches() {
@@ -139,6 +140,7 @@ func (d *Deployment) CheckDCP(use Use) error {
 	if n == 1 {
 		return nil
 	}
+
 	k := d.attentionKinds()
 	obstacle := d.dcpObstacle(n, &k, use)
 	if obstacle == "" {
@@ -156,6 +158,8 @@ func (d *Deployment) LargestDCP(use Use) int {
 	if k.modelName == "" || d.likelyDCPObstacle(&k, use) != "" {
 		return 1
 	}
+
+	// Under GQA, only the GPUs that share a KV head hold copies of its cache.
 	for _, n := range slices.Backward(d.dcpSizes(&k, use)) {
 		if !slices.ContainsFunc(k.gqaLayers, func(a *arch.Attention) bool { return n > d.Engine.TensorParallelSize/a.KVHeads }) {
 			return n
@@ -171,6 +175,7 @@ func (d *Deployment) CheckHandOff(decode *Deployment) error {
 	if prefillDCP == decodeDCP {
 		return nil
 	}
+
 	obstacle := ""
 	switch sglang := d.Engine.Backend == "sglang"; {
 	case sglang && prefillDCP > 1:

@@ -110,6 +110,7 @@ func (d Deployment) With(change func(*engine.Settings, *latency.Settings)) (Depl
 	if d.Engine.MaxNumSeqs != sequences {
 		d.serverMaxSeqs = 0
 	}
+
 	err := d.loadGPUAndModel()
 	if err == nil {
 		d.planMemory()
@@ -125,9 +126,11 @@ func (d *Deployment) loadGPUAndModel() (err error) {
 	d.GPU = nil
 	d.Memory = nil
 	d.Shortage = nil
+
 	if err := d.CheckDCP(Use{}); err != nil {
 		return err
 	}
+
 	if d.Latency.GPU != "" {
 		if gpu, gpuErr := d.loader.GPU(d.Latency.GPU); gpuErr == nil {
 			d.GPU = &gpu
@@ -136,6 +139,7 @@ func (d *Deployment) loadGPUAndModel() (err error) {
 	if d.Latency.ModelName != "" {
 		d.Sharded, err = d.loader.Deployment(d.Latency, d.Server())
 	}
+
 	if !predict.Hardware(d.Latency) {
 		return nil
 	}
@@ -143,7 +147,8 @@ func (d *Deployment) loadGPUAndModel() (err error) {
 		return invalid.Setting(layoutErr.Key, nil, layoutErr.Wording.Wrap(layoutErr))
 	}
 	if err == nil && d.GPU == nil {
-		_, err = d.loader.Memory(d.Latency, d.Server(), capacity.Settings{}) // it names the key at fault
+		// The GPU is unknown. Asking for the memory gives an error that names the key at fault.
+		_, err = d.loader.Memory(d.Latency, d.Server(), capacity.Settings{})
 	}
 	return invalid.In("latency", err)
 }
@@ -153,6 +158,7 @@ func (d *Deployment) planMemory() {
 	if d.Sharded == nil || d.GPU == nil {
 		return
 	}
+
 	wasLowered := d.requestedMaxSeqs > 0
 	d.requestedMaxSeqs = 0 // the settings have their stated value again
 	d.estimateMemory()
@@ -173,6 +179,7 @@ func (d *Deployment) MemoryUnder(e engine.Settings) (capacity.Breakdown, error) 
 	if independentRanks(&e, d.Sharded) {
 		e.DPSize = 1
 	}
+
 	settings := capacity.Settings{
 		Utilization: e.GPUMemoryUtilization, BlockSize: e.BlockSize, MaxTokens: *tokenBudget(&e), MaxSeqs: e.MaxNumSeqs,
 		Pools: separatePools(&e), Workspace: d.aiterWorkspaceFraction(), Connector: d.poolRole != metrics.Aggregated,
@@ -180,15 +187,18 @@ func (d *Deployment) MemoryUnder(e engine.Settings) (capacity.Breakdown, error) 
 	if e.MaxNumSeqs == d.Engine.MaxNumSeqs {
 		settings.SampledSeqs = d.ServerSequences()
 	}
+
 	server := Server(e)
 	server.Version = d.Facts.Version
 	memory, err := d.loader.Memory(d.Latency, server, settings)
+
 	// vLLM measures a larger buffer as it starts, and keeps its safety margin beside it.
 	if extraBytes := d.dispatchBufferBytes(e.MaxNumBatchedTokens - defaultDispatchBudget); extraBytes > 0 && memory.Total > 0 {
 		const minUtilization = 0.01 // 0 would stand for the default
 		settings.Utilization = max(minUtilization, (memory.Usable-min(extraBytes, maxDispatchBufferBytes))/memory.Total)
 		memory, err = d.loader.Memory(d.Latency, server, settings)
 	}
+
 	if err != nil {
 		return memory, err
 	}
@@ -210,6 +220,7 @@ func Server(e engine.Settings) latency.Deployment {
 	serialVLLM := !e.VLLM.AsyncScheduling && strings.HasPrefix(e.Rules, "vllm")
 	d.Serial = serialSGLang || serialVLLM
 	d.Unchunked = e.Backend == "sglang" && e.SGLang.ChunkedPrefillSize < 0
+
 	if n := e.DCP(); n > 1 {
 		d.DecodeContextParallel = n
 	}
@@ -219,7 +230,7 @@ func Server(e engine.Settings) latency.Deployment {
 	return d
 }
 
-// NewModel builds the latency model that prices the passes.
+// NewModel builds the latency model that predicts the pass times.
 func (d *Deployment) NewModel() (latency.Model, error) { return d.loader.NewFor(d.Latency, d.Server()) }
 
 // Roofline returns the inputs of the deployment's roofline model.
@@ -236,7 +247,7 @@ func (d *Deployment) Corrected() bool {
 	return c != nil && c.Applies
 }
 
-// UsesRoofline reports whether the roofline prices the passes, with or without a correction.
+// UsesRoofline reports whether the roofline predicts the pass times, with or without a correction.
 func (d *Deployment) UsesRoofline() bool {
 	return d.Latency.Model == "roofline" || d.loader.CorrectionOf(d.Latency) != nil
 }
@@ -332,6 +343,7 @@ func (d *Deployment) Describe() string {
 	if sharded == nil || d.GPU == nil {
 		return ""
 	}
+
 	text := fmt.Sprintf("%s on %s %s", d.ModelName(), d.GPU.Name, sharded.Layout)
 	if sharded.Exchanging() {
 		text += " by " + sharded.Exchange.String()

@@ -10,7 +10,7 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// estimateErrorBytes is the usual error of the estimate of the memory beside the cache, in bytes.
+// estimateErrorBytes is the usual error of the estimate of the memory beside the cache.
 const estimateErrorBytes = 1e9
 
 // addMemoryWarnings adds findings where the derived size of the cache may be far from the server's.
@@ -25,9 +25,12 @@ func (d *Deployment) addMemoryWarnings(findings *metrics.Findings) {
 		findings.Add("approximate_cache", "Unlike the server, Reprise reserves this model's Mamba states for every sequence, so this run has at most %d on a DP rank instead of %d.",
 			d.Engine.MaxNumSeqs, d.requestedMaxSeqs)
 	}
+
 	if !d.hasUncertainCache() {
 		return
 	}
+
+	// Each engine logs the real size of its cache in different words.
 	logHint := `the size after "Extended KV cache to", or without that line "Available KV cache memory",`
 	switch d.Engine.Backend {
 	case "sglang":
@@ -35,6 +38,7 @@ func (d *Deployment) addMemoryWarnings(findings *metrics.Findings) {
 	case "trtllm":
 		logHint = `the memory "for max tokens in paged KV cache"`
 	}
+
 	switch cacheBytes := memory.Bytes(memory.Blocks); {
 	case d.repacksExperts() && memory.Weights >= cacheBytes:
 		findings.Add("tight_memory", "Only %.1f GB are left for the KV cache, and on this GPU the server repacks MXFP4 experts, which has added a quarter to such weights (%.1f GB): %s.",
@@ -84,6 +88,7 @@ func (d *Deployment) weightsAssumed() bool {
 	if w == nil || w.Model.Assumed == "" || d.Latency.Weights != "" || w.Model.CheckpointBytes > 0 {
 		return false
 	}
+
 	spelling, _ := checkpoint.Matched(d.Latency.ModelName, w.Model)
 	_, err := arch.Find(cmp.Or(spelling, d.Latency.ModelName))
 	return err != nil || w.Weights[arch.Experts].Bytes < 1

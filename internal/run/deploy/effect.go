@@ -19,6 +19,7 @@ func (d *Deployment) InEffect(key string) any {
 		"engine.vllm.pp_microbatch_min_tokens":        *cmp.Or(v.MicrobatchMinTokens, new(4096)),
 		"engine.vllm.max_num_scheduled_tokens":        *cmp.Or(v.MaxNumScheduledTokens, &d.Engine.MaxNumBatchedTokens),
 	}
+
 	if w := d.Sharded; w != nil && d.GPU != nil {
 		values[tunable.GPU] = d.GPU.Name
 		values[tunable.Weights] = w.Weights
@@ -45,8 +46,8 @@ func (d *Deployment) StateFormat() string {
 	return "float32"
 }
 
-// defaultGraphTokens returns the tokens of the largest CUDA graph by default. vLLM captures up to twice its largest batch
-// (VllmConfig._set_cudagraph_sizes).
+// defaultGraphTokens returns the tokens of the largest CUDA graph by default. vLLM captures up to twice its largest
+// batch (VllmConfig._set_cudagraph_sizes).
 func (d *Deployment) defaultGraphTokens() int {
 	setup, _ := d.Roofline() // building the model reports an error
 	tokens := setup.Engine.GraphTokens

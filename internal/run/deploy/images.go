@@ -69,17 +69,19 @@ func (d *Deployment) KnownImageMs() *float64 {
 	return cmp.Or(d.Latency.ImageMs, c.Card.Settings.ImageMs)
 }
 
-// Images returns the prices of images, or nil without a named GPU and a model with an encoder.
+// Images returns the latency model for images, or nil without a named GPU and a model with an encoder.
 func (d *Deployment) Images() *latency.Images {
 	vision := d.Vision()
 	if vision.Hidden == 0 || d.GPU == nil {
 		return nil
 	}
+
 	encoderWork, gpus := vision.Work(), d.Layout().TP
 	speedup := cmp.Or(d.Latency.Speedup, 1)
 	if c := d.Correction(); c != nil && c.Applies { // its fit took the encoder as a part of the passes
 		speedup /= c.Card.Weights[0]
 	}
+
 	flopsPerMs := encoderComputeEfficiency * d.GPU.BF16 / 1000 * speedup
 	queueMs, unpackMs := d.ImageMs()
 	model := &latency.Images{
@@ -87,6 +89,7 @@ func (d *Deployment) Images() *latency.Images {
 		TokenMs: encoderWork.FLOPs / flopsPerMs, PairMs: encoderWork.PairFLOPs / flopsPerMs, LaunchMs: encoderLayerMs * float64(vision.Layers) / speedup,
 		GPUs: gpus, WholeImages: d.Latency.EncoderMode == "data", Largest: int32(encoderWork.Largest),
 	}
+
 	if gpus > 1 && d.GPU.Link > 0 { // a ring sends all but its own part twice
 		efficiency := encoderLinkEfficiency
 		if support.JoinedByPCIe(d.GPU) {

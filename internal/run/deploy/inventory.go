@@ -32,19 +32,25 @@ func CutCount(text string) (name string, count int) {
 	if isGPU(text) || strings.EqualFold(filepath.Ext(text), ".csv") {
 		return text, 0
 	}
+
 	for i, form := range countForms {
 		pattern := regexp.MustCompile("(?i)" + strings.ReplaceAll(form, "NUMBER", `\d{1,5}|[a-z]{3,7}|\p{Han}`))
 		m := pattern.FindStringSubmatch(strings.TrimSpace(text))
 		if m == nil {
 			continue
 		}
+
 		name = m[pattern.SubexpIndex("name")]
 		count = parseCount(m[pattern.SubexpIndex("gpus")])
 		if nodesIndex := pattern.SubexpIndex("nodes"); nodesIndex > 0 {
 			count *= parseCount(m[nodesIndex])
 		}
+
 		singular := strings.TrimRight(strings.TrimSuffix(name, "s"), "'’")
-		leadsUnknownGPU := i == len(countForms)-1 && count < 100 // its refusal should be about the name; 4090 is no count
+
+		// A small leading count is accepted even before an unknown GPU, so that the error is about the name. A number
+		// such as 4090 is no count.
+		leadsUnknownGPU := i == len(countForms)-1 && count < 100
 		switch {
 		case count == 0, isGPU(strconv.Itoa(count)):
 		case !isGPU(name) && isGPU(singular) && !isGPU(singular+" super"): // 4080s may mean the Super

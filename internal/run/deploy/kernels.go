@@ -21,18 +21,18 @@ const (
 	blackwell = 100
 )
 
-// capabilityByGeneration holds the least compute capability of each of NVIDIA's generations.
+// capabilityByGeneration holds the minimum compute capability of each of NVIDIA's generations.
 var capabilityByGeneration = map[string]int{
 	"volta": volta, "turing": turing, "ampere": ampere, "ada": ada, "hopper": hopper, "blackwell": blackwell, "blackwell-consumer": 120,
 }
 
 var generationNames = map[int]string{turing: "Turing", ampere: "Ampere", ada: "Ada", hopper: "Hopper", blackwell: "Blackwell"}
 
-// kernelSupport holds the least compute capability that an engine needs.
+// kernelSupport holds the minimum compute capability that an engine needs.
 type kernelSupport struct {
 	engineName        string
 	minCapability     int
-	minByWeightFormat map[string]int // by number format
+	minByWeightFormat map[string]int
 }
 
 // engineKernels is keyed by backend. Sources: get_min_capability of the quantization methods in vLLM 0.35
@@ -51,6 +51,7 @@ func (d *Deployment) checkKernels(refusals *refusalList) {
 	if d.GPU == nil || d.GPU.Generation == "" || !known {
 		return
 	}
+
 	capability, isNVIDIA := capabilityByGeneration[d.GPU.Generation]
 	if !isNVIDIA {
 		if d.Engine.Backend == "trtllm" {
@@ -58,19 +59,21 @@ func (d *Deployment) checkKernels(refusals *refusalList) {
 		}
 		return
 	}
+
 	for _, n := range d.requiredKernels(k) {
 		if capability < n.minCapability {
 			refusals.add(NoKernel, "%s has "+n.description+" only from %s on, not on %s", k.engineName, generationNames[n.minCapability], d.GPU.Name)
 			return
 		}
 	}
+
 	// Every attention backend of vLLM for CUDA takes multiples of 16; for states, vLLM raises the size itself.
 	if block := d.Stated().BlockSize; d.UnderVLLM() && block%16 != 0 && !d.Engine.Layout.Has(capacity.State) {
 		refusals.add(NoKernel, "vLLM has no attention kernel for blocks of %d tokens; %s", block, advice.On("engine.block_size", "set engine.block_size to a multiple of 16"))
 	}
 }
 
-// kernelRequirement is a kind of kernel, and the least compute capability for which an engine has it.
+// kernelRequirement is a kind of kernel, and the minimum compute capability for which an engine has it.
 type kernelRequirement struct {
 	description   string
 	minCapability int
@@ -83,12 +86,15 @@ func (d *Deployment) requiredKernels(k kernelSupport) []kernelRequirement {
 	if anyAttention(sharded.Model, isSparseLatent) && !d.hasAmpereKernels() { // supports_compute_capability of vLLM's sparse MLA backends; DeepGEMM's indexer
 		required = append(required, kernelRequirement{"kernels for sparse MLA", hopper})
 	}
-	gptq := strings.Contains(strings.ToLower(d.Latency.ModelName+d.Latency.Weights), "gptq") // unlike AWQ, it runs on Volta
+
+	// Unlike AWQ, GPTQ runs on Volta, so its integer formats add no requirement.
+	gptq := strings.Contains(strings.ToLower(d.Latency.ModelName+d.Latency.Weights), "gptq")
 	for component, params := range sharded.Model.Params() {
 		if f := sharded.Weights[component]; params > 0 && !(gptq && strings.HasPrefix(f.Name, "int")) {
 			required = append(required, kernelRequirement{"kernels for " + f.Name + " weights", k.minByWeightFormat[f.Name]})
 		}
 	}
+
 	if d.Engine.Backend == "vllm" && sharded.Cache.Name == precision.FP8.Name && d.onlyTriton() {
 		required = append(required, kernelRequirement{"kernels for this model with an FP8 KV cache", ada})
 	}

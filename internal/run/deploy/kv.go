@@ -66,7 +66,7 @@ func (d *Deployment) sharesHostRegion() bool {
 	return d.Engine.Backend == "vllm" && d.Sharded.Layout.PP == 1 && d.Engine.DCP() == 1 && !rocm && !recurrent
 }
 
-// hostLinkEfficiency is the share of a link's nominal rate that copies of KV reach. vLLM's post on its offloading
+// hostLinkEfficiency is the fraction of a link's nominal rate that copies of KV reach. vLLM's post on its offloading
 // connector (2026-01-08) measured 42 to 51 of 64 GB/s on an H100.
 const hostLinkEfficiency = 0.75
 

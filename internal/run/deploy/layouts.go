@@ -37,6 +37,7 @@ func (s *LayoutSearch[L]) Starting(layouts []L) iter.Seq[L] {
 					refusal = nil
 				}
 			}
+
 			switch {
 			case err != nil:
 				s.Errors = append(s.Errors, err)
@@ -63,12 +64,15 @@ func (s *LayoutSearch[L]) Obstacle(layout L) (*Refusal, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	for _, refusal := range d.Refusals() {
 		if !slices.Contains(s.Excused, refusal.Kind) {
 			return &refusal, nil
 		}
 	}
-	if s.Context > 0 && !d.UnderVLLM() && d.Longest() < s.Context { // vLLM has refused that
+
+	// Under vLLM, the refusals above already cover a cache that is too small for the context.
+	if s.Context > 0 && !d.UnderVLLM() && d.Longest() < s.Context {
 		return &Refusal{Kind: NoMemory, Text: fmt.Sprintf("the KV cache holds only %d tokens", d.Longest())}, nil
 	}
 	return nil, nil

@@ -38,11 +38,14 @@ func (d *Deployment) fitReservedStates() {
 	if isApproximate := m != nil && m.Reserved == nil && m.States > 0 && d.engineName() != ""; !isApproximate {
 		return
 	}
+
+	// The lower limit gives the states half of the room. It is not needed if two KV blocks fit already.
 	room := d.cacheRoomBytes()
 	sequences := int(room / 2 / m.States * float64(d.Engine.MaxNumSeqs))
 	if sequences < 1 || room-m.States >= 2*m.BlockBytes {
 		return
 	}
+
 	d.requestedMaxSeqs = d.Engine.MaxNumSeqs
 	d.Engine.MaxNumSeqs = sequences
 	d.estimateMemory()
@@ -61,6 +64,7 @@ func (d *Deployment) numStateBlocks() int {
 	if d.ServerSequences() == d.Engine.MaxNumSeqs || !mambaLayers.appliesTo(d) {
 		return 0
 	}
+
 	layers, stateBytes := math.MaxInt, 0.0
 	for _, kind := range capacity.Kinds(d.Sharded) {
 		layers = min(layers, kind.Count)
@@ -78,6 +82,7 @@ func (d *Deployment) checkStateBlocks(refusals *refusalList) {
 	if eager || uncapturable || d.use.NoFullGraphs {
 		return
 	}
+
 	sequences := d.ServerSequences()
 	if blocks := d.numStateBlocks(); blocks > 0 && sequences > blocks {
 		refusals.add(NoMemory, "with CUDA graphs vLLM needs a block for the state of each sequence, and has %d; %s", blocks,

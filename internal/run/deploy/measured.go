@@ -18,7 +18,7 @@ type Observed struct {
 	Source string `json:"source"`
 	Of     string `json:"of"`
 	fit.ServerCard
-	// Inferred reports that no input told the memory share, so MemoryShare is the one that explains the cache.
+	// Inferred reports that no input gave the memory utilization, so MemoryShare is the one that explains the cache.
 	Inferred bool `json:"inferred,omitempty"`
 }
 
@@ -35,16 +35,18 @@ func (d *Deployment) cacheOwner() string {
 	return fmt.Sprintf("%s on %s %s, %s weights, %s KV cache, %s, %d drafts", w.Model.Name, d.GPUName(), w.Layout, w.Weights, w.Cache.Name, d.Server().Rules, d.Server().Draft.Tokens)
 }
 
-// Observe returns the cache of a server with so many simulated blocks, or nil if its memory share did not size them,
-// or they do not fit beside the weights.
-// Unless its memory share is known, a far smaller cache is put down to a lower share, and not to the estimate.
+// Observe returns the cache of a server with so many simulated blocks, or nil if its memory utilization did not size
+// them, or they do not fit beside the weights. Unless the utilization is known, a far smaller cache is put down to a
+// lower utilization, and not to the estimate.
 func (d *Deployment) Observe(source string, blocks int, knowsUtilization bool) *Observed {
 	if !d.derivesCache() || d.Memory.Weights+d.Memory.Bytes(blocks) > d.Memory.Total {
 		return nil
 	}
+
 	observed := &Observed{Source: source, Of: d.cacheOwner()}
 	observed.CacheBytes = MemoryOf(d.Memory, blocks).Cache
 	observed.EstimatedBytes = d.MemoryUse().Cache
+
 	if !knowsUtilization && observed.EstimatedBytes-observed.CacheBytes > UsualErrorBytes {
 		observed.MemoryShare, observed.Inferred = d.ShareFor(blocks)
 	}
@@ -54,7 +56,7 @@ func (d *Deployment) Observe(source string, blocks int, knowsUtilization bool) *
 	return observed
 }
 
-// ShareFor returns the memory share with the fewest digits that gives the KV cache exactly so many blocks.
+// ShareFor returns the memory utilization with the fewest digits that gives the KV cache exactly so many blocks.
 func (d *Deployment) ShareFor(blocks int) (utilization float64, exists bool) {
 	e := d.Stated()
 	for digits := 2; digits <= 9; digits++ {
@@ -76,6 +78,7 @@ func (d *Deployment) ObservedCache() *Observed {
 	if observed := d.Facts.Cache; observed != nil && d.Sharded != nil && observed.Of == d.cacheOwner() {
 		return observed
 	}
+
 	card := d.loader.CorrectionOf(d.Latency)
 	if card == nil || card.Server == nil || card.Server.CacheBytes <= 0 {
 		return nil
@@ -83,6 +86,7 @@ func (d *Deployment) ObservedCache() *Observed {
 	if card.Deployment.Rules != d.Server().Rules || !d.Correction().Measured() {
 		return nil
 	}
+
 	observed := &Observed{Source: filepath.Base(d.Latency.Path), ServerCard: *card.Server}
 	if gjson.GetBytes(card.Description, `keys.engine\.gpu_memory_utilization`).Exists() { // it applies as a key
 		observed.MemoryShare = 0
@@ -92,19 +96,23 @@ func (d *Deployment) ObservedCache() *Observed {
 }
 
 // correctCache moves an estimated cache by the error that the estimate had on the measured server. The measured
-// settings thus get the reported cache, and a larger memory share never gets a smaller one.
+// settings thus get the reported cache, and a larger memory utilization never gets a smaller one.
 func (d *Deployment) correctCache(b capacity.Breakdown) (capacity.Breakdown, error) {
 	observed := d.ObservedCache()
 	if observed == nil {
 		return b, nil
 	}
+
 	extraBytes := observed.CacheBytes - observed.EstimatedBytes
 	blocks := b.Blocks + int(math.Round(extraBytes/b.BlockBytes))
-	for _, part := range []*float64{&b.Runtime, &b.Activations, &b.Weights} { // the least certain first
+
+	// The other parts of the memory absorb the difference, the least certain first.
+	for _, part := range []*float64{&b.Runtime, &b.Activations, &b.Weights} {
 		deducted := min(extraBytes, *part)
 		*part -= deducted
 		extraBytes -= deducted
 	}
+
 	b.Blocks = max(0, blocks)
 	b.Cache = float64(float64(b.Blocks) * b.BlockBytes)
 	if missingBytes := float64(float64(2-blocks) * b.BlockBytes); missingBytes > 0 { // engines reserve one block

@@ -21,6 +21,7 @@ func (d *Deployment) DescribeLimits(into *metrics.Deployment) {
 	if d.autoFitsContext() {
 		into.MaxModelLen = min(into.MaxModelLen, d.Longest())
 	}
+
 	into.CacheOrigin = d.CacheOrigin()
 	into.MaxNumSeqs = d.Engine.MaxNumSeqs
 	into.TokenBudget = max(0, *tokenBudget(&d.Engine))
@@ -53,6 +54,7 @@ func (d *Deployment) Holds(prompt, output int) int {
 	} else {
 		requests = paged.Holds(e, prompt, tokens)
 	}
+
 	if reservesStates := e.Layout == nil && d.Memory != nil && d.Memory.States > 0; reservesStates {
 		return min(requests, e.MaxNumSeqs)
 	}

@@ -22,11 +22,13 @@ func (d *Deployment) Needs() (needs []Need) {
 	if d.Sharded == nil {
 		return nil
 	}
+
 	switch d.Engine.Backend {
 	case "vllm":
 		if d.use.HandOff && mambaLayers.appliesTo(d) { // NixlBaseConnectorWorker.__init__
 			needs = append(needs, Need{Variable: "VLLM_SSM_CONV_STATE_LAYOUT", Value: "DS"})
 		}
+
 		const defaultDepth = 1024 // deep_ep.Buffer.low_latency_dispatch; SGLang raises it by itself
 		if depth := 2 * (d.Engine.MaxNumBatchedTokens + 1); d.Sharded.Exchange == work.LowLatency && depth > defaultDepth {
 			needs = append(needs, Need{Variable: "NVSHMEM_QP_DEPTH", Value: strconv.Itoa(depth)})
@@ -39,6 +41,7 @@ func (d *Deployment) Needs() (needs []Need) {
 		if tokens := min(d.dispatchedTokens(requests), maxDispatchedTokens); tokens > defaultDispatchedTokens {
 			needs = append(needs, Need{Variable: "SGLANG_DEEPEP_NUM_MAX_DISPATCH_TOKENS_PER_RANK", Value: strconv.Itoa(tokens)})
 		}
+
 		if draftMethodIn("dflash dspark").appliesTo(d) && attentionDP.appliesTo(d) { // _handle_dflash, _handle_dspark
 			needs = append(needs, Need{Flag: "enable-dp-lm-head"})
 		}
@@ -128,6 +131,7 @@ func (d *Deployment) dispatchBufferBytes(tokens int) float64 {
 			widest = max(widest, (f.Experts+d.redundantExperts())*f.ExpertInput(m.Hidden))
 		}
 	}
+
 	const withScales = 1 + 1.0/64
 	return 4 * 2 * withScales * float64(widest) * float64(tokens)
 }

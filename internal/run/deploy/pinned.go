@@ -8,9 +8,9 @@ import "math"
 // ContextStep is the unit in which a context is lowered.
 const ContextStep = 1024
 
-// MemoryShare returns the memory share of the simulated vLLM as its flag takes it, or 0 if that does not size the
+// MemoryShare returns the memory utilization of the simulated vLLM as its flag takes it, or 0 if that does not size the
 // cache. It is 0 for SGLang too, whose default leaves room for buffers that are not simulated, unless a
-// measured server had that share.
+// measured server had that value.
 func (d *Deployment) MemoryShare() float64 {
 	utilization := d.Engine.GPUMemoryUtilization
 	observed := d.ObservedCache()
@@ -42,6 +42,7 @@ func (d *Deployment) SafeContext(longestCall int) int {
 	if !isOpen || !e.EnableChunkedPrefill { // without chunks, the context sets the token budget
 		return 0
 	}
+
 	steps := max(1, d.Longest()/3/ContextStep, (longestCall+ContextStep-1)/ContextStep)
 	if modelContext, _ := d.contextLimit(); steps*ContextStep >= modelContext {
 		return 0

@@ -34,11 +34,10 @@ type resolver struct {
 	memoryNote string
 }
 
-// Resolve loads the model and the GPU, and derives the keys that are not set. set tells whether the user
-// set a key, such as engine.block_size; a value other than the default counts as set too. job is that of
-// the pool. The loader may be nil.
-// Errors name full keys, and come with the deployment as far as it is known. It is no error if
-// the model does not fit, but the user has given the number of blocks.
+// Resolve loads the model and the GPU, and derives the keys that are not set. isUserSet tells whether the user set a
+// key, such as engine.block_size; a value other than the default counts as set too. role is that of the pool. The
+// loader may be nil. Errors name full keys, and come with the deployment as far as it is known. It is no error if the
+// model does not fit, but the user has given the number of blocks.
 func Resolve(loader *predict.Loader, e engine.Settings, l latency.Settings, role metrics.Pool, isUserSet func(key string) bool) (Deployment, Notes, error) {
 	return Facts{}.Resolve(loader, e, l, role, isUserSet)
 }
@@ -48,13 +47,17 @@ func (f Facts) Resolve(loader *predict.Loader, e engine.Settings, l latency.Sett
 	r := resolver{Deployment: Deployment{Facts: f, Engine: e, Latency: l, loader: loader, poolRole: role}, isUserSet: isUserSet}
 	r.hasExplicitMaxSeqs = isUserSet("engine.max_num_seqs") || e.MaxNumSeqs != engine.Defaults().MaxNumSeqs
 	r.applyVersionDefaults()
+
 	var problems setting.Problems
 	problems.Add(r.deriveCache())
 	problems.Add(r.validate())
 	r.scaleBlockSizeByDCP()
-	if problems.Err() == nil && e.DCP() > 1 { // some settings must be multiples of a block
+
+	// DCP has enlarged the block, and some settings must be multiples of a block.
+	if problems.Err() == nil && e.DCP() > 1 {
 		problems.Add(r.validate())
 	}
+
 	if context, _ := r.contextLimit(); problems.Err() == nil && r.autoFitsContext() && r.Memory != nil && context > r.Longest() {
 		r.notes.Lines = append(r.notes.Lines, fmt.Sprintf("context: %d tokens instead of %d, which is what the KV cache holds", r.Longest(), context))
 	}
@@ -81,6 +84,7 @@ func (d *Deployment) restoreEngine(stored engine.Settings) error {
 	if err := d.loadGPUAndModel(); err != nil {
 		return err
 	}
+
 	d.planMemory()
 	if hadLayout {
 		d.Engine.Layout = d.Memory.Layout
@@ -105,9 +109,11 @@ func (r *resolver) deriveCache() error {
 	if usesBackendBlockSize {
 		e.BlockSize = backend.BlockSize
 	}
+
 	r.roundDecodeChunk()
 	err := r.fitMemory()
 	r.roundDecodeChunk() // the GPU may have changed the page
+
 	switch {
 	case usesBackendBlockSize && r.isUserSet("engine.num_gpu_blocks"):
 		r.notes.Findings.Add("block_size", "The %d KV blocks hold %d tokens, because a block of %s has %s by default: %s.",
@@ -125,6 +131,7 @@ func (r *resolver) deriveCache() error {
 // fitMemory derives the number of KV blocks and the bytes per token from the GPU and the model,
 // unless the user set them.
 func (r *resolver) fitMemory() error {
+	// Without chunked prefill, the default token budget rises to the context, so validate a copy with that budget.
 	e, probe := &r.Engine, r.Deployment
 	if r.tokenBudgetSetting().userValue == 0 {
 		probe.Engine.MaxNumBatchedTokens = max(e.MaxNumBatchedTokens, r.unchunkedBudget())
@@ -133,6 +140,7 @@ func (r *resolver) fitMemory() error {
 		e.MaxNumBatchedTokens = probe.Engine.MaxNumBatchedTokens
 		return nil // Resolve reports it
 	}
+
 	if raised := probe.Engine.MaxNumBatchedTokens; raised > e.MaxNumBatchedTokens && !predict.Hardware(r.Latency) {
 		e.MaxNumBatchedTokens = raised
 		r.notes.Lines = append(r.notes.Lines, fmt.Sprintf("engine.max_num_batched_tokens: %d, so that a forward pass holds a whole prompt", raised))
@@ -142,6 +150,7 @@ func (r *resolver) fitMemory() error {
 		invalid.CheckFraction(&p, false, "engine.gpu_memory_utilization", u, "above 0 and at most 1")
 		return p.Err()
 	}
+
 	if err := r.loadGPUAndModel(); err != nil || !predict.Hardware(r.Latency) {
 		return err
 	}
@@ -149,12 +158,14 @@ func (r *resolver) fitMemory() error {
 	if r.inFloat32() {
 		r.memoryNote = "vLLM runs this model in float32 on GPUs without bfloat16"
 	}
+
 	if err := r.applyGPUDefaults(); err != nil {
 		return invalid.In("latency", err)
 	}
 	if e.KVCacheBytesPerToken == nil {
 		e.KVCacheBytesPerToken = new(r.modelTokenBytes())
 	}
+
 	r.planMemory()
 	e.Layout = r.Memory.Layout
 	if r.isUserSet("engine.num_gpu_blocks") {
@@ -167,6 +178,8 @@ func (r *resolver) fitMemory() error {
 // deriveNumBlocks gives the engine the KV blocks that its memory holds.
 func (r *resolver) deriveNumBlocks() error {
 	e, memory := &r.Engine, r.Memory
+
+	// An explicit kv_cache_memory_bytes overrides a shortage, as long as the weights fit on the GPU.
 	overridesShortage := e.KVCacheMemoryBytes > 0 && memory.Weights < memory.Total
 	if shortage, ok := errors.AsType[*capacity.Shortage](r.Shortage); ok && !overridesShortage {
 		shortage = new(*shortage)
@@ -177,15 +190,18 @@ func (r *resolver) deriveNumBlocks() error {
 		}
 		return invalid.Setting("latency.gpu", r.Latency.GPU, message)
 	}
+
 	e.NumGPUBlocks = memory.Blocks
 	if origin := r.CacheOrigin(); origin != "" {
 		r.notes.Lines = append(r.notes.Lines, fmt.Sprintf("KV cache %s by %s, at gpu_memory_utilization %v and max_num_seqs %d", origin, r.ObservedCache().Source, e.GPUMemoryUtilization, e.MaxNumSeqs))
 	}
+
 	explicitBytes := e.KVCacheMemoryBytes
 	if explicitBytes <= 0 {
 		r.notes.Lines = append(r.notes.Lines, "engine.num_gpu_blocks: "+predict.Explain(memory, e.BlockSize*e.DCP()))
 		return nil
 	}
+
 	blocks := int(min((float64(explicitBytes)-memory.States)/memory.BlockBytes, math.MaxInt32))
 	if blocks < 2 { // engines reserve one
 		valid := fmt.Sprintf("at least %s bytes, for two KV blocks", human.Count(math.Ceil(memory.States+float64(2*memory.BlockBytes))))
@@ -200,7 +216,7 @@ func (r *resolver) deriveNumBlocks() error {
 type gpuSetting[T comparable] struct {
 	key       string
 	value     *T
-	userValue T // the user's value; zero if unset
+	userValue T // zero if unset
 }
 
 func newGPUSetting[T comparable](r *resolver, key string, value *T, defaultValue T) gpuSetting[T] {
@@ -211,7 +227,7 @@ func newGPUSetting[T comparable](r *resolver, key string, value *T, defaultValue
 	return k
 }
 
-// applyDefault applies the server's choice unless the user set the key, and lists it.
+// applyDefault applies the server's choice unless the user set the key, and appends it to notes.
 func (s gpuSetting[T]) applyDefault(chosen T, notes []string) []string {
 	var zero T
 	if s.userValue != zero || chosen == zero {
@@ -230,17 +246,19 @@ func (r *resolver) tokenBudgetSetting() gpuSetting[int] {
 	return newGPUSetting(r, "max_num_batched_tokens", &e.MaxNumBatchedTokens, defaults.MaxNumBatchedTokens)
 }
 
-// chooseDefaults fills the zero fields of set as the server does for the job of its pool.
+// chooseDefaults fills the zero fields of explicit as the server does for the role of its pool.
 func (r *resolver) chooseDefaults(server latency.Deployment, explicit capacity.Settings) (predict.Choice, error) {
 	l := r.Latency
 	l.TextOnly = l.TextOnly || r.poolRole == metrics.DecodePool // it encodes no images
 	explicit.Workspace = r.aiterWorkspaceFraction()
 	explicit.Connector = r.poolRole != metrics.Aggregated
 	server.Version = r.Facts.Version
+
 	chosen, err := r.loader.Choose(l, server, explicit)
 	if explicit.MaxTokens == 0 && chosen.MaxTokens > 0 {
 		chosen.MaxTokens = max(chosen.MaxTokens, r.unsplittableItemTokens())
 	}
+
 	// SGLang would refuse a page that does not divide its chunks, but stored configurations have such chunks.
 	unevenChunks := r.Engine.Backend == "sglang" && r.poolRole != metrics.DecodePool &&
 		explicit.MaxTokens > 0 && explicit.MaxTokens%max(1, chosen.BlockSize) != 0
@@ -258,10 +276,13 @@ func (r *resolver) applyGPUDefaults() error {
 	maxTokens := r.tokenBudgetSetting()
 	blockSize, maxSeqs := newGPUSetting(r, "block_size", &e.BlockSize, defaults.BlockSize), newGPUSetting(r, "max_num_seqs", &e.MaxNumSeqs, defaults.MaxNumSeqs)
 	utilization := newGPUSetting(r, "gpu_memory_utilization", &e.GPUMemoryUtilization, defaults.GPUMemoryUtilization)
+
+	// The utilization of a measured server counts as the user's, unless the user has set one.
 	if measured := r.ObservedCache(); measured != nil && utilization.userValue == 0 {
 		utilization.applyDefault(measured.MemoryShare, nil)
 		utilization.userValue = measured.MemoryShare
 	}
+
 	server := r.Server()
 	if e.Backend == "sglang" && !r.isUserSet("engine.block_size") { // deriveCache has put in the backend's
 		blockSize.userValue = 0
@@ -270,12 +291,15 @@ func (r *resolver) applyGPUDefaults() error {
 	if err != nil {
 		return err
 	}
+
 	if !e.EnableChunkedPrefill && e.Backend == "vllm" && chosen.MaxTokens > 0 { // a whole prompt must fit into a pass
 		chosen.MaxTokens = max(chosen.MaxTokens, cmp.Or(r.unchunkedBudget(), *cmp.Or(e.MaxModelLen, &defaults.MaxNumBatchedTokens)))
 	}
 	if e.Backend == "sglang" && chosen.BlockSize == e.BlockSize {
 		chosen.BlockSize = 0 // nothing to note
 	}
+
+	// Each applied default gets a note. A remark in parentheses extends the latest note.
 	notes := blockSize.applyDefault(chosen.BlockSize, nil)
 	notes = utilization.applyDefault(chosen.Utilization, notes)
 	if utilization.userValue == 0 && chosen.Rule == capacity.Measured {
@@ -285,6 +309,7 @@ func (r *resolver) applyGPUDefaults() error {
 		notes[len(notes)-1] += fmt.Sprintf(" (beside CUDA graphs for %d requests on each DP rank)", n)
 		r.memoryNote = r.explainGraphs(&chosen)
 	}
+
 	if maxTokens.userValue == 0 && chosen.MaxTokens == r.unchunkedBudget() && chosen.MaxTokens > 0 {
 		r.memoryNote = fmt.Sprintf("Without chunked prefill a forward pass holds the whole context, %d tokens, so a shorter context frees memory", chosen.MaxTokens)
 	}
@@ -294,6 +319,7 @@ func (r *resolver) applyGPUDefaults() error {
 		r.serverMaxSeqs = chosen.ServerSeqs
 		notes[len(notes)-1] += fmt.Sprintf(" (the server allows %d, but their linear-attention states would fill the memory)", chosen.ServerSeqs)
 	}
+
 	if chosen.Speculative {
 		r.notes.Findings.Add("speculative_batch", "With speculative decoding SGLang runs at most %s at once on a DP rank, unless it is told otherwise: %s.",
 			human.Plural(chosen.MaxSeqs, "request"), advice.On("engine.max_num_seqs", "set engine.max_num_seqs if your server has --max-running-requests"))
@@ -304,6 +330,7 @@ func (r *resolver) applyGPUDefaults() error {
 	if r.Latency.KVCache == "" && r.Sharded.Cache.Name != "bf16" {
 		notes = append(notes, "kv_cache_dtype "+r.Sharded.Cache.Name)
 	}
+
 	if len(notes) > 0 {
 		r.notes.Lines = append(r.notes.Lines, fmt.Sprintf("defaults of %s on %s: %s", server.Rules, r.Latency.GPU, strings.Join(notes, ", ")))
 	}

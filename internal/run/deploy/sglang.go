@@ -35,15 +35,15 @@ func (d *Deployment) explainGraphs(chosen *predict.Choice) string {
 	return text
 }
 
-// aiterWorkspaceFraction returns the part of its memory share, stated or not, that SGLang leaves to AITER's attention
-// for a context above 8,192 tokens (handle_mem_fraction_static). AITER is its default on AMD's GPUs, but
-// for latent attention only with 16 or 128 heads on a GPU, and not for sparse attention
-// (get_default_attn_backend).
+// aiterWorkspaceFraction returns the part of its memory fraction, explicit or not, that SGLang leaves to AITER's
+// attention for a context above 8,192 tokens (handle_mem_fraction_static). AITER is its default on AMD's GPUs, but for
+// latent attention only with 16 or 128 heads on a GPU, and not for sparse attention (get_default_attn_backend).
 func (d *Deployment) aiterWorkspaceFraction() float64 {
 	context, _ := d.contextLimit()
 	if d.Engine.Backend != "sglang" || !d.onROCm() || d.Sharded == nil || context <= 8192 {
 		return 0
 	}
+
 	gpus := d.Sharded.Layout.StageGPUs()
 	otherBackend := func(a *arch.Attention) bool {
 		return isSparseLatent(a) || a.Latent != nil && !slices.Contains([]int{16, 128}, a.Heads/gpus)
@@ -64,10 +64,12 @@ func (r *resolver) applyMaxTotalTokens() error {
 	if e.SGLang.MaxTotalTokens == nil || e.Backend != "sglang" || r.isUserSet("engine.num_gpu_blocks") || e.BlockSize < 1 {
 		return nil
 	}
+
 	tokens := *e.SGLang.MaxTotalTokens
 	if tokens < 2*e.BlockSize {
 		return &setting.Error{Field: "engine.sglang.max_total_tokens", Value: tokens, Want: fmt.Sprintf("at least %d tokens, for two pages", 2*e.BlockSize)}
 	}
+
 	if blocks := tokens / e.BlockSize; blocks < e.NumGPUBlocks || r.Memory == nil {
 		e.NumGPUBlocks = blocks
 		r.notes.Lines = append(r.notes.Lines, fmt.Sprintf("engine.num_gpu_blocks: %d, by engine.sglang.max_total_tokens", blocks))

@@ -18,7 +18,10 @@ const (
 // checkShards finds the first weights that the engine cannot split as the layout asks.
 func (d *Deployment) checkShards(refusals *refusalList) {
 	sharded, layout := d.Sharded, d.Sharded.Layout
+
+	// A shard must hold whole quantization groups.
 	cutsGroup := func(width, shards, group int) bool { return group > 0 && shards > 1 && width%(shards*group) != 0 }
+
 	for i := range sharded.Model.Layers {
 		a, f := &sharded.Model.Layers[i].Attention, &sharded.Model.Layers[i].FFN
 		switch {

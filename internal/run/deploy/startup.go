@@ -25,7 +25,7 @@ const (
 // Refusal is a reason for which a real server would not start.
 type Refusal struct {
 	Kind Kind
-	Rule string // equal for refusals that differ only in their figures
+	Rule string // equal for refusals that differ only in their numbers
 	Text string
 	// Remedy is set if no other GPU or layout helps.
 	Remedy string
@@ -55,13 +55,14 @@ func (d *Deployment) Refusals() []Refusal {
 	return refusals
 }
 
-// StartUp returns the refusals as findings, and then the doubts about the memory. pool is the name of the
+// StartUp returns the refusals as findings, and then the warnings about the memory. pool is the name of the
 // deployment's pool, or "".
 func (d *Deployment) StartUp(pool string) (findings metrics.Findings) {
 	server := "The real server"
 	if pool != "" {
 		server += " of " + pool
 	}
+
 	for _, r := range d.Refusals() {
 		failure := "would not start"
 		if r.Kind == BadPair {
@@ -69,6 +70,7 @@ func (d *Deployment) StartUp(pool string) (findings metrics.Findings) {
 		}
 		findings.Join(metrics.Finding{Code: "would_not_start", Text: fmt.Sprintf("%s %s: %s.", server, failure, r.Text), Advice: r.Advice})
 	}
+
 	d.addMemoryWarnings(&findings)
 	if d.inFloat32() {
 		findings.Add("missing_peak", "vLLM runs %s in float32 on %s. The memory counts that, but GEMMs are simulated at the 16-bit peak FLOPS, so prefill is too fast: choose a GPU from Ampere on.",
@@ -92,18 +94,23 @@ func (d *Deployment) checkMemory(refusals *refusalList) (fits bool) {
 	if m == nil {
 		return true
 	}
-	if explicitBytes := float64(e.KVCacheMemoryBytes); explicitBytes > 0 { // the memory share does not limit it
+
+	// gpu_memory_utilization does not limit an explicit size of the cache.
+	if explicitBytes := float64(e.KVCacheMemoryBytes); explicitBytes > 0 {
 		if room := m.Total - m.Weights - m.Runtime; explicitBytes > room {
 			refusals.add(NoMemory, "engine.kv_cache_memory_bytes is %.1f GB, but the weights leave %.1f", explicitBytes/1e9, max(0, room)/1e9)
 			return false
 		}
 		return true
 	}
+
 	if shortage, ok := errors.AsType[*capacity.Shortage](d.Shortage); ok {
 		refusals.add(NoMemory, "%s", shortage.Text)
 		return false
 	}
-	if slack := max(m.Blocks/20, int(estimateErrorBytes/m.BlockBytes)); e.NumGPUBlocks > m.Blocks+slack { // real servers are about so near to the estimate
+
+	// The slack is about how far the caches of real servers are from the estimate.
+	if slack := max(m.Blocks/20, int(estimateErrorBytes/m.BlockBytes)); e.NumGPUBlocks > m.Blocks+slack {
 		refusals.add(NoMemory, "engine.num_gpu_blocks is %d, but %d fit; leave the key out to get that many", e.NumGPUBlocks, m.Blocks)
 	}
 	return true

@@ -5,11 +5,12 @@ import (
 )
 
 // TightCache returns the bytes of a tight KV cache without the usual error of its estimate, or 0 if the cache is not
-// tight. worse reports a greater doubt: the server may not start, or its weights may take far more.
+// tight. isRisky reports a greater uncertainty: the server may not start, or its weights may take far more.
 func (d *Deployment) TightCache() (bytes float64, isRisky bool) {
 	if !d.hasUncertainCache() {
 		return 0, false
 	}
+
 	cacheBytes := d.Memory.Bytes(d.Memory.Blocks)
 	repacks := d.repacksExperts() && d.Memory.Weights >= cacheBytes
 	if cacheBytes > tightCacheBytes {

@@ -106,7 +106,7 @@ func layerTrait(text string, matches func(*arch.Attention) bool) trait {
 	return serverTrait(text, func(d *Deployment) bool { return anyAttention(d.Sharded.Model, matches) })
 }
 
-// modelIn takes a list of the values of model_type.
+// modelIn takes a space-separated list of the values of model_type.
 func modelIn(types string) trait {
 	list := strings.Fields(types)
 	return serverTrait("this model", func(d *Deployment) bool {

@@ -39,7 +39,7 @@ func (d *Deployment) contextLimit() (tokens int, limitName string) {
 	return 0, "engine.max_model_len"
 }
 
-// unchunkedBudget returns the least default of vLLM's token budget without chunked prefill, which is
+// unchunkedBudget returns the minimum default of vLLM's token budget without chunked prefill, which is
 // the context (EngineArgs._set_default_max_num_seqs_and_batched_tokens_args). It is 0 for other engines.
 func (d *Deployment) unchunkedBudget() int {
 	if set, _ := d.Engine.RuleSet(); d.Engine.EnableChunkedPrefill || !strings.HasPrefix(set.Name, "vllm") {
@@ -84,6 +84,7 @@ func (d *Deployment) checkVLLM(refusals *refusalList) {
 		refusals.add(SmallBudget, "vLLM needs one forward pass for a whole image or video of this model; %s",
 			advice.On("engine.max_num_batched_tokens", "raise engine.max_num_batched_tokens from %d to %d, or set latency.language_model_only", e.MaxNumBatchedTokens, itemTokens).To(itemTokens))
 	}
+
 	context, limitName := d.contextLimit()
 	if !e.EnableChunkedPrefill && e.MaxNumBatchedTokens < context {
 		refusals.add(SmallBudget, "without chunked prefill vLLM needs one forward pass for %s, %d tokens; %s", limitName, context,
@@ -94,6 +95,7 @@ func (d *Deployment) checkVLLM(refusals *refusalList) {
 		refusals.add(SmallBudget, "without chunked prefill vLLM needs one forward pass for the longest prompt; %s",
 			advice.On("engine.vllm.max_num_scheduled_tokens", "raise engine.vllm.max_num_scheduled_tokens from %d to %d", *n, context-1))
 	}
+
 	d.checkStateBlocks(refusals)
 	if maxTokens, isTooSmall := d.roomForContext(); isTooSmall {
 		refusals.add(NoMemory, "vLLM needs KV cache for one request of %s, %d tokens, and has room for %d; %s", limitName, context, maxTokens,

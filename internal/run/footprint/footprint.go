@@ -1,7 +1,7 @@
 // Package footprint states the memory that a model needs on any hardware.
 //
 // A [Question] holds the settings that name the model. A [Refusal] carries one along with the error of a GPU or
-// a checkpoint that cannot be simulated, so that a command can still give the size. The figures come from the
+// a checkpoint that cannot be simulated, so that a command can still give the size. The sizes come from the
 // code of the memory plan.
 package footprint
 
@@ -79,6 +79,7 @@ func (q Question) checkpointSize() *study.ModelSize {
 	if err != nil {
 		return nil
 	}
+
 	size := &study.ModelSize{
 		Model: checkpoint.Title(q.Latency.ModelName, unsharded.Model), Weights: capacity.Weights(unsharded), Quantized: map[string]float64{},
 		Context: min(defaultContextTokens, cmp.Or(unsharded.Model.Positions, defaultContextTokens)),
@@ -87,6 +88,8 @@ func (q Question) checkpointSize() *study.ModelSize {
 		size.Context = *q.Context
 	}
 	size.Cache = capacity.RequestBytes(unsharded, size.Context, 1)
+
+	// Add the size of the weights in each format that is narrower than the checkpoint's.
 	for _, format := range []precision.Format{precision.FP8, precision.INT4} {
 		// Formats of the same width differ by their scales, which take less than a tenth.
 		if format.Bytes < 0.9*unsharded.Weights[arch.Experts].Bytes {
@@ -106,6 +109,7 @@ func describeSize(s *study.ModelSize) string {
 	for _, gpu := range slices.Sorted(maps.Keys(s.Speeds)) {
 		speeds = append(speeds, human.Count(s.Speeds[gpu])+" tok/s on "+gpu)
 	}
+
 	text := s.Model + " has " + human.Join(" in ", human.GB(s.Weights)+" of weights", s.GGUF)
 	if quantized != nil {
 		text += " (" + strings.Join(quantized, ", ") + ")"

@@ -26,11 +26,14 @@ func (q Question) ggufSize() *study.ModelSize {
 	if !isGGUF || err != nil {
 		return nil
 	}
+
 	// Ollama's deepseek-r1:latest is a distilled model of 8 B parameters, and its qwen3-coder:latest has 30 B.
 	leavesSizeOpen := strings.HasSuffix(q.Latency.ModelName, ":latest") || strings.HasPrefix(model.Name, name+"-")
 	if leavesSizeOpen && hasOtherSizes(name, model) {
 		return nil
 	}
+
+	// Start from the catalogue's model. If the question has cache types, quantizeCache needs the cache in 16 bits.
 	q.Latency.ModelName = name
 	if q.CacheTypes != [2]string{} {
 		q.Latency.KVCache = precision.BF16.Name
@@ -40,6 +43,7 @@ func (q Question) ggufSize() *study.ModelSize {
 		return nil
 	}
 	q.quantizeCache(size, model)
+
 	if released, err := arch.Find(strings.TrimSuffix(name, "-bf16")); err == nil && released.Weights[arch.Experts].Bytes == precision.MXFP4.Bytes {
 		size.Weights = weightsOfMXFP4(released, file)
 		size.Quantized = nil
@@ -49,11 +53,14 @@ func (q Question) ggufSize() *study.ModelSize {
 	if size.Weights == 0 {
 		return nil
 	}
+
 	if file.Type == "" {
 		return size
 	}
 	size.GGUF = file.Type
 	size.Quantized = nil
+
+	// A speed is given only for NVIDIA GPUs that together hold the weights.
 	size.Speeds = map[string]float64{}
 	for _, gpuName := range q.GPUs {
 		gpu, err := q.Loader.GPU(gpuName)
@@ -99,6 +106,7 @@ func weightsOfMXFP4(m *arch.Model, file modelname.GGUF) float64 {
 	default:
 		return 0
 	}
+
 	experts := m.Params()[arch.Experts]
 	return float64(float64(experts)*precision.MXFP4.Bytes) + float64(float64(m.Total()-experts)*bits/8)
 }
@@ -111,15 +119,18 @@ func (q Question) quantizeCache(size *study.ModelSize, m *arch.Model) {
 	if q.CacheTypes == [2]string{} {
 		return
 	}
+
 	keys, values := cmp.Or(q.CacheTypes[0], "f16"), cmp.Or(q.CacheTypes[1], "f16")
 	if slices.ContainsFunc(m.Layers, func(l arch.Layer) bool { return l.Attention.Latent != nil }) {
 		values = keys // one vector serves as both
 	}
+
 	unsharded, err := q.unshardedModel()
 	if err != nil || cacheBits[keys] == 0 || cacheBits[values] == 0 {
 		size.CacheType = "16 bits"
 		return
 	}
+
 	stateBytes := capacity.RequestBytes(unsharded, 0, 1)
 	size.Cache = stateBytes + float64((size.Cache-stateBytes)*(cacheBits[keys]+cacheBits[values])/32)
 	size.CacheType = strings.Join(slices.Compact([]string{keys, values}), " and ")
@@ -140,6 +151,7 @@ func (q Question) decodeSpeed(gpu string, bits float64) (float64, error) {
 	if err != nil {
 		return 0, err
 	}
+
 	pass := latency.Pass{Window: latency.Window(model), Sampled: 1}
 	pass.AddDecode(shortRequestTokens)
 	cost, err := model.Cost(&pass)

@@ -56,6 +56,7 @@ func Open(d *rundir.Draft, s Setup) (*Files, error) {
 	if d == nil {
 		return f, nil
 	}
+
 	var errs [9]error
 	if s.PerRequest {
 		f.requests, errs[0] = d.Requests(s.Routing)
@@ -72,11 +73,14 @@ func Open(d *rundir.Draft, s Setup) (*Files, error) {
 	if s.Passes {
 		f.passes, errs[4] = newPassFile(d)
 	}
+
+	// By default, the routing log is written unless there is only one bucket, with round robin.
 	if onlyRoundRobin := slices.Equal(s.Routing.LocalPolicies, []string{"round_robin"}); s.RoutingLog.Is(!onlyRoundRobin) {
 		f.routingLog, errs[5] = rundir.NewLines(d, rundir.RoutingFile, func(text []byte, d *routing.Decision) []byte {
 			return append(d.AppendJSON(text), '\n')
 		})
 	}
+
 	if s.Parquet { // after the CSV files
 		errs[6] = d.Derive(parquet.Name(rundir.RequestsFile), rundir.RequestsFile, parquet.FromCSV)
 		errs[7] = d.Derive(parquet.Name(rundir.SamplesFile), rundir.SamplesFile, parquet.FromCSV)

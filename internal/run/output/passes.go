@@ -58,6 +58,7 @@ func (w *passLines) Passes(in *cluster.Instance, pass *latency.Pass, startMs flo
 		w.text = append(w.text, name...)
 		w.text = strconv.AppendInt(w.text, v, 10)
 	}
+
 	appendField(`{"bucket":`, int64(in.Bucket()))
 	appendField(`,"instance":`, int64(in.ID()))
 	appendField(`,"step":`, int64(w.step))
@@ -65,15 +66,18 @@ func (w *passLines) Passes(in *cluster.Instance, pass *latency.Pass, startMs flo
 	if in.Pool() != metrics.Aggregated {
 		w.text = strconv.AppendQuote(append(w.text, `,"pool":`...), in.Pool().String())
 	}
+
 	appendField(`,"t_sched_ns":`, int64(math.Round(decision.AtMs*1e6)))
 	appendField(`,"t_sched_end_ns":`, int64(math.Round(decision.AtMs*1e6)))
 	appendField(`,"t_start_ns":`, int64(math.Round(startMs*1e6)))
 	appendField(`,"t_end_ns":`, int64(math.Round(ends[0]*1e6)))
+
 	w.text = append(w.text, `,"prefill":[`...)
 	if pass.PrefillSeqs > 0 {
 		w.appendPrefillChunks(in, pass, decision.Rank)
 	}
 	w.text = append(w.text, ']')
+
 	appendField(`,"decode_reqs":`, pass.DecodeSeqs)
 	appendField(`,"decode_ctx_sum":`, pass.DecodeContext)
 	appendField(`,"tokens":`, pass.PrefillNew+pass.DecodeNew)
@@ -97,6 +101,7 @@ func (w *passLines) appendPrefillChunks(in *cluster.Instance, p *latency.Pass, r
 		w.text = append(strconv.AppendInt(append(w.text, '['), newTokens, 10), ',')
 		w.text = append(strconv.AppendInt(w.text, precedingTokens, 10), ']')
 	}
+
 	w.shares = in.Shares(w.shares[:0])
 	for _, s := range w.shares {
 		if s.Rank == rank && s.New > 1 && s.New != 1+s.Drafts && seqsLeft > 0 {
@@ -105,6 +110,8 @@ func (w *passLines) appendPrefillChunks(in *cluster.Instance, p *latency.Pass, r
 			precedingLeft -= int64(s.Before)
 		}
 	}
+
+	// The remaining chunks have one new token each, and divide the remaining preceding tokens evenly.
 	for ; seqsLeft > 0; seqsLeft-- {
 		appendChunk(1, max(0, precedingLeft/seqsLeft))
 		precedingLeft -= precedingLeft / seqsLeft

@@ -40,6 +40,7 @@ func newTraceWriter(a *workload.Settings, t trace.Trace, d *rundir.Draft) (*trac
 			r.originMs = t.Report().FirstMs
 		}
 	}
+
 	out, err := d.File(traceFile)
 	r.out = out
 	return r, err
@@ -66,6 +67,8 @@ func (r *traceWriter) write() error {
 	if err != nil {
 		return err
 	}
+
+	// In a closed loop, a task is released when it takes a slot, and that time must be estimated.
 	var starts []float64
 	if math.IsNaN(r.originMs) {
 		starts, err = r.estimateStarts()
@@ -73,12 +76,14 @@ func (r *traceWriter) write() error {
 			return err
 		}
 	}
+
 	i := -1
 	err = trace.Each(r.input, func(t *trace.Task) error {
 		i++
 		if t.Calls() > 0 && math.IsInf(r.inferReleaseMs(t), 1) {
 			return nil
 		}
+
 		if starts != nil {
 			t.ReleaseMs = starts[i]
 		} else {
@@ -104,6 +109,7 @@ func (r *traceWriter) estimateStarts() ([]float64, error) {
 		starts = append(starts, max(0, firstMs)) // leading tools count as waiting for a slot
 		return nil
 	})
+
 	for i := len(starts) - 1; i >= 0; i-- {
 		lastMs = min(lastMs, starts[i])
 		starts[i] = lastMs

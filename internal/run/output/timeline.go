@@ -32,11 +32,13 @@ func newTimeline(s *Setup, d *rundir.Draft) (t *runTimeline, err error) {
 	if err != nil {
 		return nil, &setting.Error{Field: "output.timeline_window", Value: window, Want: timeline.WindowForm}
 	}
+
 	file, err := d.File(rundir.TimelineFile)
 	if err != nil {
 		return nil, err
 	}
 	t.Writer = timeline.New(file, t.window)
+
 	if s.Trace != nil && !s.Trace.Report().Independent {
 		t.tasks = s.Played
 	}

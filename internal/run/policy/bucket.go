@@ -55,6 +55,7 @@ func (g *bucketRouter) RouteBucket(r *routing.Request, buckets []routing.BucketV
 	for _, v := range buckets {
 		g.message.Buckets = append(g.message.Buckets, g.stateOf(v))
 	}
+
 	c, err := g.decide(r.Decision)
 	if err != nil {
 		return c, fmt.Errorf("routing %s: %w", r.ID, err)
@@ -86,6 +87,7 @@ func (g *bucketRouter) decide(d *routing.Decision) (c routing.BucketChoice, err 
 	if err := g.process.call(&g.message, &answer); err != nil {
 		return c, err
 	}
+
 	switch n := len(g.message.Buckets); {
 	case answer.Bucket == nil:
 		err = usererr.New("chose no bucket").Remedy(`Set "bucket" to an id from 0 to %d.`, n-1)

@@ -21,8 +21,8 @@ import (
 )
 
 const (
-	maxAnswerBytes  = 1 << 22 // bytes of an answer
-	stderrTailBytes = 4096    // how much error output is kept for a message
+	maxAnswerBytes  = 1 << 22
+	stderrTailBytes = 4096 // how much error output is kept for a message
 )
 
 const printOnlyAnswers = "Print each answer as one JSON object on a line, and all other output on standard error."
@@ -44,19 +44,24 @@ type connection struct {
 func connect(ctx context.Context, p *Program, log io.Writer) (*connection, error) {
 	stdin, input, errIn := os.Pipe()
 	output, stdout, errOut := os.Pipe()
+
+	// Only the program keeps these ends open, so that its exit ends reads and writes on the other ends.
 	defer stdin.Close()
 	defer stdout.Close()
+
 	ctx, kill := context.WithCancel(ctx)
 	c := &connection{
 		timeout: p.timeout, input: input, output: output, messages: json.NewEncoder(input), answers: bufio.NewReaderSize(output, maxAnswerBytes),
 		kill: kill, exited: make(chan struct{}),
 	}
+
 	cmd := shell.Command(ctx, p.command)
 	cmd.Stdin = stdin
 	cmd.Stdout = stdout
 	cmd.Stderr = cmp.Or[io.Writer](log, &c.stderrTail)
 	cmd.WaitDelay = time.Second
 	cmd.Env = append([]string{"PYTHONHASHSEED=0"}, os.Environ()...) // or Python would order sets of strings anew in each run
+
 	err := cmp.Or(errIn, errOut)
 	var stop func()
 	if err == nil {
@@ -66,6 +71,7 @@ func connect(ctx context.Context, p *Program, log io.Writer) (*connection, error
 		c.release()
 		return nil, fmt.Errorf("the policy program did not start: %w", err)
 	}
+
 	go func() {
 		c.exitErr = cmd.Wait()
 		_ = cmd.Cancel() // ends the children that it has left
@@ -86,6 +92,7 @@ func (c *connection) call(message, answer any) error {
 	if err == nil {
 		line, err = c.answers.ReadSlice('\n')
 	}
+
 	_, isPipeError := errors.AsType[*os.PathError](err)
 	switch {
 	case errors.Is(err, os.ErrDeadlineExceeded):
@@ -98,6 +105,7 @@ func (c *connection) call(message, answer any) error {
 	case err != nil:
 		return fmt.Errorf("could not be asked: %w", err)
 	}
+
 	err = jsonfield.Unmarshal(line, answer)
 	if typeErr, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && typeErr.Field != "" {
 		return fmt.Errorf("answered %s, in which %s has the wrong type", excerpt(line), typeErr.Field)
@@ -151,6 +159,7 @@ func (c *connection) close() error {
 	case c.exitErr != nil && !errors.Is(c.exitErr, exec.ErrWaitDelay):
 		return c.fail(fmt.Errorf("failed after its last answer (%w)", c.exitErr))
 	}
+
 	c.release()
 	return nil
 }

@@ -57,6 +57,7 @@ func programsOnPath(command string) (files []string) {
 	if err != nil {
 		return nil
 	}
+
 	config := expandConfig()
 	searchPath := os.Getenv("PATH")
 	syntax.Walk(file, func(n syntax.Node) bool {
@@ -64,11 +65,14 @@ func programsOnPath(command string) (files []string) {
 		if !ok {
 			return true
 		}
+
+		// The command may set its own PATH.
 		for _, a := range call.Assigns {
 			if a.Name.Value == "PATH" {
 				searchPath, _ = expand.Literal(config, a.Value) // a substitution cannot be followed
 			}
 		}
+
 		arguments, _ := expand.Fields(config, call.Args...)
 		if path := firstOnPath(arguments, searchPath); path != "" {
 			files = append(files, path)
@@ -86,11 +90,14 @@ func firstOnPath(arguments []string, searchPath string) string {
 		if arg == "cd" || arg == "-m" || filepath.Base(arg) != arg {
 			break // the rest are the arguments of a named file
 		}
+
 		for _, dir := range filepath.SplitList(searchPath) {
 			if path, err := exec.LookPath(cmp.Or(dir, ".") + string(filepath.Separator) + arg); err == nil {
 				return path
 			}
 		}
+
+		// A file in the working directory, such as a script, also ends the search.
 		if info, err := os.Stat(arg); err == nil && info.Mode().IsRegular() {
 			break
 		}
@@ -116,6 +123,7 @@ func namedFiles(command string) (files []string) {
 			dirs = append(dirs, word)
 		}
 		previous = word
+
 		for _, name := range names {
 			for _, dir := range dirs {
 				path := filepath.Join(dir, name)
@@ -135,6 +143,7 @@ func shellWords(command string) (words []string) {
 	if err != nil {
 		return strings.Fields(command)
 	}
+
 	config := expandConfig()
 	syntax.Walk(file, func(n syntax.Node) bool {
 		switch n := n.(type) {

@@ -27,7 +27,7 @@ type requestEvent struct {
 // eventLog collects the events of a pool until the program's next message. A nil log collects none.
 type eventLog struct {
 	pool          string
-	requestsByRow map[int32]request // by row
+	requestsByRow map[int32]request
 	tasks         map[string]openTask
 	unsent        []requestEvent
 }
@@ -35,7 +35,7 @@ type eventLog struct {
 // openTask is a task that has requests in the pool.
 type openTask struct {
 	numRequests     int
-	lastCallArrived bool // its last call has arrived
+	lastCallArrived bool
 }
 
 func newEventLog(pool string) *eventLog {
@@ -47,6 +47,7 @@ func (g *eventLog) addRequest(r *routing.Request) {
 	if g == nil {
 		return
 	}
+
 	task := g.tasks[r.Task]
 	if _, isKnown := g.requestsByRow[r.Row]; !isKnown {
 		task.numRequests++
@@ -65,6 +66,7 @@ func (g *eventLog) add(n routing.Notice, atMs float64) {
 	if !open {
 		return
 	}
+
 	e := requestEvent{
 		Kind: "first_token", Row: n.Row, Instance: nilIfNegative(n.Target), TimeMs: atMs, Pool: g.pool, Task: r.Task, Session: r.Session, Class: r.Class,
 		InputTokens: r.InputTokens, CachedTokens: nilIfNegative(n.CachedTokens), OutputTokens: n.OutputTokens,
@@ -94,6 +96,7 @@ func (g *eventLog) takeUnsent(nowMs float64) []requestEvent {
 	if g == nil {
 		return nil
 	}
+
 	events := g.unsent
 	for i := range events {
 		if math.IsNaN(events[i].TimeMs) {

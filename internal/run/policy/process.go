@@ -52,10 +52,13 @@ func (p *Process) start() (err error) {
 	if err != nil {
 		return err
 	}
+
 	var d declaration
 	if err := p.call(p.hello, &d); err != nil {
 		return err
 	}
+
+	// The name is left out of the comparison.
 	d.Name = p.program.Name
 	if !reflect.DeepEqual(d, p.program.declaration) {
 		return p.fail(errors.New("has changed its roles, needs or keys since the command began"))

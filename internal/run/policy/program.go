@@ -63,7 +63,7 @@ type helloMessage struct {
 	Keys     any    `json:"keys"`
 }
 
-// declaration is the answer to hello.
+// declaration is the answer to a [helloMessage].
 type declaration struct {
 	Protocol int           `json:"protocol"`
 	Name     string        `json:"name"`
@@ -81,12 +81,16 @@ type declaredKey struct {
 // Describe runs a shell command until it has said what it is. A timeout of 0 is [DefaultTimeout].
 func Describe(command string, timeout time.Duration) (*Program, error) {
 	p, err := describe(command, timeout)
-	if err == nil && slices.ContainsFunc(p.files, input.Stamp.Changed) { // an edit does not happen twice, but the program's own output does
+
+	// If a file has changed meanwhile, run the program again. An edit does not happen twice, so a file that changes
+	// again is the program's own output.
+	if err == nil && slices.ContainsFunc(p.files, input.Stamp.Changed) {
 		p, err = describe(command, timeout)
 	}
 	if err != nil {
 		return nil, err
 	}
+
 	p.files = slices.DeleteFunc(p.files, input.Stamp.Changed)
 	for _, f := range p.files {
 		f.Watch()
@@ -100,6 +104,7 @@ func describe(command string, timeout time.Duration) (*Program, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	err = c.call(helloMessage{Type: "hello", Protocol: protocolVersion}, &p.declaration)
 	if err == nil {
 		err = p.validateDeclaration()
@@ -107,6 +112,7 @@ func describe(command string, timeout time.Duration) (*Program, error) {
 	if err != nil {
 		return nil, c.fail(err)
 	}
+
 	p.Name = cmp.Or(p.Name, "policy")
 	return p, c.close()
 }
@@ -117,6 +123,7 @@ func (p *Program) validateDeclaration() (err error) {
 		return usererr.New("answered with protocol %d, but Reprise speaks protocol %d", p.Protocol, protocolVersion).
 			Remedy(`Put "protocol": %d into the answer to hello.`, protocolVersion)
 	}
+
 	roles := []string{Router, BucketRouter, Scaler}
 	if len(p.Roles) == 0 {
 		return usererr.New("declared no roles").Remedy(`List %s under "roles" in the answer to hello.`, usererr.Or(roles))
@@ -124,6 +131,7 @@ func (p *Program) validateDeclaration() (err error) {
 	if err := cmp.Or(checkKnown("role", roles, p.Roles...), checkKnown("need", slices.Sorted(maps.Keys(needsByName)), p.declaration.Needs...)); err != nil {
 		return err
 	}
+
 	p.keys, err = parametersOf(p.Keys)
 	return err
 }
@@ -149,6 +157,7 @@ func parametersOf(keys []declaredKey) (params []parameter.Parameter, err error) 
 		if err := checkKnown("type of "+k.Name+" as", slices.Sorted(maps.Keys(keyTypes)), k.Type); err != nil {
 			return nil, err
 		}
+
 		value := reflect.New(keyTypes[k.Type])
 		if string(k.Default) == "null" || json.Unmarshal(k.Default, value.Interface()) != nil {
 			return nil, usererr.New("declared the default of %s as %s, which is not of the type %s", k.Name, excerpt(k.Default), k.Type)

@@ -21,7 +21,7 @@ type releaseMessage struct {
 	Instances []instanceState `json:"instances"`
 }
 
-// releaseAnswer is the answer to release.
+// releaseAnswer is the answer to a [releaseMessage].
 type releaseAnswer struct {
 	Release []struct {
 		choice
@@ -36,11 +36,11 @@ const (
 	maxSleepMs = 24 * 3600 * 1000
 )
 
-// holdingPlacement is the placement of a program that may hold requests. While it holds any, the program is asked what to
-// release after each arrival, event and change of the pool, and at the time that it has named.
+// holdingPlacement is the placement of a program that may hold requests. While it holds any, the program is asked what
+// to release after each arrival, event and change of the pool, and at the time that it has named.
 type holdingPlacement struct {
 	*placement
-	heldByRow     map[int32]*routing.Decision // by row; nil without a routing log
+	heldByRow     map[int32]*routing.Decision // the values are nil without a routing log
 	nextReleaseMs float64
 	nowMs         float64 // of the last message
 }
@@ -101,15 +101,18 @@ func (p *holdingPlacement) NextMs() float64 { return p.nextReleaseMs }
 func (p *holdingPlacement) Release(v routing.View, nowMs float64) ([]routing.Choice, error) {
 	p.nowMs = nowMs
 	p.nextReleaseMs = math.Inf(1)
+
 	p.fillCandidates(v, nil, nil)
 	message := releaseMessage{Type: "release", Instances: p.message.Instances}
 	message.Queue.TimeMs = nowMs
 	message.Queue.Pool = p.pool.Name
 	message.Queue.Events = p.events.takeUnsent(nowMs)
+
 	var answer releaseAnswer
 	if err := p.process.call(&message, &answer); err != nil {
 		return nil, fmt.Errorf("releasing held requests: %w", err)
 	}
+
 	choices, err := p.applyRelease(&answer)
 	if err != nil {
 		return nil, fmt.Errorf("releasing held requests: %w", p.process.fail(err))
@@ -122,6 +125,7 @@ func (p *holdingPlacement) applyRelease(answer *releaseAnswer) (choices []routin
 	if answer.Release == nil {
 		return nil, usererr.New("gave no release").Remedy(`Set "release" to a list, which may be empty.`)
 	}
+
 	for _, item := range answer.Release {
 		if item.Row == nil {
 			return nil, usererr.New("released no row").Remedy(`Set "row" in each release to that of a held request.`)
@@ -130,6 +134,7 @@ func (p *holdingPlacement) applyRelease(answer *releaseAnswer) (choices []routin
 		if !held {
 			return nil, usererr.New("released row %d, which it does not hold in this pool", *item.Row)
 		}
+
 		c, err := p.acceptChoice(&item.choice, *item.Row, decision)
 		if err != nil {
 			return nil, err
@@ -137,6 +142,7 @@ func (p *holdingPlacement) applyRelease(answer *releaseAnswer) (choices []routin
 		delete(p.heldByRow, c.Row)
 		choices = append(choices, c)
 	}
+
 	if answer.WakeMs == nil {
 		return choices, nil
 	}

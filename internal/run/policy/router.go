@@ -90,7 +90,7 @@ type choice struct {
 	Priority *int64  `json:"priority"`
 }
 
-// routeAnswer is an answer to route: a choice, a hold, or a question about the view.
+// routeAnswer is an answer to a [routeMessage]: a choice, a hold, or a question about the view.
 type routeAnswer struct {
 	choice
 	Hold bool   `json:"hold"`
@@ -98,7 +98,7 @@ type routeAnswer struct {
 	Of   int64  `json:"of"`
 }
 
-// Limits of an answer to route.
+// Limits of an answer to a [routeMessage].
 const (
 	maxDelayMs   = 1e9
 	maxQuestions = 1_000_000 // in one decision, so that a program that only asks is not waited for
@@ -162,7 +162,7 @@ func (l *placement) route(r *routing.Request, v routing.View, nowMs float64) (c 
 	return c, answer.Hold, nil
 }
 
-// applyAnswer checks an answer to route, and ends the program if it is invalid.
+// applyAnswer checks an answer to a [routeMessage], and ends the program if it is invalid.
 func (l *placement) applyAnswer(answer *routeAnswer, r *routing.Request) (c routing.Choice, err error) {
 	switch {
 	case !answer.Hold:
@@ -179,13 +179,13 @@ func (l *placement) applyAnswer(answer *routeAnswer, r *routing.Request) (c rout
 	return c, nil
 }
 
-// fillMessage fills the message.
 func (l *placement) fillMessage(r *routing.Request, v routing.View, nowMs float64) {
 	m, program := &l.message, l.process.program
 	m.Request.request = requestOf(r)
 	m.Request.TimeMs = nowMs
 	m.Request.BlockSize = v.BlockSize()
 	m.Request.Events = l.events.takeUnsent(nowMs)
+
 	var prefix, overlap []int32
 	if program.declaresNeed("prefixes") {
 		prefix, m.Request.Predicted = v.Prefix(), new(v.Predicted())
@@ -200,6 +200,7 @@ func (l *placement) fillMessage(r *routing.Request, v routing.View, nowMs float6
 func (l *placement) fillCandidates(v routing.View, prefix, overlap []int32) {
 	m, program := &l.message, l.process.program
 	m.Instances = m.Instances[:0]
+
 	for i := range routing.Candidates(v) {
 		load := v.Load(i)
 		in := instanceState{ID: i, Waiting: load.Waiting, Running: load.Running, PrefillTokens: load.PrefillTokens}
@@ -230,6 +231,7 @@ func (l *placement) decide(r *routing.Request, v routing.View) (*routeAnswer, er
 		if answer.Ask == "" {
 			return &answer, nil
 		}
+
 		value, err := l.answerQuestion(answer.Ask, answer.Of, r, v)
 		if err != nil {
 			return nil, l.process.fail(err)
@@ -258,11 +260,14 @@ func (l *placement) acceptChoice(answer *choice, row int32, d *routing.Decision)
 		if d != nil {
 			d.Priority = new(priority)
 		}
+
+		// A program's smallest priority goes first, so the sign flips for an engine that serves the largest first.
 		if l.pool.LargestFirst != nil && l.pool.LargestFirst(*answer.Instance) {
 			priority = -priority
 		}
 		c.Priority = &priority
 	}
+
 	c = routing.Choice{Row: row, Target: int32(*answer.Instance), Reason: cmp.Or(answer.Reason, routing.Program), DelayMs: answer.DelayMs, Priority: c.Priority}
 	offered := l.message.Instances
 	return c, answer.logScores(len(offered), func(i int, score float64) { d.Score(offered[i].ID, score) })
@@ -299,6 +304,7 @@ func (l *placement) answerQuestion(question string, arg int64, r *routing.Reques
 	case arg < 0 || arg > math.MaxInt32:
 		return nil, usererr.New("asked for %s of %d, but that number must be from 0 to %s", question, arg, human.Count(math.MaxInt32))
 	}
+
 	switch question {
 	case "block_keys":
 		return append([]token.Key{}, v.Keys(int(arg))...), nil

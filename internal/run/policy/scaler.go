@@ -40,7 +40,7 @@ func (s *scaler) Tick(snapshot *fleet.Snapshot, targets []int) (nextMs float64) 
 	return snapshot.AtMs + s.IntervalMs
 }
 
-// buildMessage holds all fields of the snapshot, so that the program sees what built-in policies see.
+// buildMessage includes all fields of the snapshot, so that the program sees what built-in policies see.
 func (s *scaler) buildMessage(snapshot *fleet.Snapshot, size int) map[string]any {
 	window := toMessageValue(reflect.ValueOf(snapshot)).(map[string]any)
 	pool := window["pools"].([]any)[0].(map[string]any)
@@ -59,6 +59,7 @@ func (s *scaler) decide(message any) (target int, err error) {
 	if err := s.process.call(message, &answer); err != nil {
 		return 0, err
 	}
+
 	switch {
 	case answer.Target == nil:
 		return 0, s.process.fail(usererr.New("gave no target").Remedy(`Set "target" to a number of instances.`))
@@ -67,6 +68,7 @@ func (s *scaler) decide(message any) (target int, err error) {
 	case answer.Reason != "" && !identifierPattern.MatchString(answer.Reason):
 		return 0, s.process.fail(usererr.New("gave the reason %q, which is not one word", answer.Reason).Remedy(identifierRemedy))
 	}
+
 	s.reason = answer.Reason
 	return *answer.Target, nil
 }
@@ -96,6 +98,7 @@ func toMessageValue(v reflect.Value) any {
 		}
 		return fields
 	}
+
 	if state, ok := v.Interface().(fleet.State); ok {
 		return state.String()
 	}
@@ -113,6 +116,7 @@ func fieldsOf(t reflect.Type) map[string][]int {
 	if cached, ok := fieldsByType.Load(t); ok {
 		return cached.(map[string][]int)
 	}
+
 	fields := map[string][]int{}
 	for _, f := range reflect.VisibleFields(t) {
 		if f.IsExported() && !f.Anonymous {

@@ -46,6 +46,7 @@ func (p *Prepared) Length() (Length, error) {
 		return length, nil
 	}
 
+	// Every call completes at the instant of its release.
 	var calls []workload.Call
 	for !driver.Drained() && driver.Next() < maxMs {
 		length.Ms = max(length.Ms, driver.Next())

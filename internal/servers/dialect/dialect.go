@@ -22,11 +22,11 @@ type Dialect struct {
 	// ByGrammar replaces Native on a server that is forced with a grammar.
 	ByGrammar *Endpoint
 
-	// Pages describe the server; the first that exists is read. describe reads one of them, or the
-	// meta of a model in /v1/models, and reports whether it is this server's.
+	// Pages describe the server; the first that exists is read. describePage reads one of them, or the meta of a model
+	// in /v1/models, and reports whether it is this server's.
 	Pages        []string
 	describePage func(page gjson.Result, a *About) bool
-	// ChecksIDs is set if the server refuses a prompt with an id outside the vocabulary. Others may crash.
+	// ChecksIDs is set if the server rejects a prompt with an id outside the vocabulary. Others may crash.
 	ChecksIDs bool
 	// ReservesByLimit is set if the scheduler reserves memory by a request's output limit.
 	ReservesByLimit bool
@@ -34,11 +34,11 @@ type Dialect struct {
 	// An error continues the server's name. It is nil if the server is not known to schedule by priority.
 	PriorityOrder func(page gjson.Result) (largestFirst bool, err error)
 
-	// memberReaders read the server's own members of a response or a choice.
+	// memberReaders read the server-specific members of a response or a choice, by the member's name.
 	memberReaders map[string]func(gjson.Result, *Reply)
 	// Ask returns the boolean request fields that make the server return token ids and experts.
 	Ask func(chat, stream bool) []string
-	// AskRefusal is part of the message with which the server refuses the fields of [OpenAI].
+	// AskRefusal is part of the message with which the server rejects the fields of [OpenAI].
 	AskRefusal string
 
 	Metrics Metrics
@@ -69,8 +69,8 @@ func (d *Dialect) Candidates() []*Dialect {
 // About is what a server says about itself. Zero values are unknown.
 type About struct {
 	Version    string
-	Context    int // most tokens of prompt and output
-	Prompt     int // most tokens of a prompt, if the context does not imply it
+	Context    int // maximum tokens of prompt and output
+	Prompt     int // maximum tokens of a prompt, if the context does not imply it
 	Vocabulary int
 	// SpellsBytes is set for the kinds of vocabulary that have tokens for single bytes.
 	SpellsBytes bool
@@ -87,7 +87,7 @@ type Endpoint struct {
 	Path   string
 	Prompt string // member with the prompt
 	Params string // object with the sampling parameters; "" is the request itself
-	// Options are members that every request has, unless the server refuses them.
+	// Options are members that every request has, unless the server rejects them.
 	Options []Member
 	Usage   bool // streams need stream_options to report counts
 	// Renamed maps a parameter to its name here, or to "" if it is not sent.
@@ -118,7 +118,7 @@ type Metrics struct {
 	Waiting, Running string
 	Preemptions      string
 	Outputs          string // counter of generated tokens
-	// Usage is the share of the KV cache in use. Blocks has its size: in the label BlocksLabel, or else
+	// Usage is the fraction of the KV cache in use. Blocks has its size: in the label BlocksLabel, or else
 	// as its value.
 	Usage, Blocks, BlocksLabel string
 	// Copies are labels whose values repeat or divide one scheduler's gauges and preemptions.

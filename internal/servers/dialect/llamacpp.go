@@ -51,8 +51,10 @@ func readLlamaTimings(v gjson.Result, r *Reply) {
 	if computed := tokenCount(v.Get("prompt_n")); computed >= 0 && r.Cached >= 0 {
 		r.Prompt = int32(min(int64(computed)+int64(r.Cached), math.MaxInt32))
 	}
+
 	r.Drafted = true
 	r.Accepted = max(0, min(tokenCount(v.Get("draft_n_accepted")), r.Output))
+
 	r.Timed = true
 	r.QueueMs = math.NaN()
 	r.PrefillMs = numberOrNaN(v.Get("prompt_ms"))

@@ -1,7 +1,7 @@
 package dialect
 
 // OpenAI is any server or gateway with OpenAI's completions API. It is offered the extensions that
-// most servers share, and the probe drops those that it refuses.
+// most servers share, and the probe drops those that it rejects.
 var OpenAI = &Dialect{
 	Name: "OpenAI-compatible", Provider: "openai",
 	Plain: []*Endpoint{Completions},

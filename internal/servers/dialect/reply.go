@@ -47,7 +47,8 @@ var readersByMember = func() map[string]memberReader {
 
 // Read adds a member of a response or of its choice. It ignores those that no server defines.
 func (r *Reply) Read(name string, v gjson.Result) {
-	if v.Type != gjson.JSON { // all are lists or objects, which spares most members the lookup
+	// Server-specific members are all lists or objects, so most members need no lookup.
+	if v.Type != gjson.JSON {
 		return
 	}
 	if reader, known := readersByMember[name]; known {
@@ -56,7 +57,7 @@ func (r *Reply) Read(name string, v gjson.Result) {
 	}
 }
 
-// tokenCount returns a token count, or −1.
+// tokenCount returns a count that fits an int32, or −1 for any other value.
 func tokenCount(v gjson.Result) int32 {
 	if v.Type != gjson.Number || v.Num < 0 || v.Num > math.MaxInt32 {
 		return -1
@@ -64,10 +65,9 @@ func tokenCount(v gjson.Result) int32 {
 	return int32(v.Num)
 }
 
-// intOrZero returns a limit, or 0.
+// intOrZero is like tokenCount, but returns 0 for an invalid value.
 func intOrZero(v gjson.Result) int { return int(max(0, tokenCount(v))) }
 
-// numberOrNaN returns a number, or NaN.
 func numberOrNaN(v gjson.Result) float64 {
 	if v.Type != gjson.Number {
 		return math.NaN()

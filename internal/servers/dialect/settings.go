@@ -38,7 +38,7 @@ var Settings = strings.Fields(`model model_path dtype quantization cache_dtype k
 	speculative_num_draft_tokens speculative_eagle_topk speculative_dflash_block_size speculative_dspark_block_size
 	speculative_draft_model_path`)
 
-// allowedMembers are those that are kept of a setting which is an object, at any depth.
+// allowedMembers are the members that are kept of a setting which is an object, at any depth.
 var allowedMembers = strings.Fields(`method model num_speculative_tokens rejection_sample_method synthetic_acceptance_length synthetic_acceptance_rates
 	text_config max_position_embeddings rope_theta rope_scaling rope_parameters rope_type type factor original_max_position_embeddings
 	image video count kv_connector kv_role kv_connector_extra_config connectors cpu_bytes_to_use cpu_bytes_to_use_per_rank lazy_offload
@@ -56,10 +56,12 @@ func Setting(name string, v gjson.Result) string {
 	return sanitizeSetting(v, maxDepth)
 }
 
+// sanitizeSetting returns v as JSON, without unlisted members and URLs that may hold secrets, or "" if nothing is left.
 func sanitizeSetting(v gjson.Result, depthLeft int) string {
 	if strings.HasPrefix(strings.TrimSpace(v.Str), "{") { // SGLang reports some objects as text
 		v = gjson.Parse(v.Str)
 	}
+
 	isMalformed := v.Type != gjson.JSON && !gjson.Valid(v.Raw)
 	if v.Type == gjson.Null || secretURL.MatchString(v.Str) || depthLeft == 0 || isMalformed {
 		return ""
@@ -67,6 +69,7 @@ func sanitizeSetting(v gjson.Result, depthLeft int) string {
 	if v.Type != gjson.JSON {
 		return v.Raw
 	}
+
 	var parts []string
 	for name, member := range v.ForEach {
 		if text := sanitizeSetting(member, depthLeft-1); text != "" && v.IsArray() {
@@ -75,6 +78,7 @@ func sanitizeSetting(v gjson.Result, depthLeft int) string {
 			parts = append(parts, strconv.Quote(name.Str)+":"+text)
 		}
 	}
+
 	switch {
 	case parts == nil:
 		return ""

@@ -32,7 +32,7 @@ var SGLang = &Dialect{
 		},
 	},
 	Ask: func(chat, stream bool) []string {
-		if chat && stream { // refuses return_token_ids (entrypoints/openai/serving_chat.py)
+		if chat && stream { // SGLang then rejects return_token_ids (entrypoints/openai/serving_chat.py)
 			return []string{"return_input_ids_in_sglext", "return_output_ids_in_sglext", sglangExperts}
 		}
 		return []string{ReturnTokenIDs, sglangExperts}
@@ -65,7 +65,7 @@ var ExtensionFields = []string{"return_input_ids_in_sglext", "return_output_ids_
 
 const sglangExperts = "return_routed_experts"
 
-// sglangValues translates vLLM's way to disable top-k, which SGLang refuses.
+// sglangValues translates vLLM's way to disable top-k, which SGLang rejects.
 var sglangValues = map[Member]string{{"top_k", "0"}: "-1"}
 
 // Under ignore_eos nothing stops a request, so min_tokens would only add a penalizer to every pass.
@@ -114,6 +114,7 @@ func readSGLangMetaInfo(meta gjson.Result, r *Reply) {
 	r.Prompt = -1
 	r.Output = -1
 	r.Cached = -1
+
 	var finish gjson.Result
 	meta.ForEach(func(name, v gjson.Result) bool {
 		switch name.Str {
@@ -130,12 +131,15 @@ func readSGLangMetaInfo(meta gjson.Result, r *Reply) {
 		}
 		return true
 	})
+
+	// Only the last event has a finish reason.
 	if !finish.IsObject() {
 		return
 	}
 	r.Finish = finish.Get("type").Str
 	r.Failure = finish.Get("message").Str
 	r.Status = intOrZero(finish.Get("status_code"))
+
 	seconds := func(name string) float64 { return numberOrNaN(meta.Get(name)) }
 	r.Timed, r.QueueMs = true, 1000*seconds("queue_time")
 	r.PrefillMs = 1000 * (seconds("prefill_finished_time") - seconds("forward_entry_time"))

@@ -1,6 +1,6 @@
 package dialect
 
-// TensorRT is trtllm-serve. Its completions refuse unknown fields and have no free-form one, so
+// TensorRT is trtllm-serve. Its completions reject unknown fields and have no free-form one, so
 // nothing can force tokens (serve/openai_protocol.py).
 var TensorRT = &Dialect{
 	Name: "TensorRT-LLM", Provider: "tensorrt_llm", Owner: "tensorrt_llm",

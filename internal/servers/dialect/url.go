@@ -21,6 +21,7 @@ func WithScheme(address string) string {
 	if parts == nil {
 		return address
 	}
+
 	host, port := parts[1], parts[2]
 	isIP := net.ParseIP(strings.Trim(host, "[]")) != nil
 	switch {

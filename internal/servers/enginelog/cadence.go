@@ -11,7 +11,7 @@ import (
 
 const (
 	minUsualGapSeconds = UsualSeconds - 1 // times are rounded to seconds
-	maxCoincidences    = 3                // so many lines show nothing
+	maxCoincidences    = 3                // up to this many odd lines may be chance
 )
 
 // lineFingerprint is what tells one periodic line from another.
@@ -19,11 +19,11 @@ type lineFingerprint struct{ atSeconds, promptRate, outputRate, hitRate float64 
 
 // lineCadence follows the times of the periodic lines that have one name and one rank.
 type lineCadence struct {
-	recent         []lineFingerprint // those of the last interval, and the one before
-	lastGapSeconds float64           // the latest after a busy line
+	recent         []lineFingerprint // the lines of the last interval, and the one before
+	lastGapSeconds float64           // the latest gap that followed a busy line
 
 	numLines, numEarly, numOutOfTurn, numDuplicates int
-	earlyGapSeconds                                 float64 // of those gaps
+	earlyGapSeconds                                 float64 // the sum of the gaps before the early lines
 }
 
 func (c *lineCadence) add(s *Sample) {
@@ -33,6 +33,7 @@ func (c *lineCadence) add(s *Sample) {
 	for len(c.recent) > 2 && (math.Abs(current.atSeconds-c.recent[1].atSeconds) >= UsualSeconds || len(c.recent) > maxServers) {
 		c.recent = c.recent[1:]
 	}
+
 	if len(c.recent) == 1 || current.atSeconds == 0 {
 		return
 	}
@@ -40,6 +41,9 @@ func (c *lineCadence) add(s *Sample) {
 	if last.promptRate+last.outputRate == 0 { // an idle engine logs nothing
 		return
 	}
+
+	// The lines of several servers come at uneven gaps, or their hit rates alternate: a line is then much closer to the
+	// one an interval ago than to the last one.
 	gap := current.atSeconds - last.atSeconds
 	isUneven := gap <= 0 || math.Abs(gap-c.lastGapSeconds) > 1 && c.lastGapSeconds <= UsualSeconds
 	alternates := math.Abs(current.hitRate-last.hitRate) > float64(3*math.Abs(current.hitRate-intervalAgo.hitRate))+0.01
@@ -47,6 +51,7 @@ func (c *lineCadence) add(s *Sample) {
 	if math.Abs(gap) >= minUsualGapSeconds {
 		return
 	}
+
 	c.numEarly++
 	c.earlyGapSeconds += gap
 	if isUneven || alternates || s.Server.overlapsStart || s.Server.Partial {
@@ -68,7 +73,7 @@ var (
 			Remedy("Start each line with its server's name, as kubectl logs --prefix does.")
 )
 
-// checkCadence notes what the times of an engine's lines show, for the next reading of them.
+// checkCadence records what the times of an engine's lines show: an error, or a fact for the second pass over them.
 func (r *logReader) checkCadence(src *Source) {
 	c, server := &src.cadence, src.Server
 	switch {
@@ -84,15 +89,17 @@ func (r *logReader) checkCadence(src *Source) {
 	}
 }
 
-// likeliestSource returns the engine of this rank, among those of a mixed server, that a line continues best. That is a new
-// one if all have just logged.
+// likeliestSource returns the engine of this rank, among those of a mixed server, that a line continues best. That is a
+// new one if all have just logged.
 func (src *Source) likeliestSource(s *Sample) (best *Source) {
+	// The engines of the further servers are stored at the logged rank plus multiples of this stride.
 	const rankStride = maxRanks + 1
 	minMismatch := math.Inf(1)
 	rank := src.Rank
 	for ; src.Server.sourcesByRank[rank] != nil; rank += rankStride {
 		other := src.Server.sourcesByRank[rank]
 		gap := s.At - other.lastSample.At
+		// A line continues an engine well if it comes whole intervals later, with a similar hit rate.
 		mismatch := math.Abs(math.Remainder(gap, UsualSeconds)) + math.Abs(max(0, s.Hits)-other.lastSample.gpuHitRate)
 		isDue := math.Abs(gap) >= minUsualGapSeconds || len(src.Server.sourcesByRank) >= maxServers
 		if isDue && mismatch < minMismatch {
@@ -103,6 +110,7 @@ func (src *Source) likeliestSource(s *Sample) (best *Source) {
 	if best != nil {
 		return best
 	}
+
 	if !src.Server.Partial {
 		src.Server.Further = max(src.Server.Further, rank/rankStride)
 	}

@@ -27,7 +27,7 @@ const maxDownloadBytes = 1 << 30
 var errLargeDownload = usererr.New("the download is larger than the limit of %d GiB", maxDownloadBytes>>30).
 	Remedy("Download a shorter period, or fewer servers.")
 
-// CheckSize refuses a download that is too large, without reading it. The size of a pipe or of a compressed file shows
+// CheckSize rejects a download that is too large, without reading it. The size of a pipe or of a compressed file shows
 // only while it is read.
 func CheckSize(path string) error {
 	info, err := input.Stat(path)
@@ -45,6 +45,7 @@ func CheckSize(path string) error {
 // isDownload reports whether a text begins a table or a JSON document whose records are mostly lines of an engine.
 // Those of a traceback, which are indented, do not count.
 func isDownload(head []byte) bool {
+	// lead is the number of engine lines less that of other lines. Reading stops once either side is far ahead.
 	const clearLead = 200
 	lead := 0
 	_ = eachRecord(head, bytes.NewReader(head), func(r logRecord) error { // the only error is the one below
@@ -115,15 +116,18 @@ func findTable(text []byte) (fromHeader []byte, separator byte) {
 	if header := tableHeader.FindSubmatch(text); header != nil {
 		return text[bytes.Index(text, header[1]):], cmp.Or(string(header[2]), ",")[0]
 	}
+
 	holdsLines := func(key string) bool { return slices.Contains([]string{"message", "line", "log", "textpayload"}, key) }
 	h := table.FindHeader(text[:min(len(text), maxLineBytes)], holdsLines)
 	if h == nil {
 		return nil, 0
 	}
+
 	hasOnlyNames := slices.Equal(table.Shown(h.Names), h.Names)
 	if named := lists.Filter(h.Keys, func(key string) bool { return key != "" }); len(named) < 2 || !hasOnlyNames {
 		return nil, 0
 	}
+
 	for range h.Line - 1 {
 		_, text, _ = bytes.Cut(text, []byte("\n"))
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
-// A log's export is judged by its first lookAheadBytes bytes. One that runs backwards is held whole.
+// The format of an export is inferred from its first lookAheadBytes. One that runs backwards is buffered in full.
 const (
 	lookAheadBytes   = 16 << 20
 	maxReversedBytes = 1 << 30
@@ -19,9 +19,10 @@ const (
 
 // exportFormat is what only many lines together show of the way in which a log was written down.
 type exportFormat struct {
-	counterFields []int        // the fields before a line that name no server, by their positions
+	counterFields []int        // the positions of the fields before a line that name no server
 	serverPIDs    map[int]bool // the process ids of syslog that name servers; nil if none do
-	// By a server's name: whether it stands for several, and else its logging interval if that is short.
+	// By a server's name: whether the name stands for several servers, and else the logging interval in seconds, if
+	// that is short.
 	mixedByName    map[string]bool
 	intervalByName map[string]float64
 }
@@ -124,6 +125,7 @@ func (r *logReader) readTwice(giveLines func(*logReader) error) error {
 func (r *logReader) surveyLines(lines []scannedLine) (isReversed bool) {
 	lines = lists.Filter(lines, func(e scannedLine) bool { return e.message != nil })
 	r.counterFields = r.findCounters(lines)
+
 	lastTimeByName := map[string]float64{}
 	lastPIDByEngine := map[string]int{} // of an engine's last periodic line
 	seenPIDs := map[int]bool{}
@@ -136,6 +138,7 @@ func (r *logReader) surveyLines(lines []scannedLine) (isReversed bool) {
 			netBackwardSteps += cmp.Compare(cmp.Or(lastTimeByName[origin.name], seconds), seconds)
 			lastTimeByName[origin.name] = seconds
 		}
+
 		if e.message.marker == vllmPeriodic || e.message.marker == sglangPeriodic {
 			engine := fmt.Sprint(origin.name, " ", rankOf(e.prefix()))
 			if seenPIDs[origin.pid] && lastPIDByEngine[engine] != 0 && lastPIDByEngine[engine] != origin.pid {
@@ -145,14 +148,16 @@ func (r *logReader) surveyLines(lines []scannedLine) (isReversed bool) {
 			lastPIDByEngine[engine] = origin.pid
 		}
 	}
-	if pidReturns > 0 && pidReturns >= len(seenPIDs) { // a restart changes the id too, but for good
+
+	// Process ids name servers if the lines keep returning to earlier ids. A restart changes the id too, but for good.
+	if pidReturns > 0 && pidReturns >= len(seenPIDs) {
 		r.serverPIDs = map[int]bool{}
 	}
 	return netBackwardSteps > 0
 }
 
-// findCounters returns the positions of the fields that have a new value on most lines. So may the names of servers,
-// if none had the time to log again, but only srun numbers them, and it starts at 0.
+// findCounters returns the positions of the fields that have a new value on most lines. The names of servers may do
+// that too, if no server had the time to log again, but only srun numbers its servers, and it starts at 0.
 func (r *logReader) findCounters(lines []scannedLine) (positions []int) {
 	var columns [][]string
 	var times []float64
@@ -168,6 +173,7 @@ func (r *logReader) findCounters(lines []scannedLine) (positions []int) {
 			times = append(times, seconds)
 		}
 	}
+
 	exceedsInterval := len(times) > 2 && slices.Max(times)-slices.Min(times) > UsualSeconds
 	for i, column := range columns {
 		distinct := slices.Compact(slices.Sorted(slices.Values(column)))
@@ -184,7 +190,7 @@ func fieldsOf(name string) []string {
 	return strings.FieldsFunc(name, func(c rune) bool { return c == ' ' || c == ':' || c == ',' })
 }
 
-// withoutCounters returns a name without the fields that are none of it.
+// withoutCounters returns a name without the fields that findCounters has found.
 func (e *exportFormat) withoutCounters(name string) string {
 	if e.counterFields == nil {
 		return name

@@ -9,6 +9,8 @@ import (
 // countRequests completes the requests of a sample of vLLM, and returns how many its engine has admitted.
 func (server *Server) countRequests(s *Sample) (admitted float64) {
 	src := s.Source
+
+	// If the engine logs no count of finished requests, the server's access lines stand in, divided among its engines.
 	if !s.Finished {
 		s.Requests = float64(server.pendingPosts)
 		server.pendingPosts = 0
@@ -21,24 +23,29 @@ func (server *Server) countRequests(s *Sample) (admitted float64) {
 		s.numServed = intervalPosts / float64(len(server.sourcesByRank))
 		return s.numServed
 	}
+
+	// If waits are long, the clients that left are taken to have left the queue, before they were served.
 	s.numServed = s.Requests
 	if cancelled := server.countCancelled(s); s.waitsLong() {
 		s.Unserved = cancelled
 	} else {
 		s.Requests += cancelled
 	}
+
+	// The growth of the batch is unknown at the first sample of a log that lacks the server's start.
 	if src.lastSample.Server == nil && !server.FromStart {
 		return s.Requests
 	}
 	return max(0, s.Requests+s.Running-src.lastSample.Running)
 }
 
-// countCancelled returns the requests whose clients have left. Access lines name no engine, so the balance is drawn once
-// all busy engines have logged. Those of a mixed server never log together.
+// countCancelled returns the number of requests whose clients have left. Access lines name no engine, so they are
+// counted only once all busy engines have logged. The engines of a mixed server never log together.
 func (server *Server) countCancelled(s *Sample) (numCancelled float64) {
 	server.pendingFinished += int(s.Requests)
 	numOpen := s.Running + s.Waiting
 	s.Source.postsAtLastSample = server.Posts
+
 	numLate := 0 // the requests that began after a busy engine's line, and may be open there
 	for _, other := range server.sourcesByRank {
 		if other == s.Source {
@@ -52,11 +59,13 @@ func (server *Server) countCancelled(s *Sample) (numCancelled float64) {
 		}
 		numOpen += other.lastSample.Running + other.lastSample.Waiting
 	}
+
 	isAlone := !server.Mixed && server.Argument("data_parallel_size").Num <= 1
 	coversPosts := s.Source.lastSample.Server != nil || server.FromStart && isAlone
 	if coversPosts && !s.Source.isDisturbed {
 		numCancelled = float64(server.cancelCounter.Add(server.pendingPosts, server.pendingFinished, int(numOpen)+numLate))
 	}
+
 	server.pendingPosts = 0
 	server.pendingFinished = 0
 	return numCancelled
@@ -75,6 +84,7 @@ func (src *Source) countPrompts(s *Sample, version string, admitted, external fl
 		s.Hits = s.gpuHitRate + external
 	}
 	hitRate := min(max(0, s.Hits), 0.999)
+
 	// The attempts to admit a request into a full cache may have filled the window: see [Sample.Recounted].
 	mayRecount := s.Waiting > 0 && s.Usage > 0.5
 	startsMidRun := src.lastSample.Server == nil && !server.FromStart
@@ -82,6 +92,7 @@ func (src *Source) countPrompts(s *Sample, version string, admitted, external fl
 		src.hitWindow = hitRateWindow{isUnknown: true}
 		admitted = 0
 	}
+
 	lookups := cacheLookups{requests: admitted, tokens: float64(s.loggedPromptRate * s.Seconds)}
 	s.Prompt = s.loggedPromptRate
 	switch {
@@ -90,17 +101,19 @@ func (src *Source) countPrompts(s *Sample, version string, admitted, external fl
 	case s.HandedOver:
 		s.Prompt = src.countTransferredTokens(s, admitted) / s.Seconds
 	default:
+		// The logged tokens exclude the hits, so there are hitRate/(1-hitRate) hits for each.
 		s.Cached = src.hitWindow.add(lookups, hitRate/(1-hitRate), math.Inf(1)) / s.Seconds
 		s.Prompt += s.Cached
 	}
 }
 
-// countTransferredTokens returns the prompt tokens that a decode server has received. Its throughput lacks them, but each request
-// in its cache holds its prompt and, on average, half of its output.
+// countTransferredTokens returns the prompt tokens that a decode server has received. Its throughput lacks them, but
+// each request in its cache holds its prompt and, on average, half of its output.
 func (src *Source) countTransferredTokens(s *Sample, admitted float64) (tokens float64) {
 	if holding := s.Running + s.numDeferred; holding > 0 {
 		src.contextTokens = s.Usage * s.Server.CacheTokens / holding
 	}
+
 	src.unsizedRequests += admitted
 	if src.contextTokens > 0 {
 		tokens = max(0, float64(src.unsizedRequests*src.contextTokens)-float64(s.Output*s.Seconds/2))
@@ -109,14 +122,15 @@ func (src *Source) countTransferredTokens(s *Sample, admitted float64) (tokens f
 	return tokens
 }
 
-// cacheLookups are those of one line in the prefix cache. tokens are the logged ones.
+// cacheLookups are the prefix cache lookups of one line. tokens counts the logged prompt tokens.
 type cacheLookups struct{ requests, tokens, hits float64 }
 
-// hitRateWindow holds the requests that vLLM's hit rate covers (CachingMetrics), while the throughput covers only one line.
+// hitRateWindow holds the requests that vLLM's hit rate covers (CachingMetrics), while the throughput covers only one
+// line.
 type hitRateWindow struct {
 	lines     []cacheLookups
 	isUnknown bool // it has requests that the log does not show
-	isAssumed bool // the first of the lines stands for those
+	isAssumed bool // the first of the lines stands for the unknown requests
 }
 
 const windowRequests = 1000
@@ -127,11 +141,14 @@ func (w *hitRateWindow) add(current cacheLookups, perToken, limit float64) (hits
 	if current.tokens == 0 || w.isUnknown && current.requests == 0 {
 		return current.tokens * perToken
 	}
+
 	current.requests = max(1, current.requests)
 	if w.isUnknown {
 		tokens := windowRequests * current.tokens / current.requests
 		*w = hitRateWindow{lines: []cacheLookups{{windowRequests, tokens, tokens * perToken}}, isAssumed: true}
 	}
+
+	// Walk back over the lines that are still in the window. The oldest may count only in part.
 	hits = float64(current.tokens * perToken)
 	first := len(w.lines)
 	for room := windowRequests - current.requests; first > 0 && room > 0; first-- {
@@ -140,18 +157,21 @@ func (w *hitRateWindow) add(current cacheLookups, perToken, limit float64) (hits
 		room -= earlier.requests
 	}
 	w.lines = w.lines[first:]
+
+	// Try again without the assumed requests if they lead to an absurd prompt length.
 	w.isAssumed = w.isAssumed && first == 0
 	if w.isAssumed && refutesAssumption(w.lines[0], (hits+current.tokens)/current.requests) {
 		*w = hitRateWindow{lines: w.lines[1:]}
 		return w.add(current, perToken, limit)
 	}
+
 	current.hits = min(max(0, hits), limit)
 	w.lines = append(w.lines, current)
 	return current.hits
 }
 
-// refutesAssumption reports whether a line's mean prompt refutes the assumed requests. The rate of a server that has just
-// started moves so fast that a full window would need huge or negative prompts.
+// refutesAssumption reports whether a line's mean prompt refutes the assumed requests. The rate of a server that has
+// just started moves so fast that a full window would need huge or negative prompts.
 func refutesAssumption(assumed cacheLookups, meanPrompt float64) bool {
 	const maxRatio = 20
 	return math.Abs(meanPrompt) > maxRatio*(assumed.tokens+assumed.hits)/assumed.requests

@@ -26,6 +26,7 @@ func KindOf(path string) Kind {
 	if !Is(head) {
 		return NoLog
 	}
+
 	var content io.Reader = bytes.NewReader(head)
 	if info, err := input.Stat(path); path != "-" && err == nil && info.Mode().IsRegular() {
 		if file, err := input.Stream(path); err == nil {
@@ -33,6 +34,7 @@ func KindOf(path string) Kind {
 			content = file
 		}
 	}
+
 	text, err := textfile.NewReader(content)
 	lines := bufio.NewReaderSize(text, 1<<20)
 	for err == nil || err == bufio.ErrBufferFull { // the file's reader reports other errors

@@ -31,18 +31,24 @@ func eachLine(text io.Reader, read func(serverLine) error) error {
 	if isDownload(head) {
 		return eachDownloadedLine(head, buffered, read)
 	}
+
 	var joinedParts string
 	for {
 		stored, err := buffered.ReadSlice('\n')
 		part := unwrapRecord(string(stored))
 		continues := bytes.HasPrefix(stored, []byte(`{"log"`)) && len(part.lines) >= dockerPartBytes && !strings.HasSuffix(part.lines, "\n")
+
+		// Skip the rest of a line that is too long.
 		for err == bufio.ErrBufferFull {
 			_, err = buffered.ReadSlice('\n')
 		}
+
+		// Join the parts of a line that Docker has split into several records.
 		joinedParts += part.lines
 		if continues && err == nil && len(joinedParts) < maxLineBytes {
 			continue
 		}
+
 		part.lines = joinedParts
 		if emitErr := part.emitLines(read); emitErr != nil || err == io.EOF {
 			return emitErr
@@ -124,7 +130,7 @@ func findMessage(l serverLine) scannedLine {
 
 func (l scannedLine) prefix() string { return l.Text[:l.markerOffset] }
 
-// messageLine is a line with a message. text begins with the message's mark, and rest follows that.
+// messageLine is a line with a message. text begins with the message's marker, and afterMarker follows that.
 type messageLine struct {
 	server                    *Server
 	prefix, text, afterMarker string
@@ -158,7 +164,7 @@ func hasSingleQuote(prefix string) bool {
 
 func isDigit(c byte) bool { return '0' <= c && c <= '9' }
 
-// numberAfter returns the number after the first of some names that a text has, or -1.
+// numberAfter returns the number after the first of some labels that a text has, or -1.
 func numberAfter(text string, labels ...string) float64 {
 	const maxValue = 1e10
 	for _, label := range labels {
@@ -167,6 +173,7 @@ func numberAfter(text string, labels ...string) float64 {
 		for end < len(rest) && (isDigit(rest[end]) || rest[end] == '.') {
 			end++
 		}
+
 		if end == 0 {
 			continue
 		}
@@ -180,7 +187,7 @@ func numberAfter(text string, labels ...string) float64 {
 // logClock counts seconds in lines that have no year.
 type logClock struct {
 	lastSeconds, yearStartSeconds float64
-	leapDaySeconds                float64 // its seconds, once this year has had one
+	leapDaySeconds                float64 // 0 until the log shows a leap day in this year
 }
 
 // parseSeconds returns the last time in a text, which is the engine's own, or 0.
@@ -191,17 +198,23 @@ func (c *logClock) parseSeconds(text string) float64 {
 		if t[11] != ':' || t[8] != ':' || t[2] != '-' || !isDigit(t[0]) {
 			continue
 		}
+
 		twoDigits := func(offset int) int { return int(t[offset]-'0')*10 + int(t[offset+1]-'0') }
 		seconds := float64(time.Date(commonYear, time.Month(twoDigits(0)), twoDigits(3), twoDigits(6), twoDigits(9), twoDigits(12), 0, time.UTC).Unix())
+
+		// A jump back by more than half a year means that a new year has begun.
 		if c.yearStartSeconds+seconds < c.lastSeconds-183*day {
 			c.yearStartSeconds += 365*day + c.leapDaySeconds
 			c.leapDaySeconds = 0
 		}
+
+		// A common year has no 29 February, so the dates after a logged one move by a day.
 		if strings.HasPrefix(t, "02-29") {
 			c.leapDaySeconds = day
 		} else if twoDigits(0) > 2 {
 			seconds += c.leapDaySeconds
 		}
+
 		c.lastSeconds = c.yearStartSeconds + seconds
 		return c.lastSeconds
 	}

@@ -58,6 +58,7 @@ func (l *Log) NameOf(engine *Source) (name string) {
 	if engine.Server.Mixed {
 		return cmp.Or(engine.Server.Name, "an unnamed server")
 	}
+
 	if l.Servers+l.Others > 1 {
 		name = engine.Server.Name
 	}
@@ -146,7 +147,7 @@ type Memory struct {
 	Lacking     bool     // it has not served since it ran out
 	InCache     bool     // the cache was too small; otherwise the GPU was full
 	NeededBytes float64  // of KV cache, by the longest request
-	LeastShare  float64  // the memory share that the weights take
+	LeastShare  float64  // the fraction of memory that the weights take
 	CacheBytes  *float64 // left for the KV cache; it may be negative
 	Context     float64  // the longest that would fit
 	Sequences   float64  // the most whose recurrent states would fit
@@ -188,14 +189,14 @@ type Sample struct {
 	Seconds float64
 
 	Running, Waiting float64
-	Usage            float64 // the used share of the KV cache
+	Usage            float64 // the used fraction of the KV cache
 	Held             float64 // its tokens; only SGLang logs them
 	Output           float64 // tokens per second
 	// Prompt is vLLM's prompt tokens per second, and Cached those of them that it has reused.
 	Prompt, Cached float64
 	// HandedOver reports that a prefill server has computed them. They are 0 if the size of the cache is unknown.
 	HandedOver bool
-	// Hits is the share of recent prompt tokens that any cache has held. It is negative if the log does not say.
+	// Hits is the fraction of recent prompt tokens that any cache has held. It is negative if the log does not say.
 	Hits float64
 
 	// Requests counts those that have ended since the line before, if the engine logs how many have Finished. Otherwise
@@ -219,7 +220,7 @@ type Sample struct {
 	loggedPromptRate, gpuHitRate float64 // as logged
 	numDeferred                  float64 // the waiting requests that load their KV
 	numServed                    float64 // the requests of this engine alone
-	usageGrowth                  float64 // of vLLM's usage
+	usageGrowth                  float64 // since the line before; only for vLLM
 	sameBatch                    bool    // no request has ended or had its first token
 	keptRunning                  bool    // several have run all the time, and none has had its first token
 }
@@ -265,6 +266,7 @@ func (c *Counts) addSample(s *Sample) {
 	c.Samples++
 	c.MostRunning = max(c.MostRunning, s.Running)
 	c.MostWaiting = max(c.MostWaiting, s.Waiting)
+
 	if s.Running+s.Waiting > 0 {
 		c.Busy++
 	}

@@ -8,12 +8,13 @@ import (
 	"strings"
 )
 
+// messageKind is a message that an engine logs: the text that identifies it, and the function that reads its line.
 type messageKind struct {
 	marker string
 	read   func(*logReader, messageLine)
 }
 
-// The marks of the periodic lines.
+// The markers of the periodic lines.
 const vllmPeriodic, sglangPeriodic = "Avg prompt throughput: ", "Decode batch"
 
 // messageKinds are those of vLLM up to 0.36 and of SGLang up to 1.0.1, the frequent ones first.
@@ -72,7 +73,7 @@ var messageKinds = []messageKind{
 
 const gib = 1 << 30
 
-// generationRoutes lists the routes that generate tokens.
+// generationRoutes are the HTTP routes that generate tokens.
 var generationRoutes = []string{"v1/chat/completions", "v1/completions", "v1/responses", "v1/messages", "generate"}
 
 // readAccess reads a line of Uvicorn, which has a dash between the client and the request.
@@ -86,10 +87,11 @@ func (r *logReader) readAccess(l messageLine) {
 	}
 }
 
-// readAcceptance reads the shares of drafts that reached each position (SpecDecodingLogging.log).
+// readAcceptance reads the fractions of drafts that reached each position (SpecDecodingLogging.log).
 func (r *logReader) readAcceptance(l messageLine) {
 	s := l.server
 	s.Drafts = true
+
 	_, list, _ := strings.Cut(l.afterMarker, "Per-position acceptance rate: ")
 	list, _, _ = strings.Cut(list, ", Avg")
 	fractions := strings.Split("1, "+list, ", ")
@@ -97,10 +99,13 @@ func (r *logReader) readAcceptance(l messageLine) {
 	if drafted <= 0 || slices.ContainsFunc(fractions, func(fraction string) bool { return numberAfter(fraction, "") < 0 }) {
 		return
 	}
+
+	// Sum the lines' fractions, weighted by their drafted tokens. A list that is shorter than another was cut off, and
+	// does not count.
 	if len(fractions) > len(s.draftsByMinAccepted) {
 		s.draftsByMinAccepted = make([]float64, len(fractions))
 	}
-	if len(fractions) == len(s.draftsByMinAccepted) { // a shorter list is cut
+	if len(fractions) == len(s.draftsByMinAccepted) {
 		for i, fraction := range fractions {
 			s.draftsByMinAccepted[i] += float64(drafted * numberAfter(fraction, ""))
 		}
@@ -163,6 +168,7 @@ func cacheShortageReader(engine string) func(*logReader, messageLine) {
 		if !l.isException() {
 			return
 		}
+
 		l.server.Engine = cmp.Or(l.server.Engine, engine)
 		r.exception = l
 		r.linesToJoin = maxWrappedLines
@@ -174,6 +180,7 @@ func (l *messageLine) readCacheShortage() {
 	m := &l.server.Memory
 	m.Lacking = true
 	m.InCache = true
+
 	m.Context = max(m.Context, numberAfter(l.text, "estimated maximum model length is ", "stored in KV cache ("))
 	m.Sequences = max(m.Sequences, numberAfter(l.text, "Mamba cache blocks ("))
 	m.LeastShare = max(m.LeastShare, numberAfter(l.text, "--mem-fraction-static above "))
@@ -193,6 +200,7 @@ func (r *logReader) readOutOfMemory(l messageLine) {
 	if !l.isException() {
 		return
 	}
+
 	m := &l.server.Memory
 	m.Lacking = true
 	m.InCache = false

@@ -26,15 +26,15 @@ const (
 var (
 	startOfLine = regexp.MustCompile(engineLineStart)
 	startOfPID  = regexp.MustCompile(processID)
-	// startOfMessage is for lines that lack the former, as those of a traceback do.
+	// startOfMessage is for lines that lack a startOfLine, as those of a traceback do.
 	startOfMessage = regexp.MustCompile(`Engine 0+:|0+ Engines |Initializing |Dumping |[CG]PU $|[\w.]*(?:Error|Exception): |[\w.]+$`)
 	namesNoServer  = regexp.MustCompile(strings.Join([]string{progressBar, `\r.*`, engineLineStart, timestamp, channel, `[][()|]`}, "|"))
 )
 
 // prefixLayout says where the server's name is, in all lines that differ only in their digits.
 type prefixLayout struct {
-	nameMask       string // has a space for each byte that is not part of it
-	hasEngineStart bool   // the engine's own start of line ends it
+	nameMask       string // has a space for each byte that is not part of the name
+	hasEngineStart bool   // the engine's own start of line ends the name
 	pidOffset      int    // where the digits of a process id begin, or 0
 }
 
@@ -45,6 +45,7 @@ func layoutOf(shape string) (l prefixLayout) {
 	} else if start := startOfMessage.FindStringIndex(shape); start != nil {
 		shape = shape[:start[0]]
 	}
+
 	if pid := startOfPID.FindStringIndex(shape); pid != nil {
 		l.pidOffset = pid[0] + 1
 	}
@@ -56,7 +57,7 @@ func layoutOf(shape string) (l prefixLayout) {
 func shapeOf(text string) []byte {
 	const minIDLength = 4
 	shape := []byte(text)
-	wordStart := 0 // where the current one began
+	wordStart := 0
 	for i := 0; i <= len(shape); i++ {
 		if i < len(shape) && isDigit(shape[i]) {
 			shape[i] = '0'
@@ -79,7 +80,7 @@ type lineOrigin struct {
 	prefixLayout
 }
 
-// originOf reads the text before a message. Layouts are kept, because matching the patterns on each line would take
+// originOf reads the text before a message. Layouts are cached, because matching the patterns on each line would take
 // most of the time of reading.
 func (r *logReader) originOf(prefix string) lineOrigin {
 	const maxPrefixBytes, maxLayouts = 512, 4096
@@ -92,12 +93,15 @@ func (r *logReader) originOf(prefix string) lineOrigin {
 		layout = layoutOf(string(text))
 		r.layoutsByShape[string(text)] = layout
 	}
+
+	// The mask was made from the shape, so fill in this line's real characters.
 	text = append(text[:0], layout.nameMask...)
 	for i, c := range text {
 		if c != ' ' {
 			text[i] = prefix[i]
 		}
 	}
+
 	o := lineOrigin{name: r.withoutCounters(strings.Join(strings.Fields(string(text)), " ")), prefixLayout: layout}
 	if layout.pidOffset > 0 {
 		o.pid = int(numberAfter(prefix[layout.pidOffset:], ""))

@@ -46,14 +46,18 @@ func (p *pythonParser) parseValue(depth int) string {
 	if len(*p) == 0 || depth > maxDepth {
 		return ""
 	}
+
 	token := (*p)[0]
 	p.accept(token)
 	if closer := closingBrackets[token[len(token)-1]]; closer != "" {
 		return p.parseItems(closer, depth)
 	}
+
+	// An enum member, such as <Mode.FAST: 'fast'>, becomes its value if that is a string, and otherwise its name.
 	if m := enumMember.FindStringSubmatch(token); m != nil {
 		token = cmp.Or(m[2], m[1])
 	}
+
 	switch {
 	case token == "'", token == `"`: // the string has no end
 		return ""
@@ -77,6 +81,8 @@ func (p *pythonParser) parseItems(closer string, depth int) string {
 		if item == "" {
 			return ""
 		}
+
+		// An item that is followed by ":" or "=" is the name of a member.
 		if !p.accept(":") && !p.accept("=") {
 			list = append(list, item)
 		} else if value := p.parseValue(depth + 1); value == "" {
@@ -90,6 +96,7 @@ func (p *pythonParser) parseItems(closer string, depth int) string {
 		}
 		p.accept(",")
 	}
+
 	if isObject || closer == "}" && list == nil {
 		return "{" + strings.Join(members, ",") + "}"
 	}

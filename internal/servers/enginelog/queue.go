@@ -26,22 +26,25 @@ func (b *backlog) add(s *Sample) (stands bool) {
 		*b = backlog{}
 		return false
 	}
+
 	oldest := b.numLines % len(b.numServed)
 	b.waitedMs[oldest] = float64(1000 * (s.Waiting - s.numDeferred) * s.Seconds)
 	b.numServed[oldest] = s.numServed
 	b.numLines++
 	b.seconds += s.Seconds
+
 	hasLasted := b.seconds >= minSeconds && b.numLines >= len(b.numServed)
 	return hasLasted && lists.Sum(b.waitedMs[:]) > minWaitMs*lists.Sum(b.numServed[:])
 }
 
-// overloadTracker finds an engine's periods of overload, in which waits are long by the limits of a run, or the queue stands.
+// overloadTracker finds an engine's periods of overload, in which waits are long by the limits of a run, or the queue
+// stands.
 type overloadTracker struct {
 	backlog                         backlog
 	numServed                       float64
 	delayedEarlier, delayedInPeriod float64 // the requests of the earlier periods, and of the latest
-	delayedLines                    int     // that are delayed
-	waitingSum                      float64 // their sum
+	delayedLines                    int
+	waitingSum                      float64 // the waiting requests of the delayed lines
 }
 
 func (t *overloadTracker) add(s *Sample) {
@@ -51,17 +54,20 @@ func (t *overloadTracker) add(s *Sample) {
 	if t.numServed == 0 { // the wait is unknown, but that for a KV transfer is usually short
 		s.Delayed = s.Waiting > s.numDeferred
 	}
+
 	if !s.Delayed {
 		t.delayedEarlier = t.totalDelayed(0)
 		t.delayedInPeriod = 0
 		return
 	}
+
 	t.delayedInPeriod += s.numServed + s.Unserved
 	t.delayedLines++
 	t.waitingSum += s.Waiting
 }
 
-// totalDelayed counts the requests of all periods of overload, if the latest has some more.
+// totalDelayed counts the requests of all periods of overload, with extra requests in the latest. A period with too few
+// requests does not count.
 func (t *overloadTracker) totalDelayed(extra float64) float64 {
 	if t.delayedInPeriod+extra < metrics.LeastDelayed {
 		return t.delayedEarlier
@@ -69,8 +75,8 @@ func (t *overloadTracker) totalDelayed(extra float64) float64 {
 	return t.delayedEarlier + t.delayedInPeriod + extra
 }
 
-// hasQueue reports whether periods of overload delay 1 % of the requests. If the log counts too few for that share,
-// they must wait in a quarter of the busy samples.
+// hasQueue reports whether periods of overload delay 1 % of the requests. If the log counts too few for that
+// percentage, they must wait in a quarter of the busy samples.
 func (src *Source) hasQueue() bool {
 	q := &src.overload
 	delayed := q.delayedEarlier

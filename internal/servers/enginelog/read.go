@@ -26,18 +26,21 @@ func Is(head []byte) bool {
 	if err != nil {
 		return false
 	}
-	head, _ = io.ReadAll(io.LimitReader(text, maxBytes))                             // it ends anywhere
-	if tableHeader.Match(head) && !isDownload(head[:min(len(head), maxLineBytes)]) { // its cells may hold pasted logs
+	head, _ = io.ReadAll(io.LimitReader(text, maxBytes)) // it ends anywhere
+
+	// A table that is no download is no log, although its cells may hold pasted logs.
+	if tableHeader.Match(head) && !isDownload(head[:min(len(head), maxLineBytes)]) {
 		return false
 	}
+
 	r := newReader("")
-	// Too many servers make a log too.
+	// The error for too many servers is ignored, since such a file is a log too.
 	_ = eachLine(bytes.NewReader(head), func(line serverLine) error { return r.readLine(findMessage(line)) })
 	mayBeGateway := bytes.Contains(head, []byte(`"message"`)) // its records have access lines and errors too
 	return slices.ContainsFunc(r.servers, func(s *Server) bool { return s.Engine != "" || !mayBeGateway && (s.Posts > 0 || s.Memory.Lacking) })
 }
 
-// Read reads a log, which may be compressed. Unless each is nil, it gets the samples of all starts of all servers.
+// Read reads a log, which may be compressed. Unless onSample is nil, it gets the samples of all starts of all servers.
 func Read(name string, stream io.Reader, onSample func(Sample) error) (*Log, error) {
 	r := newReader(name)
 	r.onSample = onSample
@@ -55,7 +58,7 @@ func (r *logReader) read(stream io.Reader) (*Log, error) {
 	return r.finish(), nil
 }
 
-// Open reads a file, or standard input for "-", and refuses one without a line of an engine.
+// Open reads a file, or standard input for "-", and rejects one without a line of an engine.
 func Open(path string) (*Log, error) { return OpenAs(path, "") }
 
 // OpenAs is [Open] with the version of vLLM to assume if the log states none.
@@ -68,6 +71,7 @@ func OpenAs(path, version string) (*Log, error) {
 		return nil, err
 	}
 	defer f.Close()
+
 	if path == "-" {
 		path = "standard input"
 	}
@@ -88,10 +92,10 @@ type logReader struct {
 	onSample      func(Sample) error
 	err           error
 
-	assumedVersion string // a version
+	assumedVersion string // of vLLM, if the log states none
 	layoutsByShape map[string]prefixLayout
 	exportFormat
-	// A paste may have broken the last exception into lines, of which so many more are joined to it.
+	// A paste may have wrapped the last exception, so the next linesToJoin lines are appended to it.
 	exception   messageLine
 	linesToJoin int
 }
@@ -103,7 +107,6 @@ func newReader(name string) *logReader {
 	}
 }
 
-// readLine reads a line.
 func (r *logReader) readLine(e scannedLine) error {
 	switch text := e.Text[e.markerOffset:]; {
 	case e.message != nil && strings.Contains(text, "[repeated "):

@@ -79,6 +79,7 @@ func (r logRecord) text() (prefix, text string) {
 	if pid := r["_PID"]; pid != "" { // of journald
 		prefix += "pid[" + pid + "]: "
 	}
+
 	message := r["message"]
 	switch stored := r.firstValue("log", "MESSAGE", "@message", "textPayload"); {
 	case stored != "" || message == "":
@@ -96,7 +97,8 @@ func isOneLine(text string) bool { return !strings.Contains(strings.TrimSpace(te
 
 var engineLine = regexp.MustCompile(strings.ReplaceAll(engineLineStart, "0", `\d`))
 
-// downloadedText is [logRecord.text] for any names of the fields. It falls back on the longest that is a line of an engine.
+// downloadedText is [logRecord.text] for any names of the fields. It falls back on the longest that is a line of an
+// engine.
 func (r logRecord) downloadedText() (prefix, text string) {
 	prefix, text = r.text()
 	if text != "" {

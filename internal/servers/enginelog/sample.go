@@ -17,12 +17,12 @@ type Source struct {
 	Counts // of its samples
 
 	lastSample        Sample
-	postsAtLastSample int // the access lines of its server at that sample
+	postsAtLastSample int // the number of its server's access lines
 	firstSampleAt     float64
 	lastGapSeconds    float64     // before the last sample
-	isDisturbed       bool        // since then, it has computed a prompt or lost a line
+	isDisturbed       bool        // since the last sample, it has computed a prompt or lost a line
 	cadence           lineCadence // of all lines with its rank
-	netBackwardSteps  int         // the samples that are older than the one before, less those that are newer
+	netBackwardSteps  int         // the samples that are older than the one before, less the newer ones
 	overload          overloadTracker
 
 	hitWindow                      hitRateWindow
@@ -37,7 +37,7 @@ func rankOf(prefix string) int {
 	return int(min(max(0, numberAfter(prefix, " Engine ", " DP")), maxRanks))
 }
 
-// sourceFor returns the engine with a rank.
+// sourceFor returns the engine with a rank, and creates it if it is new.
 func (s *Server) sourceFor(rank int) *Source {
 	if s.sourcesByRank[rank] == nil {
 		s.sourcesByRank[rank] = &Source{Server: s, Rank: rank, hitWindow: hitRateWindow{isUnknown: !s.FromStart}}
@@ -54,6 +54,7 @@ func (r *logReader) readThroughput(l messageLine) {
 		Usage: numberAfter(l.afterMarker, "KV cache usage: ") / 100, Hits: numberAfter(l.afterMarker, "Prefix cache hit rate: ") / 100,
 		Requests: numberAfter(l.afterMarker, "Finished: "),
 	}
+
 	l.server.Partial = l.server.Partial || strings.Contains(l.prefix, "(ApiServer_1 ")
 	src := l.server.sourceFor(rankOf(l.prefix))
 	if !strings.Contains(l.afterMarker, "Pending: ") { // the engine V0 logged at uneven times
@@ -64,32 +65,40 @@ func (r *logReader) readThroughput(l messageLine) {
 	}
 	s.Source = src
 	s.Rank = src.Rank
-	if s.At < src.lastSample.At { // the log of another pod follows
+
+	// Time runs backwards where the log of another pod follows, so the state of the earlier lines no longer applies.
+	if s.At < src.lastSample.At {
 		src.hitWindow = hitRateWindow{isUnknown: true}
 		src.isDisturbed = true
 		l.server.cancelCounter = Ends{}
 	}
+
 	s.Seconds = UsualSeconds
 	if !l.server.Mixed {
 		s.Seconds = cmp.Or(src.measureInterval(s.At), r.intervalByName[l.server.Name], UsualSeconds)
 	}
+
+	// A line that was cut off or garbled counts as lost.
 	isComplete := strings.Count(l.afterMarker, "%") >= 2 || strings.HasSuffix(l.afterMarker, "%")
 	if !isComplete || s.isGarbled() {
 		src.isDisturbed = true
 		return
 	}
+
 	s.Finished = s.Requests >= 0
 	s.gpuHitRate = max(0, s.Hits)
 	s.usageGrowth = s.Usage - src.lastSample.Usage
 	s.sameBatch = s.loggedPromptRate == 0 && s.usageGrowth >= 0 && s.Requests <= 0
 	s.Stuck = s.loggedPromptRate+s.Output == 0 && s.usageGrowth == 0 && min(s.Running+s.Waiting, src.lastSample.Running+src.lastSample.Waiting) > 0
+
 	admitted := l.server.countRequests(&s)
 	src.countPrompts(&s, r.assumedVersion, admitted, numberAfter(l.afterMarker, "External prefix cache hit rate: ")/100)
 	l.server.Aggregated = strings.Contains(l.prefix, "Engines Aggregated")
 	r.recordSample(s, VLLM)
 }
 
-// measureInterval returns the seconds of a sample of vLLM, or 0 for the first. A long gap is idle time or a loss of lines, unless it repeats.
+// measureInterval returns the seconds that a sample of vLLM covers, or 0 for the first. A long gap is idle time or a
+// loss of lines, unless it repeats.
 func (src *Source) measureInterval(atSeconds float64) float64 {
 	const maxGapSeconds = 60
 	gap := atSeconds - src.lastSample.At
@@ -113,13 +122,15 @@ func (r *logReader) readDecodeBatch(l messageLine) {
 		src.isDisturbed = true
 		return
 	}
-	// A decode server has further queues for room in its cache. Those in #transfer-req have theirs.
+
+	// A decode server has further queues for room in its cache. The requests in #transfer-req already have room.
 	s.Waiting += max(0, numberAfter(l.afterMarker, "#prealloc-req: ")) + max(0, numberAfter(l.afterMarker, "#retracted-req: "))
 	s.sameBatch = s.Held > src.lastSample.Held
 	s.Hits = -1
 	if src.computedTokens > 0 {
 		s.Hits = src.cachedTokens / (src.cachedTokens + src.computedTokens)
 	}
+
 	l.server.Drafts = l.server.Drafts || strings.Contains(l.afterMarker, "accept len")
 	r.recordSample(s, SGLang)
 }
@@ -146,12 +157,15 @@ func (s *Sample) isGarbled() bool {
 func (r *logReader) recordSample(s Sample, engine string) {
 	const smallCache, largeBlock = 20_000, 64 // tokens; in doubt, decoding explains a growth
 	server, src := s.Server, s.Source
+
+	// Two samples can be compared only if they are consecutive lines of one engine, with no prefill line between them.
 	isConsecutive := !src.isDisturbed && !r.log.Deduplicated && !server.Mixed
 	s.sameBatch = s.sameBatch && isConsecutive && s.Running == src.lastSample.Running && s.Running > 0 && s.Output > 0
 	s.keptRunning = isConsecutive && s.loggedPromptRate == 0 && !s.HandedOver && min(s.Running, src.lastSample.Running) > 1
 	s.classify(cmp.Or(server.CacheTokens, smallCache), largeBlock)
 	s.Blocked = s.DecodeOnly && min(s.Waiting-s.numDeferred, src.lastSample.Waiting) > 0
 	s.Recounted = s.Blocked && s.gpuHitRate != src.lastSample.gpuHitRate
+
 	src.overload.add(&s)
 	src.addSample(&s)
 	if src.lastSample.Server == nil {
@@ -167,6 +181,8 @@ func (r *logReader) recordSample(s Sample, engine string) {
 	server.Seconds = max(server.Seconds, s.At-src.firstSampleAt)
 	server.addSample(&s)
 	server.markServing()
+
+	// Drop old samples in bulk, so that the slice is rarely moved.
 	if len(r.log.Recent) == 2*maxRecent {
 		r.log.Recent = slices.Delete(r.log.Recent, 0, maxRecent)
 	}

@@ -44,6 +44,7 @@ func (r *logReader) readConfig(l messageLine) {
 		s.FromStart = true
 		s.scatteredArgs = ""
 	}
+
 	s.Engine = VLLM
 	s.Ready = s.Ready || strings.Contains(l.prefix, "Dumping")
 	s.Version = strings.Clone(versionPattern.FindString(l.afterMarker))
@@ -66,7 +67,8 @@ func (s *Server) markServing() {
 	s.Memory.Lacking = s.Memory.Lacking && s.hasDied
 }
 
-// readShutdown reads the beginning of an ordinary shutdown, in which vLLM may report its engine as dead (AsyncMPClient).
+// readShutdown reads the beginning of an ordinary shutdown, in which vLLM may report its engine as dead
+// (AsyncMPClient).
 func (r *logReader) readShutdown(l messageLine) { l.server.isStopping = true }
 
 // readFatal reads a line with which an engine ends. A soft watchdog of SGLang only reports.
@@ -75,11 +77,13 @@ func (r *logReader) readFatal(l messageLine) {
 	if s.isStopping || strings.Contains(l.afterMarker, "soft=True") {
 		return
 	}
+
 	if strings.HasSuffix(l.prefix, "WorkerProc ") {
 		s.workerFailed = true
 	} else {
 		s.hasDied = true
 	}
+
 	if strings.HasSuffix(l.prefix, "] Scheduler ") {
 		s.Engine = SGLang
 	}
@@ -91,7 +95,7 @@ func (r *logReader) readFatal(l messageLine) {
 // failingProcess matches the processes of both engines that report an exception as they end.
 var failingProcess = regexp.MustCompile(`\b(?:WorkerProc|Scheduler|DataParallelController|(?:T|Det)okenizerManager|Multi(?:T|Det)okenizerRouter|(?:TpModel|EAGLE)WorkerClient) $`)
 
-// readProcessFailure reads words that an application may log too.
+// readProcessFailure checks which process "hit an exception", since an application may log those words too.
 func (r *logReader) readProcessFailure(l messageLine) {
 	if failingProcess.MatchString(l.prefix) {
 		r.readFatal(l)
@@ -109,7 +113,7 @@ func (r *logReader) readEngineDead(l messageLine) {
 
 func (s *Server) hasFailed() bool { return s.hasDied || s.workerFailed || s.Memory.Lacking }
 
-// closeServer records the faults of a start that gets no further lines.
+// closeServer records the failure and the cadence of a start that gets no further lines.
 func (r *logReader) closeServer(s *Server, restarted bool) {
 	isEngine := s.Engine != "" || s.Name == "" // a router may fail too
 	if s.hasFailed() && isEngine && len(r.log.Deaths) < maxRecent {
@@ -126,9 +130,11 @@ func (r *logReader) restartServer(old *Server, engine string) *Server {
 	r.log.Earlier += old.Samples
 	r.servers = slices.DeleteFunc(r.servers, func(s *Server) bool { return s == old })
 	delete(r.serversByName, old.Name)
+
 	overlaps := old.Arguments != "" && !old.Ready && !old.hasFailed()
 	old.Arguments = ""
 	old.sourcesByRank = nil
+
 	s := r.serverFor(old.Name)
 	s.Engine = engine
 	s.FromStart = true
@@ -140,9 +146,13 @@ func (r *logReader) restartServer(old *Server, engine string) *Server {
 	return s
 }
 
-// finish chooses the last start. A server without start-up lines is taken to be like it.
+// finish sums up the servers that have the settings of the last start. A server without start-up lines is taken to have
+// them.
 func (r *logReader) finish() *Log {
 	log := &r.log
+
+	// Choose the last start, preferably one with arguments. A replica that is still starting does not replace a ready
+	// one.
 	for _, s := range r.servers {
 		r.closeServer(s, false)
 		s.Stated = pythonObject("(" + s.scatteredArgs + ")")
@@ -153,6 +163,7 @@ func (r *logReader) finish() *Log {
 			log.Start = s.Start
 		}
 	}
+
 	counted := map[*Server]bool{}
 	for _, s := range r.servers {
 		switch {
@@ -173,6 +184,7 @@ func (r *logReader) finish() *Log {
 			}
 		}
 	}
+
 	slices.SortFunc(log.Engines, func(a, b *Source) int { return cmp.Or(cmp.Compare(a.Server.Name, b.Server.Name), a.Rank-b.Rank) })
 	slices.SortStableFunc(log.Deaths, func(a, b Death) int { return cmp.Compare(a.Server, b.Server) })
 	log.Recent = slices.DeleteFunc(log.Recent, func(s Sample) bool { return !counted[s.Server] })

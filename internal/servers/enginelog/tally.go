@@ -2,11 +2,11 @@ package enginelog
 
 // By the rules of this file, an engine's counts become requests and cache hits. They hold for its log and its metrics alike.
 
-// Ends finds the requests that a client has cancelled, which are in no count of finished requests (vLLM's issue 55634).
-// In running totals, at least the finished requests have ended, and at least the begun ones that are no longer open.
-// The zero value is for counts from a server's start.
+// CancelCounter counts the requests that a client has cancelled, which are in no count of finished requests (vLLM's
+// issue 55634). In running totals, at least the finished requests have ended, and at least the begun ones that are no
+// longer open. The zero value is for counts from a server's start.
 type Ends struct {
-	numUnaccounted int // have begun, and are not known to have ended
+	numUnaccounted int // requests that have begun, and are not known to have ended
 }
 
 // Add takes the requests that have begun and finished in an interval, and those that are open at its end. It returns

@@ -22,6 +22,7 @@ func ParseFleet(text string, read func(path string) ([]byte, error)) (*Fleet, er
 	if err != nil {
 		return nil, err
 	}
+
 	f := &Fleet{Pools: pools, RouterReplicas: parsed.RunningRouters()}
 	for _, r := range parsed.Routers {
 		if f.Router != nil && !f.Router.Equal(r) {
@@ -30,11 +31,12 @@ func ParseFleet(text string, read func(path string) ([]byte, error)) (*Fleet, er
 		}
 		f.Router = r
 	}
+
 	f.resolveServerCounts()
 	return f, nil
 }
 
-// resolveServerCounts settles the numbers of a script's servers. A router's list of them is more certain than the
+// resolveServerCounts settles the number of servers in each pool. A router's list of servers is more reliable than the
 // script, which may run on several machines.
 func (f *Fleet) resolveServerCounts() {
 	for i := range f.Pools {
@@ -44,6 +46,7 @@ func (f *Fleet) resolveServerCounts() {
 			p.Servers = f.Router.Workers(p.Role)
 			p.Uncounted = false
 		case f.Router == nil && len(f.Pools) == 1 && p.Servers == 1:
+			// A single command without a router says nothing about the size of the fleet.
 			p.Servers = 0
 		}
 	}
@@ -54,6 +57,7 @@ func (f *Fleet) Without(shouldDrop func(role, flag, key string) bool) *Fleet {
 	if f == nil {
 		return nil
 	}
+
 	next := &Fleet{Router: f.Router}
 	for _, p := range f.Pools {
 		p.Commands = []*servercmd.Command{p.Command().Without(func(flag, key string) bool { return shouldDrop(p.Role, flag, key) })}
@@ -68,6 +72,7 @@ func Parse(text string, read func(path string) ([]byte, error)) (*servercmd.Comm
 	if err != nil {
 		return nil, err
 	}
+
 	if len(f.Pools) > 1 {
 		return nil, servercmd.ErrTwoServers
 	}

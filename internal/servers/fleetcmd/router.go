@@ -21,7 +21,7 @@ type routerProgram struct {
 	entryPoints        []string          // its executables and Python modules
 	gateway            string            // cluster.router.gateway under cache_aware
 	policyFlag         string            // the flag that chooses the policy
-	defaultPolicy      string            // without that flag
+	defaultPolicy      string            // the policy without that flag
 	modeByPolicy       map[string]string // cluster.router.mode by policy
 	nearestModes       map[string]string // the most similar mode of a policy that has none
 	ranksFlag          string            // the flag that makes it address data-parallel ranks; "": it always does, or cannot
@@ -115,9 +115,10 @@ func parseRouter(call script.Call) *Router {
 		switch {
 		case name == "serve", name == "install":
 			return nil
-		case programIndex < 0, i > 0 && strings.HasPrefix(call.Words[i-1].Text(), "--"): // such as docker's --name
+		case programIndex < 0, i > 0 && strings.HasPrefix(call.Words[i-1].Text(), "--"): // a flag's value, such as that of docker's --name
 			continue
 		}
+
 		r := &Router{program: routerPrograms[programIndex], programWord: w, flags: map[string][]script.Word{}, workersByRole: map[string][]script.Word{}}
 		r.guardedByVariable = call.Variables[guardVariable] != nil
 		if r.IsDynamo() {
@@ -128,6 +129,7 @@ func parseRouter(call script.Call) *Router {
 			r.parseArgs(call.Words[i+1:])
 		}
 
+		// With either flag, the program exits without starting a router.
 		if r.hasFlag("help") || r.hasFlag("version") {
 			return nil
 		}
@@ -144,14 +146,21 @@ func (r *Router) parseArgs(args []script.Word) {
 			if m[3] == "" {
 				continue
 			}
+
+			// The value is attached, as in --flag=value.
 			w = w.Slice(len(w.Text())-len(m[3])+1, len(w.Text()))
 		}
+
 		r.flags[name] = append(r.flags[name], w)
-		if role, listsWorkers := roleByWorkerFlag[name]; listsWorkers && (role == "" || len(r.flags[name]) == 1) { // a bootstrap port may follow
+
+		// Only the first value of --prefill or --decode is a URL, because a bootstrap port may follow.
+		if role, listsWorkers := roleByWorkerFlag[name]; listsWorkers && (role == "" || len(r.flags[name]) == 1) {
 			r.workersByRole[role] = append(r.workersByRole[role], w)
 		}
 	}
-	if r.hasFlag(productionStack.policyFlag) { // its executable is called vllm-router too
+
+	// The production stack's executable is called vllm-router too, so only its flag identifies it.
+	if r.hasFlag(productionStack.policyFlag) {
 		r.program = productionStack
 	}
 }
@@ -221,7 +230,8 @@ func (r *Router) Mentions(name string) bool {
 	return false
 }
 
-// RanksFlag returns the flag that the router lacks to address so many data-parallel ranks of each server, or "".
+// RanksFlag returns the flag that the router lacks to address the given number of data-parallel ranks of each server,
+// or "".
 func (r *Router) RanksFlag(ranks int) string {
 	flag := r.program.ranksFlag
 	switch currentRanks := cmp.Or(r.flagValue(flag).Text(), "1"); {
@@ -240,11 +250,13 @@ func (r *Router) Translate(role string) (t servercmd.Translation, gap *servercmd
 	if role != "" && r.hasFlag(role+"-policy") {
 		flag = role + "-policy"
 	}
+
 	policy := r.flagValue(flag)
 	mode := program.modeByPolicy[cmp.Or(policy.Text(), program.defaultPolicy)]
 	if r.hasFlag("mini-lb") {
 		mode = "random"
 	}
+
 	if mode == "" {
 		location, cause := r.programWord, "a policy that Reprise does not model"
 		if r.hasFlag(flag) {
@@ -259,13 +271,18 @@ func (r *Router) Translate(role string) (t servercmd.Translation, gap *servercmd
 			Cause: cause, Word: location,
 		}
 	}
+
+	// No prefix match exceeds a threshold of 1, so cache_aware then routes by load alone.
 	if threshold, _ := strconv.ParseFloat(r.flagValue("cache-threshold").Text(), 64); mode == "cache_aware" && threshold >= 1 {
-		mode = "least_loaded" // no match exceeds it
+		mode = "least_loaded"
 	}
+
 	t.Settings = []servercmd.Setting{{Flag: program.name, Key: servercmd.RouterKey, Value: mode}}
 	if mode == "cache_aware" {
 		t.Settings = append(t.Settings, servercmd.Setting{Flag: program.name, Key: "cluster.router.gateway", Value: program.gateway})
 	}
+
+	// Translate the flags that configure this mode, and list the others that would change the results.
 	for _, name := range slices.Sorted(maps.Keys(r.flags)) {
 		option, isNegated := strings.CutPrefix(name, "no-")
 		key := routerKeys[mode][option]
@@ -284,17 +301,21 @@ func (r *Router) Translate(role string) (t servercmd.Translation, gap *servercmd
 }
 
 // keyValue returns the value that a flag gives a key under cluster.router. Any number is valid here, so
-// that the configuration refuses one that is out of range.
+// that the configuration rejects one that is out of range.
 func (r *Router) keyValue(flag, key string) (value string, valid bool) {
 	value = r.flagValue(flag).Text()
 	if n, err := strconv.ParseFloat(value, 64); err == nil {
 		return servercmd.Decimal(n), true
 	}
+
+	// A flag without a value is a toggle.
 	if value == "" {
 		value = strconv.FormatBool(!strings.HasPrefix(flag, "no-"))
 	} else {
 		value = strconv.Quote(value)
 	}
+
+	// The value is valid if the router's settings accept it under this key.
 	settings := routing.Defaults()
 	return value, json.Unmarshal(fmt.Appendf(nil, "{%q: %s}", key, value), &settings) == nil && settings.Validate() == nil
 }

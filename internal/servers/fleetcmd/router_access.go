@@ -10,7 +10,7 @@ import (
 	"github.com/reprise-sim/reprise/routing"
 )
 
-// maskedAPIKey returns the router's --api-key with marks, or "". The router may be nil.
+// maskedAPIKey returns the router's --api-key with a placeholder for the secret, or "". The router may be nil.
 func maskedAPIKey(v *servercmd.Variables, r *Router) string {
 	if r == nil {
 		return ""
@@ -33,11 +33,12 @@ var guardFlag = regexp.MustCompile(`api-key|auth|jwt|tls|ssl|cert|cors|rate-limi
 const guardVariable = "API_KEY_VALIDATION_URLS"
 
 // Lost names what a script loses of the user's router, apart from its key: the settings that guard the
-// fleet, and the others. kept reports that the script starts the same program.
+// fleet, and the others. sameProgram reports that the script starts the same program.
 func (r *Router) Lost(sameProgram bool) (guards, others []string) {
 	if r.guardedByVariable {
 		guards = append(guards, guardVariable)
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(r.flags)) {
 		switch {
 		case sameProgram, scriptManagedFlag.MatchString(name), name == r.program.policyFlag, strings.HasPrefix(name, "static-"):

@@ -13,15 +13,15 @@ import (
 	"github.com/reprise-sim/reprise/routing"
 )
 
-// gatewaySyntax is a router that a script can start.
+// gatewaySyntax describes the command of a router that a script can start.
 type gatewaySyntax struct {
 	command       string
-	engine        string // whose pools it can pair
-	disaggFlag    string // the flag for that
+	engine        string // the engine whose prefill and decode pools it can pair
+	disaggFlag    string // the flag that turns that pairing on
 	sessionHeader string // the header by which it keeps a session on a server
 }
 
-// gateways holds them by cluster.router.gateway.
+// gateways holds those routers by their value of cluster.router.gateway.
 var gateways = map[string]gatewaySyntax{
 	routing.VLLMRouter:   {"vllm-router", "vllm", "--vllm-pd-disaggregation", "X-Session-ID"},
 	routing.SGLangRouter: {"python3 -m sglang_router.launch_router", "sglang", "--pd-disaggregation", "X-SMG-Routing-Key"},
@@ -93,19 +93,20 @@ func (r *RouterLine) addMissing(format string, args ...any) {
 	r.Missing = append(r.Missing, fmt.Sprintf(format, args...))
 }
 
-// adviceByMode says what has the modes that the engines' routers lack.
+// adviceByMode says how to get each mode that the engines' routers lack.
 var adviceByMode = map[string]string{
 	"kv_router": `run "python3 -m dynamo.frontend --router-mode kv", and these servers as Dynamo's workers`,
 	"llm_d":     "put llm-d's endpoint picker before the servers, with an InferencePool",
 }
 
 // NewRouterLine returns the command of the router before one pool, or before a prefill and a decode pool.
-// own is the user's router, or nil.
+// userRouter is the user's router, or nil.
 func NewRouterLine(v *servercmd.Variables, routes []Route, userRouter *Router) (line RouterLine) {
 	routes = slices.Clone(routes)
 	for i := range routes {
 		line.replaceVLLMDP(&routes[i])
 	}
+
 	for _, route := range routes {
 		if mode := route.Settings.Mode; !HasPolicy(mode) {
 			line.addMissing("It starts no router, because those of vLLM and SGLang have no policy %s: %s.", mode, cmp.Or(adviceByMode[mode], "your gateway must follow that rule"))
@@ -116,6 +117,7 @@ func NewRouterLine(v *servercmd.Variables, routes []Route, userRouter *Router) (
 		line.addMissing("It starts no router, because none pairs a pool of %s with one of %s.", first, last)
 		return line
 	}
+
 	name := line.chooseGateway(routes, userRouter)
 	program := gatewayProgram(name)
 	line.KeepsOwn = userRouter != nil && userRouter.program == program
@@ -124,19 +126,24 @@ func NewRouterLine(v *servercmd.Variables, routes []Route, userRouter *Router) (
 	if slices.ContainsFunc(routes, func(route Route) bool { return route.Settings.Mode == sessionAffinity }) {
 		line.Summary += "; clients must name their session in the header " + gateways[name].sessionHeader
 	}
+
 	rankArgs := line.rankArgs(program, routes)
 	args := slices.Concat([]string{gateways[name].command}, policies, rankArgs)
-	// vllm-router passes a client's key on. Its own serves to ask for ranks, and that of the others to register servers.
+
+	// vllm-router passes a client's key on, and needs a key of its own only to ask the servers for their ranks. The
+	// other routers need one to register servers.
 	key := cmp.Or(maskedAPIKey(v, userRouter), routes[0].Key)
 	needsKey := rankArgs != nil || name != routing.VLLMRouter
 	if key != "" && (needsKey || line.KeepsOwn && userRouter.hasFlag(servercmd.KeyFlag)) {
 		args = append(args, "--"+servercmd.KeyFlag, v.Word(key))
 	}
+
 	if line.KeepsOwn {
 		args = append(args, passThroughArgs(v, userRouter)...)
 	}
 	args = append(args, "--worker-startup-timeout-secs 3600 --worker-startup-check-interval 1")
 	line.Command = strings.Join(append(args, line.workerArgs(gateways[name], routes)...), " ")
+
 	if routes[0].Scheme() == "https" {
 		line.addMissing("The router speaks plain HTTP to its clients, and must trust the certificate of --ssl-certfile: end TLS before it instead.")
 	}
@@ -149,12 +156,14 @@ func (r *RouterLine) replaceVLLMDP(route *Route) {
 	if s.Mode != routing.VLLMDP {
 		return
 	}
+
 	oneInstanceEach := s.InstancesPerServer == 1 || s.InstancesPerServer == 0 && route.Ranks > 1
 	if oneInstanceEach && route.Engine() == "vllm" {
 		s.Mode = "random"
 		route.Ranks = 1
 		return
 	}
+
 	s.Mode = leastLoaded
 	r.addMissing("Its router takes the least loaded data-parallel rank, in place of vLLM's own balancer: compare with --router %s.", leastLoaded)
 }
@@ -173,6 +182,7 @@ func (r *RouterLine) chooseGateway(routes []Route, userRouter *Router) string {
 			return Gateway(engine)
 		}
 	}
+
 	if userRouter != nil && userRouter.program.gateway != "" && supportsPools(userRouter.program.gateway) {
 		return userRouter.program.gateway
 	}
@@ -188,6 +198,8 @@ func (r *RouterLine) policyArgs(program *routerProgram, routes []Route) (args []
 			r.addMissing("The %s pool gets %s instead of %s, which needs the --cache-threshold that cache_aware has in the other pool.", route.Role, LoadPolicy, mode)
 			mode = LoadPolicy
 		}
+
+		// The flag is --prefill-policy or --decode-policy, or --policy for a pool without a role.
 		flag := strings.TrimPrefix(route.Role+"-policy", "-")
 		if mode == LoadPolicy && len(route.Servers) == 1 {
 			flag, mode = r.singleServerPolicy(route)
@@ -195,9 +207,12 @@ func (r *RouterLine) policyArgs(program *routerProgram, routes []Route) (args []
 		if !slices.Contains(args, "--"+flag) {
 			args = append(args, "--"+flag, program.policyOf(mode))
 		}
+
 		if mode == cacheAware && route.Settings.BalanceRelThreshold < 1 {
 			r.addMissing("The router refuses a --balance-rel-threshold below 1 (ConfigValidator::validate_policy): raise it.")
 		}
+
+		// The router's cache_aware policy implements least_loaded too, so both modes need its flags.
 		switch poolTuning := cacheAwareArgs(mode, route.Settings); {
 		case mode != cacheAware && mode != leastLoaded:
 		case i > 0 && mode == otherMode && !slices.Equal(poolTuning, tuning):
@@ -210,8 +225,8 @@ func (r *RouterLine) policyArgs(program *routerProgram, routes []Route) (args []
 }
 
 // singleServerPolicy returns the flag and the mode for a pool of one server that shall have power_of_two. The routers
-// refuse that policy for a single URL, whatever its ranks (ConfigValidator::validate_compatibility). They
-// hold --policy against the URLs of both pools, and a pool without a policy of its own follows it.
+// reject that policy for a single URL, whatever its ranks (ConfigValidator::validate_compatibility). They
+// check --policy against the URLs of both pools, and a pool without a policy of its own follows it.
 func (r *RouterLine) singleServerPolicy(route Route) (flag, mode string) {
 	switch {
 	case route.Role != "":
@@ -222,7 +237,7 @@ func (r *RouterLine) singleServerPolicy(route Route) (flag, mode string) {
 	return "policy", leastLoaded
 }
 
-// NeedsTwoServers reports whether the router would refuse a single URL for the pool of a role; see
+// NeedsTwoServers reports whether the router would reject a single URL for the pool of a role; see
 // [RouterLine.singleServerPolicy].
 func (r *Router) NeedsTwoServers(role string) bool {
 	return r.flagValue(strings.TrimPrefix(role+"-policy", "-")).Text() == LoadPolicy
@@ -231,19 +246,22 @@ func (r *Router) NeedsTwoServers(role string) bool {
 // cacheAwareArgs returns the flags of cache_aware that differ from their defaults.
 func cacheAwareArgs(mode string, s routing.Settings) (args []string) {
 	if mode == leastLoaded {
-		return []string{"--cache-threshold", "1.0"} // no match exceeds it
+		return []string{"--cache-threshold", "1.0"} // no prefix match exceeds it, so the load alone decides
 	}
+
 	add := func(flag string, value, defaultValue float64) {
 		if value != defaultValue {
 			args = append(args, "--"+flag, servercmd.Decimal(value))
 		}
 	}
+
 	defaults := routing.Defaults()
 	add("cache-threshold", s.CacheThreshold, defaults.CacheThreshold)
 	add("balance-abs-threshold", float64(s.BalanceAbsThreshold), float64(defaults.BalanceAbsThreshold))
 	add("balance-rel-threshold", s.BalanceRelThreshold, defaults.BalanceRelThreshold)
+
 	if s.EvictionIntervalSecs != nil {
-		const never = math.MaxInt32 // the routers refuse 0
+		const never = math.MaxInt32 // the routers reject 0
 		add("eviction-interval-secs", cmp.Or(math.Ceil(*s.EvictionIntervalSecs), never), 0)
 	}
 	if s.MaxTreeSize != nil {
@@ -272,6 +290,7 @@ func (r *RouterLine) workerArgs(gateway gatewaySyntax, routes []Route) []string 
 	if len(routes) == 1 {
 		return append([]string{"--worker-urls"}, routes[0].Servers...)
 	}
+
 	args := []string{gateway.disaggFlag}
 	switch connector := routes[0].Connector; connector {
 	case "", "NixlConnector", "MultiConnector":
@@ -280,6 +299,7 @@ func (r *RouterLine) workerArgs(gateway gatewaySyntax, routes []Route) []string 
 	default:
 		r.addMissing("The router pairs the pools as NixlConnector needs it: check that your KV connector works so too.")
 	}
+
 	for _, route := range routes {
 		for _, url := range route.Servers {
 			args = append(args, "--"+route.Role, url)

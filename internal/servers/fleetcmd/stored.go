@@ -32,7 +32,9 @@ type storedRouter struct {
 // MarshalJSON writes the fleet without its secrets.
 func (f *Fleet) MarshalJSON() ([]byte, error) {
 	var v servercmd.Variables
-	f.toStored(&v) // finds the secrets, which an earlier word may repeat
+
+	// The first pass only collects the secrets, which an earlier word may repeat.
+	f.toStored(&v)
 	return json.Marshal(f.toStored(&v))
 }
 
@@ -40,6 +42,7 @@ func (f *Fleet) toStored(v *servercmd.Variables) (s storedFleet) {
 	for _, p := range f.Pools {
 		s.Pools = append(s.Pools, storedPool{p.Role, p.Servers, v.Store(p.Command())})
 	}
+
 	if r := f.Router; r != nil {
 		s.Router = &storedRouter{Name: r.Name(), Mode: r.program.modeByPolicy[r.program.defaultPolicy], Guarded: r.guardedByVariable}
 		for _, name := range slices.Sorted(maps.Keys(r.flags)) {
@@ -58,6 +61,7 @@ func (f *Fleet) UnmarshalJSON(text []byte) error {
 	if err := json.Unmarshal(text, &stored); err != nil {
 		return err
 	}
+
 	var roles []string
 	for _, p := range stored.Pools {
 		c, err := p.Restore()
@@ -70,6 +74,8 @@ func (f *Fleet) UnmarshalJSON(text []byte) error {
 	if !slices.Equal(roles, []string{""}) && !slices.Equal(roles, []string{servercmd.Prefill, servercmd.Decode}) {
 		return usererr.New("pools must hold one pool without a role, or a prefill and a decode pool, but has the roles %q", roles)
 	}
+
+	// A router that is no known program is restored from its name and mode alone.
 	if r := stored.Router; r != nil {
 		f.Router = Proxy(r.Name, r.Mode, script.Word{})
 		if i := slices.IndexFunc(routerPrograms, func(p *routerProgram) bool { return p.name == r.Name }); i >= 0 {

@@ -36,7 +36,7 @@ func (a *Autoscaler) Varies() bool {
 	return a != nil && (a.maxReplicas == 0 || a.minReplicas != a.maxReplicas)
 }
 
-// clampReplicas returns the size at which the autoscaler keeps a pool that has so many replicas.
+// clampReplicas returns the size at which the autoscaler keeps a pool that has the given number of replicas.
 func (a *Autoscaler) clampReplicas(replicas int) int {
 	return min(max(replicas, a.minReplicas), cmp.Or(a.maxReplicas, maxCount))
 }
@@ -49,7 +49,7 @@ const (
 
 var errOtherAutoscaler = errors.New("only a HorizontalPodAutoscaler or a ScaledObject of KEDA is modelled")
 
-// findAutoscaler returns that of a workload, or nil.
+// findAutoscaler returns the workload's autoscaler, or nil.
 func (w *workload) findAutoscaler() *Autoscaler {
 	target := w.replicaOwner.object
 	scalers := lists.Filter(target.allObjects.objects, func(o *manifestObject) bool { return o.isAutoscalerOf(target) })
@@ -57,6 +57,7 @@ func (w *workload) findAutoscaler() *Autoscaler {
 	if scalers == nil {
 		return w.leader().builtInAutoscaler()
 	}
+
 	scaler := scalers[0]
 	spec := scaler.get("spec")
 	a := &Autoscaler{At: locationOf(scaler.yamlNode), minReplicas: cmp.Or(spec.get("minReplicas").asCount(), 1), maxReplicas: spec.get("maxReplicas").asCount()}
@@ -65,6 +66,7 @@ func (w *workload) findAutoscaler() *Autoscaler {
 		a.minReplicas = spec.get("minReplicaCount").asCount()
 		a.maxReplicas = cmp.Or(spec.get("maxReplicaCount").asCount(), defaultMax)
 	}
+
 	switch countsServers := w.serversPerReplica == 1 && w.podsPerServer() == 1 && !w.hasNestedReplicas(); {
 	case !countsServers:
 		return &Autoscaler{At: a.At, NotModelled: errors.New("its replicas are not single servers")}
@@ -80,7 +82,7 @@ func (w *workload) findAutoscaler() *Autoscaler {
 	return a
 }
 
-// hasNestedReplicas reports whether the workload's replicas are others than those in the spec of its object.
+// hasNestedReplicas reports whether the workload's replica count lies deeper than the spec of its object.
 func (w *workload) hasNestedReplicas() bool {
 	return w.replicaOwner.parent != nil && w.replicaOwner.parent.parent != nil
 }
@@ -101,17 +103,20 @@ func (m *nestedMapping) builtInAutoscaler() *Autoscaler {
 	if !minReplicas.exists() && !maxReplicas.exists() && m.getNearest("autoscaling", "enabled").text() != "true" {
 		return nil
 	}
+
 	if replicas := m.getNearest("replicas"); replicas.exists() {
 		if replicas.text() == maxReplicas.text() {
 			return nil
 		}
-		minReplicas = yamlNode{} // these bounds may count something else than servers
+
+		// Beside a replica count, these bounds may count something other than servers.
+		minReplicas = yamlNode{}
 		maxReplicas = yamlNode{}
 	}
 	return &Autoscaler{At: locationOf(m.yamlNode), NotModelled: errOtherAutoscaler, minReplicas: minReplicas.asCount(), maxReplicas: maxReplicas.asCount()}
 }
 
-// asCount returns the value of a whole number, or 0.
+// asCount returns the value of an integer, or 0.
 func (n yamlNode) asCount() int {
 	v, _ := strconv.Atoi(n.text())
 	return min(max(v, 0), maxCount)
@@ -128,6 +133,7 @@ func (a *Autoscaler) translate(scaler *manifestObject) (settings []servercmd.Set
 		parseTrigger = kedaTrigger
 		behavior = spec.get("advanced", "horizontalPodAutoscalerConfig", "behavior")
 	}
+
 	var triggers []fleet.Trigger
 	scalesFromZero := false
 	for i, item := range items {
@@ -138,9 +144,13 @@ func (a *Autoscaler) translate(scaler *manifestObject) (settings []servercmd.Set
 		if scaler.kind == kedaKind && queryOf(item).hasSeveralSeries() {
 			return nil, fmt.Errorf("the query of its trigger %d gives several series, on which KEDA does not scale; it needs one sum over all pods", i+1)
 		}
+
 		triggers = append(triggers, t)
+
+		// The endpoint picker reports its queue even while no server runs.
 		scalesFromZero = scalesFromZero || t.Metric == "waiting" && pickerGauge.MatchString(queryOf(item).gauge)
 	}
+
 	switch {
 	case triggers == nil:
 		return nil, errors.New("it follows the use of CPUs")
@@ -151,6 +161,7 @@ func (a *Autoscaler) translate(scaler *manifestObject) (settings []servercmd.Set
 	case scaler.pausedBy() != "":
 		return nil, fmt.Errorf("its annotation %s pauses it", displayName(scaler.pausedBy()))
 	}
+
 	set := func(key string, value any) {
 		text, _ := json.Marshal(value) // all numbers are finite
 		settings = append(settings, servercmd.Setting{Flag: scaler.kind, Key: "cluster.scaling." + key, Value: string(text)})
@@ -165,8 +176,8 @@ func (a *Autoscaler) translate(scaler *manifestObject) (settings []servercmd.Set
 	return settings, nil
 }
 
-// pausedBy returns the annotation that pauses a ScaledObject, or "". Only a false value does not, except for a
-// number of replicas (NeedToBePausedByAnnotation).
+// pausedBy returns the annotation that pauses a ScaledObject, or "". Any value but a false one pauses it, and so does
+// any number of replicas (NeedToBePausedByAnnotation).
 func (o *manifestObject) pausedBy() string {
 	const paused = "autoscaling.keda.sh/paused"
 	for key, value := range o.get("metadata", "annotations").entries() {
@@ -275,12 +286,14 @@ func (n yamlNode) snakeCased() any {
 		}
 		return fields
 	}
+
 	if n.isScalar() {
 		if number := n.quantity(); number > 0 || n.text() == "0" {
 			return number
 		}
 		return n.text()
 	}
+
 	var list []any
 	for _, item := range n.items() {
 		list = append(list, item.snakeCased())

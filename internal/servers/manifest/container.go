@@ -26,7 +26,7 @@ type container struct {
 	err error
 }
 
-// maxContainers limits those that are read, each of which may hold a script.
+// maxContainers limits the containers that are read, each of which may hold a script.
 const maxContainers = 512
 
 // commandKeys are joined in this order. Compose has the first two, and Kubernetes the last two.
@@ -39,6 +39,7 @@ func readContainers(set *objectSet) (containers []*container, err error) {
 		p := candidates[maxContainers]
 		return nil, p.doc.errorAt(p.offset(), errManyContainers)
 	}
+
 	for _, p := range candidates {
 		c := readContainer(p)
 		if p.doc.variableBytes > maxExpansion {
@@ -82,11 +83,14 @@ func mayStartServer(p *nestedMapping) bool {
 func readContainer(p *nestedMapping) *container {
 	c := &container{nestedMapping: p, env: newExpander(p)}
 	c.image = c.env.expand(p.get("image")).String()
+
 	words, err := c.commandWords()
 	var parsed *fleetcmd.Script
 	if err == nil {
 		parsed, err = fleetcmd.Find(words, c.env.Environment, c.readMountedFile)
 	}
+
+	// If the words start nothing by themselves, they may be arguments for the image's entry point.
 	if err == nil && parsed.Pools == nil && parsed.Routers == nil {
 		if entry := c.entryPoint(words); entry != nil {
 			parsed, err = fleetcmd.Find(slices.Concat(entry, words), c.env.Environment, c.readMountedFile)
@@ -96,11 +100,15 @@ func readContainer(p *nestedMapping) *container {
 		c.err = c.locateError(err)
 		return c
 	}
+
 	c.Script = *parsed
 	if pickerImage.MatchString(c.image) {
 		c.Routers = append(c.Routers, fleetcmd.EndpointPicker(p.get("image").word()))
 	}
+
+	// A command that leads a server counts only if it names a model.
 	c.Pools = slices.DeleteFunc(c.Pools, func(p servercmd.Pool) bool { return p.Command().Value("model") == "" && p.Servers > 0 })
+
 	mounts := c.mounts()
 	for _, p := range c.Pools {
 		for _, command := range p.Commands {
@@ -121,6 +129,7 @@ func (c *container) commandWords() (words []script.Word, err error) {
 	if env.isCompose {
 		expand = env.interpolate
 	}
+
 	for _, key := range commandKeys {
 		n := c.get(key)
 		if n.isScalar() {
@@ -137,7 +146,9 @@ func (c *container) commandWords() (words []script.Word, err error) {
 			words = append(words, expand(item.word()))
 		}
 	}
-	if !env.isCompose { // tools such as envsubst fill in what no shell will
+
+	// Tools such as envsubst fill in the variables that no shell will, which are those outside the script of "sh -c".
+	if !env.isCompose {
 		scriptIndex := script.Index(words)
 		for i := range words {
 			if i != scriptIndex {
@@ -148,7 +159,7 @@ func (c *container) commandWords() (words []script.Word, err error) {
 	return words, nil
 }
 
-// locationOf returns a word that only marks the place of a node.
+// locationOf returns a word that only marks the position of a node.
 func locationOf(n yamlNode) script.Word {
 	return script.Written(" ", []script.Span{newSpan(n.offset(), n.offset()+1)})
 }
@@ -183,6 +194,7 @@ func (c *container) entryPoint(words []script.Word) []script.Word {
 		return slices.ContainsFunc(words, func(w script.Word) bool { return flag.MatchString(w.Text()) })
 	}
 	isFlag := func(i int) bool { return i >= len(words) || strings.HasPrefix(words[i].Text(), "-") }
+
 	overridesEntryPoint := c.get("entrypoint").exists() || !c.object.isCompose && c.get("command").exists()
 	switch {
 	case isFrontend(c.nestedMapping):
@@ -192,11 +204,14 @@ func (c *container) entryPoint(words []script.Word) []script.Word {
 	case hasFlag(routingFlag):
 		return program("vllm_router.app")
 	}
+
 	for _, r := range routerImages {
 		if r.image.MatchString(c.image) {
 			return program(r.program)
 		}
 	}
+
+	// Assume "vllm serve" if the arguments name a model, and the image or the TP flag points to vLLM.
 	isVLLMImage := strings.Contains(c.image, "vllm")
 	hasPositionalModel := !isFlag(0) && isFlag(1) && !hasFlag(modelFlag) && (len(words) > 1 || strings.Contains(words[0].Text(), "/"))
 	namesModel := isFlag(0) && hasFlag(modelFlag) || hasPositionalModel && isVLLMImage
@@ -206,13 +221,15 @@ func (c *container) entryPoint(words []script.Word) []script.Word {
 	return nil
 }
 
-// locateError gives an error in the command its place, and leaves out what may quote the file. It returns
+// locateError adds the file and the line to an error in the command, and leaves out what may quote the file. It returns
 // nil if the command does not look like a server's.
 func (c *container) locateError(err error) error {
 	offset := c.offset()
 	mentions := func(pattern *regexp.Regexp) bool {
 		return slices.ContainsFunc(commandKeys, func(key string) bool { return c.get(key).containsMatch(pattern) })
 	}
+
+	// An error that knows its position points there, and any other points to the container.
 	var errSpan script.Span
 	isServerError := false
 	if e, ok := errors.AsType[*servercmd.Error](err); ok {
@@ -226,6 +243,7 @@ func (c *container) locateError(err error) error {
 	if errSpan.To > 0 {
 		offset = int(errSpan.From)
 	}
+
 	from, to := c.doc.lineBounds(offset)
 	switch {
 	case !isServerError && !mentions(serverMention) && !mentions(modelFlag):
@@ -236,13 +254,13 @@ func (c *container) locateError(err error) error {
 	return c.doc.errorAt(offset, err)
 }
 
-// folder returns that of the container's file.
+// folder returns the directory of the container's file.
 func (c *container) folder() string {
 	name, _ := c.doc.locate(c.offset())
 	return filepath.Dir(name)
 }
 
-// expandedText returns a scalar with the variables that are known.
+// expandedText returns a scalar with the known variables filled in.
 func (c *container) expandedText(n yamlNode) string { return c.env.expand(n).String() }
 
 // composeMount reads a service's volume in the short or the long syntax.
@@ -253,8 +271,9 @@ func (c *container) composeMount(volume yamlNode) servercmd.Mount {
 	return servercmd.Mount{Source: c.expandedText(volume.get("source")), Target: c.expandedText(volume.get("target"))}
 }
 
-// mounts lists those of the container. In a Kubernetes volume without a path, the source starts at the volume's root.
+// mounts lists the container's mounts. In a Kubernetes volume without a path, the source starts at the volume's root.
 func (c *container) mounts() (mounts []servercmd.Mount) {
+	// In a compose file, a relative source starts at the file's directory.
 	for _, volume := range c.get("volumes").items() {
 		m := c.composeMount(volume)
 		localPath := filepath.Join(c.folder(), m.Source)
@@ -263,6 +282,8 @@ func (c *container) mounts() (mounts []servercmd.Mount) {
 		}
 		mounts = append(mounts, m)
 	}
+
+	// In Kubernetes, a mount refers to one of the pod's volumes by name.
 	rootByVolume := map[string]string{}
 	for _, volume := range c.getNearest("volumes").items() {
 		rootByVolume[volume.get("name").text()] = c.expandedText(volume.get("hostPath", "path")) + c.expandedText(volume.get("nfs", "path"))
@@ -288,9 +309,10 @@ func (c *container) readMountedFile(file string) ([]byte, error) {
 			}
 		}
 	}
+
 	for _, volume := range c.get("volumes").items() {
 		m := c.composeMount(volume)
-		if rest, ok := m.Holds(file); ok && strings.HasPrefix(m.Source, ".") { // only what lies with the compose file
+		if rest, ok := m.Holds(file); ok && strings.HasPrefix(m.Source, ".") { // only paths relative to the compose file
 			f, err := Open(filepath.Join(c.folder(), m.Source, rest))
 			if err == nil && len(f.Text) > script.MaxText {
 				err = usererr.New("%s exceeds the limit of %s bytes for a file of server flags", f.Name, human.Count(script.MaxText))

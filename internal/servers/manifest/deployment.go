@@ -65,11 +65,13 @@ func readDeployment(s *sourceText, name string) (*Deployment, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	d := &Deployment{source: s, workloadName: name}
 	d.containers, err = readContainers(set)
 	if err != nil {
 		return nil, err
 	}
+
 	servers := lists.Filter(d.containers, func(c *container) bool { return len(c.Pools) > 0 || c.err != nil })
 	if servers == nil {
 		return nil, set.noServerError()
@@ -81,11 +83,13 @@ func readDeployment(s *sourceText, name string) (*Deployment, error) {
 			return nil, err
 		}
 	}
+
 	for _, c := range chosen {
 		if err := errors.Join(c.err, c.object.checkSingleDefinition()); err != nil {
 			return nil, err
 		}
 	}
+
 	if err := d.findRouter(set, chosen, servers); err != nil {
 		return nil, err
 	}
@@ -94,10 +98,12 @@ func readDeployment(s *sourceText, name string) (*Deployment, error) {
 	}
 	d.findPlanner(set, chosen, servers)
 	for _, c := range chosen {
-		if err := c.object.checkSingleDefinition(); err != nil { // its autoscalers are known only now
+		// Check the object again, because its autoscalers are known only now.
+		if err := c.object.checkSingleDefinition(); err != nil {
 			return nil, err
 		}
 	}
+
 	d.findUnread(set, chosen)
 	return d, nil
 }
@@ -133,12 +139,15 @@ func (d *Deployment) findRouter(set *objectSet, chosen, servers []*container) er
 			}
 		}
 	}
+
+	// Without a related router, fall back on those that discover their servers, and then on an InferencePool.
 	if related == nil {
 		related = discovering
 	}
 	if i := slices.IndexFunc(set.objects, func(o *manifestObject) bool { return o.kind == "InferencePool" }); i >= 0 && related == nil {
 		related = append(related, fleetcmd.EndpointPicker(locationOf(set.objects[i].yamlNode)))
 	}
+
 	for _, r := range related {
 		if d.Router != nil && !d.Router.Equal(r) {
 			return usererr.New("this router differs from the one at %s, but a fleet has only one", d.Where(d.Router.Start())).
@@ -180,11 +189,13 @@ func (d *Deployment) findPools(workloads []*workload) error {
 	errNotOneFleet := usererr.New("the files hold %d servers that do not form one fleet", len(workloads)).
 		Remedy("Choose one with --workload NAME: %s.", listServers(leaders)).
 		Remedy("If several are equal, also give their number with --instances.")
+
 	for _, role := range []string{"", servercmd.Prefill, servercmd.Decode} {
 		roleWorkloads := lists.Filter(workloads, func(w *workload) bool { return w.role == role })
 		if roleWorkloads == nil {
 			continue
 		}
+
 		pool, site := d.newPool(roleWorkloads)
 		if len(roleWorkloads) > 1 && !d.formsOneFleet(site, pool) {
 			return errNotOneFleet
@@ -192,6 +203,8 @@ func (d *Deployment) findPools(workloads []*workload) error {
 		d.Pools = append(d.Pools, pool)
 		d.Sites = append(d.Sites, site)
 	}
+
+	// A pool without a role must be the only one, and a prefill or decode pool needs its counterpart.
 	first := d.Pools[0]
 	switch {
 	case first.Role == "" && len(d.Pools) > 1:
@@ -212,6 +225,7 @@ func (d *Deployment) formsOneFleet(site *Site, pool servercmd.Pool) bool {
 		return fmt.Sprint(w.command().Signature(), w.leader().selectedGPU().gpu, servercmd.ImageVersion(w.command().Engine(), w.leader().image))
 	}
 	equal := !slices.ContainsFunc(workloads, func(w *workload) bool { return describe(w) != describe(workloads[0]) })
+
 	if d.Router == nil {
 		return equal && pool.Role == "" && d.findProxy(site)
 	}
@@ -226,6 +240,7 @@ func (d *Deployment) newPool(workloads []*workload) (servercmd.Pool, *Site) {
 	first.command().Version = servercmd.ImageVersion(first.command().Engine(), leader.image)
 	site.GPU = site.selectedGPU.gpu
 	site.GPUsPerPod, site.Pods = first.podLayout()
+
 	pool := servercmd.Pool{Role: first.role}
 	for _, w := range workloads {
 		servers, known := w.numServers()
@@ -233,9 +248,12 @@ func (d *Deployment) newPool(workloads []*workload) (servercmd.Pool, *Site) {
 			site.Autoscaled = true
 			site.Autoscaler = a
 			servers = a.clampReplicas(servers)
+
+			// A count of 0 replicas does not leave the size unknown if the autoscaler's minimum raises it.
 			statesZeroReplicas := len(w.replicaCounts) == 1 && w.replicaCounts[0].value == 0
 			known = known || servers > 0 && statesZeroReplicas
 		}
+
 		pool.Servers += servers
 		pool.Uncounted = pool.Uncounted || !known
 		for _, m := range w.members {
@@ -243,6 +261,7 @@ func (d *Deployment) newPool(workloads []*workload) (servercmd.Pool, *Site) {
 			site.Fraction = cmp.Or(site.Fraction, m.gpuFractionCause(d.containers))
 		}
 	}
+
 	if site.Autoscaled && len(workloads) > 1 {
 		site.Autoscaler = &Autoscaler{At: site.Autoscaler.At, NotModelled: errors.New("the servers are in several objects")}
 	}
@@ -287,6 +306,7 @@ func (w *workload) numServers() (n int, known bool) {
 func (d *Deployment) assumptionNotes(w *workload, site *Site, pool servercmd.Pool) (notes []string) {
 	note := func(format string, args ...any) { notes = append(notes, fmt.Sprintf(format, args...)) }
 	serverNoun := strings.TrimSpace(w.role + " server")
+
 	var hidden []string
 	for _, c := range pool.Commands {
 		hidden = append(hidden, c.Hidden()...)
@@ -297,6 +317,7 @@ func (d *Deployment) assumptionNotes(w *workload, site *Site, pool servercmd.Poo
 	if defaults := w.defaultedVariables(); defaults != nil {
 		note(`The %s has the file's default for %s: if your shell or .env sets another value, give the output of "docker compose config".`, serverNoun, servercmd.NameVariables(defaults))
 	}
+
 	usedGPUs := w.command().GPUs()
 	requestedGPUs := site.GPUsPerPod * site.Pods
 	switch alone := w.serversPerReplica == 1 && len(w.leader().Pools) == 1 && w.command().Gaps() == nil; {
@@ -314,6 +335,7 @@ func (w *workload) defaultedVariables() (names []string) {
 	if err != nil {
 		return nil
 	}
+
 	var decidingSpans []script.Span
 	for _, s := range t.Settings {
 		decidingSpans = append(decidingSpans, w.command().Argument(strings.TrimPrefix(s.Flag, "--")).Value.Used())
@@ -321,6 +343,8 @@ func (w *workload) defaultedVariables() (names []string) {
 	for _, c := range w.replicaCounts {
 		decidingSpans = append(decidingSpans, c.word.Used())
 	}
+
+	// A default matters if the reference to its variable lies within one of those values.
 	for _, r := range w.leader().env.usedDefaults {
 		if slices.ContainsFunc(decidingSpans, func(s script.Span) bool { return s.From <= r.span.From && r.span.To <= s.To }) {
 			names = append(names, r.name)

@@ -8,7 +8,7 @@ import (
 )
 
 // dynamoComponent returns the type and the main container of a component of NVIDIA Dynamo's operator, in the schema
-// v1alpha1 or v1beta1. A component without a main container stands for it. Other places have no type.
+// v1alpha1 or v1beta1. A component without a main container stands for it. Other mappings have no type.
 func (m *nestedMapping) dynamoComponent() (componentType string, main yamlNode) {
 	if alphaType := m.get("componentType").text(); alphaType != "" {
 		if main := m.get("extraPodSpec", "mainContainer"); main.isMapping() {
@@ -30,7 +30,7 @@ func (m *nestedMapping) dynamoComponent() (componentType string, main yamlNode) 
 	return m.get("type").text(), cmp.Or(main, m.yamlNode)
 }
 
-// runsImplicitly reports whether a place is the main container of a component of some type, and does not name the
+// runsImplicitly reports whether a mapping is the main container of a component of some type, and does not name the
 // program of that type.
 func (m *nestedMapping) runsImplicitly(componentType string, program *regexp.Regexp) bool {
 	for ancestor := range m.selfAndAncestors {
@@ -43,7 +43,7 @@ func (m *nestedMapping) runsImplicitly(componentType string, program *regexp.Reg
 
 var frontendProgram = regexp.MustCompile(`(^|\s|-m)dynamo\.frontend(\s|$)`)
 
-// isFrontend reports whether a place is the container of a frontend that leaves its program to the operator.
+// isFrontend reports whether a mapping is the container of a frontend that leaves its program to the operator.
 func isFrontend(p *nestedMapping) bool {
 	args := p.get("args").items()
 	hasOnlyFlags := args == nil || strings.HasPrefix(args[0].text(), "--")

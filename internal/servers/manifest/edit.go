@@ -32,7 +32,7 @@ type Target struct {
 // Edit is the text of the files after some changes. Lines are those of the files as they were read.
 type Edit struct {
 	Text    []byte // nil if the changes cannot be made
-	Lines   int    // how many differ, without the comments on the steps by hand
+	Lines   int    // how many differ, without the comments on the manual steps
 	Changes []string
 	ByHand  []string // what an edit of values cannot do
 }
@@ -40,8 +40,8 @@ type Edit struct {
 // ErrNotEditable reports that an edit does not read back as the fleet that it should describe.
 var ErrNotEditable = errors.New("the changed text does not read back as that fleet, as happens if several servers share an anchor or a variable")
 
-// Edit changes the counts, GPUs and flags of the pools to their targets, and nothing else. The steps by
-// hand, its own and the given ones, head the text as comments. With [ErrNotEditable] it returns no text.
+// Edit changes the counts, GPUs and flags of the pools to their targets, and nothing else. The manual steps, its own
+// and those in byHand, head the text as comments. With [ErrNotEditable] it returns no text.
 func (d *Deployment) Edit(targets []Target, byHand ...string) (*Edit, error) {
 	var firstAttempt *Edit
 	// A value is replaced where it stands. If something else uses it too, its reference is replaced instead.
@@ -51,6 +51,7 @@ func (d *Deployment) Edit(targets []Target, byHand ...string) (*Edit, error) {
 			e.editPool(i, t)
 		}
 		e.addQuotaSteps()
+
 		edit := &Edit{Changes: e.describeChanges(), ByHand: append(e.describeManualSteps(""), byHand...)}
 		firstAttempt = cmp.Or(firstAttempt, edit)
 		if text, ok := d.source.applySplices(e.splices); ok && e.isFeasible && e.readsBack(text) {
@@ -77,13 +78,13 @@ type editor struct {
 	expectedPools    []poolSize
 }
 
-// manualStep is a step by hand, and the name of its line.
+// manualStep is a change that the user must make by hand, and the line that it concerns.
 type manualStep struct{ text, location string }
 
 // poolSize holds the numbers of a pool after the edit.
 type poolSize struct{ servers, gpusPerPod int }
 
-// changeNote is a sentence and the places that it is about.
+// changeNote is a sentence and the source offsets that it is about.
 type changeNote struct {
 	text    string
 	offsets []int
@@ -106,14 +107,14 @@ func (e *editor) describeChanges() (lines []string) {
 	return lines
 }
 
-// addManualStep adds a step by hand at an offset.
+// addManualStep adds a manual step for the line at an offset, unless that step is already listed.
 func (e *editor) addManualStep(offset int, format string, args ...any) {
 	if s := (manualStep{fmt.Sprintf(format, args...), e.source.describeLines(offset)}); !slices.Contains(e.manualSteps, s) {
 		e.manualSteps = append(e.manualSteps, s)
 	}
 }
 
-// describeManualSteps words the steps by hand. whose stands before a line that is named without its file.
+// describeManualSteps formats the manual steps. linePrefix stands before a line that is named without its file.
 func (e *editor) describeManualSteps(linePrefix string) (texts []string) {
 	if len(e.source.files) > 1 {
 		linePrefix = ""
@@ -149,7 +150,6 @@ func (c countField) displayValue() string {
 // needsNoQuotes matches values that mean the same in every style of YAML and in a shell.
 var needsNoQuotes = regexp.MustCompile(`^[\w.+/-]*$`)
 
-// editPool edits the i-th pool.
 func (e *editor) editPool(i int, target Target) {
 	pool, site := &e.Pools[i], e.Sites[i]
 	leader := site.workloads[0].leader()
@@ -161,12 +161,14 @@ func (e *editor) editPool(i int, target Target) {
 			}
 		}
 	}
+
 	after := cmp.Or(e.expectedCommands[pool.Command()], pool.Command())
 	e.expectedPools = append(e.expectedPools, poolSize{e.setServerCount(pool, site, target.Servers), e.setGPUCount(pool, site, target.Simulated, after.GPUs())})
 	e.totalGPUs += target.Servers * after.GPUs()
 	if target.Changes != nil {
 		e.addResourceSteps(site, target, pool.Command(), after)
 	}
+
 	if target.GPU != "" && target.GPU != site.GPU {
 		location := leader.yamlNode
 		if site.selectedGPU.labelValue.exists() {
@@ -174,6 +176,8 @@ func (e *editor) editPool(i int, target Target) {
 		}
 		e.addManualStep(location.offset(), "select %s nodes", target.GPU)
 	}
+
+	// The router's command is never edited, so the changes that it needs become manual steps.
 	if r := e.Router; r != nil {
 		if n := r.Workers(pool.Role); n == pool.Servers && n != target.Servers {
 			e.addManualStep(int(r.Start().Used().From), "list %s in the router's command", pluralServers(target.Servers, pool.Role))
@@ -185,13 +189,14 @@ func (e *editor) editPool(i int, target Target) {
 			e.addManualStep(int(r.Start().Used().From), "give the router %s, so that it chooses among the data-parallel ranks", flag)
 		}
 	}
+
 	if kind, _ := leader.object.ownerRef(); kind != "" && e.splices != nil {
 		e.addManualStep(leader.object.offset(), "carry the changes into the %s that owns this object", displayName(kind))
 	}
 }
 
 // applicableChanges returns the changes of a target that an edit can make, with the flags that they need. The others
-// become steps at an offset.
+// become manual steps at an offset.
 func (e *editor) applicableChanges(t Target, c *servercmd.Command, offset int) (changes []servercmd.Change) {
 	for _, change := range t.Changes {
 		switch instead, displaces := c.Displaces(change); {
@@ -203,6 +208,7 @@ func (e *editor) applicableChanges(t Target, c *servercmd.Command, offset int) (
 			changes = append(changes, change)
 		}
 	}
+
 	for _, n := range t.Needs {
 		if n.Flag != "" && t.Changes != nil && !c.Meets(n) {
 			changes = append(changes, servercmd.Change{Name: n.Flag, Option: "--" + n.Flag})
@@ -220,6 +226,8 @@ func (e *editor) editCommand(member workloadMember, command *servercmd.Command, 
 	after, err := command.With(changes...)
 	e.expectedCommands[command] = after
 	e.isFeasible = e.isFeasible && err == nil
+
+	// Change or remove the existing flags first, because a new flag needs a neighbour that stays.
 	var removed []string
 	var added []servercmd.Change
 	for _, change := range changes {
@@ -240,6 +248,7 @@ func (e *editor) editCommand(member workloadMember, command *servercmd.Command, 
 			added = append(added, change)
 		}
 	}
+
 	neighbour, behind := insertionPoint(command, member.pool.Commands, removed)
 	for _, change := range added {
 		if lacksPosition(neighbour) {
@@ -266,6 +275,7 @@ func insertionPoint(c *servercmd.Command, branches []*servercmd.Command, removed
 		}
 		return !slices.ContainsFunc(branches, lacks)
 	})
+
 	switch {
 	case shared != nil:
 		return shared[0].Words[0], false
@@ -281,6 +291,9 @@ func insertionPoint(c *servercmd.Command, branches []*servercmd.Command, removed
 func (e *editor) setServerCount(pool *servercmd.Pool, site *Site, want int) int {
 	w := site.workloads[0]
 	offset := w.replicaOwner.offset()
+
+	// Only the innermost count is edited. Each unit of it stands for the servers of one replica, times the outer
+	// counts.
 	serversPerUnit := w.serversPerReplica
 	for i, c := range w.replicaCounts {
 		if i == 0 {
@@ -289,13 +302,14 @@ func (e *editor) setServerCount(pool *servercmd.Pool, site *Site, want int) int 
 			serversPerUnit *= max(1, c.value)
 		}
 	}
+
 	uncountable := w.leader().pool.Uncounted || w.replicaOwner.object.kind == "DaemonSet"
 	switch {
 	case site.Autoscaled && site.Autoscaler.IsPlanner:
 		minimumKey := strings.TrimPrefix(pool.Role+"_min_endpoint", "_")
 		e.addManualStep(int(site.Autoscaler.At.Used().From), "Dynamo's Planner is left as it is: to have %s ready at the peak, set its %s to %d, within its max_gpu_budget",
 			pluralServers(want, pool.Role), minimumKey, want)
-	case site.Autoscaler.Varies(): // a minimum of that size could make a sound fleet dearer
+	case site.Autoscaler.Varies(): // a minimum of that size could make a sound fleet more expensive
 		e.addManualStep(offset, "let the autoscaler have %s ready at the peak", pluralServers(want, pool.Role))
 	case site.Autoscaled && want == pool.Servers:
 	case site.Autoscaled:
@@ -315,7 +329,7 @@ func (e *editor) setServerCount(pool *servercmd.Pool, site *Site, want int) int 
 	return pool.Servers
 }
 
-// setGPUCount gives each server so many GPUs, and returns those of each pod in the result.
+// setGPUCount gives each server want GPUs, and returns the GPUs of each pod in the result.
 func (e *editor) setGPUCount(pool *servercmd.Pool, site *Site, gpu *hardware.GPU, want int) int {
 	first := site.workloads[0]
 	leader := first.leader()
@@ -323,9 +337,13 @@ func (e *editor) setGPUCount(pool *servercmd.Pool, site *Site, gpu *hardware.GPU
 	if !changed { // even if the pod has more GPUs than it uses
 		return site.GPUsPerPod
 	}
+
 	if pin, ok := leader.findDevicePin(); ok {
 		e.addManualStep(cmp.Or(int(pin.From), leader.offset()), "list %s for each server", human.Plural(want, "device"))
 	}
+
+	// The count can be edited only if the files state it, the pod runs a single server, and the present pods can hold
+	// the GPUs.
 	sharesPod := first.serversPerReplica > 1 || len(leader.Pools) > 1
 	if fits := site.Holds(gpu, want); leader.gpuCounts() == nil || sharesPod || !fits {
 		step := fmt.Sprintf("give each %s %s", strings.TrimSpace(pool.Role+" server"), human.Plural(want, "GPU"))
@@ -335,6 +353,7 @@ func (e *editor) setGPUCount(pool *servercmd.Pool, site *Site, gpu *hardware.GPU
 		e.addManualStep(leader.offset(), "%s", step)
 		return site.GPUsPerPod
 	}
+
 	perPod := want / site.Pods
 	for _, w := range site.workloads {
 		for _, c := range w.gpuCounts(site) {
@@ -347,7 +366,8 @@ func (e *editor) setGPUCount(pool *servercmd.Pool, site *Site, gpu *hardware.GPU
 	return perPod
 }
 
-// gpuCounts returns those of the workload's containers, and of workers that only lend it their GPUs, as under Ray.
+// gpuCounts returns the GPU counts of the workload's containers, and of workers that only lend it their GPUs, as under
+// Ray.
 func (w *workload) gpuCounts(site *Site) (counts []countField) {
 	for _, m := range w.members {
 		counts = append(counts, m.gpuCounts()...)
@@ -369,11 +389,14 @@ func (e *editor) readsBack(text string) bool {
 	if err != nil || len(reread.Pools) != len(e.Pools) || len(reread.containers) != len(e.containers) {
 		return false
 	}
+
 	for i, want := range e.expectedPools {
 		if (poolSize{reread.Pools[i].Servers, reread.Sites[i].GPUsPerPod}) != want {
 			return false
 		}
 	}
+
+	// Each command must have its expected flags, and a container that was not edited must also keep its counts.
 	for i, c := range e.containers {
 		edited := false
 		same := slices.EqualFunc(c.Pools, reread.containers[i].Pools, func(was, is servercmd.Pool) bool {
@@ -405,6 +428,7 @@ func differingLines(before, after string) int {
 	for line := range strings.SplitSeq(before, "\n") {
 		unmatched[line]++
 	}
+
 	added := 0
 	for line := range strings.SplitSeq(after, "\n") {
 		if unmatched[line] == 0 {
@@ -413,22 +437,26 @@ func differingLines(before, after string) int {
 			unmatched[line]--
 		}
 	}
+
+	// The second term is the number of removed lines. A replaced line is among both the added and the removed ones.
 	return max(added, added+strings.Count(before, "\n")-strings.Count(after, "\n"))
 }
 
 const manualStepPrefix = "# reprise: by hand, "
 
-// renderOutput heads a text with the steps by hand, in place of those of an earlier edit, and restores its
+// renderOutput heads a text with the manual steps, in place of those of an earlier edit, and restores its
 // line ends and its byte order mark.
 func (s *sourceText) renderOutput(text string, byHand []string) []byte {
 	for strings.HasPrefix(text, manualStepPrefix) {
 		_, text, _ = strings.Cut(text, "\n")
 	}
+
 	var head strings.Builder
 	for _, step := range byHand {
 		head.WriteString(manualStepPrefix + human.EscapeControls(strings.Join(strings.Fields(step), " ")) + "\n")
 	}
 	text = head.String() + text
+
 	if s.usesCRLF {
 		text = strings.ReplaceAll(text, "\n", "\r\n")
 	}

@@ -21,7 +21,7 @@ var (
 	migDevice = regexp.MustCompile(`(^|,)(MIG-|\d+:\d)`)
 )
 
-// gpuFractionCause says how the files give a container's servers less than a GPU each, or returns "". others
+// gpuFractionCause says how the files give a container's servers less than a GPU each, or returns "". containers
 // holds all containers.
 func (c *container) gpuFractionCause(containers []*container) string {
 	for p := range c.selfAndAncestors {
@@ -33,11 +33,13 @@ func (c *container) gpuFractionCause(containers []*container) string {
 			}
 		}
 	}
+
 	for _, l := range slices.Concat(c.nodeLabels(), c.annotations()) {
 		if fractionLabel.MatchString(strings.ToLower(l.key + "=" + l.value.text())) {
 			return displayName(l.key)
 		}
 	}
+
 	for _, p := range c.Pools {
 		if percent := p.Command().Variables()[mpsPercentVariable].Text(); percent != "" && percent != "100" {
 			return mpsPercentVariable
@@ -46,6 +48,7 @@ func (c *container) gpuFractionCause(containers []*container) string {
 			return "a MIG device"
 		}
 	}
+
 	if c.sharesDevices(containers) {
 		return "one device for several servers"
 	}
@@ -55,7 +58,7 @@ func (c *container) gpuFractionCause(containers []*container) string {
 // mpsPercentVariable limits a process to a part of a GPU's processors.
 const mpsPercentVariable = "CUDA_MPS_ACTIVE_THREAD_PERCENTAGE"
 
-// annotations returns those of the container's pod.
+// annotations returns the annotations of the container's pod.
 func (c *container) annotations() (entries []mappingEntry) {
 	for key, value := range c.getNearest("metadata", "annotations").entries() {
 		entries = append(entries, mappingEntry{key, value})
@@ -70,6 +73,7 @@ func (c *container) deviceIDs(command *servercmd.Command) (ids []string) {
 			ids = append(ids, c.env.expand(id).Text())
 		}
 	}
+
 	variables := command.Variables()
 	list := cmp.Or(strings.Join(ids, ","), variables["NVIDIA_VISIBLE_DEVICES"].Text())
 	if !deviceList.MatchString(list) {
@@ -89,6 +93,8 @@ func (c *container) sharesDevices(containers []*container) bool {
 		counts := c.gpuCounts()
 		return servers > 1 && counts != nil && counts[0].value > 0 && counts[0].value < neededGPUs
 	}
+
+	// Add up the demand and the devices of all services that have a device in common with this one.
 	deviceIDs := c.deviceIDs(c.Pools[0].Command())
 	var servers, neededGPUs int
 	var availableIDs []string
@@ -102,6 +108,7 @@ func (c *container) sharesDevices(containers []*container) bool {
 		if len(other.Pools[0].Commands) > 1 || !slices.ContainsFunc(ids, func(id string) bool { return slices.Contains(deviceIDs, id) }) {
 			continue
 		}
+
 		replicas := 1
 		if counts, _ := other.replicaCounts(); counts != nil {
 			replicas = max(counts[0].value, 0)
@@ -111,6 +118,7 @@ func (c *container) sharesDevices(containers []*container) bool {
 		neededGPUs += replicas * gpus
 		availableIDs = append(availableIDs, ids...)
 	}
+
 	slices.Sort(availableIDs)
 	return servers > 1 && len(slices.Compact(availableIDs)) < neededGPUs
 }

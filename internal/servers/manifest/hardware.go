@@ -10,7 +10,7 @@ import (
 	"github.com/reprise-sim/reprise/latency/hardware"
 )
 
-// countField is a number in the files.
+// countField is a number of replicas or GPUs in the files.
 type countField struct {
 	key   string
 	word  script.Word
@@ -41,6 +41,7 @@ func (e *envExpander) gpuCounts(p *nestedMapping) (counts []countField) {
 			}
 		}
 	}
+
 	for _, device := range append(p.get("deploy", "resources", "reservations", "devices").items(), p.get("gpus").items()...) {
 		if c := e.parseCount("count", device.get("count")); c.value > 0 {
 			counts = append(counts, c)
@@ -66,6 +67,7 @@ func (c *container) findDevicePin() (pin script.Span, ok bool) {
 			return newSpan(ids.offset(), ids.offset()+1), true
 		}
 	}
+
 	for _, p := range c.Pools {
 		variables := p.Command().Variables()
 		for _, name := range []string{"CUDA_VISIBLE_DEVICES", "NVIDIA_VISIBLE_DEVICES", "HIP_VISIBLE_DEVICES", "ROCR_VISIBLE_DEVICES"} {
@@ -115,7 +117,9 @@ func selectionOf(key string, value yamlNode) gpuSelection {
 	case strings.HasSuffix(name, "v100"): // it has 16 or 32 GB
 		return s
 	}
-	if gpu, err := hardware.Find(strings.Replace(name, "-mega", "", 1)); err == nil { // GKE's H100 with a faster network
+
+	// The suffix -mega marks GKE's H100 with a faster network.
+	if gpu, err := hardware.Find(strings.Replace(name, "-mega", "", 1)); err == nil {
 		s.gpu = gpu.Name
 	}
 	return s
@@ -134,13 +138,16 @@ func (c *container) selectedGPU() (s gpuSelection) {
 	return s
 }
 
-// nodeLabels returns those that the node selector and the required affinity of the container's pod ask for.
+// nodeLabels returns the labels that the node selector and the required affinity of the container's pod ask for.
 func (c *container) nodeLabels() (labels []mappingEntry) {
 	for key, value := range c.getNearest("nodeSelector").entries() {
 		labels = append(labels, mappingEntry{key, value})
 	}
+
 	terms := c.getNearest("affinity", "nodeAffinity", "requiredDuringSchedulingIgnoredDuringExecution", "nodeSelectorTerms").items()
-	if len(terms) != 1 { // any of several may hold
+
+	// The terms are alternatives, so with several of them no label is certain.
+	if len(terms) != 1 {
 		return labels
 	}
 	for _, expression := range terms[0].get("matchExpressions").items() {
@@ -151,7 +158,7 @@ func (c *container) nodeLabels() (labels []mappingEntry) {
 	return labels
 }
 
-// Holds reports whether the pods of one server can hold so many GPUs of a type. A pod is on one node,
+// Holds reports whether the pods of one server can hold the given number of GPUs of a type. A pod is on one node,
 // which has the usual number of GPUs, or those that the pod has today.
 func (s *Site) Holds(gpu *hardware.GPU, gpus int) bool {
 	return gpus%s.Pods == 0 && gpus/s.Pods <= max(deploy.NodeGPUs(gpu), s.GPUsPerPod)

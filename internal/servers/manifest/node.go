@@ -56,6 +56,7 @@ func (n yamlNode) eachByPrecedence(yield func(string, yamlNode) bool) bool {
 	if !n.isMapping() {
 		return true
 	}
+
 	var merged []yamlNode
 	for i := len(n.raw.Content) - 2; i >= 0; i -= 2 {
 		key, value := n.doc.wrapNode(n.raw.Content[i]), n.doc.wrapNode(n.raw.Content[i+1])
@@ -80,6 +81,7 @@ func (n yamlNode) entries() iter.Seq2[string, yamlNode] {
 			}
 			return true
 		})
+
 		for _, key := range slices.Backward(keys) {
 			if !yield(key, values[key]) {
 				return
@@ -106,6 +108,7 @@ func (n yamlNode) get(path ...string) yamlNode {
 		})
 		n = match
 	}
+
 	if n.isScalar() && n.doc.visitedScalars != nil {
 		n.doc.visitedScalars[n.raw] = true
 	}
@@ -130,7 +133,7 @@ var (
 
 func newSpan(from, to int) script.Span { return script.Span{From: int32(from), To: int32(to)} }
 
-// word returns the value of a scalar with the place of each byte. Its home is the scalar or its alias.
+// word returns the value of a scalar with the position of each byte. Its home is the scalar or its alias.
 func (n yamlNode) word() script.Word {
 	if !n.isScalar() {
 		return script.Word{}
@@ -139,6 +142,7 @@ func (n yamlNode) word() script.Word {
 	if !d.chargeExpansion(len(n.raw.Value)) {
 		return script.Unknown("")
 	}
+
 	from := n.offset()
 	valueFrom := from + len(anchorAndTag.FindString(d.text[from:d.to]))
 	spans, to := alignScalar(d.text[:d.to], valueFrom, n.raw.Value, n.raw.Style)
@@ -147,6 +151,8 @@ func (n yamlNode) word() script.Word {
 	if n.raw.Style == 0 && n.raw.Tag == "!!str" {
 		d.unquotedStrings[newSpan(valueFrom, to)] = true
 	}
+
+	// The value of an alias is written at its anchor, but used where the alias stands.
 	if n.alias != nil {
 		from = d.offset(n.alias.Line, n.alias.Column)
 		home := newSpan(from, from+1+len(n.alias.Value))
@@ -169,6 +175,8 @@ func isSpace(b byte) bool { return b == ' ' || b == '\t' || b == '\n' || b == '\
 // scalar's end. Every style keeps the order of the characters, and changes only escapes and white space.
 func alignScalar(text string, offset int, value string, style yaml.Style) (spans []script.Span, end int) {
 	isDoubleQuoted, isSingleQuoted := style&yaml.DoubleQuotedStyle != 0, style&yaml.SingleQuotedStyle != 0
+
+	// Skip the opening quote, or the header line of a block scalar.
 	switch {
 	case isDoubleQuoted, isSingleQuoted:
 		offset++
@@ -176,6 +184,7 @@ func alignScalar(text string, offset int, value string, style yaml.Style) (spans
 		header, _, _ := strings.Cut(text[offset:], "\n")
 		offset += len(header) + 1
 	}
+
 	end = offset
 	for len(spans) < len(value) && offset < len(text) {
 		next := value[len(spans)]
@@ -183,20 +192,25 @@ func alignScalar(text string, offset int, value string, style yaml.Style) (spans
 		valueBytes := 1
 		switch {
 		case isDoubleQuoted && strings.HasPrefix(text[offset:], "\\\n"):
+			// An escaped line break and the indentation after it add nothing to the value.
 			offset += 2
 			offset += len(text[offset:]) - len(strings.TrimLeft(text[offset:], " \t"))
 			continue
 		case isSpace(next) && !isSpace(text[offset]) && !(isDoubleQuoted && escapesSpace(text[offset:])):
+			// The value has white space for which the text has no byte left.
 			textBytes = 0
 		case isSpace(text[offset]) && text[offset] != next && !(isSpace(next) && text[offset] == '\n'):
+			// The text has white space that the value lacks, such as indentation.
 			offset++
 			continue
 		case isDoubleQuoted && text[offset] == '\\':
 			textBytes = max(1, len(escapeSequence.FindString(text[offset:])))
 			_, valueBytes = utf8.DecodeRuneInString(value[len(spans):])
 		case isSingleQuoted && text[offset] == '\'':
+			// Between single quotes, a quote is written twice.
 			textBytes = 2
 		}
+
 		for range valueBytes {
 			spans = append(spans, newSpan(offset, min(offset+textBytes, len(text))))
 		}
@@ -205,6 +219,7 @@ func alignScalar(text string, offset int, value string, style yaml.Style) (spans
 			end = offset
 		}
 	}
+
 	if isDoubleQuoted || isSingleQuoted {
 		end = offset + 1
 	}

@@ -17,15 +17,14 @@ type manifestObject struct {
 	yamlNode
 	objectID
 	isCompose      bool
-	composeConfigs yamlNode // those of its compose file
+	composeConfigs yamlNode // the top-level "configs" of its compose file
 	allObjects     *objectSet
 	dependencies   []*manifestObject // the ConfigMaps and autoscalers that were read for it
 }
 
-// objectID tells objects apart.
 type objectID struct{ kind, namespace, name string }
 
-// objectSet holds those of all files.
+// objectSet holds the objects of all files.
 type objectSet struct {
 	objects    []*manifestObject
 	byID       map[objectID]*manifestObject
@@ -42,6 +41,7 @@ func readObjects(s *sourceText) (*objectSet, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		numBefore := len(set.objects)
 		for _, root := range roots {
 			if err := set.addDocument(root); err != nil {
@@ -117,7 +117,7 @@ func (o *manifestObject) ownerRef() (kind string, isInFiles bool) {
 	return "", false
 }
 
-// checkSingleDefinition refuses an object that other files complete or change, or that refers to such a one.
+// checkSingleDefinition rejects an object that other files complete or change, or that refers to such a one.
 func (o *manifestObject) checkSingleDefinition() error {
 	for _, dependency := range o.dependencies {
 		namesakes := lists.Filter(o.allObjects.objects, func(candidate *manifestObject) bool {
@@ -127,6 +127,7 @@ func (o *manifestObject) checkSingleDefinition() error {
 			return o.doc.errorAt(namesakes[1].offset(), errDuplicateObject)
 		}
 	}
+
 	isDuplicate := o.name != "" && slices.ContainsFunc(o.allObjects.objects, func(other *manifestObject) bool { return other != o && other.objectID == o.objectID })
 	switch {
 	case o.isCompose && (isDuplicate || o.get("extends").exists()):
@@ -160,7 +161,7 @@ func (all *objectSet) noServerError() error {
 	return err.Remedy(`If an operator builds the command, give the output of "kubectl get deployments,leaderworkersets -o yaml".`)
 }
 
-// nestedMapping is a mapping with the way to it.
+// nestedMapping is a YAML mapping with the path to it from the root of its object.
 type nestedMapping struct {
 	yamlNode
 	key    string // under which it, or its list, stands
@@ -168,13 +169,13 @@ type nestedMapping struct {
 	object *manifestObject
 }
 
-// selfAndAncestors yields the place and those around it.
+// selfAndAncestors yields the mapping and those around it, from the innermost.
 func (m *nestedMapping) selfAndAncestors(yield func(*nestedMapping) bool) {
 	for ; m != nil && yield(m); m = m.parent {
 	}
 }
 
-// getNearest returns the innermost value of a path at the place or around it.
+// getNearest returns the innermost value of a path in the mapping or around it.
 func (m *nestedMapping) getNearest(path ...string) yamlNode {
 	for ancestor := range m.selfAndAncestors {
 		if n := ancestor.get(path...); n.exists() {
@@ -184,7 +185,7 @@ func (m *nestedMapping) getNearest(path ...string) yamlNode {
 	return yamlNode{}
 }
 
-// enclosingNames lists what the place and those around it are called, from the innermost.
+// enclosingNames lists what the mapping and those around it are called, from the innermost.
 func (m *nestedMapping) enclosingNames() (names []string) {
 	for ancestor := range m.selfAndAncestors {
 		switch name := ancestor.get("name").text(); {
@@ -200,12 +201,13 @@ func (m *nestedMapping) enclosingNames() (names []string) {
 // ignoredKey matches the keys whose commands are not a container's own.
 var ignoredKey = regexp.MustCompile(`^(metadata|status|lifecycle|healthcheck|\w*Probe|x-.*)$`)
 
-// walk visits the place and the mappings in it.
+// walk visits the mapping and those nested in it.
 func (m *nestedMapping) walk(visit func(*nestedMapping)) {
 	visit(m)
 	if m.object.isCompose {
 		return
 	}
+
 	for key, value := range m.entries() {
 		if value.isScalar() || ignoredKey.MatchString(key) {
 			continue

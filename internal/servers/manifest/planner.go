@@ -15,7 +15,7 @@ import (
 // PlannerProgram matches the module of NVIDIA Dynamo's Planner, or its earlier name, outside a comment.
 var PlannerProgram = regexp.MustCompile(`(?m)^([^#\n]*[\s/])?(dynamo\.planner|planner_sla)\b`)
 
-// startsPlanner reports whether a place is a container that runs the Planner.
+// startsPlanner reports whether a mapping is a container that runs the Planner.
 func startsPlanner(p *nestedMapping) bool {
 	namesPlanner := func(key string) bool { return p.get(key).containsMatch(PlannerProgram) }
 	return slices.ContainsFunc(commandKeys, namesPlanner) || p.runsImplicitly("planner", PlannerProgram)
@@ -39,6 +39,7 @@ func (d *Deployment) findPlanner(set *objectSet, chosen, servers []*container) {
 	sharesObject := func(planner *container, containers []*container) bool {
 		return slices.ContainsFunc(containers, func(c *container) bool { return c.object == planner.object })
 	}
+
 	candidates := set.planners()
 	planners := lists.Filter(candidates, func(c *container) bool { return sharesObject(c, chosen) })
 	standsApart := planners == nil
@@ -58,7 +59,8 @@ func (d *Deployment) findPlanner(set *objectSet, chosen, servers []*container) {
 		return
 	}
 
-	if version.isBefore(1, 1) { // it has no optimization_target, and always follows ttft and itl
+	// Before 1.1, the Planner has no optimization_target, and always follows ttft and itl.
+	if version.isBefore(1, 1) {
 		err = fmt.Errorf("that of version %s has other rules than the simulated one of 1.6.1", version)
 	}
 	if len(planners) > 1 || standsApart && len(chosen) < len(servers) {
@@ -74,6 +76,7 @@ func (d *Deployment) findPlanner(set *objectSet, chosen, servers []*container) {
 		site.Autoscaled = true
 		site.Autoscaler = a
 	}
+
 	if err == nil {
 		err = a.translatePlanner(config, len(d.Pools))
 	}

@@ -22,7 +22,8 @@ const (
 	PlannerITLMs  = 50
 )
 
-// defaultOnlySettings holds the keys of Dynamo 1.6.1's PlannerConfig of which only the default is simulated, with it as JSON.
+// defaultOnlySettings holds the keys of Dynamo 1.6.1's PlannerConfig of which only the default is simulated, as
+// KEY=DEFAULT with the default in JSON.
 var defaultOnlySettings = strings.Fields(`min_gpu_budget=-1 enable_power_awareness=false total_gpu_power_limit=null
 	scheduling.external_plugins=[] scheduling.gateway.enabled=false plugin_registration.in_process_plugins=[]
 	load_predictor_warmup_trace=null load_predictor_log1p=false kalman_q_level=1 kalman_q_trend=0.1 kalman_r=10 kalman_min_points=5
@@ -42,11 +43,14 @@ func (c *container) plannerConfig() (config gjson.Result, err error) {
 			}
 		}
 	}
+
+	// Only the arguments after the Planner's module are the Planner's own.
 	args = args[slices.IndexFunc(args, PlannerProgram.MatchString)+1:]
 	flagIndex := slices.Index(args, "--config")
 	if flagIndex < 0 || flagIndex+1 == len(args) {
 		return config, errors.New("it has no --config, and the flags of older versions are not read")
 	}
+
 	text := []byte(args[flagIndex+1])
 	if !strings.HasPrefix(strings.TrimSpace(args[flagIndex+1]), "{") {
 		text, err = c.readMountedFile(args[flagIndex+1])
@@ -54,15 +58,19 @@ func (c *container) plannerConfig() (config gjson.Result, err error) {
 			return config, errors.New("the files do not hold its --config")
 		}
 	}
+
 	var fields map[string]any
 	if json.Unmarshal(text, &fields) != nil && yaml.Unmarshal(text, &fields) != nil {
 		fields = nil
 	}
+
+	// Accept the older names of these keys, which lack the unit.
 	for old, unit := range map[string]string{"ttft": "_ms", "itl": "_ms", "load_adjustment_interval": "_seconds", "throughput_adjustment_interval": "_seconds"} {
 		if fields[old] != nil && fields[old+unit] == nil {
 			fields[old+unit] = fields[old]
 		}
 	}
+
 	text, err = json.Marshal(fields)
 	if err != nil || fields == nil {
 		return config, errors.New("its --config is no mapping of JSON or YAML")
@@ -71,8 +79,8 @@ func (c *container) plannerConfig() (config gjson.Result, err error) {
 }
 
 // translatePlanner finds the keys of cluster.scaling for a Planner's configuration, or says what they cannot express. It
-// refuses no value of a key, since an argument may replace it. Generated configurations list every key, so it leaves out
-// the defaults.
+// rejects no value of a key, since an argument may replace it. Generated configurations list every key, so it leaves
+// out the defaults.
 func (a *Autoscaler) translatePlanner(config gjson.Result, numPools int) error {
 	for _, fixed := range defaultOnlySettings {
 		key, value, _ := strings.Cut(fixed, "=")
@@ -95,9 +103,12 @@ func (a *Autoscaler) translatePlanner(config gjson.Result, numPools int) error {
 	if e, ok := errors.AsType[*json.UnmarshalTypeError](json.Unmarshal([]byte(config.Raw), planner)); ok {
 		return fmt.Errorf("its %s has a value of the wrong type", e.Field)
 	}
+
 	if planner.OptimizationTarget != "sla" { // Dynamo overwrites both
 		planner.EnableThroughputScaling, planner.EnableLoadScaling = true, false
 	}
+
+	// A Planner that makes no forecasts never uses its predictor, so an unsimulated one can be dropped.
 	forecasts := planner.OptimizationTarget == "sla" && planner.EnableThroughputScaling
 	if predictor := optional.Or(planner.LoadPredictor, "arima"); forecasts {
 		planner.LoadPredictor = &predictor

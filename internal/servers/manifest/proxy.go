@@ -46,6 +46,7 @@ func (o *manifestObject) isProxyFor(servers []*workload) bool {
 	if !o.isCompose || o.proxyProgram() == "" {
 		return false
 	}
+
 	for _, part := range append(o.inlineConfigs(), o.yamlNode) {
 		named := lists.Filter(servers, func(w *workload) bool {
 			service := w.leader().object
@@ -71,6 +72,7 @@ func (d *Deployment) findProxy(site *Site) bool {
 	if proxies == nil || slices.ContainsFunc(site.workloads, isApart) {
 		return false
 	}
+
 	proxy := proxies[0]
 	mode, isExplicit := proxy.proxyPolicy()
 	d.Router = fleetcmd.Proxy(proxy.proxyProgram(), mode, locationOf(proxy.yamlNode))

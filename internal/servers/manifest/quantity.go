@@ -24,10 +24,12 @@ func parseQuantity(text string, compose bool) (value float64, ok bool) {
 	if err != nil || value > math.MaxInt64 {
 		return 0, false
 	}
+
 	prefix := m[2]
 	if divisor := divisorBySuffix[prefix+m[3]+m[4]]; divisor > 0 && !compose {
 		return value / divisor, true
 	}
+
 	base := 1000.0
 	if m[3] != "" || compose {
 		base = 1024

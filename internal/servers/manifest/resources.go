@@ -31,6 +31,7 @@ func (c *container) sharedMemory() (bytes float64, location yamlNode) {
 	if size := cmp.Or(c.get("shm_size"), c.getNearest("sharedMemory", "size")); size.exists() && c.get("ipc").text() != "host" {
 		return c.sizeInBytes(size), size
 	}
+
 	for _, mount := range c.get("volumeMounts").items() {
 		for _, volume := range c.getNearest("volumes").items() {
 			if strings.TrimSuffix(mount.get("mountPath").text(), "/") == folder && volume.get("name").text() == mount.get("name").text() {
@@ -39,6 +40,8 @@ func (c *container) sharedMemory() (bytes float64, location yamlNode) {
 			}
 		}
 	}
+
+	// The files set no limit if /dev/shm is a compose volume, or if the container shares the host's IPC namespace.
 	hasShmVolume := c.object.isCompose && c.get("volumes").containsMatch(regexp.MustCompile(folder))
 	if hasShmVolume || c.get("ipc").text() == "host" || c.getNearest("hostIPC").text() == "true" {
 		return unlimited, c.yamlNode
@@ -51,12 +54,13 @@ func (c *container) isStandalone() bool {
 	return c.object.isCompose || slices.Contains([]string{"Deployment", "ReplicaSet", "DaemonSet", "Pod"}, c.object.kind)
 }
 
-// addHostCacheSteps adds the steps that let each pod hold its part of a host cache of so many GiB. vLLM's
+// addHostCacheSteps adds the steps that let each pod hold its part of a host cache of cacheGiB. vLLM's
 // OffloadingConnector keeps it in /dev/shm, and stops if that is too small (check_shm_free_space). The connectors
 // that are sized for each GPU do not.
 func (e *editor) addHostCacheSteps(c *container, server *servercmd.Command, cacheGiB float64) {
 	const serverGiB = 8 // a low estimate of the server's own processes
 	cacheGiB = math.Ceil(cacheGiB)
+
 	var tooSmall []string
 	location := c.yamlNode
 	usesShm := server.Engine() == "vllm" && server.HostGiBPerGPU() == 0
@@ -68,6 +72,7 @@ func (e *editor) addHostCacheSteps(c *container, server *servercmd.Command, cach
 		tooSmall = slices.Insert(tooSmall, 0, "memory")
 		location = limit
 	}
+
 	switch perGPU := server.HostGiBPerGPU(); {
 	case tooSmall == nil:
 	case perGPU > 0:
@@ -86,6 +91,7 @@ func (e *editor) addResourceSteps(site *Site, t Target, before, after *servercmd
 	leader := w.leader()
 	gpusPerPod := (after.GPUs() + site.Pods - 1) / site.Pods
 	grows := after.GPUs() > before.GPUs()
+
 	for _, n := range t.Needs {
 		if n.Variable != "" && !before.Meets(n) {
 			e.addManualStep(leader.offset(), "set the variable %s to %s", n.Variable, n.Value)
@@ -94,10 +100,12 @@ func (e *editor) addResourceSteps(site *Site, t Target, before, after *servercmd
 	if t.HostGiB > 0 && (grows || slices.ContainsFunc(t.Changes, servercmd.Change.SizesHostCache)) {
 		e.addHostCacheSteps(leader.container, after, t.HostGiB/float64(site.Pods))
 	}
+
 	// The workers of vLLM talk through a ring of 160 MiB (ShmRingBuffer), and NCCL uses /dev/shm too.
 	if size, location := leader.sharedMemory(); grows && before.GPUs() == 1 && size <= defaultSharedMemory && leader.isStandalone() {
 		e.addManualStep(location.offset(), "give the container 1 GiB or more of /dev/shm, which a server on several GPUs needs")
 	}
+
 	if from := w.replicaOwner.offset(); grows && w.replicaOwner.containsMatch(rayGPUs) {
 		if match := rayGPUs.FindStringIndex(e.source.text[from:]); match != nil {
 			from += match[0]

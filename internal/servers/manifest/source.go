@@ -41,6 +41,7 @@ func Open(path string) (File, error) {
 	if path != "-" {
 		f.Name = path
 	}
+
 	stream, err := input.Stream(path)
 	if err != nil {
 		return f, err
@@ -50,6 +51,8 @@ func Open(path string) (File, error) {
 		return f, usererr.New("%s is a folder, not a file", f.Name).
 			Remedy(`Name a manifest in it, or give the output of "helm template" or "kustomize build".`)
 	}
+
+	// The text reader drops a byte order mark, so note it here and put it back below.
 	buffered := bufio.NewReader(stream)
 	head, _ := buffered.Peek(len(byteOrderMark)) // a read error comes back with the next Read
 	hasBOM := string(head) == byteOrderMark
@@ -60,6 +63,7 @@ func Open(path string) (File, error) {
 	if err != nil {
 		return f, fmt.Errorf("%s: %w", f.Name, err)
 	}
+
 	if hasBOM {
 		f.Text = append([]byte(byteOrderMark), f.Text...)
 	}
@@ -70,10 +74,11 @@ func Open(path string) (File, error) {
 type sourceText struct {
 	text     string
 	files    []fileExtent
-	usesCRLF bool // the first file ends its lines so
-	hasBOM   bool // it begins with a byte order mark
+	usesCRLF bool // the first file ends its lines with CRLF
+	hasBOM   bool // the first file begins with a byte order mark
 
-	// unquotedStrings holds the scalars that are strings without quotes, and would cease to be if a number replaced them.
+	// unquotedStrings holds the scalars that are strings without quotes, and would cease to be if a number replaced
+	// them.
 	unquotedStrings map[script.Span]bool
 	// visitedScalars holds the values that have been looked up by their keys.
 	visitedScalars map[*yaml.Node]bool
@@ -81,7 +86,7 @@ type sourceText struct {
 	anchorBytes, variableBytes int
 }
 
-// fileExtent is the place of a file in the source.
+// fileExtent is the range of a file in the source.
 type fileExtent struct {
 	name     string
 	from, to int
@@ -96,6 +101,9 @@ func newSource(files []File) (*sourceText, error) {
 		if size > MaxSize {
 			return nil, usererr.New("the manifests exceed the limit of %d MiB", MaxSize>>20).At(f.Name).Remedy(keepOneFleet)
 		}
+
+		// The first file decides the byte order mark and the line ends of an edit. Each later file starts a new YAML
+		// document.
 		text, hasBOM := bytes.CutPrefix(f.Text, []byte(byteOrderMark))
 		if i == 0 {
 			s.hasBOM = hasBOM
@@ -105,10 +113,12 @@ func newSource(files []File) (*sourceText, error) {
 		} else {
 			joined.WriteString("\n---\n")
 		}
+
 		from := joined.Len()
 		joined.Write(textfile.YAML(textfile.Clean(text)))
 		s.files = append(s.files, fileExtent{f.Name, from, joined.Len()})
 	}
+
 	s.text = joined.String()
 	return s, nil
 }
@@ -139,8 +149,8 @@ func (s *sourceText) errorAt(offset int, err error) error {
 type yamlDocument struct {
 	*sourceText
 	from, to int
-	// The parser counts lines and characters. lines holds the character that begins each line, and
-	// characters the offset of each, unless all have one byte.
+	// The parser counts lines and characters. lineStarts holds the index of the character that begins each line, and
+	// charOffsets the byte offset of each character, unless all have one byte.
 	lineStarts, charOffsets []int32
 }
 
@@ -159,6 +169,7 @@ func (s *sourceText) parseDocuments(f fileExtent) (roots []yamlNode, err error) 
 	for _, m := range documentStart.FindAllStringIndex(s.text[f.from:f.to], -1) {
 		starts = append(starts, f.from+m[0])
 	}
+
 	var firstSkippedErr error
 	for i, from := range starts {
 		d := &yamlDocument{sourceText: s, from: from, to: f.to}
@@ -168,6 +179,7 @@ func (s *sourceText) parseDocuments(f fileExtent) (roots []yamlNode, err error) 
 		if !strings.Contains(s.text[d.from:d.to], ":") { // it holds no mapping
 			continue
 		}
+
 		root, parseErr := d.parse()
 		if s.anchorBytes > maxExpansion {
 			return nil, s.errorAt(d.from, errLargeAnchors)
@@ -181,6 +193,7 @@ func (s *sourceText) parseDocuments(f fileExtent) (roots []yamlNode, err error) 
 			roots = append(roots, root)
 		}
 	}
+
 	if roots == nil {
 		return nil, firstSkippedErr
 	}
@@ -191,6 +204,7 @@ func (d *yamlDocument) parse() (yamlNode, error) {
 	text := d.text[d.from:d.to]
 	action := templateAction.FindStringIndex(text)
 	d.indexLines(text)
+
 	var top yaml.Node
 	if err := yaml.Unmarshal([]byte(text), &top); err != nil { // its message may quote the file
 		if action != nil {
@@ -205,6 +219,7 @@ func (d *yamlDocument) parse() (yamlNode, error) {
 	if len(top.Content) == 0 {
 		return yamlNode{}, nil
 	}
+
 	sizer := treeSizer{sizeByAnchor: map[*yaml.Node]int{}}
 	d.anchorBytes += sizer.size(top.Content[0])
 	if sizer.nestedKey != nil && action != nil { // {{X}} reads as a mapping whose key is a mapping
@@ -229,7 +244,7 @@ func (d *yamlDocument) indexLines(text string) {
 	}
 }
 
-// offset returns the place in the source of a line and a column of the document.
+// offset returns the offset in the source of a line and a column of the document.
 func (d *yamlDocument) offset(line, column int) int {
 	i := int(d.lineStarts[min(max(line, 1), len(d.lineStarts))-1]) + column - 1
 	switch {
@@ -243,7 +258,7 @@ func (d *yamlDocument) offset(line, column int) int {
 
 // treeSizer sizes a tree with its aliases expanded.
 type treeSizer struct {
-	sizeByAnchor map[*yaml.Node]int // expanded sizes of the anchors
+	sizeByAnchor map[*yaml.Node]int // expanded sizes
 	nestedKey    *yaml.Node
 }
 
@@ -252,8 +267,9 @@ func (s *treeSizer) size(n *yaml.Node) int {
 		if size, done := s.sizeByAnchor[n.Alias]; done {
 			return size
 		}
-		return maxExpansion + 1 // it is inside its own anchor
+		return maxExpansion + 1 // the alias is inside its own anchor
 	}
+
 	size := len(n.Value) + 2
 	for i, child := range n.Content {
 		if n.Kind == yaml.MappingNode && i%2 == 0 && child.Kind == yaml.MappingNode && s.nestedKey == nil {
@@ -261,6 +277,7 @@ func (s *treeSizer) size(n *yaml.Node) int {
 		}
 		size = min(size+s.size(child), maxExpansion+1)
 	}
+
 	if n.Anchor != "" {
 		s.sizeByAnchor[n] = size
 	}
@@ -286,6 +303,7 @@ func (s *sourceText) describeLines(offsets ...int) string {
 			names = append(names, s.fileLine(offset))
 		}
 	}
+
 	names = slices.Compact(names)
 	switch {
 	case len(s.files) > 1:

@@ -19,6 +19,7 @@ type splice struct {
 // applySplices returns the text with some splices. ok is false if they contradict each other.
 func (s *sourceText) applySplices(splices []splice) (text string, ok bool) {
 	slices.SortStableFunc(splices, func(a, b splice) int { return cmp.Or(cmp.Compare(a.from, b.from), cmp.Compare(a.to, b.to)) })
+
 	var b strings.Builder
 	var applied []splice // commands that share words make the same splices
 	consumed := 0
@@ -68,6 +69,7 @@ func (s *sourceText) insertion(word string, neighbour script.Word, after bool) s
 	lineFrom, _ := s.lineBounds(from)
 	linePrefix := s.text[lineFrom:from]
 	beginsLine := strings.TrimSpace(linePrefix) == ""
+
 	separator := " "
 	switch {
 	case beginsLine && strings.HasSuffix(s.text[:lineFrom], "\\\n"):
@@ -75,12 +77,15 @@ func (s *sourceText) insertion(word string, neighbour script.Word, after bool) s
 	case beginsLine:
 		separator = "\n" + linePrefix
 	}
+
+	// An item of a YAML list copies its neighbour's quotes. A flow list also needs a comma.
 	if !neighbour.Spaced {
 		if quote := s.text[from : from+1]; quote == `"` || quote == "'" {
 			word = quote + word + quote
 		}
 		separator = "," + separator
 	}
+
 	switch _, lineTo := s.lineBounds(to); {
 	case !neighbour.Spaced && blockItem.MatchString(linePrefix) && after:
 		return splice{lineTo, lineTo, "\n" + linePrefix + word}
@@ -100,12 +105,15 @@ func (s *sourceText) removal(w script.Word) splice {
 		_, lineTo := s.lineBounds(to)
 		return splice{from: max(0, lineFrom-1), to: lineTo}
 	}
+
+	// An item of a flow list goes with the comma after it, or else with the comma before it.
 	if comma := commaAfter.FindString(s.text[to:]); !w.Spaced && comma != "" {
 		return splice{from: from, to: to + len(comma)}
 	}
 	if !w.Spaced {
 		return splice{from: len(strings.TrimSuffix(strings.TrimRight(s.text[:from], " \t\n"), ",")), to: to}
 	}
+
 	return s.spacedRemoval(from, to)
 }
 
@@ -116,6 +124,7 @@ func (s *sourceText) spacedRemoval(from, to int) splice {
 	beginsLine := strings.HasSuffix(before, "\n")
 	// After a key, a dash or an opening quote, the space is not a separator.
 	beginsText := len(before) == from || strings.HasSuffix(before, ":") || strings.HasSuffix(before, " -")
+
 	switch endsLine := restOfLineEmpty.MatchString(s.text[to:lineTo]); {
 	case beginsLine && endsLine && to == lineTo: // the line before becomes the last, and needs no backslash
 		before = strings.TrimRight(strings.TrimSuffix(strings.TrimSuffix(before, "\n"), `\`), " \t")
@@ -134,9 +143,12 @@ func (s *sourceText) removals(words []script.Word) (splices []splice) {
 	if len(words) == 2 && first.Home.To <= last.Home.From {
 		between = s.text[first.Home.To:last.Home.From]
 	}
+
+	// In a script, a flag and its value go in one piece if only a separator lies between them.
 	if first.Spaced && between != "" && separatorAfter.FindString(between) == between {
 		return []splice{s.spacedRemoval(int(first.Home.From), int(last.Home.To))}
 	}
+
 	for _, w := range words {
 		splices = append(splices, s.removal(w))
 	}

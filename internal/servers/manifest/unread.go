@@ -12,7 +12,7 @@ type Unread struct {
 	Limits, Others []string
 	// Timeouts may end requests before the servers do.
 	Timeouts []string
-	// Picker is the place of an endpoint picker's configuration, or "".
+	// Picker is the file and line of an endpoint picker's configuration, or "".
 	Picker string
 	// PickerHasAffinity is all that is read of it: it lists the filter of the profile optimized_baseline.
 	PickerHasAffinity bool
@@ -43,6 +43,7 @@ func (d *Deployment) findUnread(set *objectSet, chosen []*container) {
 		u.addResources(c)
 		u.addUnvisitedNumbers(c)
 	}
+
 	for _, o := range set.objects {
 		_, owned := o.ownerRef()
 		isRead := func(c *container) bool { return c.object == o || slices.Contains(c.object.dependencies, o) }
@@ -51,6 +52,7 @@ func (d *Deployment) findUnread(set *objectSet, chosen []*container) {
 		if (isPicker || isScaler) && o.containsMatch(flowControl) {
 			u.add(true, "the endpoint picker's flow control")
 		}
+
 		switch {
 		case isPicker:
 			u.Picker = o.doc.fileLine(o.offset())
@@ -71,6 +73,7 @@ func (d *Deployment) findUnread(set *objectSet, chosen []*container) {
 				u.addLimitsAndTimeouts("", o.get("spec"))
 			}
 		}
+
 		for key, value := range o.get("metadata", "annotations").entries() {
 			if limitingField.MatchString(key) {
 				u.add(true, displayName(key))
@@ -81,7 +84,8 @@ func (d *Deployment) findUnread(set *objectSet, chosen []*container) {
 	}
 }
 
-// addLimitsAndTimeouts adds the limits on requests and the timeouts in the value of a key, and in the files that it holds as text.
+// addLimitsAndTimeouts adds the limits on requests and the timeouts in the value of a key, and in the files that it
+// holds as text.
 func (u *Unread) addLimitsAndTimeouts(key string, n yamlNode) {
 	for _, match := range namedNumber.FindAllStringSubmatch(key+": "+n.text(), -1) {
 		name, setting := match[1], match[1]+"="+match[2]
@@ -91,10 +95,12 @@ func (u *Unread) addLimitsAndTimeouts(key string, n yamlNode) {
 			u.Timeouts = append(u.Timeouts, setting)
 		}
 	}
+
 	for _, item := range n.items() {
 		u.addLimitsAndTimeouts(key, item)
 	}
 	for inner, value := range n.entries() {
+		// The fields under "timeouts" have names such as "request", which timeoutField matches only with that prefix.
 		if key == "timeouts" {
 			inner = key + "." + inner
 		}
@@ -123,10 +129,12 @@ func (u *Unread) addResources(c *container) {
 			limits = append(limits, mappingEntry{key, value})
 		}
 	}
+
 	_, gpus := c.gpuDemand()
 	if counts := c.gpuCounts(); counts != nil {
 		gpus = min(gpus, counts[0].value)
 	}
+
 	for _, l := range limits {
 		isCPU, cores := l.key == "cpu" || l.key == "cpus", l.value.quantity()
 		switch {

@@ -40,10 +40,12 @@ func (e *envExpander) replaceReferences(w script.Word, resolve func(rest script.
 		if !e.chargeExpansion(len(value.Text())) {
 			return script.Unknown("")
 		}
+
 		pieces = append(pieces, w.Slice(consumed, i), value.Through(w.Slice(i, i+n)))
 		consumed = i + n
 		i = consumed - 1
 	}
+
 	if pieces == nil {
 		return w
 	}
@@ -60,10 +62,12 @@ func (e *envExpander) expandKubernetes(w script.Word) script.Word {
 		if strings.HasPrefix(rest.Text(), "$$") {
 			return rest.Slice(0, 1), 2
 		}
+
 		m := kubernetesReference.FindStringSubmatch(rest.Text())
 		if m == nil {
 			return script.Word{}, 0
 		}
+
 		if value, ok := e.Values[m[1]]; ok {
 			return value, len(m[0])
 		}
@@ -95,6 +99,7 @@ func (e *envExpander) interpolateWithin(w script.Word, depth int) script.Word {
 		if m := bareReference.FindStringSubmatch(text); m != nil && (e.isCompose || m[1] == strings.ToUpper(m[1])) {
 			return e.valueOf(m[1]), len(m[0])
 		}
+
 		m := bracedReference.FindStringSubmatch(text)
 		if m == nil {
 			return script.Word{}, 0
@@ -103,11 +108,14 @@ func (e *envExpander) interpolateWithin(w script.Word, depth int) script.Word {
 		if operator == '}' {
 			return e.valueOf(name), len(m[0])
 		}
+
+		// The remaining forms have an operand: "-" gives a default, "+" an alternative, and "?" an error message.
 		end := closingBrace(text)
 		e.chargeExpansion(end)
 		value, isSet := e.Values[name]
 		emptyCountsAsUnset := m[2][0] == ':'
 		isSet = isSet && !e.isCompose && (value.Text() != "" || !emptyCountsAsUnset) // compose looks on the host
+
 		switch operand := rest.Slice(len(m[0]), end); {
 		case end == len(text), depth == maxNesting, e.Open && !e.isCompose && !isSet:
 			return script.Unknown(name), min(end+1, len(text))
@@ -165,9 +173,12 @@ func newExpander(container *nestedMapping) *envExpander {
 		e.defineVariables(container.object, container.get("environment"))
 		return e
 	}
-	if size := container.getNearest("leaderWorkerTemplate", "size"); size.isScalar() { // the controller of a LeaderWorkerSet sets it
+
+	// The controller of a LeaderWorkerSet sets this variable.
+	if size := container.getNearest("leaderWorkerTemplate", "size"); size.isScalar() {
 		e.Values["LWS_GROUP_SIZE"] = script.Plain(size.text())
 	}
+
 	for _, from := range container.get("envFrom").items() {
 		name := from.get("configMapRef", "name")
 		data := container.object.configMap(name.text())
@@ -177,7 +188,9 @@ func newExpander(container *nestedMapping) *envExpander {
 			e.Values[from.get("prefix").text()+key] = value.word()
 		}
 	}
-	for _, p := range slices.Backward(slices.Collect(container.selfAndAncestors)) { // custom resources also set them for all containers
+
+	// Custom resources also set variables for all their containers. The innermost definition is read last, and wins.
+	for _, p := range slices.Backward(slices.Collect(container.selfAndAncestors)) {
 		e.defineVariables(container.object, p.get("envs"))
 		e.defineVariables(container.object, p.get("env"))
 	}
@@ -193,12 +206,14 @@ func (e *envExpander) defineVariables(o *manifestObject, variables yamlNode) {
 			e.Values[name] = script.Unknown(name)
 		}
 	}
+
 	for _, item := range variables.items() {
 		if name, _, assigned := strings.Cut(item.text(), "="); assigned {
 			w := e.expand(item)
 			e.Values[name] = w.Slice(len(name)+1, len(w.Text()))
 			continue
 		}
+
 		name := item.get("name").text()
 		keyRef := item.get("valueFrom", "configMapKeyRef")
 		switch configMapValue := o.configMap(keyRef.get("name").text()).get(keyRef.get("key").text()); {

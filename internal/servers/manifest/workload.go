@@ -34,7 +34,8 @@ type workloadMember struct {
 func (w *workload) leader() workloadMember      { return w.members[0] }
 func (w *workload) command() *servercmd.Command { return w.leader().pool.Command() }
 
-// replicaCounts returns the counts above a container, from the innermost, and the mapping with that one.
+// replicaCounts returns the replica counts above a container, from the innermost, and the mapping with the innermost
+// count.
 func (c *container) replicaCounts() (counts []countField, owner *nestedMapping) {
 	if c.object.isCompose {
 		if n := c.get("deploy", "replicas"); n.isScalar() {
@@ -44,6 +45,7 @@ func (c *container) replicaCounts() (counts []countField, owner *nestedMapping) 
 		}
 		return counts, c.nestedMapping
 	}
+
 	for p := range c.selfAndAncestors {
 		if counts == nil {
 			owner = p
@@ -88,12 +90,14 @@ func memberRoles(members []workloadMember) []string {
 		rolesByFlags = append(rolesByFlags, m.pool.Role)
 		rolesByNames = append(rolesByNames, cmp.Or(m.pool.Role, m.namedRole()))
 	}
+
 	for i, m := range members {
 		// Dynamo marks only its prefill workers.
 		if rolesByNames[i] == "" && m.pool.Command().IsDynamo() && slices.Contains(rolesByFlags, servercmd.Prefill) {
 			rolesByNames[i] = servercmd.Decode
 		}
 	}
+
 	if slices.Contains(rolesByNames, servercmd.Prefill) && slices.Contains(rolesByNames, servercmd.Decode) {
 		return rolesByNames
 	}
@@ -112,11 +116,16 @@ func workloadsOf(containers []*container) (workloads []*workload) {
 			}
 		}
 	}
+
+	// The leaders come first, so that their workloads exist when the workers look for them.
 	members := slices.Concat(leaders, workers)
 	for i, role := range memberRoles(members) {
 		m := members[i]
 		replicas, owner := m.replicaCounts()
 		signature := m.pool.Command().Signature()
+
+		// A member joins a workload of its role under the same replica count. One whose flags make it a worker may also
+		// join a workload elsewhere that has the same settings.
 		hasSameOwner := func(w *workload) bool {
 			return w.replicaOwner.raw == owner.raw && w.replicaOwner.object == owner.object
 		}
@@ -130,6 +139,7 @@ func workloadsOf(containers []*container) (workloads []*workload) {
 			workloads = append(workloads, &workload{role: role, members: []workloadMember{m}, replicaCounts: replicas, replicaOwner: owner, serversPerReplica: max(1, m.pool.Servers)})
 			continue
 		}
+
 		w := workloads[j]
 		w.members = append(w.members, m)
 		w.hasSeparateWorkers = w.hasSeparateWorkers || !hasSameOwner(w)
@@ -147,9 +157,11 @@ func (c *container) workloadName(containers []*container) string {
 	if namesakes == nil {
 		return c.object.name
 	}
+
 	if !slices.ContainsFunc(namesakes, func(other *container) bool { return other.object.namespace == c.object.namespace }) {
 		return c.object.namespace + "/" + c.object.name
 	}
+
 	for _, inner := range slices.Backward(c.enclosingNames()) {
 		if !slices.ContainsFunc(namesakes, func(other *container) bool { return slices.Contains(other.enclosingNames(), inner) }) {
 			return c.object.name + "/" + inner
@@ -172,6 +184,7 @@ func selectServers(servers []*container, names string) (chosen []*container, err
 			}
 			return c.object.name == want
 		})
+
 		if matches == nil && want != "" {
 			matches = lists.Filter(servers, func(c *container) bool {
 				return slices.Contains(c.enclosingNames(), want) || strings.Contains(c.object.name, want)
@@ -183,10 +196,12 @@ func selectServers(servers []*container, names string) (chosen []*container, err
 		}
 		chosen = append(chosen, matches...)
 	}
+
+	// Return each server once, in the order of the files.
 	return lists.Filter(servers, func(c *container) bool { return slices.Contains(chosen, c) }), nil
 }
 
-// listServers names some servers with their places.
+// listServers names some servers with their files and lines.
 func listServers(servers []*container) string {
 	const maxListed = 12
 	var names []string

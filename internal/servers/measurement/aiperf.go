@@ -28,16 +28,21 @@ func (r *benchmarkResult) readAIPerfPrompts(summary, config gjson.Result) {
 	if input := config.Get("input"); input.Exists() {
 		data = aiperfData{Result: input, isLegacy: true, isSynthetic: config.Get("loadgen").Exists() && len(enabledOptions(input, "file", "public_dataset")) == 0}
 	}
+
 	r.images = data.images()
 	r.images.inDataSet = r.images.inDataSet || positiveNumber(summary, "num_images.avg") > 0
 	r.images.onlyText = data.isSynthetic && !r.images.inDataSet
 	r.images.excludedFromInput = !config.Get("endpoint.use_server_token_count").Bool()
+
 	r.reuse = data.prefixReuse(r.inputLen.mean)
 	r.reuse.cachedFraction = cmp.Or(positiveNumber(summary, "overall_usage_prompt_cache_read_pct.avg")/100,
 		positiveNumber(summary, "usage_prompt_cache_read_tokens.avg")/cmp.Or(positiveNumber(summary, "usage_prompt_tokens.avg", "input_sequence_length.avg"), math.Inf(1)))
-	if summary.Get("usage_prompt_cache_read_tokens").Exists() { // even if it is 0
+
+	// A count of cached tokens replaces the assumed repeats, even if it is 0.
+	if summary.Get("usage_prompt_cache_read_tokens").Exists() {
 		r.reuse.repeats = promptRepeats{}
 	}
+
 	// The measured requests go on where the warm-up stopped, and wrap around to its prompts.
 	numWarmUp := positiveInt(config, `phases.#(kind=="warmup").requests`, `phases.#(name=="warmup").requests`, "loadgen.warmup_request_count")
 	numPrompts := r.reuse.repeats.numPrompts
@@ -45,6 +50,7 @@ func (r *benchmarkResult) readAIPerfPrompts(summary, config gjson.Result) {
 	if 10*numWarmed > r.numCompleted && !strings.HasPrefix(data.cacheBust(), "warmup_isolation") {
 		r.reuse.unmodelledSharing = append(r.reuse.unmodelledSharing, "a warm-up on the same prompts")
 	}
+
 	r.usesRandomTokens = data.Get("prompts.corpus").Str == "random"
 	r.unmodelledSettings = enabledOptions(data.Result, "audio.batch_size", "video.batch_size", "audio_batch_size", "video_batch_size")
 	if data.isLegacy {
@@ -91,18 +97,23 @@ func (d aiperfData) prefixReuse(meanInput float64) (r prefixReuse) {
 	if max(d.mean("turns"), d.mean("conversation.turn")) > 1 {
 		r.sharingDataSet = multiTurnDataSet
 	}
+
+	// The length of a verbatim system prompt is not stated. It is what the measured input has beyond the configured
+	// lengths.
 	systemTokens := positiveInt(d.Result, currentPath+"shared_system_length", legacyPath+"shared_system_prompt_length")
 	verbatim := enabledOptions(d.Result, "system_prompt", "system_prompt_file")
 	if userTokens := d.mean("prompts.isl"); len(verbatim) > 0 && userTokens > 0 && r.sharingDataSet == "" && !d.images().inDataSet {
-		systemTokens = max(0, int(min(meanInput, maxCallTokens))-userTokens-d.mean(currentPath+"user_context_length")) // it adds to the set length
+		systemTokens = max(0, int(min(meanInput, maxCallTokens))-userTokens-d.mean(currentPath+"user_context_length"))
 	} else {
 		r.unmodelledSharing = append(r.unmodelledSharing, verbatim...)
 	}
+
 	r.prefixTokens = systemTokens
 	r.numPrefixes = positiveInt(d.Result, currentPath+"pool_size", legacyPath+"pool_size")
 	if r.numPrefixes > 0 {
 		r.prefixTokens = positiveInt(d.Result, currentPath+"length", legacyPath+"length")
 	}
+
 	// A marker ends what conversations share (_apply_cache_bust). One at the end of the first turn changes no hit.
 	switch bust := d.cacheBust(); {
 	case bust == "system_prefix":
@@ -110,6 +121,7 @@ func (d aiperfData) prefixReuse(meanInput float64) (r prefixReuse) {
 	case bust == "first_turn_prefix", bust == "system_suffix" && systemTokens+len(verbatim) > 0:
 		r = prefixReuse{sharingDataSet: r.sharingDataSet, bustsCache: true, prefixTokens: systemTokens, unmodelledSharing: r.unmodelledSharing}
 	}
+
 	if name := cmp.Or(d.Get("format").Str, d.Get("dataset").Str, d.Get("custom_dataset_type").Str); aiperfTraces.MatchString(name) {
 		r.unmodelledSharing = append(r.unmodelledSharing, "the data set "+name)
 	}
@@ -128,7 +140,10 @@ func aiperfSummary(requestsPath string) benchmarkResult {
 	if results := readResults(text); results != nil {
 		r = results[0]
 	}
-	numberByEntry := map[string]int{} // from 1
+
+	// Number the entries from 1, in the order of their first use. A request that reports its cached tokens, or has a
+	// cache-busting marker, is not listed.
+	numberByEntry := map[string]int{}
 	r.reuse.repeats.promptByRequestID = map[string]int{}
 	gjson.ForEachLine(string(records), func(line gjson.Result) bool {
 		r.images.inDataSet = r.images.inDataSet || positiveNumber(line, "metrics.num_images.value") > 0

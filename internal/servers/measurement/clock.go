@@ -32,6 +32,7 @@ func (c *timeSet) clockStepMs(valueOf func(Times) float64) float64 {
 	if numRequests < minRequests || knownMs == nil {
 		return 0
 	}
+
 	allEqual := len(knownMs) == numRequests && slices.Min(knownMs) == slices.Max(knownMs)
 	for _, stepMs := range []float64{1000, 100, 10} {
 		multiples := 0
@@ -60,6 +61,7 @@ func (c *timeSet) coarseness() clockCoarseness {
 	if stepMs == 0 {
 		return clockCoarseness{}
 	}
+
 	medians := Quantiles(c.times, 0.5)
 	decodeMs := quantile(c.times, 0.5, func(t Times) float64 { return t.E2EMs - t.TTFTMs })
 	numStreamed := 0
@@ -68,6 +70,7 @@ func (c *timeSet) coarseness() clockCoarseness {
 			numStreamed++
 		}
 	}
+
 	isTTFTCoarse := medians.TTFTMs < minTTFTSteps*ttftStepMs
 	mostlyZero := isTTFTCoarse && 2*numStreamed < len(c.times) // Only the slow requests still have a TPOT.
 	return clockCoarseness{isTTFTCoarse, decodeMs < minDecodeSteps*stepMs || mostlyZero, medians.E2EMs < minE2ESteps*e2eStepMs, stepMs}
@@ -93,6 +96,7 @@ func (c clockCoarseness) warning(medians Times) Doubt {
 	if !c.ttft && !c.tpot && !c.e2e {
 		return Doubt{}
 	}
+
 	lost := "the TTFT"
 	if c.tpot || c.e2e {
 		lost = "requests this short"

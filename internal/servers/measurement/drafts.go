@@ -17,8 +17,8 @@ type Drafts struct {
 	ChunkTokens float64
 }
 
-// SeveralTokens is the mean number of tokens in a chunk above which a stream suggests speculative decoding. It is
-// above 1 because chunks merge now and then, and the means of TPOT and ITL weigh the requests differently.
+// SpeculativeChunkTokens is the mean number of tokens in a chunk above which a stream suggests speculative decoding. It
+// is above 1 because chunks merge now and then, and the means of TPOT and ITL weigh the requests differently.
 const SeveralTokens = 1.2
 
 // AllowStreamInterval forgets the size of the chunks if the server's stream interval, in tokens, explains it.
@@ -28,7 +28,7 @@ func (d *Drafts) AllowStreamInterval(tokens int) {
 	}
 }
 
-// newDrafts drops the figures that no benchmark can have measured.
+// newDrafts drops the values that no benchmark can have measured.
 func newDrafts(acceptanceLength, chunkTokens float64) (d Drafts) {
 	if acceptanceLength >= 1 && !math.IsInf(acceptanceLength, 0) {
 		d.Used = true

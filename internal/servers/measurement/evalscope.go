@@ -11,8 +11,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
-// evalScopeSummary is the benchmark_summary.json of evalscope perf, by its keys in lower case. Its versions name the figures
-// in different ways (Metrics in evalscope/perf/utils/perf_constants.py).
+// evalScopeSummary is the benchmark_summary.json of evalscope perf, by its keys in lower case. Its versions name the
+// metrics in different ways (Metrics in evalscope/perf/utils/perf_constants.py).
 type evalScopeSummary map[string]gjson.Result
 
 func isEvalScope(v gjson.Result) bool {
@@ -33,23 +33,26 @@ func (e evalScopeSummary) number(keys ...string) float64 {
 	return positiveNumber(e.field(keys...), "@this")
 }
 
-// parseEvalScope reads such a summary, which has only means. A rate or a concurrency without a limit is −1.
+// parseEvalScope reads a summary of evalscope, which has only means. A rate or a concurrency without a limit is −1.
 func parseEvalScope(v gjson.Result) benchmarkResult {
 	e := evalScopeSummary{}
 	for key, value := range v.ForEach {
 		e[strings.ToLower(key.Str)] = value
 	}
+
 	output := e.field("avg output tokens", "average output tokens per request")
 	r := benchmarkResult{numCompleted: positiveInt(e.field("success requests", "succeed requests"), "@this"), hasFixedCount: true, readSettings: readEvalScopeSettings}
 	r.numFailed = max(0, positiveInt(e.field("total requests"), "@this")-r.numCompleted)
 	r.inputLen.mean = e.number("avg input tokens", "average input tokens per request")
 	r.outputLen.mean = positiveNumber(output, "@this")
 	r.hasEmptyAnswers = r.numCompleted > 0 && isZero(output)
+
 	seconds := cmp.Or(e.number("test duration (s)", "time taken for tests (s)"), math.Inf(1))
 	r.outputRate = r.outputLen.mean * float64(r.numCompleted) / seconds
 	r.pace = Pace{Rate: e.number("request rate (req/s)"), Concurrency: positiveInt(e.field("concurrency", "number of concurrency"), "@this")}
 	r.reuse.cachedFraction = e.number("kv cache hit rate (%)", "average approx kv cache hit rate (%)") / 100
 	r.drafts = newDrafts(0, e.number("avg decoded tok/iter", "decoded tok/iter", "average decoded tokens per iter (tok/iter)"))
+
 	meansMs := map[string]float64{
 		"ttft": cmp.Or(e.number("avg ttft (ms)", "ttft (ms)"), 1000*e.number("average time to first token (s)")),
 		"tpot": e.number("avg tpot (ms)", "tpot (ms)"), // versions that state it in seconds keep only two digits
@@ -75,11 +78,13 @@ func readEvalScopeSettings(r *benchmarkResult, path string) error {
 		valid := usererr.Words("a number of tokens from 0 to %s", human.Count(maxCallTokens))
 		return usererr.Invalid("prefix_length", usererr.Words("%s", prefix.Raw), valid).At("benchmark_args.json")
 	}
+
 	r.hasFixedCount = positiveNumber(args, "duration") == 0
 	r.reuse.unmodelledSharing = enabledOptions(args, "dataset_args.prefix_file", "query_template")
 	if positiveInt(args, "n_choices") > 1 {
 		r.unmodelledSettings = []string{"n_choices"}
 	}
+
 	switch name := args.Get("dataset").Str; {
 	case args.Get("multi_turn").Bool():
 		r.reuse.sharingDataSet = multiTurnDataSet

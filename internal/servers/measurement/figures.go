@@ -24,7 +24,7 @@ type Figures struct {
 	loggedRate float64 // arrivals per second in a gateway's log, or else 0
 }
 
-// Figures returns those of a source without a Trace. They come from its requests if it lists them with times.
+// Figures returns the metrics of a source without a Trace. They come from its requests if it lists them with times.
 func (s *Source) Figures() Figures {
 	r := &s.result
 	f := Figures{Latencies: r.latencies, Completed: r.numCompleted, Failed: r.numFailed,
@@ -38,13 +38,14 @@ func (s *Source) Figures() Figures {
 	return f
 }
 
-// computeFigures returns those of the compared requests of a load with starts. Segments of a log have no throughput.
+// computeFigures returns the metrics of the compared requests of a load with starts. Segments of a log have no
+// throughput.
 func (l *Load) computeFigures() Figures {
 	var requests []request
 	var span Span
 	var lastStartMs float64
 	for _, part := range l.Parts {
-		_ = trace.Each(part.Trace, func(t *trace.Task) error { // it is in memory
+		_ = trace.Each(part.Trace, func(t *trace.Task) error { // a trace in memory cannot fail
 			n := &t.Nodes[0]
 			if times, compared := l.timesByID[n.ID]; compared {
 				requests = append(requests, request{inputTokens: n.InputTokens, outputTokens: n.OutputTokens, ttftMs: times.TTFTMs, e2eMs: times.E2EMs})
@@ -54,6 +55,7 @@ func (l *Load) computeFigures() Figures {
 			return nil
 		})
 	}
+
 	f := Figures{Completed: l.Measured, Failed: l.LeftOut[reasonFailed] + l.LeftOut[tasks.FailedRequest], OutputRate: math.NaN()}
 	f.setFromRequests(requests)
 	if l.Compared == l.Measured && len(l.Parts) == 1 {
@@ -114,6 +116,7 @@ func (f *Figures) setFromRequests(requests []request) {
 	}
 	f.InputTokens = input / float64(len(requests))
 	f.OutputTokens = output / float64(len(requests))
+
 	for _, l := range f.latencies() {
 		if v := f.sortedValues(l); len(v) > 0 {
 			atQuantile := func(q float64) float64 { return stats.Quantile(v, q) }
@@ -123,8 +126,8 @@ func (f *Figures) setFromRequests(requests []request) {
 	}
 }
 
-// Judge says for each bound of an SLO which share of the completed requests met it. The percentiles of a summary
-// only enclose that share.
+// Judge says for each bound of an SLO which fraction of the completed requests met it. The percentiles of a summary
+// only enclose that fraction.
 func (f *Figures) Judge(slo *metrics.SLA) (sentences []string) {
 	for i, bound := range []*float64{slo.TTFTMs, slo.ITLMs, slo.E2EMs} {
 		if bound == nil {
@@ -144,13 +147,15 @@ func (f *Figures) Judge(slo *metrics.SLA) (sentences []string) {
 	return sentences
 }
 
-// attainmentRange returns the least and the largest share of the requests that can have met a bound.
+// attainmentRange returns the lowest and the highest fraction of the requests that can have met a bound.
 func (f *Figures) attainmentRange(l latencyMetric, boundMs float64) (low, high float64) {
 	if v := f.sortedValues(l); len(v) > 0 {
 		met, _ := slices.BinarySearch(v, math.Nextafter(boundMs, math.Inf(1)))
 		fraction := float64(met) / float64(len(v))
 		return fraction, fraction
 	}
+
+	// A summary has only percentiles, so take the two around the bound. Unknown ones are skipped.
 	d := l.statistics
 	for _, p := range []struct{ share, ms float64 }{
 		{0, d.Min}, {0.5, d.Median}, {0.75, d.P75}, {0.9, d.P90}, {0.95, d.P95}, {0.99, d.P99}, {1, d.Max},
@@ -189,8 +194,9 @@ func (f *Figures) Overload(pace Pace, serviceMs float64) *Overload {
 	if pace.Rate == 0 || math.IsInf(pace.Rate, 0) || pace.Concurrency > 0 { // clients that wait send no more than is served
 		return nil
 	}
+
 	o := &Overload{Sent: pace.Rate, Served: f.OutputRate / f.OutputTokens}
-	tolerance := 2 / math.Sqrt(float64(f.Completed)) // of drawn arrivals
+	tolerance := 2 / math.Sqrt(float64(f.Completed)) // the sampling noise of random arrivals
 	ttftMs := optional.IfNaN(f.TTFT.Median, f.TTFT.Mean)
 	if ttftMs-serviceMs > max(longWaitMs, serviceMs) && o.Served*(1+tolerance) < o.Sent {
 		return o

@@ -28,6 +28,7 @@ func (s *Source) WriteRun(dir string, tool rundir.Tool) error {
 	if err != nil {
 		return err
 	}
+
 	traceInfo := rundir.Trace{Path: filepath.Base(s.Name), Format: "summary", Digest: s.digest}
 	var summary *metrics.Summary
 	if s.Trace == nil {
@@ -37,6 +38,8 @@ func (s *Source) WriteRun(dir string, tool rundir.Tool) error {
 	} else {
 		summary, err = writeRequests(draft, s.Trace)
 		traceInfo = rundir.TraceOf(s.Trace)
+
+		// The reader left out the failed requests, but those that it lists have been written as rows.
 		if listed := int64(len(s.Trace.Report().Failed)); listed > 0 {
 			traceInfo.LeftOut[tasks.FailedRequest] -= listed
 			traceInfo.Used += listed
@@ -48,6 +51,7 @@ func (s *Source) WriteRun(dir string, tool rundir.Tool) error {
 	if err != nil {
 		return errors.Join(err, draft.Abort())
 	}
+
 	config := runs.LogConfig(s.Load(), !traceInfo.Recording && s.coversPeriod())
 	return draft.Close(&rundir.Info{
 		Kind: rundir.KindLive, Tool: tool, LatencyModel: metrics.Measured,
@@ -72,6 +76,8 @@ func (s *Source) summaryFromResult() (*metrics.Summary, error) {
 		return nil, usererr.New("the result has no measured times").
 			Remedy("Give a result with the median of TTFT, TPOT or E2E, or with its throughput.")
 	}
+
+	// Start from the summary of a run without requests, and fill in what the result states.
 	tally := metrics.NewTally(metrics.Setup{Buckets: []string{"default"}})
 	defer tally.Close()
 	summary, err := tally.Summary(metrics.Run{LatencyModel: metrics.Measured, Uses: usesOf(1, nil)})
@@ -83,6 +89,7 @@ func (s *Source) summaryFromResult() (*metrics.Summary, error) {
 	summary.PerInstance = nil
 	summary.Elapsed = nil
 	summary.Findings = figures.Findings()
+
 	offered := int64(figures.Completed + figures.Failed)
 	summary.Accounting = metrics.Accounting{InTrace: offered, Offered: offered, Completed: int64(figures.Completed), Failed: int64(figures.Failed)}
 	if figures.Failed > 0 {
@@ -95,6 +102,7 @@ func (s *Source) summaryFromResult() (*metrics.Summary, error) {
 		summary.InputTokens = total(figures.InputTokens)
 		summary.OutputTokens = total(figures.OutputTokens)
 	}
+
 	summary.Latencies = figures.Latencies
 	summary.OutputRate = figures.OutputRate
 	summary.RequestRate = figures.OutputRate / cmp.Or(figures.OutputTokens, math.NaN())
@@ -115,8 +123,8 @@ type logRows struct {
 
 	timeSample                      timeSet
 	numCalls, numUntimed, numCutOff int64
-	reportsCached                   bool             // some server reported its cached tokens
-	instanceByName                  map[string]int32 // their numbers, by the names that the log gives them
+	reportsCached                   bool // some server reported its cached tokens
+	instanceByName                  map[string]int32
 }
 
 func (l *logRows) add(c timedCall) error {
@@ -129,16 +137,19 @@ func (l *logRows) add(c timedCall) error {
 		l.timeSample.add(times, skipReason, c.OutputTokens)
 	}
 	l.numCalls++
+
 	row := rowOf(c, c.startMs-l.originMs, times, skipReason)
 	if !times.hasTTFTOrE2E() && row.Status == metrics.Completed {
 		l.numUntimed++
 	}
+
 	if name := instanceOf(c.Node); name != "" {
 		if _, known := l.instanceByName[name]; !known {
 			l.instanceByName[name] = int32(len(l.instanceByName))
 		}
 		row.Instance = l.instanceByName[name]
 	}
+
 	l.reportsCached = l.reportsCached || row.Admissions > 0
 	return l.write(&row)
 }
@@ -147,10 +158,13 @@ func (l *logRows) add(c timedCall) error {
 func (l *logRows) addAll(t trace.Trace) error {
 	l.timeSample.isRecording = t.Header().Date != ""
 	failed := t.Report().Failed
+
+	// Time 0 is the earliest start, which may be that of a failed request.
 	l.originMs = t.Report().FirstMs
 	for _, n := range failed {
 		l.originMs = min(l.originMs, n.Details.Recorded.StartMs)
 	}
+
 	err := eachCall(t, l.add)
 	for _, n := range failed {
 		row := rowOf(timedCall{Node: &n, taskID: n.ID}, n.Details.Recorded.StartMs-l.originMs, unknownTimes(), reasonFailed)
@@ -158,6 +172,7 @@ func (l *logRows) addAll(t trace.Trace) error {
 		l.numCalls++
 		err = cmp.Or(err, l.write(&row))
 	}
+
 	if warning := l.timeSample.warning(); err == nil && warning.Impossible {
 		return warning.Message()
 	}
@@ -180,12 +195,14 @@ func writeRequests(draft *rundir.Draft, t trace.Trace) (*metrics.Summary, error)
 			classes[n.Class()]++
 		}
 	}
+
 	file, err := draft.Requests(rundir.Routing{Buckets: buckets, Classes: classes != nil})
 	if err != nil {
 		return nil, err
 	}
 	tally := metrics.NewTally(metrics.Setup{Buckets: buckets, Classes: classes})
 	defer tally.Close()
+
 	rows := logRows{instanceByName: map[string]int32{}, write: func(r *metrics.Row) error { return cmp.Or(tally.Add(r), file.Add(r)) }}
 	err = rows.addAll(t)
 	for range numUnlisted {
@@ -195,18 +212,21 @@ func writeRequests(draft *rundir.Draft, t trace.Trace) (*metrics.Summary, error)
 	if err != nil {
 		return nil, err
 	}
+
 	uses := usesOf(len(rows.instanceByName), report.GapsMs)
 	summary, err := tally.Summary(metrics.Run{LatencyModel: metrics.Measured, InTrace: rows.numCalls, Uses: uses})
 	if err != nil {
 		return nil, err
 	}
 	summary.Outside(slices.Repeat([]int64{-1}, len(uses)))
+
 	// A log does not say for how long a server existed.
 	summary.Findings = slices.DeleteFunc(summary.Findings, func(f metrics.Finding) bool { return f.Code == "idle_instances" })
 	if !rows.reportsCached { // logs write 0 for a count that their servers do not report
 		summary.ReuseRatio = math.NaN()
 		summary.FirstReuse = math.NaN()
 	}
+
 	summary.NotRead = report.NotRead
 	summary.Findings.Join(rundir.TraceFindings(withoutFailures(t), false)...)
 	summary.Findings.Join(rows.findings()...)
@@ -234,7 +254,7 @@ func usesOf(servers int, gapsMs []float64) []metrics.Use {
 	return uses
 }
 
-// findings names a doubt about the log's times, and the calls that have none.
+// findings warns of implausible times in the log, and of the calls that have none.
 func (l *logRows) findings() (findings metrics.Findings) {
 	if warning := l.timeSample.warning(); warning.Text != "" {
 		findings.Add("times_in_doubt", "In the log, %s", warning.Message().OneLine())
@@ -257,16 +277,20 @@ func rowOf(c timedCall, arrivalMs float64, t Times, skipReason string) metrics.R
 		InputTokens: c.InputTokens, OutputTokens: c.OutputTokens, RequestedTokens: c.OutputTokens,
 		Status: metrics.Completed, Tiers: metrics.Tiers{PredictedPrefix: -1, L0: -1, L1: -1, Remote: -1, Miss: -1},
 	}
+
+	// The request ends at its latest known time. Unlike max, the comparison skips NaN.
 	for _, ms := range []float64{row.FirstMs, row.LastMs} {
 		if ms > row.EndMs {
 			row.EndMs = ms
 		}
 	}
+
 	if recorded := tasks.Recorded(c.Node); recorded != nil && (recorded.CachedTokens > 0 || recorded.CacheMiss) {
 		row.CachedTokens = min(recorded.CachedTokens, c.InputTokens)
 		row.CachedMax = row.CachedTokens
 		row.Admissions = 1
 	}
+
 	switch skipReason {
 	case reasonFailed:
 		row.Status, row.Reason = metrics.Failed, metrics.ServerError

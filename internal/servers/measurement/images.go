@@ -67,6 +67,7 @@ func imagesOfServingBenchmark(v gjson.Result, completed int) (m Images) {
 			m.Count = (1 + m.Count) / 2
 		}
 	}
+
 	m.inDataSet = slices.Contains([]string{"image", "mmmu", "random-mm", "custom_mm", "custom_image"}, name)
 	switch name {
 	case "random", "random-ids", "sonnet", "burstgpt", "prefix_repetition", "generated-shared-prefix":
@@ -98,6 +99,7 @@ func (m *Images) readRandomFlags(rule func(width, height int) int) {
 	if match := randomItems.FindStringSubmatch(m.randomFlags); match != nil {
 		items = gjson.Parse(match[1]).Int()
 	}
+
 	var tokens, weights float64
 	for _, bucket := range randomBucket.FindAllStringSubmatch(m.randomFlags, -1) {
 		weight := gjson.Parse(bucket[4]).Float()
@@ -108,6 +110,7 @@ func (m *Images) readRandomFlags(rule func(width, height int) int) {
 		tokens += float64(weight * float64(size.In(rule)))
 		weights += weight
 	}
+
 	if tokens/weights > 0 && items > 0 && items <= imagesize.MostImages {
 		m.Count = cmp.Or(m.Count, int(items))
 		m.Tokens = m.Count * int(math.Round(tokens/weights))
@@ -137,6 +140,8 @@ func (r *benchmarkResult) resolveImages(userImages Images, l *Load) error {
 	case userImages.Rule != nil:
 		images.readRandomFlags(userImages.Rule)
 	}
+
+	// Decide whether the input length lacks the images' tokens, or else tell the user why those tokens are unknown.
 	l.silentOnImages = !images.inDataSet
 	switch {
 	case images.Tokens > 0 && images.excludedFromInput:
@@ -152,6 +157,7 @@ func (r *benchmarkResult) resolveImages(userImages Images, l *Load) error {
 	case images.inDataSet:
 		l.Findings.Add("images", "The requests of %s have images, which count as text because it does not describe them: %s.", l.Name, advice.On("", "give --images and --image-size"))
 	}
+
 	if l.countsOnlyText {
 		r.inputLen.mean += float64(images.Tokens)
 		r.inputLen.median = 0
@@ -171,6 +177,7 @@ func (l *Load) addImages(calls []*trace.Task, result benchmarkResult, userImages
 	if err := result.resolveImages(userImages, l); err != nil || result.images.Tokens == 0 {
 		return err
 	}
+
 	var cachedTokens, promptTokens float64
 	for _, c := range calls {
 		n := &c.Nodes[0]
@@ -178,6 +185,7 @@ func (l *Load) addImages(calls []*trace.Task, result benchmarkResult, userImages
 		if recorded == nil {
 			continue
 		}
+
 		imageTokens := int32(min(int(n.Turn+1)*result.images.Tokens, maxCallTokens))
 		if l.countsOnlyText {
 			if recorded.CachedTokens == n.InputTokens { // the reader has cut a hit to the text
@@ -185,6 +193,7 @@ func (l *Load) addImages(calls []*trace.Task, result benchmarkResult, userImages
 			}
 			n.InputTokens += imageTokens
 		}
+
 		n.Details.Images = (n.Turn + 1) * int32(result.images.Count)
 		n.Details.ImageTokens = min(imageTokens, n.InputTokens)
 		cachedTokens += float64(recorded.CachedTokens)
@@ -207,7 +216,7 @@ func (l *Load) WithImage(tokens int) *Load {
 	return other
 }
 
-// CheckStatedImages names the results, among several, that have images only on the user's word. It refuses one whose
+// CheckStatedImages names the results, among several, that have images only on the user's word. It rejects one whose
 // input is taken to include them while that of another cannot, since the same benchmark counts in only one way.
 func CheckStatedImages(loads []*Load, findings *metrics.Findings) error {
 	textOnlyIndex := slices.IndexFunc(loads, func(l *Load) bool { return l.countsOnlyText })
@@ -223,6 +232,7 @@ func CheckStatedImages(loads []*Load, findings *metrics.Findings) error {
 		}
 		names = append(names, l.Name)
 	}
+
 	if len(loads) > 1 && names != nil {
 		findings.Add("images", "The stated images apply to every request of %s. Above a printed result that had only text, paste its command with --dataset-name.", strings.Join(names, ", "))
 	}

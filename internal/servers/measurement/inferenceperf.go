@@ -14,14 +14,15 @@ import (
 // inferencePerfReport matches the name of a report of inference-perf: the user's prefix, and the requests it covers.
 var inferencePerfReport = regexp.MustCompile(`^(.*?)(stage_(\d+)|summary|per_request|adapter_.*)_lifecycle_metrics\.json`)
 
-// parseInferencePerf reads the summary of a stage or of a run of inference-perf 0.7 (summarize_requests), whose times are
-// in seconds. Even its load "constant" has exponential gaps (ConstantLoadTimer).
+// parseInferencePerf reads the summary of a stage or of a run of inference-perf 0.7 (summarize_requests), whose times
+// are in seconds. Even its load "constant" has exponential gaps (ConstantLoadTimer).
 func parseInferencePerf(v gjson.Result) benchmarkResult {
 	successes := v.Get("successes")
 	lengthsOf := func(name string) lengthStats {
-		deviation := max(0, positiveNumber(successes, name+".p90")-positiveNumber(successes, name+".p10", name+".p90")) / 0.8 / math.Sqrt(12) // of even lengths
+		deviation := max(0, positiveNumber(successes, name+".p90")-positiveNumber(successes, name+".p10", name+".p90")) / 0.8 / math.Sqrt(12) // assuming a uniform distribution
 		return lengthStats{positiveNumber(successes, name+".mean"), positiveNumber(successes, name+".median", name+".p50"), deviation}
 	}
+
 	r := benchmarkResult{
 		numCompleted: positiveInt(successes, "count"), numFailed: positiveInt(v, "failures.count"), hasFixedCount: true,
 		inputLen: cmp.Or(lengthsOf("prompt_tokens"), lengthsOf("prompt_len")), outputLen: cmp.Or(lengthsOf("output_tokens"), lengthsOf("output_len")),
@@ -33,7 +34,8 @@ func parseInferencePerf(v gjson.Result) benchmarkResult {
 	}
 	r.hasEmptyAnswers = r.numCompleted > 0 && isZero(successes.Get("output_len.mean"))
 	r.reuse.cachedFraction = positiveNumber(successes, "prompt_tokens.cached") / cmp.Or(positiveNumber(successes, "prompt_tokens.total"), math.Inf(1))
-	// By default, its TPOT and its throughput count the tokens of the text, which may differ from the server's.
+
+	// By default, the tool's TPOT and throughput count the tokens of the text, which may differ from the server's.
 	tokenScale := 1.0
 	if rate := positiveNumber(successes, "throughput.requests_per_sec"); rate > 0 && r.outputRate > rate && r.outputLen.mean > 1 {
 		tokenScale = (r.outputRate/rate - 1) / (r.outputLen.mean - 1)
@@ -46,8 +48,10 @@ func parseInferencePerf(v gjson.Result) benchmarkResult {
 		}
 		return ms
 	})
+
+	// Round the number of images up, and shrink them so that their pixels add up to the mean of a request.
 	meanImages := positiveNumber(successes, "image.count.mean")
-	numImages := math.Ceil(min(meanImages, math.MaxInt32)) // their pixels add up to the mean of a request
+	numImages := math.Ceil(min(meanImages, math.MaxInt32))
 	pixels := positiveNumber(successes, "image.pixels.mean") * meanImages / max(1, numImages)
 	aspectRatio := cmp.Or(positiveNumber(successes, "image.aspect_ratio.mean"), 1)
 	r.images = sizedImages(int(numImages), int(math.Round(math.Sqrt(pixels*aspectRatio))), int(math.Round(math.Sqrt(pixels/aspectRatio))))
@@ -63,12 +67,14 @@ func readInferencePerfSettings(r *benchmarkResult, path string) error {
 		prefix = m[1]
 		stage = m[3]
 	}
+
 	config, err := readAdjacentSettings(path, prefix+"config.yaml")
 	r.server = serverinfo.ReadReport(gjson.Result{}, config.Get("server.model_name"))
 	r.unmodelledSettings = append(r.unmodelledSettings, enabledOptions(config, "load.lora_traffic_split")...)
 	if load := config.Get("load.type").Str; load == "trace_replay" || load == "trace_session_replay" {
 		r.pace = Pace{}
 	}
+
 	switch kind := config.Get("data.type").Str; kind {
 	case "random":
 		r.usesRandomTokens = true

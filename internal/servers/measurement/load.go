@@ -32,7 +32,7 @@ type Load struct {
 	Parts []Part
 	// Instances counts the servers that a log names, each of which is a part; 0 if it names fewer than two.
 	Instances int
-	// Rebuilt is set if the starts of the requests are unknown, and drawn from the benchmark's settings.
+	// Rebuilt is set if the starts of the requests are unknown, and sampled from the benchmark's settings.
 	Rebuilt bool
 	// Pace is how a benchmark sent its requests, as far as that is known.
 	Pace Pace
@@ -45,14 +45,14 @@ type Load struct {
 	// Compared counts the requests behind Medians, and Measured all that have times.
 	Compared, Measured int
 	LeftOut            map[string]int // requests without usable times, by reason
-	Cached             float64        // share of the prompt tokens that the servers had cached, or NaN
+	Cached             float64        // fraction of the prompt tokens that the servers had cached, or NaN
 	// Shares is set if the simulated prompts can share prefixes, because the file says how they do.
 	Shares bool
 	// Duplicates counts the compared requests that have the same start, lengths and times as exactly one other.
 	Duplicates int
 	// Unstreamed counts the compared requests whose TTFT is not used, because it is their whole latency.
 	Unstreamed int
-	// DerivedTPOT is set if a summary lacks the TPOT, which then follows from its other figures.
+	// DerivedTPOT is set if a summary lacks the TPOT, which then follows from its other metrics.
 	DerivedTPOT bool
 	// FromEnds is set if the log's timestamps are taken for ends, and the starts derived from them.
 	FromEnds bool
@@ -99,7 +99,7 @@ func (l *Load) Summarize(list []Times) Times {
 
 var timeNames = []string{"TTFT", "TPOT", "E2E"}
 
-// Part is a trace that reproduces a load, or a share of it.
+// Part is a trace that reproduces a load, or a portion of it.
 type Part struct {
 	Trace   trace.Trace
 	Arrival workload.Settings
@@ -155,7 +155,7 @@ type Options struct {
 	Rerun bool
 
 	sweepSpread float64 // of the outputs of a closed loop whose own times show none
-	isRunLog    bool    // the log is that of a run
+	isRunLog    bool
 }
 
 // Formats of the trace readers for the results of benchmark tools.
@@ -180,12 +180,14 @@ func Read(path string, opts Options) (loads []*Load, err error) {
 		}
 		return readRun(path, opts)
 	}
+
 	r := Reader{Open: opts.Open, Stages: opts.Rerun}
 	defer r.Close()
 	sources, err := r.Sources(path)
 	if err != nil {
 		return nil, err
 	}
+
 	for _, s := range sources {
 		report := s.serverReport()
 		if opts.Complete != nil {
@@ -217,10 +219,14 @@ func readRun(dir string, opts Options) ([]*Load, error) {
 	l.NotRead = nil // the columns are Reprise's own
 	l.Benchmark = true
 	l.Figures = l.computeFigures()
+
 	r, err := rundir.Open(dir)
 	if err != nil {
 		return nil, err
 	}
+
+	// If the run reports its cached tokens, the reuse is known. Otherwise, prompts with content may have had hits that
+	// nothing shows.
 	hadContent := slices.ContainsFunc(r.Info.Traces, func(t rundir.Trace) bool { return !slices.Contains(lengthFormats, t.Format) })
 	if reported := !math.IsNaN(r.Summary.ReuseRatio); reported {
 		l.Shares = true
@@ -231,7 +237,7 @@ func readRun(dir string, opts Options) ([]*Load, error) {
 	return []*Load{l}, nil
 }
 
-// ErrNoTimes is the cause of refusing a log that only describes traffic.
+// ErrNoTimes is the cause of rejecting a log that only describes traffic.
 var ErrNoTimes = usererr.New("the file has no measured times")
 
 var (
@@ -259,7 +265,7 @@ func unmeasuredError(r *trace.Report, general error) error {
 	return err.Remedy("%s", human.Sentence(note.Text))
 }
 
-// loadFromTrace returns the load of a trace whose calls have recorded times. summary is zero for a log.
+// loadFromTrace returns the load of a trace whose calls have recorded times. result is zero for a log.
 func loadFromTrace(path string, t trace.Trace, result benchmarkResult, opts Options) (*Load, error) {
 	if t.Report().Measured == 0 {
 		return nil, unmeasuredError(t.Report(), errNoTimes)
@@ -268,6 +274,7 @@ func loadFromTrace(path string, t trace.Trace, result benchmarkResult, opts Opti
 	if err != nil {
 		return nil, err
 	}
+
 	l := &Load{
 		Name: path, Digest: rundir.Digest(t), Benchmark: IsBenchmark(t), NotRead: t.Report().NotRead,
 		LeftOut: map[string]int{}, timesByID: map[string]Times{},
@@ -278,6 +285,7 @@ func loadFromTrace(path string, t trace.Trace, result benchmarkResult, opts Opti
 	if opts.Pace != (Pace{}) {
 		l.Findings.Join(metrics.NoEffect("--rate or --concurrency", path+" has the start of each request"))
 	}
+
 	index, err := indexLog(t, l.LeftOut)
 	if err != nil {
 		return nil, err
@@ -286,6 +294,7 @@ func loadFromTrace(path string, t trace.Trace, result benchmarkResult, opts Opti
 		return nil, err
 	}
 	l.Measured = index.numMeasured
+
 	calls, err := l.collectCalls(t, index.chooseRoles(t))
 	if err != nil {
 		return nil, err
@@ -293,10 +302,13 @@ func loadFromTrace(path string, t trace.Trace, result benchmarkResult, opts Opti
 	if l.Compared == 0 && !l.Doubt.Impossible {
 		return nil, usererr.New("no request has usable times (%s)", Reasons(l.LeftOut)).Remedy(giveCompletedRequests)
 	}
+
 	if tasks.HasNote(t, tasks.StampedAtEnd) {
 		l.FromEnds = true
 		shiftEndsToStarts(calls)
 	}
+
+	// If a benchmark's trace has only lengths, its images and shared prefixes come from the benchmark's settings.
 	header := t.Header()
 	l.Shares = header.Depth != trace.Lengths || header.Extended
 	if l.Benchmark && !l.Shares {
@@ -308,6 +320,7 @@ func loadFromTrace(path string, t trace.Trace, result benchmarkResult, opts Opti
 		}
 		header.Extended = l.Shares
 	}
+
 	l.divideIntoParts(header, calls, l.decideInstanceSplit(index, opts))
 	return l, nil
 }
@@ -318,8 +331,8 @@ var noLoadReasons = []string{
 	trace.OtherModel, trace.NoCall, tasks.NeverBegun, tasks.ClientError,
 }
 
-// applyTraceReport counts the rows that the reader left out, and keeps its findings. Rows that cannot be simulated, such
-// as those without token counts, make the load too light and the servers look slow. Up to 5 % of them change the
+// applyTraceReport counts the rows that the reader left out, and keeps its findings. Rows that cannot be simulated,
+// such as those without token counts, make the load too light and the servers look slow. Up to 5 % of them change the
 // factor too little for a finding.
 func (l *Load) applyTraceReport(t trace.Trace, opts Options) {
 	const maxLostFraction = 0.05
@@ -330,11 +343,13 @@ func (l *Load) applyTraceReport(t trace.Trace, opts Options) {
 			lostRows += leftOut.Rows
 		}
 	}
+
 	findings := rundir.TraceFindings(t, !l.Benchmark)
 	if fraction := float64(lostRows) / float64(lostRows+t.Report().Calls); fraction > maxLostFraction && findings.Has("rows_left_out") {
 		l.Findings.Add("rows_left_out", "%s of the requests of %s cannot be simulated. If the servers worked on them, as on those that timed out, they seem slower than they are: "+
 			"give them token counts, and remove only those that were refused.", human.Percent(fraction), l.Name)
 	}
+
 	for _, f := range findings {
 		counted := f.Code == "not_requests" || f.Code == "rows_left_out" // LeftOut has those
 		if !counted && !opts.isRunLog {
@@ -343,7 +358,7 @@ func (l *Load) applyTraceReport(t trace.Trace, opts Options) {
 	}
 }
 
-// sharePrefixes gives the calls of a benchmark the prefixes that they or their summary state.
+// sharePrefixes gives the calls of a benchmark the prefixes that they or their result state.
 func (l *Load) sharePrefixes(calls []*trace.Task, result *benchmarkResult, sharedPrefix int) error {
 	reuse := result.reuse
 	if reuse.sharingDataSet == multiTurnDataSet { // Each call names its conversation, so the shared prefixes are known.
@@ -356,12 +371,14 @@ func (l *Load) sharePrefixes(calls []*trace.Task, result *benchmarkResult, share
 	if err != nil {
 		return err
 	}
+
 	cachedTokens := make([]int32, len(calls))
 	for i, c := range calls {
 		if recorded := tasks.Recorded(&c.Nodes[0]); recorded != nil {
 			cachedTokens[i] = recorded.CachedTokens
 		}
 	}
+
 	l.Cached = cmp.Or(min(reuse.cachedFraction, 1), math.NaN())
 	l.Shares = reuse.assignPrompts(calls, cachedTokens)
 	l.warnOfUnmodelled(result, reuse)
@@ -377,6 +394,7 @@ func (l *Load) collectCalls(t trace.Trace, roles []callRole) (calls []*trace.Tas
 		input, output int32
 	}
 	countByIdentity := map[identity]int{}
+
 	next := 0
 	err = eachCall(t, func(call timedCall) error {
 		if next == len(roles) {
@@ -387,10 +405,13 @@ func (l *Load) collectCalls(t trace.Trace, roles []callRole) (calls []*trace.Tas
 		if role == roleSkipped {
 			return nil
 		}
+
+		// The call becomes a task of its own, so drop its references to other nodes.
 		n := *call.Node
 		n.After, n.NotBeforeMs = nil, 0
 		n.Extends, n.Keep = -1, 0
 		calls = append(calls, (&trace.Task{ID: n.ID, ReleaseMs: call.startMs, Nodes: []trace.Node{n}}).Clone())
+
 		times, skipReason := timesOf(&n)
 		if role == roleCompared && set.add(times, skipReason, n.OutputTokens) {
 			l.timesByID[n.ID] = times
@@ -404,11 +425,13 @@ func (l *Load) collectCalls(t trace.Trace, roles []callRole) (calls []*trace.Tas
 		return nil
 	})
 	l.setTimes(&set)
+
 	for _, n := range countByIdentity {
 		if n == 2 { // More than two are taken for a burst of equal requests.
 			l.Duplicates += n
 		}
 	}
+
 	l.Cached = math.NaN()
 	if cachedTokens > 0 {
 		l.Cached = float64(cachedTokens) / float64(promptTokens)
@@ -426,6 +449,7 @@ func (l *Load) decideInstanceSplit(index *logIndex, opts Options) bool {
 		l.Findings.Join(metrics.NoEffect("The column of instances in "+l.Name, why))
 		return false
 	}
+
 	switch {
 	case numNamed <= 1: // one name may be that of a router or a Service
 		return false
@@ -441,6 +465,7 @@ func (l *Load) decideInstanceSplit(index *logIndex, opts Options) bool {
 		l.Findings.Add("description_in_doubt", "%s names %d instances, but the fit simulates the %d that you state: if the log is right, state --instances %[2]d.", l.Name, numNamed, opts.Fleet)
 		return false
 	}
+
 	l.Instances = numNamed
 	return true
 }
@@ -454,6 +479,7 @@ func (l *Load) divideIntoParts(h trace.Header, calls []*trace.Task, separate boo
 		}
 		return instanceOf(&t.Nodes[0])
 	}
+
 	slices.SortStableFunc(calls, func(a, b *trace.Task) int { return cmp.Compare(instance(a), instance(b)) })
 	for len(calls) > 0 {
 		n := 1

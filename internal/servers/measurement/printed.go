@@ -19,7 +19,7 @@ import (
 // SGLang's benchmark (sglang/benchmark/server_traffic.py) print. It translates each block into the JSON that
 // the same run would have saved, so that both forms give one result.
 
-// printedSettings maps the labels that stand before a block's figures to the keys of the JSON.
+// printedSettings maps the labels that stand before a block's metrics to the keys of the JSON.
 var printedSettings = map[string]string{
 	"backend":                       "backend",
 	"traffic request rate":          "request_rate",
@@ -31,7 +31,7 @@ var printedSettings = map[string]string{
 	"max reqeuest concurrency":      "max_concurrency", // as older versions of SGLang spell it
 }
 
-// printedMetrics does the same for the figures, except the latencies.
+// printedMetrics does the same for the metrics, except the latencies.
 var printedMetrics = map[string]string{
 	"successful requests":                  "completed",
 	"failed requests":                      "failed",
@@ -75,7 +75,8 @@ type printedBlock struct {
 	values   map[string]any
 	parseErr error
 	offset   int
-	// hasCommand is set if the benchmark's command stands before the block, and paced if that may limit its load.
+	// hasCommand is set if the benchmark's command stands before the block. mayLimitLoad is set if a line there may set
+	// a rate or a concurrency.
 	hasCommand, mayLimitLoad bool
 }
 
@@ -84,6 +85,8 @@ func readPrinted(text []byte) (results []benchmarkResult) {
 	if !bytes.Contains(text, []byte("Successful")) {
 		return nil
 	}
+
+	// Anything that can begin a run calls endBlock, which does nothing until the current block has its metrics.
 	block := printedBlock{values: map[string]any{}}
 	endBlock := func() {
 		if block.values["completed"] != nil && block.values["total_input_tokens"] != nil {
@@ -91,10 +94,13 @@ func readPrinted(text []byte) (results []benchmarkResult) {
 			block = printedBlock{values: map[string]any{}}
 		}
 	}
+
 	offset := 0
 	for i, line := range strings.SplitAfter(string(text), "\n") {
 		offset += len(line)
 		line = strings.Join(strings.Fields(decoration.ReplaceAllString(line, "")), " ")
+
+		// The benchmark's command and its arguments stand before the block that they belong to.
 		if printedCommand.MatchString(line) {
 			endBlock()
 			block.hasCommand = true
@@ -119,6 +125,7 @@ func readPrinted(text []byte) (results []benchmarkResult) {
 			earlier, _ := block.values[randomMedia].(string)
 			block.values[randomMedia] = earlier + " " + line
 		}
+
 		m := printedRow.FindStringSubmatch(line)
 		if m == nil {
 			continue
@@ -127,6 +134,7 @@ func readPrinted(text []byte) (results []benchmarkResult) {
 		if isSetting || key == "completed" {
 			endBlock()
 		}
+
 		switch {
 		case isSetting:
 			block.values[key] = m[2]
@@ -143,7 +151,7 @@ func readPrinted(text []byte) (results []benchmarkResult) {
 	return results
 }
 
-// printedKey returns the key of the label with which some words end, or "".
+// printedKey returns the key of the label with which a text ends, or "".
 func printedKey(text string) (key string, isSetting bool) {
 	for ; text != ""; _, text, _ = strings.Cut(text, " ") {
 		if m := printedLatency.FindStringSubmatch(text); m != nil {
@@ -179,13 +187,15 @@ func (b *printedBlock) result() benchmarkResult {
 	if values["backend"] == nil && values["random_input_len"] == nil { // nothing tells what vLLM's ratio means
 		delete(values, "random_range_ratio")
 	}
+
 	// vLLM omits an unlimited rate and concurrency, which are the defaults. Its command or the peak then shows that
 	// all requests were sent at once.
 	atOnce := b.hasCommand && !b.mayLimitLoad || values["max_concurrent_requests"] == values["completed"]
 	if values["request_rate"] == nil && atOnce {
 		values["request_rate"] = "inf"
 	}
-	text, _ := json.Marshal(values) // it holds only texts
+
+	text, _ := json.Marshal(values) // strings cannot fail
 	r := parseServingBenchmark(gjson.ParseBytes(text))
 	r.parseErr = b.parseErr
 	r.fileOffset = b.offset

@@ -20,7 +20,7 @@ import (
 // Pace is how a benchmark sent its requests. Zero values are not set.
 type Pace struct {
 	Rate        float64 // per second; infinite: all at once
-	Concurrency int     // the most that ran at once
+	Concurrency int     // the limit on requests in flight
 	Smoothness  float64 // shape of the gamma distribution of the gaps; infinite: equal gaps
 }
 
@@ -54,8 +54,8 @@ func (p Pace) arrival() workload.Settings {
 	return s
 }
 
-// A short benchmark is simulated several times, each with other draws, until it has about this many
-// requests. One draw of a hundred arrivals misses its rate by a tenth.
+// A short benchmark is simulated several times, each with other random samples, until it has about this many requests.
+// One sample of a hundred arrivals misses its rate by a tenth.
 const (
 	targetRebuiltRequests = 1000
 	maxRepetitions        = 10
@@ -82,13 +82,17 @@ func (r benchmarkResult) rebuildLoad(name string, opts Options) (*Load, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	l := &Load{Name: name, Benchmark: true, Drafts: r.drafts, Rebuilt: true, Pace: pace, Measured: r.numCompleted, LeftOut: map[string]int{}}
+
+	// The steps below change r, so later rebuilds start from this copy.
 	original := r
 	l.rebuildWith = func(m Images) (*Load, error) {
 		changed := opts
 		changed.Images = m
 		return original.rebuildLoad(name, changed)
 	}
+
 	l.RandomTokens = r.usesRandomTokens
 	l.Cached = cmp.Or(min(reuse.cachedFraction, 1), math.NaN())
 	if opts.Window != (metrics.Window{}) {
@@ -97,12 +101,14 @@ func (r benchmarkResult) rebuildLoad(name string, opts Options) (*Load, error) {
 	if r.numFailed > 0 {
 		l.LeftOut[reasonFailed] = r.numFailed
 	}
+
 	r.requests = r.requests[:min(len(r.requests), budgetCalls)]
 	if !l.setRequestTimes(r.requests) {
 		if err := l.setMedians(&r); err != nil {
 			return nil, err
 		}
 	}
+
 	if err := pace.arrival().Validate(); err != nil {
 		return nil, usererr.New("the benchmark's load cannot be simulated, because %w", err)
 	}
@@ -110,12 +116,15 @@ func (r benchmarkResult) rebuildLoad(name string, opts Options) (*Load, error) {
 		return nil, err
 	}
 	l.warnOfUnmodelled(&r, reuse)
+
+	// If the spread of the outputs must be inferred, keep what is needed to rebuild the load with another spread.
 	isGuessed := opts.Spread == nil && r.requests == nil && r.lacksDeviation(pace)
 	r.setLengthSpread(opts.Spread, pace)
 	if isGuessed {
 		r.outputLen.stdDev = cmp.Or(r.outputLen.stdDev, opts.sweepSpread*r.outputLen.mean)
 		l.spreadGuess = &spreadGuess{spread: r.outputLen.stdDev / r.outputLen.mean, result: original, options: opts}
 	}
+
 	if err := l.generateParts(&r, reuse, opts.Rerun); err != nil {
 		return nil, err
 	}
@@ -125,7 +134,8 @@ func (r benchmarkResult) rebuildLoad(name string, opts Options) (*Load, error) {
 	return l, nil
 }
 
-// generateParts gives a load the requests of a result, in several draws if they are few. For rerun, see [Options].
+// generateParts gives a load the requests of a result, in several repetitions if they are few. For rerun, see
+// [Options].
 func (l *Load) generateParts(r *benchmarkResult, reuse prefixReuse, rerun bool) (err error) {
 	numRequests := min(r.numCompleted+r.numUnfinished, budgetCalls)
 	if r.numUnfinished > 0 { // Requests that were cut off are simulated as the last ones, but not compared.
@@ -135,14 +145,17 @@ func (l *Load) generateParts(r *benchmarkResult, reuse prefixReuse, rerun bool) 
 			l.timesByID[requestID(i)] = l.Medians
 		}
 	}
+
 	promptOrder := reuse.repeats.order(numRequests)
 	for repetition := range min(maxRepetitions, (targetRebuiltRequests+numRequests-1)/numRequests) {
 		requests := slices.Clone(r.requests)
 		for len(requests) < numRequests {
+			// The input length follows the prompt's number, so that a repeated prompt keeps its length.
 			input, _ := evenQuantiles(repetition*numRequests + promptOrder[len(requests)])
 			_, output := evenQuantiles(repetition*numRequests + len(requests))
 			requests = append(requests, request{inputTokens: r.inputLen.atQuantile(input), outputTokens: r.outputLen.atQuantile(output)})
 		}
+
 		part := Part{traceOf(requests, reuse, r.images), l.Pace.arrival()}
 		if !rerun {
 			part, err = l.Pace.withStarts(part, requests, int64(repetition))
@@ -157,13 +170,14 @@ func (l *Load) generateParts(r *benchmarkResult, reuse prefixReuse, rerun bool) 
 }
 
 // deriveTPOT gives a summary without a TPOT the one that follows from its E2E, its TTFT and its output length, and
-// reports whether it did. Held against the E2E alone, a long wait would pass for slow decoding, or hide in it.
+// reports whether it did. Compared with the E2E alone, a long wait would pass for slow decoding, or hide in it.
 func (r *benchmarkResult) deriveTPOT() bool {
 	t := &r.latencies
 	statesTPOT := t.TPOT.Median > 0 || t.TPOT.Mean > 0 && !r.medians.hasTTFTOrE2E()
 	if r.requests != nil || statesTPOT || r.outputLen.mean < 2 {
 		return false
 	}
+
 	tokenMs := (t.E2E.Mean - t.TTFT.Mean) / (r.outputLen.mean - 1)
 	if math.IsNaN(tokenMs) {
 		tokenMs = (t.E2E.Median - t.TTFT.Median) / (cmp.Or(r.outputLen.median, r.outputLen.mean) - 1)
@@ -171,6 +185,7 @@ func (r *benchmarkResult) deriveTPOT() bool {
 	if !(tokenMs >= minTokenMs) || math.IsInf(tokenMs, 0) { // nothing was streamed
 		return false
 	}
+
 	if r.medians.hasTTFTOrE2E() {
 		r.medians.TPOTMs = tokenMs
 	} else {
@@ -200,18 +215,23 @@ func (r *benchmarkResult) setLengthSpread(spread *float64, pace Pace) {
 // A mean that is a whole number overrules the second sign, except in a summary without a p99 TTFT. That was copied
 // from a table, whose lengths may be nominal.
 func (r *benchmarkResult) outputDeviation(pace Pace, rounds float64) (tokens float64) {
-	const minIdle, maxIdle = 0.1, 0.5 // in requests
+	const minIdle, maxIdle = 0.1, 0.5 // in durations of a request
 	t := &r.latencies
 	mean := r.outputLen.mean
+
+	// The first sign is the output length that the p99 latency implies.
 	if longestOutput := 1 + (t.E2E.P99-t.TTFT.P99)/t.TPOT.P99; longestOutput > 1.01*mean {
 		tokens = (longestOutput - mean) / math.Sqrt(3)
 	}
+
+	// The second sign is how far the run outlasted its rounds, in durations of a request.
 	requestMs := optional.IfNaN(t.E2E.Mean, t.TTFT.Mean+float64((mean-1)*t.TPOT.Mean))
-	runLength := 1000 * mean * float64(r.numCompleted) / r.outputRate / requestMs // in requests
+	runLength := 1000 * mean * float64(r.numCompleted) / r.outputRate / requestMs
 	idle := maxIdle
-	if runLength-rounds < maxIdle { // false if a figure is unknown
+	if runLength-rounds < maxIdle { // false if a metric is unknown
 		idle = runLength - rounds
 	}
+
 	hasOtherCause := pace.Load().Rate > 0 || t.TTFT.Mean > idle*requestMs // a limited rate, or a queue
 	isNominal := math.IsNaN(t.TTFT.P99) && r.outputRate > 0 && runLength-math.Ceil(rounds) > minIdle && !hasOtherCause
 	if mean != math.Round(mean) || isNominal {
@@ -228,12 +248,15 @@ func (p Pace) withStarts(part Part, requests []request, seed int64) (Part, error
 	if p.Concurrency == 0 || slices.ContainsFunc(requests, lacksDuration) {
 		return part, nil
 	}
+
 	withArrivals, err := workload.Drawn(part.Trace, cmp.Or(part.Arrival.DrawnArrivals(), &arrival.ProcessSettings{Process: "burst"}), seed)
 	if err != nil {
 		return part, err
 	}
 	calls, err := tasks.All(withArrivals)
-	clientFreeMs := make([]float64, min(p.Concurrency, len(calls))) // by client
+
+	// Each request goes to the client that is free first, and waits for that client.
+	clientFreeMs := make([]float64, min(p.Concurrency, len(calls)))
 	for i, c := range calls {
 		client := slices.Index(clientFreeMs, slices.Min(clientFreeMs))
 		c.ReleaseMs = max(c.ReleaseMs, clientFreeMs[client])
@@ -255,6 +278,7 @@ func (l *Load) setRequestTimes(requests []request) bool {
 	if len(byID) == 0 {
 		return false
 	}
+
 	l.timesByID = byID
 	l.setTimes(&set)
 	return true
@@ -274,6 +298,7 @@ func (l *Load) setMedians(r *benchmarkResult) error {
 	if math.IsNaN(medians.TPOTMs) && means.TPOTMs > 0 {
 		medians.TPOTMs, l.meanNames = means.TPOTMs, append(l.meanNames, "TPOT")
 	}
+
 	if notStreamed := math.Abs(medians.E2EMs-medians.TTFTMs) <= medians.E2EMs/100 && !(medians.TPOTMs >= minTokenMs); notStreamed {
 		medians.TTFTMs, medians.TPOTMs = math.NaN(), math.NaN()
 	}
@@ -281,6 +306,7 @@ func (l *Load) setMedians(r *benchmarkResult) error {
 		return usererr.New("the result has no median or mean of TTFT, TPOT or latency").
 			Remedy("Give a result that has one of them, or that lists each request.")
 	}
+
 	var set timeSet
 	set.add(medians, "", int32(r.outputLen.mean))
 	l.Medians, l.Compared = medians, r.numCompleted
@@ -288,14 +314,15 @@ func (l *Load) setMedians(r *benchmarkResult) error {
 	return nil
 }
 
-// atQuantile returns the length at a quantile. Half of the lengths lie evenly below the median and half evenly above it,
-// over ranges that approximate the mean and the deviation. If only a mean of 100.25 is known, three quarters of
-// the lengths are 100 and the others 101.
+// atQuantile returns the length at a quantile. Half of the lengths lie evenly below the median and half evenly above
+// it, over ranges that approximate the mean and the deviation. If only a mean of 100.25 is known, three quarters of the
+// lengths are 100 and the others 101.
 func (l lengthStats) atQuantile(quantile float64) int32 {
 	median := l.mean
 	if l.median >= 1 {
 		median = min(l.median, 2*l.mean)
 	}
+
 	skew := float64(4 * (l.mean - median)) // how much further the upper half reaches
 	below := max(float64(l.stdDev*math.Sqrt(3)), math.Abs(skew)/2, -skew)
 	reach := max(0.5, min(below, median-1))
@@ -306,7 +333,7 @@ func (l lengthStats) atQuantile(quantile float64) int32 {
 }
 
 // evenQuantiles returns point i of the R2 sequence (Roberts, 2018), which covers the unit square more
-// evenly than random draws. Those would miss the median length by several percent, and the factor with it.
+// evenly than random samples. Those would miss the median length by several percent, and the factor with it.
 func evenQuantiles(i int) (first, second float64) {
 	const plastic = 1.324717957244746
 	_, first = math.Modf(0.5 + float64(i)/plastic)

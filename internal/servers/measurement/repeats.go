@@ -10,8 +10,8 @@ import (
 // promptRepeats says which requests of a benchmark have the same prompt. With the zero value, none do.
 type promptRepeats struct {
 	numPrompts        int            // the number of different prompts
-	sampling          string         // "shuffle" for a new order in each round, "random" for draws, or else one fixed order
-	promptByRequestID map[string]int // the prompt of each request by its id, if the file tells
+	sampling          string         // "shuffle" for a new order in each round, "random" for sampling with replacement, or else one fixed order
+	promptByRequestID map[string]int // empty unless the file says which prompt each request had
 }
 
 // order returns the number of the prompt with which each of n conversations starts.
@@ -33,13 +33,14 @@ func (r promptRepeats) order(n int) []int {
 	return order[:n]
 }
 
-// firstPrompt is the first prompt of a session.
+// firstPrompt is the prompt with which a session starts.
 type firstPrompt struct {
 	promptIndex, numTokens int
-	firstSender            string // the first one that sent it
+	firstSender            string // the first session that sent this prompt
 }
 
-// firstPrompts returns the start of each session, or of each call without one, and reports whether some are equal.
+// firstPrompts returns the first prompt of each session, or of each call without one, and reports whether some are
+// equal.
 func (r promptRepeats) firstPrompts(calls []*trace.Task) (bySession map[string]firstPrompt, repeated bool) {
 	bySession = map[string]firstPrompt{}
 	firstSenderByPrompt := map[int]string{}
@@ -50,6 +51,7 @@ func (r promptRepeats) firstPrompts(calls []*trace.Task) (bySession map[string]f
 		if _, known := bySession[session]; known {
 			continue
 		}
+
 		promptIndex, listed := r.promptByRequestID[n.ID]
 		if !listed {
 			promptIndex = len(r.promptByRequestID) + order[len(bySession)]

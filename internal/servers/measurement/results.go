@@ -26,7 +26,7 @@ type benchmarkResult struct {
 	// hasFixedCount is set if the benchmark sent a fixed number of requests, however long they took.
 	hasFixedCount bool
 	server        serverinfo.Report
-	fileOffset    int  // of the figures of a printed block in its file
+	fileOffset    int  // of the metrics of a printed block in its file
 	pace          Pace // zero if the file does not say
 	// listsOnlySample is set if the file lists only some of the requests.
 	listsOnlySample bool
@@ -49,7 +49,7 @@ type benchmarkResult struct {
 	requests                []request         // in the order in which they were sent; nil without details
 }
 
-// lengthStats describes the token counts of a result's requests. Unknown figures are 0.
+// lengthStats describes the token counts of a result's requests. Unknown values are 0.
 type lengthStats struct{ mean, median, stdDev float64 }
 
 // request is an entry of a detailed result.
@@ -71,6 +71,7 @@ func readJSON(text []byte) (results []benchmarkResult) {
 	if !bytes.HasPrefix(bytes.TrimLeft(text, "[ \t\r\n"), []byte("{")) {
 		return nil
 	}
+
 	gjson.ForEachLine(string(text), func(line gjson.Result) bool {
 		numBefore := len(results)
 		for _, v := range line.Array() { // a single object counts as a list of one
@@ -93,6 +94,8 @@ func readJSON(text []byte) (results []benchmarkResult) {
 				results[len(results)-1].rawJSON = v.Raw
 			}
 		}
+
+		// gjson also parses a truncated object, so check that this one has its end.
 		closed := strings.HasSuffix(strings.TrimRight(line.Raw, "] \t\r\n"), "}")
 		if len(results) > numBefore && !closed {
 			results[len(results)-1].parseErr = usererr.New("the file ends in the middle of a result").
@@ -122,7 +125,7 @@ func isZero(field gjson.Result) bool {
 	return err == nil && n == 0
 }
 
-// positiveInt is like [positiveNumber], but returns a whole number.
+// positiveInt is like [positiveNumber], but returns an integer.
 func positiveInt(v gjson.Result, paths ...string) int {
 	return int(min(positiveNumber(v, paths...), math.MaxInt32))
 }
@@ -136,13 +139,14 @@ func durationOrNaN(v gjson.Result, paths ...string) float64 {
 	return ms
 }
 
-// distributionFrom returns the statistics of a latency that a file has. of returns one by its name in summary.json, or NaN.
+// distributionFrom returns the statistics of a latency that a file has. lookUp returns one by its name in summary.json,
+// or NaN.
 func distributionFrom(lookUp func(statistic string) float64) metrics.Distribution {
 	return metrics.Distribution{Mean: lookUp("mean"), Min: lookUp("min"), Max: lookUp("max"), Std: lookUp("std"),
 		Median: lookUp("median"), P75: lookUp("p75"), P90: lookUp("p90"), P95: lookUp("p95"), P99: lookUp("p99")}
 }
 
-// setLatencies stores the statistics of a result. of returns one of them for one of the file's four names.
+// setLatencies stores the statistics of a result. lookUp returns one of them for one of the file's four names.
 func (r *benchmarkResult) setLatencies(ttft, tpot, itl, e2e string, lookUp func(name, statistic string) float64) {
 	distributionOf := func(name string) metrics.Distribution {
 		return distributionFrom(func(statistic string) float64 { return lookUp(name, statistic) })
@@ -162,16 +166,20 @@ func parseServingBenchmark(v gjson.Result) benchmarkResult {
 		r.numFailed = max(0, numRequestsSent(v)-r.numCompleted)
 	}
 	r.hasEmptyAnswers = r.numCompleted > 0 && receivedNoText(v)
+
 	r.server = serverinfo.ReadReport(v.Get("server_info"), v.Get("model_id"))
 	if strings.HasPrefix(v.Get("backend").Str, "sglang") {
 		r.server.Engine = "sglang"
 	}
 	r.reuse = reuseOfServingBenchmark(v)
 	r.drafts = draftsOfServingBenchmark(v)
+
 	r.pace = Pace{Rate: positiveNumber(v, "request_rate"), Concurrency: positiveInt(v, "max_concurrency"), Smoothness: positiveNumber(v, "burstiness")}
+	// A ramp or a replayed trace has no single pace.
 	if v.Get("ramp_up_strategy").Str != "" || v.Get("request_rate").Str == "trace" {
 		r.pace = Pace{}
 	}
+
 	r.inputLen.mean = positiveNumber(v, "total_input_tokens") / float64(r.numCompleted)
 	r.outputLen.mean = positiveNumber(v, "total_output_tokens") / float64(r.numCompleted)
 	r.images = imagesOfServingBenchmark(v, r.numCompleted)
@@ -180,6 +188,7 @@ func parseServingBenchmark(v gjson.Result) benchmarkResult {
 		r.unmodelledSettings = append(r.unmodelledSettings, "video or audio")
 	}
 	r.readRangeRatio(v)
+
 	r.setLatencies("ttft", "tpot", "itl", "e2el", func(name, statistic string) float64 {
 		key := statistic + "_" + name + "_ms"
 		return durationOrNaN(v, key, strings.Replace(key, "e2el", "e2e_latency", 1))
@@ -193,6 +202,7 @@ func parseServingBenchmark(v gjson.Result) benchmarkResult {
 			r.outputLen.median = r.outputLen.mean * medianMs / meanMs
 		}
 	}
+
 	r.readRequests(v)
 	r.usesRandomTokens = r.hasRandomTokens(dataSetOf(v))
 	return r
@@ -203,12 +213,14 @@ func dataSetOf(v gjson.Result) string {
 	return cmp.Or(v.Get("dataset_name").Str, v.Get("dataset-name").Str)
 }
 
-// readRangeRatio sets the deviations of random lengths. SGLang and early versions of vLLM draw evenly from that share
-// of a length up to the whole (compute_random_lens), and vLLM now within that share around it. The mean tells which.
+// readRangeRatio sets the deviations of random lengths. SGLang and early versions of vLLM sample uniformly from that
+// fraction of a length up to the full length (compute_random_lens), and vLLM now within that fraction around it. The
+// mean tells which.
 func (r *benchmarkResult) readRangeRatio(v gjson.Result) {
 	if name := dataSetOf(v); !v.Get("random?range?ratio").Exists() || !strings.HasPrefix(name, "random") {
 		return
 	}
+
 	ratio := positiveNumber(v, "random?range?ratio")
 	length := positiveNumber(v, "random?input?len")
 	unsharedMean := max(0, r.inputLen.mean-float64(r.reuse.prefixTokens))
@@ -216,12 +228,14 @@ func (r *benchmarkResult) readRangeRatio(v gjson.Result) {
 	if isCentred := length > 0 && ratio < 1 && unsharedMean > length*(3+ratio)/4; isCentred && r.server.Engine != "sglang" {
 		halfWidth = ratio
 	}
+
 	r.inputLen.stdDev = halfWidth / math.Sqrt(3) * unsharedMean
 	r.outputLen.stdDev = halfWidth / math.Sqrt(3) * r.outputLen.mean
 }
 
-// numRequestsSent returns the number of requests that a serving benchmark sent, or 0 if it does not say. SGLang's shared
-// prefixes ignore num_prompts, and for its data sets from files that is only a limit (sglang/benchmark/datasets).
+// numRequestsSent returns the number of requests that a serving benchmark sent, or 0 if it does not say. SGLang's
+// shared prefixes ignore num_prompts, and for its data sets from files that is only a limit
+// (sglang/benchmark/datasets).
 func numRequestsSent(v gjson.Result) int {
 	switch v.Get("dataset_name").Str {
 	case "generated-shared-prefix":
@@ -264,6 +278,8 @@ func (r *benchmarkResult) readRequests(v gjson.Result) {
 	if len(inputs) == 0 || len(outputs) != len(inputs) {
 		return
 	}
+
+	// A list that is missing, or has another length, reads as empty values.
 	list := func(name string) []gjson.Result {
 		if values := v.Get(name).Array(); len(values) == len(inputs) {
 			return values
@@ -276,6 +292,7 @@ func (r *benchmarkResult) readRequests(v gjson.Result) {
 	errorTexts := list("errors")
 	cached := list("cached_tokens")
 	texts := list("generated_texts")
+
 	r.numFailed = 0
 	numEmpty := 0 // requests without an error, a first token or any text
 	for i := range inputs {
@@ -284,6 +301,7 @@ func (r *benchmarkResult) readRequests(v gjson.Result) {
 			ttftMs: 1000 * ttfts[i].Num, e2eMs: 1000 * latencies[i].Num,
 		}
 		req.cachedTokens = int32(positiveInt(cached[i], "@this"))
+
 		if errorTexts[i].Str != "" || req.inputTokens == 0 || req.outputTokens == 0 {
 			r.numFailed++
 			continue
@@ -292,6 +310,7 @@ func (r *benchmarkResult) readRequests(v gjson.Result) {
 			numEmpty++
 			continue
 		}
+
 		if gaps[i].IsArray() {
 			req.e2eMs = req.ttftMs
 			for _, gap := range gaps[i].ForEach {
@@ -300,10 +319,11 @@ func (r *benchmarkResult) readRequests(v gjson.Result) {
 		}
 		r.requests = append(r.requests, req)
 	}
+
 	r.numCompleted = len(r.requests)
 	r.numFailed += numEmpty
 	r.hasEmptyAnswers = r.hasEmptyAnswers || numEmpty > r.numCompleted
-	if numEmpty > 0 { // the stated throughput has the tokens that they asked for
+	if numEmpty > 0 { // the stated throughput has the tokens that the empty requests asked for
 		r.outputRate *= float64(r.numCompleted) / float64(r.numCompleted+numEmpty)
 	}
 }
@@ -316,6 +336,7 @@ func parseGuideLLM(benchmark, report gjson.Result) benchmarkResult {
 	if !totals.Exists() { // older versions
 		totals = benchmark.Get("request_totals")
 	}
+
 	lengthsOf := func(name string) lengthStats {
 		return lengthStats{positiveNumber(m, name+".successful.mean"), positiveNumber(m, name+".successful.median"), positiveNumber(m, name+".successful.std_dev")}
 	}
@@ -327,16 +348,20 @@ func parseGuideLLM(benchmark, report gjson.Result) benchmarkResult {
 		images: imagesOfGuideLLM(benchmark, report), unmodelledSettings: otherMedia(m, "bytes.input.successful.mean"),
 	}
 	r.hasEmptyAnswers = r.numCompleted > 0 && isZero(m.Get("output_token_count.successful.mean"))
+
 	r.setLatencies("time_to_first_token_ms", "inter_token_latency_ms", "", "request_latency", func(name, statistic string) float64 {
 		value := durationOrNaN(m.Get(name+".successful"), statistic, "percentiles."+statistic)
+		// Only the request latency is in seconds.
 		if name == "request_latency" {
 			return 1000 * value
 		}
 		return value
 	})
+
 	limits := benchmark.Get("config.constraints")
 	r.hasFixedCount = limits.Get("max_requests").Exists() && !limits.Get("max_seconds").Exists() && !limits.Get("max_duration").Exists()
 	r.listsOnlySample = positiveInt(benchmark, "requests.successful.#") < r.numCompleted
+
 	strategy := benchmark.Get("config.strategy")
 	if !strategy.Exists() { // older versions
 		strategy = benchmark.Get("args.strategy")
@@ -366,6 +391,7 @@ func parseAIPerf(v gjson.Result) benchmarkResult {
 	if records := v.Get("records"); records.IsObject() { // AIPerf 0.1
 		v = records
 	}
+
 	lengthsOf := func(name string) lengthStats {
 		return lengthStats{positiveNumber(v, name+".avg"), positiveNumber(v, name+".p50"), positiveNumber(v, name+".std")}
 	}
@@ -377,17 +403,20 @@ func parseAIPerf(v gjson.Result) benchmarkResult {
 	}
 	r.readAIPerfPrompts(v, config)
 	r.hasEmptyAnswers = r.numCompleted > 0 && isZero(v.Get("output_sequence_length.avg"))
+
 	r.setLatencies("time_to_first_token", "inter_token_latency", "inter_chunk_latency", "request_latency", func(name, statistic string) float64 {
 		statistic = strings.NewReplacer("mean", "avg", "median", "p50").Replace(statistic)
 		return durationOrNaN(v, name+"."+statistic) * cmp.Or(msPerUnit[v.Get(name+".unit").Str], math.NaN())
 	})
 	r.server = serverinfo.ReadReport(gjson.Result{}, config.Get("[models.items.0.name,endpoint.model_names.0]|0"))
+
 	load := config.Get("loadgen")
 	for _, phase := range config.Get("phases").ForEach {
 		if !phase.Get("exclude_from_results").Bool() && phase.Get("kind").Str != "warmup" && phase.Get("name").Str != "warmup" {
 			load = phase
 		}
 	}
+
 	r.hasFixedCount = positiveInt(load, "requests", "request_count") > 0 && positiveNumber(load, "duration", "benchmark_duration") == 0
 	r.pace = Pace{Rate: positiveNumber(load, "rate", "request_rate"), Concurrency: positiveInt(load, "concurrency"), Smoothness: positiveNumber(load, "smoothness", "arrival_smoothness")}
 	switch cmp.Or(load.Get("type").Str, load.Get("arrival_pattern").Str, load.Get("request_rate_mode").Str) {

@@ -19,8 +19,8 @@ import (
 // prefixReuse is what a result says of the prompt tokens that its server did not have to compute. Zero values
 // are unknown: servers report no cached tokens unless they are asked to.
 type prefixReuse struct {
-	cachedFraction float64 // share of all prompt tokens
-	// Each prompt starts with a prefix of prefixTokens tokens, and there are this many different prefixes.
+	cachedFraction float64 // of all prompt tokens
+	// Each prompt starts with one of numPrefixes different prefixes of prefixTokens tokens.
 	numPrefixes, prefixTokens int
 	isRoundRobin              bool // the prompts take the prefixes in turn, and not at random
 	repeats                   promptRepeats
@@ -43,6 +43,7 @@ func reuseOfServingBenchmark(v gjson.Result) prefixReuse {
 	if v.Get("server_info.disable_radix_cache").Bool() {
 		return prefixReuse{}
 	}
+
 	r := prefixReuse{
 		cachedFraction: positiveNumber(v, "cache_report.total_cached_tokens", "total_cached_tokens") / cmp.Or(positiveNumber(v, "cache_report.total_prompt_tokens", "total_input_tokens"), math.Inf(1)),
 		prefixTokens:   positiveInt(v, "random?prefix?len", "sonnet?prefix?len"),
@@ -54,11 +55,13 @@ func reuseOfServingBenchmark(v gjson.Result) prefixReuse {
 	if tokens := positiveInt(v, "gsp_system_prompt_len"); tokens > 0 {
 		r.prefixTokens = tokens
 		r.numPrefixes = cmp.Or(positiveInt(v, "gsp_num_groups"), 64)
+		// The prefix lengths vary from that fraction of the stated length up to all of it, so take their mean.
 		if v.Get("gsp_range_ratio").Exists() {
 			r.prefixTokens = int(float64(tokens) * (1 + min(1, positiveNumber(v, "gsp_range_ratio"))) / 2)
 		}
 		r.unmodelledSharing = append(r.unmodelledSharing, enabledOptions(v, "gsp_ordered", "gsp_zipf_alpha")...)
 	}
+
 	switch name := dataSetOf(v); {
 	case positiveInt(v, "gsp_num_turns") > 1:
 		r.sharingDataSet = multiTurnDataSet
@@ -83,6 +86,7 @@ func reuseOfGuideLLM(benchmark, report gjson.Result) (r prefixReuse) {
 		promptTokens += positiveNumber(request, "prompt_tokens")
 	}
 	r.cachedFraction = cachedTokens / max(1, promptTokens)
+
 	data := cmp.Or(report.Get("config.spec.data").Raw, report.Get("args.data").Raw, benchmark.Get("request_loader.data").Raw)
 	for _, match := range guideLLMSetting.FindAllStringSubmatch(data, -1) {
 		n, _ := strconv.Atoi(match[2])
@@ -97,6 +101,7 @@ func reuseOfGuideLLM(benchmark, report gjson.Result) (r prefixReuse) {
 			r.prefixTokens = n
 		}
 	}
+
 	for _, source := range report.Get("config.spec.data").ForEach {
 		kind := source.Get("kind").Str
 		switch {
@@ -113,14 +118,14 @@ func reuseOfGuideLLM(benchmark, report gjson.Result) (r prefixReuse) {
 	return r
 }
 
-// withSharedPrefix applies --shared-prefix, which is 0 if the user gave none. It refuses a data set that shares prefixes if
-// nothing says how many tokens were cached, because a fit would take the hits for speed.
+// withSharedPrefix applies --shared-prefix, which is 0 if the user gave none. It rejects a data set that shares
+// prefixes if nothing says how many tokens were cached, because a fit would take the hits for speed.
 func (r prefixReuse) withSharedPrefix(sharedPrefix int) (prefixReuse, error) {
 	switch {
 	case sharedPrefix > 0 && r.cachedFraction > 0:
 		return r, usererr.New("--shared-prefix %d cannot be used with a result that states its cached tokens", sharedPrefix).
 			Remedy("Remove --shared-prefix.")
-	case sharedPrefix > 0 && r.sharingDataSet != "": // it is the mean of all hits
+	case sharedPrefix > 0 && r.sharingDataSet != "": // the user's number is then the mean of all hits
 		return prefixReuse{prefixTokens: sharedPrefix}, nil
 	case sharedPrefix > 0:
 		return prefixReuse{prefixTokens: sharedPrefix, repeats: r.repeats}, nil
@@ -135,14 +140,14 @@ func (r prefixReuse) withSharedPrefix(sharedPrefix int) (prefixReuse, error) {
 }
 
 // assignPrompts gives the calls prompts with which a simulated cache hits as often as the measured one did, and reports
-// whether any prompts share tokens. cached has the cached tokens of each call, or only zeros. The first rule that
+// whether any prompts share tokens. cachedTokens has a count for each call, or only zeros. The first rule that
 // applies decides:
 //   - If the calls list their cached tokens, each starts with that many tokens of one common prefix.
-//   - If the stated prefixes miss the cached share by over 5 points, each starts with that share of one prefix.
+//   - If the stated prefixes miss the cached fraction by over 5 points, each starts with that fraction of one prefix.
 //   - Otherwise each session starts with an entry of the data set, which has one of the stated prefixes, and a turn
 //     repeats the prompt before it.
 func (r prefixReuse) assignPrompts(calls []*trace.Task, cachedTokens []int32) bool {
-	const tolerance = 0.05 // as a share of the prompt tokens
+	const tolerance = 0.05 // as a fraction of the prompt tokens
 	numPrefixes := max(1, r.numPrefixes)
 	var promptTokens float64
 	hasTurns := false
@@ -150,6 +155,8 @@ func (r prefixReuse) assignPrompts(calls []*trace.Task, cachedTokens []int32) bo
 		promptTokens += float64(c.Nodes[0].InputTokens)
 		hasTurns = hasTurns || c.Nodes[0].Turn > 0
 	}
+
+	// Every call is expected to hit its prefix, except the first call with each prefix.
 	expectedFraction := float64(r.prefixTokens) * float64(max(0, len(calls)-numPrefixes)) / promptTokens
 	unexplained := r.cachedFraction > 0 && math.Abs(r.cachedFraction-expectedFraction) > tolerance
 	listsCached := slices.ContainsFunc(cachedTokens, func(tokens int32) bool { return tokens > 0 })
@@ -157,6 +164,7 @@ func (r prefixReuse) assignPrompts(calls []*trace.Task, cachedTokens []int32) bo
 	if !listsCached && r.cachedFraction == 0 && r.prefixTokens == 0 && !hasTurns && !repeated {
 		return false
 	}
+
 	for i, c := range calls {
 		n := &c.Nodes[0]
 		prefixIndex := uint64(0)
@@ -177,6 +185,8 @@ func (r prefixReuse) assignPrompts(calls []*trace.Task, cachedTokens []int32) bo
 			}
 			prefixTokens = r.prefixTokens
 		}
+
+		// A prompt is its prefix, followed by tokens that are the same for all sessions that start with this prompt.
 		length := int(n.InputTokens)
 		prefixTokens = min(prefixTokens, length)
 		n.Input = token.Stream(token.Identity(fmt.Sprint("prefix ", prefixIndex)), prefixTokens)

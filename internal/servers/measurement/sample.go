@@ -11,11 +11,11 @@ import (
 	"github.com/reprise-sim/reprise/workload"
 )
 
-// sampleSize is about the most requests that a [Sample] holds.
+// sampleSize is about the maximum number of requests that a [Sample] holds.
 const sampleSize = 100_000
 
 // Sample pairs the measured times of a log's requests with those of a simulation. Of a long log it
-// takes the requests whose hashed ids are multiples of a step.
+// takes the requests whose hashed ids are multiples of a stride.
 type Sample struct {
 	stride         uint64
 	loggedByHash   map[uint64]loggedRequest
@@ -24,7 +24,7 @@ type Sample struct {
 	slo            sloComparison
 
 	report *trace.Report
-	// The simulation has ended this many of the waiting requests, whose logged starts span fromMs to toMs.
+	// The simulation has ended numEnded of the sampled requests, whose logged starts span fromMs to toMs.
 	numEnded     int
 	fromMs, toMs float64
 }
@@ -65,9 +65,11 @@ func (s *Sample) Add(r *metrics.Row) {
 	if !ok {
 		return
 	}
+
 	s.numEnded++
 	s.fromMs = min(s.fromMs, logged.startMs)
 	s.toMs = max(s.toMs, logged.startMs)
+
 	switch logged.skipReason {
 	case "":
 		s.slo.add(logged.times, r)
@@ -79,8 +81,8 @@ func (s *Sample) Add(r *metrics.Row) {
 	}
 }
 
-// addUnsimulated judges the requests that failed without output, in the part of the log that was simulated. Those
-// without a known start count in proportion to that part.
+// addUnsimulated counts as SLO misses the requests that failed without output, in the part of the log that was
+// simulated. Those without a known start count in proportion to that part.
 func (s *Sample) addUnsimulated() {
 	allEnded := s.numEnded >= len(s.loggedByHash)
 	for i, n := range s.report.Failed {
@@ -90,6 +92,7 @@ func (s *Sample) addUnsimulated() {
 			s.slo.add(failedTimes, &metrics.Row{Label: metrics.Label{Class: n.Class()}, Status: metrics.Open})
 		}
 	}
+
 	numUnlisted := (numFailedRequests(s.report) - len(s.report.Failed)) / int(s.stride)
 	for range numUnlisted * s.numEnded / len(s.loggedByHash) {
 		s.slo.add(failedTimes, &metrics.Row{Status: metrics.Open})
@@ -97,7 +100,7 @@ func (s *Sample) addUnsimulated() {
 }
 
 // Describe adds the measured and the simulated medians and attainment to the simulation's summary. If the measured
-// times are in doubt, it adds a finding instead. wroteLog says that the simulated fleet is the one that wrote the
+// times are suspect, it adds a finding instead. wroteLog says that the simulated fleet is the one that wrote the
 // log.
 func (s *Sample) Describe(summary *metrics.Summary, wroteLog bool) {
 	if warning := s.timeSet.warning(); warning.Text != "" {
@@ -107,6 +110,7 @@ func (s *Sample) Describe(summary *metrics.Summary, wroteLog bool) {
 	if len(s.simulatedTimes) == 0 {
 		return
 	}
+
 	measured, simulated := Quantiles(s.timeSet.times, 0.5), Quantiles(s.simulatedTimes, 0.5)
 	pair := func(measuredMs, simulatedMs float64) *metrics.MedianPair {
 		if math.IsNaN(measuredMs) || math.IsNaN(simulatedMs) {
@@ -123,6 +127,7 @@ func (s *Sample) Describe(summary *metrics.Summary, wroteLog bool) {
 	if fitWouldHelp(summary) {
 		summary.Logged.Advice = "if this fleet wrote the log, reprise fit --requests LOG corrects the prediction"
 	}
+
 	s.addUnsimulated()
 	s.slo.addToSummary(summary, wroteLog || !summary.Logged.Differs())
 }

@@ -26,7 +26,7 @@ type logIndex struct {
 	numWithInstance int             // those of them that name their instance
 	instances       map[string]bool // their names
 
-	numBeforeWindow, numAfterWindow int // calls before and after the window
+	numBeforeWindow, numAfterWindow int
 }
 
 // applyWindow counts the calls that start before or after a window. They are simulated, but not compared.
@@ -35,6 +35,7 @@ func (index *logIndex) applyWindow(w metrics.Window) error {
 	if n == 0 {
 		return nil
 	}
+
 	fromMs := index.startsMs[0]
 	if w.WarmUp != nil && w.WarmUp.Seconds != nil {
 		fromMs += float64(1000 * *w.WarmUp.Seconds)
@@ -46,6 +47,7 @@ func (index *logIndex) applyWindow(w metrics.Window) error {
 	if w.Seconds != nil {
 		index.numAfterWindow = n - sort.SearchFloat64s(index.startsMs, fromMs+float64(1000**w.Seconds))
 	}
+
 	if index.numBeforeWindow >= n-index.numAfterWindow {
 		return usererr.New("none of its %s starts in the measured window", human.Plural(n, "request")).
 			Remedy("Lower metrics.warm_up or raise metrics.window_s. The requests start within %s.",
@@ -71,6 +73,7 @@ func indexLog(t trace.Trace, leftOut map[string]int) (*logIndex, error) {
 		}
 		index.startsMs = append(index.startsMs, c.startMs)
 		index.sessions = append(index.sessions, session)
+
 		times, skipReason := timesOf(c.Node)
 		if skipReason != "" {
 			leftOut[skipReason]++
@@ -80,6 +83,7 @@ func indexLog(t trace.Trace, leftOut map[string]int) (*logIndex, error) {
 		if times.E2EMs > 0 {
 			index.durationsMs = append(index.durationsMs, float32(times.E2EMs))
 		}
+
 		if name := instanceOf(c.Node); name != "" {
 			index.numWithInstance++
 			if !index.instances[name] {
@@ -124,23 +128,28 @@ func (index *logIndex) chooseRoles(t trace.Trace) []callRole {
 	if r := t.Report(); hasContent {
 		budget = int(max(segmentCalls, min(budgetCalls, budgetTokens*float64(r.Calls)/float64(r.InputTokens+1))))
 	}
+
 	inWindow := n - index.numBeforeWindow - index.numAfterWindow
 	if n <= budget {
 		roles := slices.Repeat([]callRole{roleLoadOnly}, n)
 		copy(roles[index.numBeforeWindow:], slices.Repeat([]callRole{roleCompared}, inWindow))
 		return roles
 	}
+
 	durationMs := assumedDurationMs
 	if len(index.durationsMs) > 0 {
 		slices.Sort(index.durationsMs)
 		durationMs = float64(index.durationsMs[len(index.durationsMs)*9/10])
 	}
+
 	segmentSize := min(segmentCalls, budget/4, inWindow)
 	paddedRange := func(first int) (from, to int) {
 		from = sort.SearchFloat64s(index.startsMs, index.startsMs[first]-float64(3*durationMs))
 		to = sort.SearchFloat64s(index.startsMs, index.startsMs[first+segmentSize-1]+durationMs)
 		return max(from, first-maxPaddingFactor*budget*3/4), min(max(to, first+segmentSize), first+segmentSize+maxPaddingFactor*budget/4)
 	}
+
+	// Use fewer segments until they fit the budget. A single segment is used even if it does not fit.
 	var roles []callRole
 	for numSegments := maxSegments; numSegments > 0; numSegments-- {
 		roles = make([]callRole, n)
@@ -167,12 +176,13 @@ func (index *logIndex) chooseRoles(t trace.Trace) []callRole {
 // addEarlierTurns adds up to four earlier turns of each session in a segment, so that the caches hold the prefixes
 // that those sessions continue. The added calls at most double the segment.
 func (index *logIndex) addEarlierTurns(roles []callRole, from, to int) {
-	const maxTurns = 4 // turns per session; a router may have spread them over instances
+	const maxTurns = 4 // per session; a router may have spread them over instances
 	turnsLeft := map[uint64]int{}
 	for _, session := range index.sessions[from:to] {
 		turnsLeft[session] = maxTurns
 	}
 	delete(turnsLeft, 0)
+
 	callsLeft := to - from
 	for i := from - 1; i >= 0 && callsLeft > 0 && len(turnsLeft) > 0; i-- {
 		if turnsLeft[index.sessions[i]] > 0 {
@@ -190,6 +200,7 @@ func shiftEndsToStarts(calls []*trace.Task) {
 		lastedMs, _ := tasks.Duration(&c.Nodes[0])
 		c.ReleaseMs -= lastedMs
 	}
+
 	slices.SortStableFunc(calls, func(a, b *trace.Task) int { return cmp.Compare(a.ReleaseMs, b.ReleaseMs) })
 	firstMs := calls[0].ReleaseMs
 	for _, c := range calls {
@@ -197,7 +208,7 @@ func shiftEndsToStarts(calls []*trace.Task) {
 	}
 }
 
-// Reasons lists counts by reason, the most frequent first: "failed 12, cancelled 3".
+// FormatReasons lists counts by reason, the most frequent first: "failed 12, cancelled 3".
 func Reasons(counts map[string]int) string {
 	reasons := slices.SortedFunc(maps.Keys(counts), func(a, b string) int { return cmp.Or(counts[b]-counts[a], strings.Compare(a, b)) })
 	for i, reason := range reasons {

@@ -23,6 +23,7 @@ func readAdjacentSettings(resultPath, name string) (gjson.Result, error) {
 	if err == nil && strings.HasSuffix(name, ".yaml") {
 		text, err = yaml.YAMLToJSON(text)
 	}
+
 	text = textfile.JSON(text)
 	settings := gjson.ParseBytes(text)
 	isComplete := settings.IsObject() && strings.HasSuffix(strings.TrimSpace(string(text)), "}")
@@ -40,12 +41,13 @@ func enabledOptions(v gjson.Result, options ...string) []string {
 	})
 }
 
-// otherMedia returns those of "video" and "audio" for which a summary has a figure above 0.
+// otherMedia returns those of "video" and "audio" for which a summary has a metric above 0.
 func otherMedia(v gjson.Result, metric string) []string {
 	return slices.DeleteFunc([]string{"video", "audio"}, func(medium string) bool { return positiveNumber(v, medium+"."+metric) == 0 })
 }
 
-// warnOfUnmodelled names the settings of a benchmark that its simulated requests do not follow. shared is what they share.
+// warnOfUnmodelled adds findings for the settings of a benchmark that its simulated requests do not follow. reuse is
+// what those requests share.
 func (l *Load) warnOfUnmodelled(r *benchmarkResult, reuse prefixReuse) {
 	if len(reuse.unmodelledSharing) > 0 && reuse.cachedFraction == 0 {
 		l.Findings.Add("reuse_differs", "%s was measured with %s, whose cache hits are not simulated and count as speed: have the server report its cached tokens.",

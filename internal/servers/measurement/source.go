@@ -91,6 +91,7 @@ func resultsIn(dir string, depth int) (files []string) {
 	if has(aiperfRequests) {
 		return []string{filepath.Join(dir, aiperfRequests)}
 	}
+
 	for _, e := range entries {
 		path := filepath.Join(dir, e.Name())
 		report := inferencePerfReport.FindStringSubmatch(e.Name())
@@ -115,6 +116,7 @@ func (r *Reader) Sources(path string) (sources []*Source, err error) {
 	if path == "-" {
 		name = "standard input"
 	}
+
 	info, statErr := os.Stat(path)
 	isPipe := statErr == nil && !info.Mode().IsRegular() && !info.IsDir()
 	if path == "-" || isPipe {
@@ -125,6 +127,7 @@ func (r *Reader) Sources(path string) (sources []*Source, err error) {
 		defer pipe.Close()
 		return r.sourcesOfStream(name, pipe)
 	}
+
 	files := ResultsIn(path)
 	if files == nil {
 		return r.sourcesOfFile(path, path)
@@ -136,6 +139,8 @@ func (r *Reader) Sources(path string) (sources []*Source, err error) {
 		}
 		sources = append(sources, fileSources...)
 	}
+
+	// A run that was both printed and saved counts only once.
 	return slices.DeleteFunc(slices.Clone(sources), func(s *Source) bool { return slices.ContainsFunc(sources, s.isPrintOf) }), nil
 }
 
@@ -167,18 +172,22 @@ func (r *Reader) sourcesOfFile(name, path string) ([]*Source, error) {
 	if enginelog.KindOf(path) == enginelog.WithResult {
 		return r.sourcesOfEngineLog(name, path)
 	}
+
 	t, traceErr := r.Open(path, false)
 	if traceErr == nil && t.Header().Format == "mooncake" && t.Report().Measured == 0 {
 		if log, err := r.Open(path, true); err == nil { // the detected format ignores the measured times of sessions
 			t = log
 		}
 	}
+
 	if traceErr == nil && IsBenchmark(t) && t.Report().Calls > 0 && t.Report().OutputTokens == 0 {
 		return nil, fmt.Errorf("%s: %w", name, errNoText)
 	}
 	if traceErr == nil && t.Header().Format == "aiperf-profile" {
 		return []*Source{{Name: name, Trace: t, result: aiperfSummary(path)}}, nil
 	}
+
+	// A file that is no trace may be a benchmark's summary, and some formats are both.
 	var text []byte
 	if traceErr != nil || slices.Contains(resultFormats, t.Header().Format) {
 		text, _ = textfile.ReadFile(path) // If it is no result, the trace readers' error is returned below.
@@ -190,15 +199,21 @@ func (r *Reader) sourcesOfFile(name, path string) ([]*Source, error) {
 	if err := checkAnswersHaveText(name, results); err != nil {
 		return nil, err
 	}
+
 	for i := range results {
 		if result := &results[i]; result.readSettings != nil {
 			result.parseErr = cmp.Or(result.parseErr, result.readSettings(result, path))
 		}
 	}
+
+	// If every result lists its requests, the summaries must not hide the trace reader's error about those rows.
 	_, hasBadRows := errors.AsType[*trace.Refusal](traceErr)
 	if hasBadRows && !slices.ContainsFunc(results, func(r benchmarkResult) bool { return r.requests == nil }) {
 		return nil, traceErr
 	}
+
+	// Runs with the starts of all requests form one trace, unless the caller wants the stages. Several runs have no
+	// common pace.
 	hasStarts := traceErr == nil && t.Report().Untimed == 0 && !slices.ContainsFunc(results, func(r benchmarkResult) bool { return r.listsOnlySample })
 	if hasStarts && (len(results) == 1 || !r.Stages) {
 		if len(results) > 1 {
@@ -217,6 +232,7 @@ func (r *Reader) sourcesOfEngineLog(name, path string) ([]*Source, error) {
 	if results == nil {
 		return nil, cmp.Or(err, unsupportedFormatError(name, text))
 	}
+
 	var server serverinfo.Report
 	readStart := func(part []byte) {
 		log, err := enginelog.Read(name, bytes.NewReader(part), nil)
@@ -227,6 +243,7 @@ func (r *Reader) sourcesOfEngineLog(name, path string) ([]*Source, error) {
 			server = *serverinfo.OfLog(log)
 		}
 	}
+
 	readStart(text)
 	from := 0
 	for i := range results {
@@ -237,11 +254,12 @@ func (r *Reader) sourcesOfEngineLog(name, path string) ([]*Source, error) {
 			result.server = server
 		}
 	}
+
 	sources, err := r.sourcesOfResults(name, text, results, false)
 	return sources, cmp.Or(checkAnswersHaveText(name, results), err)
 }
 
-// checkAnswersHaveText refuses a run whose answers were empty.
+// checkAnswersHaveText rejects a run whose answers were empty.
 func checkAnswersHaveText(name string, results []benchmarkResult) error {
 	if i := slices.IndexFunc(results, func(r benchmarkResult) bool { return r.hasEmptyAnswers }); i >= 0 {
 		return fmt.Errorf("%s: %w", runName(name, i, len(results)), errNoText)
@@ -262,7 +280,7 @@ func runName(file string, i, runs int) string {
 	return file + " #" + strconv.Itoa(i+1)
 }
 
-// sourcesOfResults returns a source for each run of a file. timed says that they list their requests with starts.
+// sourcesOfResults returns a source for each run of a file. hasStarts says that they list their requests with starts.
 func (r *Reader) sourcesOfResults(name string, text []byte, results []benchmarkResult, hasStarts bool) (sources []*Source, err error) {
 	digest := fmt.Sprintf("sha256:%x", sha256.Sum256(text))
 	for i, result := range results {
@@ -310,11 +328,14 @@ func (s *Source) pace() Pace {
 func (s *Source) buildLoad(opts Options) (*Load, error) {
 	if s.Trace == nil {
 		derived := s.result.deriveTPOT()
-		if r := &s.result; opts.Rerun { // with the printed digits, a block and its JSON get one answer
+
+		// Round to the printed digits, so that a printed block and its JSON get the same answer.
+		if r := &s.result; opts.Rerun {
 			for _, v := range []*float64{&r.medians.TTFTMs, &r.medians.TPOTMs, &r.medians.E2EMs, &r.outputRate} {
 				*v = math.Round(*v*100) / 100
 			}
 		}
+
 		l, err := s.result.rebuildLoad(s.Name, opts)
 		if err == nil {
 			l.Digest = s.digest
@@ -323,12 +344,15 @@ func (s *Source) buildLoad(opts Options) (*Load, error) {
 		}
 		return l, err
 	}
+
 	l, err := loadFromTrace(s.Name, s.Trace, s.result, opts)
 	if err != nil {
 		return nil, err
 	}
 	l.Pace = s.pace()
 	l.Figures = l.computeFigures()
+
+	// In a rerun, a closed loop starts its requests when simulated ones end, not at the measured times.
 	if r := s.Trace.Report(); opts.Rerun && r.Concurrency > 0 && r.Independent && len(l.Parts) == 1 {
 		l.Pace.Concurrency = r.Concurrency
 		l.Parts[0].Arrival = l.Pace.arrival()

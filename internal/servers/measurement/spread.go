@@ -37,11 +37,13 @@ func ShareSpread(loads []*Load) error {
 		if guess == nil || guess.spread > 0 {
 			continue
 		}
+
 		spreads := InferredSpreads(slices.DeleteFunc(slices.Clone(loads), func(other *Load) bool {
 			return other.spreadGuess == nil || !alike(other.spreadGuess.result.inputLen, guess.result.inputLen) || !alike(other.spreadGuess.result.outputLen, guess.result.outputLen)
 		}))
 		guess.spread = spreads[len(spreads)/2]
 		guess.options.sweepSpread = guess.spread
+
 		rebuilt, err := guess.result.rebuildLoad(l.Name, guess.options)
 		if err != nil {
 			return err
@@ -61,12 +63,15 @@ func (l *Load) OtherSpreads() (others []*Load, err error) {
 	if guess == nil || guess.spread == 0 && guess.result.outputLen.mean == math.Round(guess.result.outputLen.mean) {
 		return nil, nil
 	}
+
 	r := guess.result
 	deviations := []float64{wideSpread * r.outputLen.mean}
 	if rounds := float64(r.numCompleted) / float64(l.Pace.Concurrency); rounds != math.Ceil(rounds) {
 		deviations = append(deviations, r.outputDeviation(l.Pace, math.Ceil(rounds)))
 	}
+
 	for _, tokens := range deviations {
+		// With a median set, rebuildLoad does not infer the deviation again.
 		r.outputLen = lengthStats{mean: r.outputLen.mean, median: r.outputLen.mean, stdDev: tokens}
 		other, err := r.rebuildLoad(l.Name, guess.options)
 		if err != nil {

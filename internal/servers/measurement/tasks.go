@@ -35,10 +35,12 @@ func addTask(results *metrics.Tasks, task *trace.Task, originMs float64) error {
 		if recorded == nil || math.IsNaN(recorded.StartMs) {
 			continue
 		}
+
 		startMs := recorded.StartMs - originMs
 		durationMs, _ := tasks.Duration(n)
 		record.StartMs = min(record.StartMs, startMs)
 		record.EndMs = max(record.EndMs, startMs+durationMs)
+
 		switch n.Kind {
 		case trace.Tool:
 			record.ToolCalls++
@@ -51,6 +53,8 @@ func addTask(results *metrics.Tasks, task *trace.Task, originMs float64) error {
 			}
 		}
 	}
+
+	// The start is still infinite if no node has a recorded time.
 	record.StartMs = min(record.StartMs, record.EndMs)
 	results.End(record, record.EndMs)
 	return nil

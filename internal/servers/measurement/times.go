@@ -61,7 +61,7 @@ func timesOf(n *trace.Node) (t Times, skipReason string) {
 	case n.Details.Finish == tasks.FinishCutOff:
 		return unknownTimes(), reasonCutOff
 	}
-	since := func(ms float64) float64 { return math.Round((ms-r.StartMs)*1e3) / 1e3 } // Unix times are not exact below that
+	since := func(ms float64) float64 { return math.Round((ms-r.StartMs)*1e3) / 1e3 } // Unix times are not exact below a microsecond
 	return deriveTimes(since(r.FirstTokenMs), since(r.EndMs), n.OutputTokens)
 }
 
@@ -75,6 +75,7 @@ func deriveTimes(ttftMs, e2eMs float64, tokens int32) (t Times, skipReason strin
 	if e2eMs > 0 {
 		t.E2EMs = e2eMs
 	}
+
 	decodeMs := t.E2EMs - t.TTFTMs
 	tokenMs := decodeMs / float64(tokens-1)
 	notStreamed := math.Abs(decodeMs) <= t.E2EMs/100 && tokenMs < minTokenMs
@@ -133,6 +134,7 @@ func (c *timeSet) add(t Times, skipReason string, tokens int32) bool {
 	if skipReason != "" {
 		return false
 	}
+
 	tokenMs := t.TPOTMs
 	if math.IsNaN(tokenMs) && tokens > 1 {
 		tokenMs = t.E2EMs / float64(tokens)
@@ -142,7 +144,7 @@ func (c *timeSet) add(t Times, skipReason string, tokens int32) bool {
 	return true
 }
 
-// Doubt questions the unit or the clock of measured times.
+// TimingWarning says that the unit or the clock of measured times looks wrong.
 type Doubt struct {
 	Text       string // "" if the times are plausible
 	Remedy     string // a sentence
@@ -150,7 +152,7 @@ type Doubt struct {
 	Coarse     bool   // it is about the clock
 }
 
-// Message returns the doubt as a statement with its remedy.
+// Message returns the warning as a statement with its remedy.
 func (d Doubt) Message() *usererr.Error { return usererr.New("%s", d.Text).Remedy("%s", d.Remedy) }
 
 // warning questions the unit of the times if most first tokens come after the last, if the median token takes less
@@ -160,6 +162,7 @@ func (c *timeSet) warning() Doubt {
 	if c.isRecording {
 		remedy = "Check that a real model answered, because a mock's times say nothing of a server."
 	}
+
 	ttftMs, tokenMs := Quantiles(c.times, 0.5).TTFTMs, quantile(c.perTokenMs, 0.5, func(ms float64) float64 { return ms })
 	switch {
 	case c.numReversed > len(c.times):
@@ -181,6 +184,7 @@ type timedCall struct {
 
 // eachCall visits the calls whose start is known, in the order of their starts.
 func eachCall(t trace.Trace, visit func(timedCall) error) error {
+	// Independent calls already come in order. The calls of other traces are collected and sorted first.
 	independent := t.Report().Independent
 	var unsorted []timedCall
 	err := trace.Each(t, func(task *trace.Task) error {
@@ -191,6 +195,7 @@ func eachCall(t trace.Trace, visit func(timedCall) error) error {
 			} else if r != nil {
 				c.startMs = r.StartMs
 			}
+
 			switch {
 			case c.Kind != trace.LLM || math.IsNaN(c.startMs):
 			case independent:
@@ -201,6 +206,7 @@ func eachCall(t trace.Trace, visit func(timedCall) error) error {
 		}
 		return nil
 	})
+
 	slices.SortStableFunc(unsorted, func(a, b timedCall) int { return cmp.Compare(a.startMs, b.startMs) })
 	for i := 0; i < len(unsorted) && err == nil; i++ {
 		err = visit(unsorted[i])

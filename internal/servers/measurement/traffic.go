@@ -11,12 +11,13 @@ import (
 const unevenSpread = 0.05
 
 // Traffic returns the configuration keys of synthetic traffic that resembles the load. One shared prefix stands for
-// the cached share of its prompts. Synthetic lengths have one spread, which is that of the prompts, since they decide TTFT.
+// the cached fraction of its prompts. Synthetic lengths have one spread, which is that of the prompts, since they
+// decide TTFT.
 func (l *Load) Traffic(cachedFraction float64, routesAtRandom bool) map[string]any {
 	var inputs, outputs []float64
 	var images, imageTokens float64
 	for _, part := range l.Parts {
-		_ = trace.Each(part.Trace, func(t *trace.Task) error { // it is in memory
+		_ = trace.Each(part.Trace, func(t *trace.Task) error { // a trace in memory cannot fail
 			n := &t.Nodes[0]
 			inputs = append(inputs, float64(n.InputTokens))
 			outputs = append(outputs, float64(n.OutputTokens))
@@ -27,6 +28,7 @@ func (l *Load) Traffic(cachedFraction float64, routesAtRandom bool) map[string]a
 			return nil
 		})
 	}
+
 	numRequests := float64(len(inputs))
 	textTokens := max(1, math.Round(stats.Mean(inputs)-imageTokens/numRequests))
 	keys := map[string]any{"trace.input": textTokens, "trace.output": math.Round(stats.Mean(outputs)), "trace.spread": 0.0}
@@ -43,6 +45,7 @@ func (l *Load) Traffic(cachedFraction float64, routesAtRandom bool) map[string]a
 	if routesAtRandom {
 		keys["latency.routing"] = "random"
 	}
+
 	// Of a rate and a limit on concurrency, only one is the load. Little's law says which.
 	pace := l.Pace
 	requestMs := l.Medians.TTFTMs + float64(l.Medians.TPOTMs*stats.Mean(outputs))

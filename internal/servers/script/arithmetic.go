@@ -8,7 +8,7 @@ import (
 	"mvdan.cc/sh/v3/syntax"
 )
 
-// evalArithmetic expands $((…)) for sums, products and quotients of known whole numbers. Anything else is
+// evalArithmetic expands $((…)) for sums, products and quotients of known integers. Anything else is
 // unknown, under the name of the first variable that has no value.
 func (r *interpreter) evalArithmetic(x syntax.ArithmExpr) Word {
 	switch e := x.(type) {
@@ -48,6 +48,7 @@ func (r *interpreter) evalOperand(w *syntax.Word) Word {
 		}
 		value = joinSpaced(items)
 	}
+
 	if names := Variables(value.text); names != nil {
 		return Unknown(names[0])
 	}
@@ -60,6 +61,7 @@ func (r *interpreter) evalOperand(w *syntax.Word) Word {
 
 // calculate applies an operator to two results of [interpreter.evalArithmetic]. Like a shell, it counts in 64 bits.
 func calculate(op syntax.BinAritOperator, left, right Word) Word {
+	// An operand that is no number is unknown, and becomes the result.
 	x, err := strconv.ParseInt(left.text, 10, 64)
 	if err != nil {
 		return left
@@ -68,6 +70,7 @@ func calculate(op syntax.BinAritOperator, left, right Word) Word {
 	if err != nil {
 		return right
 	}
+
 	switch {
 	case op == syntax.Add:
 		x += y

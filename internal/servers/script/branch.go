@@ -8,7 +8,7 @@ import (
 	"mvdan.cc/sh/v3/syntax"
 )
 
-// branchID is one of the branches of a choice, which exclude each other.
+// branchID names one of the branches of a choice, which exclude each other.
 type branchID struct{ choice, index int }
 
 // exitChoice is the choice between the branches that end the script, and the rest of the script.
@@ -17,11 +17,12 @@ const exitChoice = -1
 // branch is a part of a script that may or may not run.
 type branch struct {
 	body []*syntax.Stmt
-	// isPerMachine: the script's argument selects it by a number. Each machine of a fleet runs one such branch.
+	// isPerMachine is set if the script's argument selects the branch by a number. Each machine of a fleet runs one
+	// such branch.
 	isPerMachine bool
 }
 
-// readBranches reads branches. Afterwards, what any of them has assigned is unknown.
+// readBranches reads the alternatives of one choice. Afterwards, what any of them has assigned is unknown.
 func (r *interpreter) readBranches(branches ...branch) {
 	r.numChoices++
 	choice := r.numChoices
@@ -29,9 +30,11 @@ func (r *interpreter) readBranches(branches ...branch) {
 	outer := r.frame
 	path := r.branchPath
 	after := r.copyVariables()
+
 	for i, b := range branches {
 		switch {
 		case b.isPerMachine:
+			// These branches all get one index, so that they do not exclude each other.
 			r.branchPath = append(slices.Clip(path), branchID{choice, -1})
 		case endsScript(b.body):
 			r.numChoices++
@@ -39,9 +42,12 @@ func (r *interpreter) readBranches(branches ...branch) {
 		default:
 			r.branchPath = append(slices.Clip(path), branchID{choice, i})
 		}
+
 		r.variables = before
 		r.variables = r.copyVariables()
 		r.readStatements(b.body)
+
+		// Only a branch after which the script goes on affects the variables. The key "@" carries changed arguments.
 		if !endsScript(b.body) {
 			for name, items := range r.variables {
 				after[name] = mergeVariable(name, before[name], items, after[name])
@@ -52,6 +58,7 @@ func (r *interpreter) readBranches(branches ...branch) {
 		}
 		r.frame = outer
 	}
+
 	if arguments, changed := after["@"]; changed {
 		r.arguments = arguments
 		delete(after, "@")
@@ -145,6 +152,7 @@ func (r *interpreter) readLoopOnce(condition, body []*syntax.Stmt) {
 	r.readStatements(condition)
 	r.readBranches(branch{body: body})
 	r.inBackground = outer
+
 	calls := r.calls[first:]
 	restartsServer := slices.ContainsFunc(calls, func(c Call) bool { return slices.Contains([]string{"wait", "kill", "pkill"}, c.Words[0].text) })
 	for i := range calls {
@@ -173,6 +181,7 @@ func (r *interpreter) readFor(c *syntax.ForClause) {
 		}
 		r.variables[loop.Name.Value] = []Word{Unknown(loop.Name.Value)}
 	}
+
 	outer := r.inUnknownLoop
 	r.inUnknownLoop = true
 	r.readBranches(branch{body: c.Do})
@@ -196,21 +205,25 @@ func mayJump(loop *syntax.ForClause) (jumps bool) {
 // unknownList matches variables, patterns of file names and ranges in braces.
 var unknownList = regexp.MustCompile(`[*?{` + unknownStart + `]`)
 
-// Together reports which of some calls run together. Of branches that exclude each other, it takes the
+// RunTogether reports which of some calls run together. Of branches that exclude each other, it takes the
 // first one with the most calls.
 func Together(calls []Call) []bool {
+	// A call outside all branches that end the script belongs to the rest of the script, which is branch 0 of
+	// exitChoice.
 	pathOf := func(c Call) []branchID {
 		if slices.ContainsFunc(c.branchPath, func(a branchID) bool { return a.choice == exitChoice }) {
 			return c.branchPath
 		}
 		return append(slices.Clip(c.branchPath), branchID{exitChoice, 0})
 	}
+
 	callsByBranch := map[branchID]int{}
 	for _, c := range calls {
 		for _, a := range pathOf(c) {
 			callsByBranch[a]++
 		}
 	}
+
 	order := make([]int, len(calls))
 	weights := make([]int, len(calls)) // the calls in the smallest branch around each
 	for i, c := range calls {
@@ -221,6 +234,8 @@ func Together(calls []Call) []bool {
 		}
 	}
 	slices.SortStableFunc(order, func(a, b int) int { return weights[b] - weights[a] })
+
+	// In that order, accept each call unless it needs another branch of a choice that an accepted call has decided.
 	chosenByChoice := map[int]int{}
 	together := make([]bool, len(calls))
 	for _, i := range order {

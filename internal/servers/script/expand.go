@@ -55,6 +55,7 @@ func (r *interpreter) expandWord(w *syntax.Word) []Word {
 	if items, ok := r.expandList(w); ok {
 		return items
 	}
+
 	var splitter wordSplitter
 	for i, part := range w.Parts {
 		value := r.expandPart(part, false)
@@ -62,6 +63,7 @@ func (r *interpreter) expandWord(w *syntax.Word) []Word {
 			splitter.split(value)
 			continue
 		}
+
 		// Where continued lines were joined into one, a backslash escapes the space before the next word.
 		if i == 0 && strings.HasPrefix(r.sourceText(part).text, `\ `) {
 			value = value.Slice(len(value.text)-len(strings.TrimLeft(value.text, " ")), len(value.text))
@@ -72,6 +74,8 @@ func (r *interpreter) expandWord(w *syntax.Word) []Word {
 		splitter.pieces = append(splitter.pieces, value)
 	}
 	splitter.endWord()
+
+	// A word that was not split has its home in the command, even if its text came from a variable.
 	if len(splitter.words) == 1 && !splitter.wasSplit {
 		splitter.words[0].Home = r.text.homeOf(int(w.Pos().Offset()), int(w.End().Offset()))
 	}
@@ -92,10 +96,12 @@ func (r *interpreter) expandList(w *syntax.Word) (items []Word, ok bool) {
 	if p == nil || p.Exp != nil || transformsValue(p) || p.Param.Value != "@" && !selectsAllItems(p) {
 		return nil, false
 	}
+
 	values, set := r.lookUp(p.Param.Value)
 	if !set {
 		return []Word{Unknown(p.Param.Value)}, true
 	}
+
 	for _, item := range values {
 		r.chargeWork(len(item.text) + 1)
 		if quoted || !strings.ContainsAny(item.text, " \t\n") && item.text != "" {
@@ -141,6 +147,7 @@ func (r *interpreter) expandPart(part syntax.WordPart, quoted bool) (value Word)
 	if r.err != nil {
 		return Word{}
 	}
+
 	text := r.sourceText(part)
 	switch p := part.(type) {
 	case *syntax.Lit:
@@ -165,6 +172,7 @@ func (r *interpreter) expandPart(part syntax.WordPart, quoted bool) (value Word)
 		}
 		value = Unknown(name).Through(text)
 	}
+
 	r.chargeWork(len(value.text) + 1)
 	return value
 }
@@ -179,7 +187,10 @@ func (r *interpreter) expandParameter(p *syntax.ParamExp, quoted bool) Word {
 	if transformsValue(p) {
 		return Unknown(name)
 	}
+
 	value := joinSpaced(items)
+	// An unset variable is unknown if the environment may still set it, or if the expansion has no default or
+	// alternative.
 	undecided := IsUnknown(value.text) || !set && (r.hasOpenEnv || p.Exp == nil)
 	if undecided && !set {
 		return Unknown(name)
@@ -187,6 +198,8 @@ func (r *interpreter) expandParameter(p *syntax.ParamExp, quoted bool) Word {
 	if p.Exp == nil || undecided {
 		return value
 	}
+
+	// With a colon, as in ${NAME:-x}, an empty variable counts as unset.
 	if strings.HasPrefix(p.Exp.Op.String(), ":") {
 		set = value.text != ""
 	}
@@ -225,12 +238,14 @@ func (r *interpreter) assign(a *syntax.Assign) {
 	if a.Name == nil || a.Naked {
 		return
 	}
+
 	name := a.Name.Value
 	var items []Word
 	if a.Append {
 		items = append(items, r.variables[name]...)
 		r.chargeWork(len(joinSpaced(items).text))
 	}
+
 	switch {
 	case a.Index != nil:
 		items = []Word{Unknown(name)}

@@ -65,7 +65,7 @@ const SyntaxRemedy = "Check that its quotes and brackets are closed."
 
 const giveOnlyServer = "Give only the command that starts the server."
 
-// CheckLength refuses a script that is longer than [MaxText].
+// CheckLength rejects a script that is longer than [MaxText].
 func CheckLength(text string) error {
 	if len(text) <= MaxText {
 		return nil
@@ -84,7 +84,7 @@ type interpreter struct {
 	exportedNames  map[string]bool
 
 	branchPath    []branchID
-	numChoices    int // how many there have been
+	numChoices    int
 	inUnknownLoop bool
 	inBackground  bool
 	launcher      []Word
@@ -126,6 +126,7 @@ func Read(text string) ([]Call, error) {
 		source.origins[i].pastePosition = int32(i + 1)
 	}
 	r.readScript(source, nil)
+
 	for _, name := range slices.Sorted(maps.Keys(r.functions)) {
 		if f := r.functions[name]; !f.wasCalled {
 			r.withFrame(f.text, nil, func() { r.readStatement(f.body) })
@@ -153,12 +154,14 @@ func (r *interpreter) chargeWork(bytes int) {
 func (r *interpreter) withFrame(text Word, arguments []Word, read func()) {
 	outer := r.frame
 	r.frame = frame{text, arguments, outer.depth + 1, map[string][]Word{}}
+	// Nesting that is too deep gets the same error as too much work.
 	if r.depth > maxDepth {
 		r.chargeWork(maxWork + 1)
 	}
 	if r.err == nil {
 		read()
 	}
+
 	for name, items := range r.shadowedVariables {
 		r.variables[name] = items
 		if items == nil {
@@ -200,6 +203,7 @@ func (r *interpreter) readStatement(s *syntax.Stmt) {
 		r.inBackground = true
 		defer func() { r.inBackground = false }()
 	}
+
 	switch c := s.Cmd.(type) {
 	case *syntax.CallExpr:
 		r.readSimpleCommand(c)
@@ -267,6 +271,7 @@ func (r *interpreter) readSimpleCommand(c *syntax.CallExpr) {
 			return
 		}
 	}
+
 	words := r.expandWords(c.Args)
 	run := func() {
 		for _, a := range c.Assigns {
@@ -277,6 +282,8 @@ func (r *interpreter) readSimpleCommand(c *syntax.CallExpr) {
 		}
 		r.followCall(words)
 	}
+
+	// Assignments before a command hold only for that command.
 	if len(words) > 0 && len(c.Assigns) > 0 {
 		r.withIsolatedVariables(run)
 	} else {
@@ -294,6 +301,7 @@ func (r *interpreter) followCall(words []Word) {
 		r.withFrame(f.text, words[1:], func() { r.readStatement(f.body) })
 		return
 	}
+
 	for name := range Assignments(words) {
 		r.exportedNames[name] = true
 	}
@@ -305,6 +313,8 @@ func (r *interpreter) followCall(words []Word) {
 		})
 		return
 	}
+
+	// The command starts a shell, so follow its script with the variables that the launcher sets.
 	outer := r.launcher
 	r.launcher = slices.Concat(outer, words[:scriptIndex])
 	r.withIsolatedVariables(func() {
@@ -364,12 +374,15 @@ var (
 
 const entryPoint = "--entrypoint"
 
-// Index returns the index of the script in "… sh -c SCRIPT …" or in "… --entrypoint sh … IMAGE -c SCRIPT …", or -1.
+// InlineScriptIndex returns the index of the script in "… sh -c SCRIPT …" or in "… --entrypoint sh … IMAGE -c SCRIPT
+// …", or -1.
 func Index(words []Word) int {
 	shellIndex := slices.IndexFunc(words, func(w Word) bool {
 		return slices.Contains(shells, path.Base(strings.TrimPrefix(w.text, entryPoint+"=")))
 	})
 	isEntryPoint := shellIndex > 0 && (words[shellIndex-1].text == entryPoint || strings.HasPrefix(words[shellIndex].text, entryPoint))
+
+	// The script is the first word after -c that is no option.
 	hasDashC := false
 	for i := shellIndex + 1; shellIndex >= 0 && i < len(words); i++ {
 		switch text := words[i].text; {

@@ -9,7 +9,7 @@ import (
 // Span is a range of bytes in the caller's input. The zero Span is nowhere.
 type Span struct{ From, To int32 }
 
-// byteOrigin says where a byte was written. If a variable carried it, used is the reference to that variable.
+// byteOrigin says where a byte was written. If a variable carried it, usedAt is the reference to that variable.
 type byteOrigin struct {
 	writtenAt, usedAt Span
 	pastePosition     int32 // its position from 1 in a text that stands in no file

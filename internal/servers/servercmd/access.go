@@ -11,6 +11,7 @@ func (l *Line) requireAPIKey(clientKey string) {
 	if l.hasFlag(KeyFlag) || readsVariable {
 		return
 	}
+
 	if l.Key == "" {
 		l.Key = l.variables.Hide("--"+KeyFlag, clientKey)
 	}

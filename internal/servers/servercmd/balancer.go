@@ -18,7 +18,7 @@ func (c *Command) BalancesRanks() bool {
 }
 
 // Balancer returns the keys under cluster.router for a command that [Command.BalancesRanks] and starts
-// so many independent engines.
+// the given number of independent engines.
 func (c *Command) Balancer(engines int) []Setting {
 	const ranksFlag, apiServersFlag = "--data-parallel-size", "api-server-count"
 	settings := []Setting{{ranksFlag, RouterKey, routing.VLLMDP}, {ranksFlag, "cluster.router.instances_per_server", strconv.Itoa(engines)}}

@@ -83,6 +83,8 @@ func (c *Command) With(changes ...Change) (*Command, error) {
 				words = append(words, script.Plain(change.Word()))
 				needsInsert = false
 			}
+
+			// An affected argument gets the new value, as --flag=value or as two words, or else it is dropped.
 			switch last := a.Words[len(a.Words)-1]; {
 			case !slices.ContainsFunc(affected, func(other Argument) bool { return other.Name == a.Name }):
 				words = append(words, a.Words...)
@@ -95,6 +97,7 @@ func (c *Command) With(changes ...Change) (*Command, error) {
 		if needsInsert {
 			words = append(words, script.Plain(change.Word()))
 		}
+
 		if err := next.parse(words); err != nil {
 			return nil, err
 		}
@@ -102,7 +105,7 @@ func (c *Command) With(changes ...Change) (*Command, error) {
 	return &next, nil
 }
 
-// Without returns the command without some flags. drops gets the usual name of each, and its key or "".
+// Without returns the command without some flags. shouldDrop gets the usual name of each, and its key or "".
 func (c *Command) Without(shouldDrop func(flag, key string) bool) *Command {
 	var words []script.Word
 	for _, a := range c.arguments {
@@ -110,6 +113,7 @@ func (c *Command) Without(shouldDrop func(flag, key string) bool) *Command {
 			words = append(words, a.Words...)
 		}
 	}
+
 	next := *c
 	if next.parse(words) != nil { // a word has lost the flag that set it apart
 		return c
@@ -125,13 +129,16 @@ type Revision struct {
 }
 
 // Changes returns the fewest changes that give the command some settings, as JSON by key, and make it
-// start so many independent engines. It keeps the keys that settings lacks, and the model, which is m
+// start the given number of independent engines. It keeps the keys that settings lacks, and the model, which is m
 // or unknown. If reading the result back gives other settings, it returns an error with the changes.
 func (c *Command) Changes(m *arch.Model, settings map[string]json.RawMessage, engines int) (r Revision, err error) {
 	original, _, err := c.settings(m)
 	if err != nil {
 		return r, err
 	}
+
+	// The wanted settings are the command's own with the new ones on top. A null for speculative decoding clears that
+	// whole section.
 	want := maps.Clone(original)
 	if string(settings[speculationSection]) == "null" {
 		maps.DeleteFunc(want, func(key string, _ json.RawMessage) bool { return strings.HasPrefix(key, speculationSection) })
@@ -141,6 +148,7 @@ func (c *Command) Changes(m *arch.Model, settings map[string]json.RawMessage, en
 	if original[tunable.Weights] == nil && strings.Trim(string(want[tunable.Weights]), `"`) == c.NamedWeights(m) {
 		delete(want, tunable.Weights) // the checkpoint names its own method
 	}
+
 	obsolete := c.obsoleteFlagChanges(want, engines)
 	wantedFlags, flagless := c.flagsFor(want, engines)
 	for _, key := range slices.Sorted(maps.Keys(flagless)) {
@@ -148,6 +156,7 @@ func (c *Command) Changes(m *arch.Model, settings map[string]json.RawMessage, en
 			r.Flagless = append(r.Flagless, key)
 		}
 	}
+
 	// A flag can imply the value of another, which must be written once the first has changed.
 	const maxRounds = 5
 	originalRules := c.layoutRules()
@@ -160,6 +169,7 @@ func (c *Command) Changes(m *arch.Model, settings map[string]json.RawMessage, en
 		if gpu, named := want[gpuKey]; named { // no flag sets it, but it decides among flags
 			current[gpuKey] = gpu
 		}
+
 		currentFlags, _ := c.flagsFor(current, replicas)
 		changes := append(c.diffFlags(currentFlags, wantedFlags), obsolete...)
 		changes, connectorErr := c.preserveConnectors(changes)
@@ -169,6 +179,7 @@ func (c *Command) Changes(m *arch.Model, settings map[string]json.RawMessage, en
 		if len(changes) == 0 {
 			return r, connectorErr
 		}
+
 		obsolete = nil
 		for _, change := range changes {
 			r.Changes = append(slices.DeleteFunc(r.Changes, func(earlier Change) bool { return earlier.Name == change.Name }), change)
@@ -188,6 +199,7 @@ func (c *Command) preserveConnectors(changes []Change) ([]Change, error) {
 	if index < 0 {
 		return changes, nil
 	}
+
 	tiers := cmp.Or(changes[index].Value, "none")
 	isLMCache := func(k kvConnector) bool { return strings.HasPrefix(k.name, lmCacheConnector) }
 	var err error
@@ -208,6 +220,7 @@ func (c *Command) settings(m *arch.Model) (map[string]json.RawMessage, int, erro
 	if err != nil {
 		return nil, 0, err
 	}
+
 	settings := map[string]json.RawMessage{"engine.tensor_parallel_size": json.RawMessage("1")}
 	for _, s := range t.Settings {
 		settings[s.Key] = json.RawMessage(s.Value)
@@ -240,6 +253,8 @@ func (c *Command) obsoleteFlagChanges(want map[string]json.RawMessage, engines i
 			}
 		}
 	}
+
+	// If all data-parallel ranks were local, they stay local when their number changes.
 	const localSizeFlag = "data-parallel-size-local"
 	ranks := max(engines, layout.peekCount("engine.dp_size"))
 	allRanksAreLocal := c.flagValues[localSizeFlag] != "" && c.flagCount(localSizeFlag) == c.flagCount(c.syntax.replicasFlag)
@@ -255,8 +270,10 @@ func (c *Command) flagsFor(settings map[string]json.RawMessage, engines int) (fl
 	if engines > 1 {
 		builder.addFlag(c.syntax.replicasFlag, engines)
 	}
+
+	// Parse the words after "ENGINE serve" again, to get each flag's usual name and its value.
 	parsed := Command{syntax: c.syntax, flagValues: map[string]string{}}
-	_ = parsed.applyArgs(c.syntax.spellings(), plainWords(builder.words[2:]...)) // a flag that it refuses shows as a difference
+	_ = parsed.applyArgs(c.syntax.spellings(), plainWords(builder.words[2:]...)) // a flag that it rejects shows as a difference
 	flags = map[string]Change{}
 	for _, a := range parsed.arguments {
 		if a.Name != c.syntax.modelFlag {
@@ -276,7 +293,7 @@ func (c *Command) HasFlagFor(key string, settings map[string]json.RawMessage) bo
 	return !flagless
 }
 
-// diffFlags returns the changes from the given flags of the command to the wanted ones.
+// diffFlags returns the changes from the current flags of the command to the wanted ones.
 func (c *Command) diffFlags(current, wanted map[string]Change) (changes []Change) {
 	for name, change := range wanted {
 		if _, unknown := c.gapKey(name, c.flagValues[name]); change != current[name] || unknown {

@@ -40,9 +40,12 @@ func (l *Line) findClaims(c *Command) {
 		namesEndpoint := endpointName.MatchString(name) && !excludedEndpointName.MatchString(name)
 		return namesEndpoint && value != "0" || boundAddress.MatchString(value)
 	}
+
 	for _, e := range l.environment {
 		claimIf(opensEndpoint(e[0], e[1]), e[0], e[1])
 	}
+
+	// The configurations of KV events and transfers may be spread over several arguments, so collect them first.
 	var events, transfers string
 	for _, a := range l.arguments {
 		switch text := strings.Join(a.words, " "); {
@@ -54,9 +57,13 @@ func (l *Line) findClaims(c *Command) {
 			claimIf(opensEndpoint(a.name, a.value()), "--"+a.name, a.value())
 		}
 	}
+
+	// withUniqueEventPorts varies only explicit TCP ports. The default address, or any other bound one, is the same for
+	// all servers.
 	hasEvents := events != "" || c.flagValues[eventsFlag] != ""
 	isFixed := !eventsAddress.MatchString(events) || boundAddress.MatchString(boundPort.ReplaceAllString(events, ""))
 	claimIf(hasEvents && isFixed, "the address of --"+eventsFlag, events)
+
 	mooncake := strings.Contains(transfers, "MooncakeConnector") || strings.Contains(transfers, "MooncakePullConnector")
 	claimIf(l.Role == Prefill && mooncake && !l.hasVariable(mooncakePort), mooncakePort, "")
 	claimIf(strings.Contains(transfers, mooncakeStoreConnector), "lookup_rpc_port in --"+transferFlag, transfers)
@@ -76,8 +83,8 @@ func (l *Line) addDefaultEventsAddress() {
 	}
 }
 
-// withUniqueEventPorts returns the arguments of the server whose first GPU on its node has a number. That on GPU 0
-// keeps the user's ports for KV events. The others' leave room for the ports that ranks count up from them.
+// withUniqueEventPorts returns the arguments of the server that begins at firstGPU on its node. The server on GPU 0
+// keeps the user's ports for KV events. The ports of the others leave room for those that ranks count up from them.
 func (l *Line) withUniqueEventPorts(firstGPU int) []lineArgument {
 	arguments := slices.Clone(l.arguments)
 	port := 25000 + 100*firstGPU

@@ -62,7 +62,7 @@ type Argument struct {
 // IsFlag reports whether the argument begins with an option.
 func (a Argument) IsFlag() bool { return isFlag(a.Words[0]) }
 
-// Error is a fault in a word of a command.
+// Error is a mistake in a word of a command.
 type Error struct {
 	Word script.Word
 	Err  error
@@ -76,6 +76,8 @@ func (c *Command) parse(args []script.Word) error {
 	c.flagValues = map[string]string{}
 	c.arguments = nil
 	c.unknownNames = nil
+
+	// Collect the environment variables that may change a result.
 	for _, name := range slices.Sorted(maps.Keys(c.env)) {
 		neutral := name == "VLLM_USE_V1" && script.Join(c.env[name]...).Text() == "1" // the only engine since 0.11
 		abortsRequests := name == "SGLANG_REQ_WAITING_TIMEOUT" || name == "SGLANG_REQ_RUNNING_TIMEOUT"
@@ -87,6 +89,7 @@ func (c *Command) parse(args []script.Word) error {
 			c.unknownNames = append(c.unknownNames, name)
 		}
 	}
+
 	if err := c.applyArgs(c.syntax.spellings(), args); err != nil {
 		return err
 	}
@@ -305,6 +308,7 @@ func (c *Command) gapKey(name, value string) (key string, isGap bool) {
 	if name == c.syntax.modelFlag || script.Variables(value) == nil {
 		return "", false
 	}
+
 	key = c.syntax.combinedKeys[name]
 	if i := slices.IndexFunc(c.syntax.flags, func(f flagSpec) bool { return f.name() == name }); i >= 0 {
 		f := c.syntax.flags[i]
@@ -339,6 +343,7 @@ func (c *Command) Signature() string {
 	if err != nil {
 		return err.Error()
 	}
+
 	var parts []string
 	for _, s := range t.Settings {
 		parts = append(parts, s.Key+"="+s.Value)
@@ -347,6 +352,7 @@ func (c *Command) Signature() string {
 		parts = append(parts, fmt.Sprint(g.Key, g.Variables))
 	}
 	slices.Sort(parts)
+
 	model, _ := arch.Match(c.repository())
 	return fmt.Sprint(t.Replicas, script.Variables(c.flagValues[c.syntax.modelFlag]), parts, model)
 }

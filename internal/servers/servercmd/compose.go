@@ -27,11 +27,12 @@ type commandBuilder struct {
 }
 
 // composeCommand is the inverse of [Parse] and [Command.Translate]. It writes the flags for settings, which are
-// JSON by key. Those without a flag stay in left. The server is nil for an engine without a table.
+// JSON by key. Those without a flag stay in remaining. The syntax is nil for an engine without a table.
 func composeCommand(engine string, settings map[string]json.RawMessage) *commandBuilder {
 	c := &commandBuilder{remaining: maps.Clone(settings)}
 	maps.DeleteFunc(c.remaining, func(_ string, value json.RawMessage) bool { return string(value) == "null" })
 	c.take("engine.backend")
+
 	if i := slices.IndexFunc(writableEngines, func(s *engineSyntax) bool { return s.name == engine }); i >= 0 {
 		c.syntax = writableEngines[i]
 		c.writeProgram()
@@ -48,7 +49,9 @@ func composeCommand(engine string, settings map[string]json.RawMessage) *command
 func Brief(engine string, settings map[string]json.RawMessage) string {
 	original := commandBuilder{remaining: settings}
 	c := composeCommand(engine, settings)
-	if i := slices.Index(c.words, "--"+transferFlag); i >= 0 { // the user may have another connector for these tiers
+
+	// Show the cache tiers as keys instead of a connector, because the user may have another connector for them.
+	if i := slices.Index(c.words, "--"+transferFlag); i >= 0 {
 		c.words = slices.Delete(c.words, i, i+2)
 		for key, value := range settings {
 			if strings.HasPrefix(key, "cluster.cache.") && !slices.Contains([]string{"0", "false", "null"}, string(value)) {
@@ -56,12 +59,16 @@ func Brief(engine string, settings map[string]json.RawMessage) string {
 			}
 		}
 	}
+
 	parts := []string{cmp.Or(c.take("engine.rules"), original.peek("engine.backend")), original.peek(tunable.Model), c.take(gpuKey)}
 	c.take(tunable.Model)
 	flags := c.words[slices.Index(c.words, c.model)+1:]
+
+	// SGLang's command always gets --tp-size, even if the settings have no TP size.
 	if i := slices.Index(flags, "--tp-size"); i >= 0 && settings[tunable.TensorParallel] == nil {
 		flags = slices.Delete(flags, i, i+2)
 	}
+
 	for _, key := range slices.Sorted(maps.Keys(c.remaining)) {
 		flags = append(flags, key+"="+c.peek(key))
 	}
@@ -114,6 +121,7 @@ func (c *commandBuilder) writeProgram() {
 		model = "./" + model
 	}
 	c.model = model
+
 	if c.syntax.name == "vllm" {
 		c.words = append(c.words, model)
 	} else {
@@ -135,6 +143,7 @@ func (c *commandBuilder) writeFormats() {
 			c.addNote("The checkpoint must hold its weights as %q.", name)
 		}
 	}
+
 	types := map[precision.Format]string{precision.FP8: "fp8_e4m3", precision.BF16: "bfloat16"}
 	if name := c.take("latency.kv_cache_dtype"); name != "" {
 		if f, _ := precision.Find(name); types[f] != "" {
@@ -152,6 +161,7 @@ func (c *commandBuilder) writeTableFlags() {
 		if value == "" || f.choices != "" && !slices.Contains(strings.Fields(f.choices+" "+f.neutralValues), value) {
 			continue
 		}
+
 		c.take(f.configKey)
 		switch on := (value == "true") != f.inverted; {
 		case f.kind != kindToggle && !slices.Contains(strings.Fields(f.neutralValues), value):
@@ -165,7 +175,7 @@ func (c *commandBuilder) writeTableFlags() {
 	}
 }
 
-// takeEPSize takes the keys of expert parallelism and returns its size on so many GPUs.
+// takeEPSize takes the keys of expert parallelism and returns its size on the given number of GPUs.
 func (c *commandBuilder) takeEPSize(gpus int) int {
 	isEnabled := c.take("latency.enable_expert_parallel") == "true"
 	if n, _ := strconv.Atoi(c.take("latency.expert_parallel_size")); n > 0 || !isEnabled {
@@ -187,6 +197,7 @@ func composeVLLM(c *commandBuilder) {
 	if ranks == 1 {
 		c.take("engine.dp_size")
 	}
+
 	switch epSize := c.takeEPSize(gpus); {
 	case epSize == 1:
 	case epSize == gpus:
@@ -201,6 +212,7 @@ func composeVLLM(c *commandBuilder) {
 	if c.take(overlapKey) == "true" && ranks > 1 && strings.HasPrefix(c.peek(allToAllKey), "deepep") {
 		c.addFlag("enable-dbo")
 	}
+
 	if c.peek("latency.engine") == "vllm-eager" {
 		c.take("latency.engine")
 		c.addFlag("enforce-eager")
@@ -208,6 +220,7 @@ func composeVLLM(c *commandBuilder) {
 	if interval := c.take("engine.vllm.prefix_cache_retention_interval"); interval != "" {
 		c.addFlag("prefix-cache-retention-interval", strings.Replace(interval, "-1", "None", 1))
 	}
+
 	composeOffloadVLLM(c, ranks)
 	composeDraftsVLLM(c)
 }
@@ -225,26 +238,31 @@ func composeSGLang(c *commandBuilder) {
 	} else if ranks > 1 {
 		c.addFlag("attn-dp-size", ranks)
 	}
+
 	epSize := c.takeEPSize(gpus)
 	if epSize > 1 {
 		c.addFlag("ep-size", epSize)
 	}
 	composeAllToAllSGLang(c, epSize > 1 && epSize == gpus)
+
+	// These flags are totals: of the requests on all ranks, and of the tokens in all blocks.
 	for _, total := range []struct {
 		key, flag string
 		factor    int
 	}{{"engine.max_num_seqs", "max-running-requests", ranks}, {"engine.num_gpu_blocks", "max-total-tokens", c.peekCount("engine.block_size")}} {
 		if n := c.peekCount(total.key); c.take(total.key) != "" {
 			if total.flag == "max-total-tokens" {
-				c.take("engine.sglang.max_total_tokens") // the blocks stand above it
+				c.take("engine.sglang.max_total_tokens") // the number of blocks takes precedence
 			}
 			c.addFlag(total.flag, n*total.factor)
 		}
 	}
+
 	const lowFirst = "engine.sglang.schedule_low_priority_values_first"
 	if c.peek("engine.sglang.enable_priority_scheduling") == "true" && c.peek(lowFirst) == "" {
 		c.remaining[lowFirst] = json.RawMessage("true") // the key's default, unlike the flag's
 	}
+
 	composeOffloadSGLang(c, gpus*c.peekCount("latency.pipeline_parallel_size"))
 	composeDraftsSGLang(c)
 }

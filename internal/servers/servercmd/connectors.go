@@ -135,9 +135,9 @@ func (k *kvConnector) hasUnreadFields() bool {
 // offloadTranslator translates the connectors of one command.
 type offloadTranslator struct {
 	*translator
-	flag                          string  // the flag that named the connectors
-	ranksPerInstance, gpusPerRank float64 // ranks per instance, and GPUs per rank
-	hasHostCache, hasStore        bool    // a connector has provided that tier
+	flag                          string // the flag that named the connectors
+	ranksPerInstance, gpusPerRank float64
+	hasHostCache, hasStore        bool // a connector has provided that tier
 }
 
 // translateOffloadVLLM translates KV offloading. A host memory's size is that of one data-parallel rank, over all its
@@ -145,6 +145,7 @@ type offloadTranslator struct {
 func translateOffloadVLLM(t *translator, ranks float64) {
 	o := offloadTranslator{translator: t, flag: transferFlag, ranksPerInstance: ranks, gpusPerRank: t.peekNumber("tensor-parallel-size", 1) * t.peekNumber("pipeline-parallel-size", 1)}
 	connectors := o.resolveConnectors()
+
 	numHandOffs, hasUnmodelled := 0, false
 	for i := range connectors {
 		if k := &connectors[i]; k.isHandOff() {
@@ -154,6 +155,9 @@ func translateOffloadVLLM(t *translator, ranks float64) {
 		}
 	}
 	o.keepPrefixCache(connectors)
+
+	// --kv-transfer-config counts as translated only if all its connectors are. A hand-off connector is left to
+	// [Pool.Translate], which knows the role.
 	if connectors == nil || hasUnmodelled {
 		return
 	}
@@ -177,7 +181,7 @@ func (o *offloadTranslator) keepPrefixCache(connectors []kvConnector) {
 	}
 }
 
-// resolveConnectors returns those that the server runs with. --kv-offloading-size replaces the one of
+// resolveConnectors returns the connectors that the server runs with. --kv-offloading-size replaces the one of
 // --kv-transfer-config (VllmConfig._post_init_kv_transfer_config).
 func (o *offloadTranslator) resolveConnectors() []kvConnector {
 	const sizeFlag, backendFlag, variable = "kv-offloading-size", "kv-offloading-backend", "VLLM_USE_SIMPLE_KV_OFFLOAD"
@@ -186,6 +190,7 @@ func (o *offloadTranslator) resolveConnectors() []kvConnector {
 	if len(connectors) == 1 && !connectors[0].isHandOff() {
 		replacement.extraConfig = connectors[0].extraConfig
 	}
+
 	switch backend := o.remaining[backendFlag]; {
 	case gib == 0, backend != "" && backend != "lmcache":
 		return connectors
@@ -199,6 +204,7 @@ func (o *offloadTranslator) resolveConnectors() []kvConnector {
 		}
 		o.markVariablesTranslated(variable)
 	}
+
 	o.flag = sizeFlag
 	return append(slices.DeleteFunc(connectors, func(replacement kvConnector) bool { return !replacement.isHandOff() }), replacement)
 }
@@ -267,6 +273,7 @@ func (o *offloadTranslator) translateSimpleOffload(k *kvConnector) bool {
 	if k.extraConfig[perGPUField] != "" {
 		gib = k.takeGiB(perGPUField) * o.gpusPerRank
 	}
+
 	if !o.addHostCache(gib, true) {
 		return false
 	}
@@ -285,6 +292,8 @@ func (o *offloadTranslator) translateLMCache() bool {
 	if hasConfigFile && size == "" {
 		return false
 	}
+
+	// The CPU cache is on unless the variable turns it off.
 	if on, err := strconv.ParseBool(o.envValue("LMCACHE_LOCAL_CPU")); on || err != nil {
 		if !o.addHostCache(positiveOrZero(cmp.Or(size, defaultGiB))*o.gpusPerRank, true) {
 			return false
@@ -292,6 +301,8 @@ func (o *offloadTranslator) translateLMCache() bool {
 		o.Settings = slices.DeleteFunc(o.Settings, func(s Setting) bool { return s.Key == storeRateKey })
 		o.setKey(o.flag, storeRateKey, 0) // it stores inside the pass, at the rate of its loads
 	}
+
+	// Only one store is simulated, so a local disk beside a remote store is unmodelled.
 	diskGiB := positiveOrZero(o.envValue("LMCACHE_MAX_LOCAL_DISK_SIZE"))
 	hasDisk := diskGiB > 0 && o.envValue("LMCACHE_LOCAL_DISK") != ""
 	if url := o.envValue("LMCACHE_REMOTE_URL"); url != "" {
@@ -300,6 +311,7 @@ func (o *offloadTranslator) translateLMCache() bool {
 		}
 		return o.addStore() && !hasDisk && !hasConfigFile
 	}
+
 	if hasDisk {
 		if !o.addStore() {
 			return false

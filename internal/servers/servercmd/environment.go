@@ -33,6 +33,7 @@ func (l *Line) copyEnvironment(c *Command) {
 		isKnown := script.Variables(value) == nil || c.isRestored
 		isUnpassedSecret := isSecret(name) && !isFlagValue
 		configuresServer := serverVariable.MatchString(name) && (isKnown || isSecret(name))
+
 		switch wanted := isUnpassedSecret || configuresServer; {
 		case placementVariable.MatchString(name):
 		case wanted && shellName.MatchString(name) && !hubToken.MatchString(name):
@@ -44,7 +45,8 @@ func (l *Line) copyEnvironment(c *Command) {
 				l.Key = cmp.Or(l.Key, masked)
 			}
 		case !isSecret(name) && shellName.MatchString(name) && c.isForServer(name, variables[name]):
-			if !isHarmless(name, value) { // the script asks for it, but other words may repeat it
+			// The script asks its caller for the value, but other words may repeat it.
+			if !isHarmless(name, value) {
 				masked = script.Unknown(name).Text()
 			}
 			l.environment = append(l.environment, [2]string{name, masked})
@@ -52,6 +54,7 @@ func (l *Line) copyEnvironment(c *Command) {
 			inherited = append(inherited, name)
 		}
 	}
+
 	if inherited != nil {
 		l.addNote("Of your variables, the servers get these only if you export them: %s.", strings.Join(inherited, ", "))
 	}
@@ -78,6 +81,7 @@ func (l *Line) assignment(name, value string) string {
 	if !extends || script.IsUnknown(value) || !matchesAny("*path ld-preload", name) {
 		return name + "=" + l.variables.Word(value)
 	}
+
 	word := func(text string) string {
 		if text == "" {
 			return ""
@@ -94,6 +98,8 @@ func (s *Server) resizeLMCache() *Command {
 	if changesErr == nil || err != nil {
 		return s.Own
 	}
+
+	// Flags alone do not reach the settings, so try again with LMCache's variable set to the simulated size.
 	perGPU := positiveOrZero(string(s.Settings[hostSizeKey])) / float64(revised.GPUs())
 	resized := *s.Own
 	resized.env = map[string][]script.Word{}

@@ -26,6 +26,7 @@ func (c *Command) mergeConfigFile(file string, read func(path string) ([]byte, e
 	if err != nil {
 		return err
 	}
+
 	fromFile := &Command{syntax: c.syntax, flagValues: map[string]string{}, isPasted: true}
 	spellings := c.syntax.spellings()
 	for _, e := range entries {
@@ -34,19 +35,21 @@ func (c *Command) mergeConfigFile(file string, read func(path string) ([]byte, e
 			continue
 		}
 		if err := fromFile.applyArgs(spellings, plainWords(configEntryArgs(option, e.Value)...)); err != nil {
-			return fmt.Errorf("%s: %w", file, errors.Unwrap(err)) // its word stands nowhere
+			return fmt.Errorf("%s: %w", file, errors.Unwrap(err)) // drop the word, which has no position
 		}
 	}
+
 	maps.Copy(fromFile.flagValues, c.flagValues)
 	c.flagValues, c.unknownNames = fromFile.flagValues, append(c.unknownNames, fromFile.unknownNames...)
 	return nil
 }
 
-// parseYAMLMapping decodes a YAML mapping. It refuses aliases, which can expand without bound.
+// parseYAMLMapping decodes a YAML mapping. It rejects aliases, which can expand without bound.
 func parseYAMLMapping(file string, text []byte) (entries yaml.MapSlice, err error) {
 	if _, err := keys.Parse(file, text); err != nil {
 		return nil, err
 	}
+
 	text = textfile.YAML(text)
 	for _, t := range lexer.Tokenize(string(text)) {
 		if t.Type == token.AliasType || t.Type == token.TagType {
@@ -55,6 +58,7 @@ func parseYAMLMapping(file string, text []byte) (entries yaml.MapSlice, err erro
 				Remedy("Write the value itself in its place.")
 		}
 	}
+
 	if yaml.Unmarshal(text, &entries) != nil { // its message would quote the file
 		return nil, usererr.New("%s must be a YAML mapping that has each of the server's flags at most once", file).
 			Remedy(`Write one flag on each line, such as "max-num-seqs: 256".`)
@@ -73,7 +77,7 @@ func configEntryArgs(option string, value any) []string {
 		}
 		value = v[0]
 	case map[string]any:
-		text, _ := json.Marshal(v) // the flag refuses an empty text
+		text, _ := json.Marshal(v) // the flag rejects an empty text
 		value = string(text)
 	}
 	return []string{fmt.Sprint(option, "=", value)}

@@ -24,7 +24,7 @@ func ImageVersion(engine, image string) string {
 	return ""
 }
 
-// EarlierShare returns the default memory share of a version, if it differs from that of the oldest rules.
+// EarlierShare returns the default GPU memory utilization of a version, if it differs from that of the oldest rules.
 // vLLM's CacheConfig has 0.9 up to version 0.19.1, and 0.92 in 0.20.0.
 func EarlierShare(engine, version string) (utilization Setting, differs bool) {
 	if !isVLLMBefore(20, engine, version) {
@@ -68,6 +68,7 @@ func containerOf(words []script.Word) (image string, mounts []Mount) {
 		if afterRun && !isValue && imageName.MatchString(word) {
 			return word, mounts
 		}
+
 		if isValue {
 			word = previous + "=" + word
 		}

@@ -39,10 +39,12 @@ func (t *translator) translateKernels(c *Command) {
 		t.take(names.graph)
 		t.setKey(names.eager, graphKey, 0)
 	}
+
 	method := t.remaining["quantization"]
 	if method == "awq" {
 		t.Settings = append(t.Settings, Setting{"--quantization", linearKey, "awq"})
 	}
+
 	var expertFormat precision.Format
 	if t.model != nil && t.model.MoE() {
 		expertFormat = t.model.Weights[arch.Experts]
@@ -90,6 +92,7 @@ func (t *translator) translateGraphsSGLang() {
 	case t.remaining[noDecodeGraphs] != "" && t.remaining[prefillSize] == "":
 		t.Settings = append(t.Settings, Setting{"--" + noDecodeGraphs, prefillGraphKey, strconv.Itoa(maxDefaultChunkTokens)})
 	}
+
 	if t.remaining[noDecodeGraphs] != "" {
 		t.take(kernelFlagsOf["sglang"].graph)
 		t.setKey(noDecodeGraphs, graphKey, 0)
@@ -104,6 +107,9 @@ func (t *translator) translateMoEVariables(c *Command, expertFormat precision.Fo
 	if values[variant].Text() == "throughput" {
 		flashInferBackend = "cutlass"
 	}
+
+	// Each variable applies to experts of one format, and selects a backend at 1, or at 0. The last row that applies
+	// wins.
 	for _, v := range []struct {
 		name    string
 		format  precision.Format
@@ -136,6 +142,7 @@ func (c *commandBuilder) writeKernels() {
 		c.take(graphKey)
 		c.addFlag(names.eager)
 	}
+
 	m, err := arch.Find(c.model)
 	hasMXFP4Experts := err == nil && m.Weights[arch.Experts] == precision.MXFP4
 	switch backend := c.peek(moeKey); {
@@ -150,6 +157,7 @@ func (c *commandBuilder) writeKernels() {
 		c.take(moeKey)
 		c.addFlag(names.moe, moeBackends[i][0])
 	}
+
 	if c.take(linearKey) == "awq" {
 		c.take("latency.weights")
 		c.addFlag("quantization", "awq")
@@ -162,11 +170,13 @@ func (c *commandBuilder) writeGraphsSGLang() {
 		c.take(prefillGraphKey) // these rules have no graphs for prompts
 		return
 	}
+
 	noDecodeGraphs := c.peek(graphKey) == "0"
 	if noDecodeGraphs {
 		c.take(graphKey)
 		c.addFlag("disable-decode-cuda-graph")
 	}
+
 	prefillSize := c.peek(prefillGraphKey)
 	if prefillSize == "0" || prefillSize == "" && noDecodeGraphs {
 		c.take(prefillGraphKey)

@@ -25,6 +25,7 @@ func (c *Command) layoutRules() []layoutRule {
 			{"enable-eplb eplb-config num-redundant-experts enable-elastic-ep", "true", hasEP, "--enable-expert-parallel"},
 		}
 	}
+
 	gpus, allToAll := c.flagCount("tp-size"), c.flagValues["moe-a2a-backend"]
 	ranks := c.flagCount("attn-dp-size")
 	if c.flagValues["enable-dp-attention"] == "true" {
@@ -33,6 +34,7 @@ func (c *Command) layoutRules() []layoutRule {
 	explicitSize := func(name string) int { return max(1, int(positiveOrZero(c.Argument(name).Value.Text()))) }
 	hasAllToAll := allToAll != "" && allToAll != "none"
 	hasEP := c.flagCount("ep-size") > 1 || hasAllToAll && gpus > 1
+
 	return []layoutRule{
 		{"moe-a2a-backend moe-runner-backend", "flashinfer-megamoe", ranks == gpus, ""},
 		{"moe-a2a-backend", "flashinfer flashinfer-nvlink-one-sided pplx", ranks > 1, ""},
@@ -61,8 +63,7 @@ func (c *Command) violatesRule(rule layoutRule) bool {
 
 var draftTP = regexp.MustCompile(`("draft_tensor_parallel_size"\s*:\s*)([2-9]|\d\d+)\b`)
 
-// fixLayoutFlags returns the changes to the flags that have lost the layout which met their rules before, or
-// that the engine refuses.
+// fixLayoutFlags returns the changes to the flags whose rules only the original layout met, or that the engine rejects.
 func (c *Command) fixLayoutFlags(originalRules []layoutRule) (changes []Change) {
 	for i, rule := range c.layoutRules() {
 		mustGo := c.violatesRule(rule) && (originalRules[i].isMet || rule.requirement != "")
@@ -72,7 +73,9 @@ func (c *Command) fixLayoutFlags(originalRules []layoutRule) (changes []Change) 
 			}
 		}
 	}
-	const specFlag = "speculative-config" // a draft model has TP 1 or that of its target (SpeculativeConfig)
+
+	// A draft model has TP 1 or the TP of its target (SpeculativeConfig).
+	const specFlag = "speculative-config"
 	current := c.Argument(specFlag).Value.Text()
 	if wanted := draftTP.ReplaceAllString(current, "${1}"+strconv.Itoa(c.flagCount("tensor-parallel-size"))); wanted != current {
 		changes = append(changes, Change{specFlag, "--" + specFlag, wanted})

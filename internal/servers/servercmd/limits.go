@@ -37,6 +37,9 @@ func (t *translator) translateLimits(c *Command) {
 	if length := c.flagValues["max-model-len"]; length == "auto" || length == "-1" {
 		t.setKey("max-model-len", autoFitKey, true)
 	}
+
+	// The model's context changes by an override of its config.json, or by a longer length that the engine's variable
+	// allows.
 	modelContext := 0
 	if t.model != nil {
 		modelContext = t.model.Positions
@@ -49,6 +52,7 @@ func (t *translator) translateLimits(c *Command) {
 	if positions > 0 {
 		t.setKey(names.overrides, positionsKey, positions)
 	}
+
 	if t.takeMediaLimits(c) && t.remaining["language-model-only"] == "" {
 		t.setKey(mediaLimitsFlag, textOnlyKey, true)
 	}
@@ -108,6 +112,7 @@ func (c *Command) mediaLimit(kind string) (limit *int32, ok bool) {
 	if options := gjson.Parse(count); options.IsObject() {
 		count = options.Get("count").String()
 	}
+
 	if count == "" {
 		isObject := gjson.Valid(flagValue) && gjson.Parse(flagValue).IsObject()
 		return nil, isObject || strings.Contains(flagValue, "=")
@@ -119,7 +124,7 @@ func (c *Command) mediaLimit(kind string) (limit *int32, ok bool) {
 	return new(int32(n)), true
 }
 
-// MaxImages returns the most images that the command allows in a prompt, or nil if it states no limit.
+// MaxImages returns the maximum number of images that the command allows in a prompt, or nil if it states no limit.
 func (c *Command) MaxImages() *int32 {
 	limit, _ := c.mediaLimit("image")
 	return limit
@@ -131,6 +136,7 @@ func (t *translator) takeMediaLimits(c *Command) bool {
 		t.take(sglangMediaLimitsFlag)
 		maps.DeleteFunc(t.remaining, func(name, _ string) bool { return strings.HasPrefix(name, mediaLimitsFlag) })
 	}
+
 	allowsNone := func(kind string) bool {
 		limit, _ := c.mediaLimit(kind)
 		return limit != nil && *limit == 0
@@ -142,10 +148,10 @@ func (t *translator) takeMediaLimits(c *Command) bool {
 // ropeScalingFlag is the flag with which older versions of vLLM, and so many model cards, override that field.
 const ropeScalingFlag = "rope-scaling"
 
-// takeContextOverrides takes the overrides of the context, and returns its tokens, or 0 if they stay. own is
-// the model's context.
+// takeContextOverrides takes the overrides of the context, and returns its length in tokens, or 0 if that stays
+// modelContext.
 func (t *translator) takeContextOverrides(flag string, modelContext int) int {
-	values := map[string]string{} // values of the decoder's fields, without their place
+	values := map[string]string{} // values of the decoder's fields, without their path
 	for _, name := range slices.Sorted(maps.Keys(t.remaining)) {
 		if field, ok := strings.CutPrefix(name, ropeScalingFlag+"."); ok {
 			values[field] = t.take(name)
@@ -153,6 +159,7 @@ func (t *translator) takeContextOverrides(flag string, modelContext int) int {
 		if !strings.HasPrefix(name, flag+".") {
 			continue
 		}
+
 		field := strings.TrimPrefix(strings.TrimPrefix(name, flag+"."), "text_config.")
 		object, inner, _ := strings.Cut(field, ".")
 		switch {
@@ -162,6 +169,8 @@ func (t *translator) takeContextOverrides(flag string, modelContext int) int {
 			values[inner] = t.take(name)
 		}
 	}
+
+	// The translator serves here only to parse the numbers.
 	overrides := translator{remaining: values}
 	explicitContext := int(min(max(overrides.peekNumber("max_position_embeddings", 0), 0), math.MaxInt32))
 	scaling := arch.RopeScaling{

@@ -41,20 +41,20 @@ type Line struct {
 	Claims         []Claim
 
 	Role      string
-	Key       string // the API key, with marks
+	Key       string // the API key, with placeholders
 	Connector string // vLLM's connector for KV transfers
 
 	variables        *Variables
 	syntax           *engineSyntax
 	arguments        []lineArgument
-	environment      [][2]string // names, and values with marks
+	environment      [][2]string // names, and values with placeholders
 	offersRemoteCode bool        // the script's caller may add --trust-remote-code
 }
 
 // lineArgument is an [Argument] without secrets.
 type lineArgument struct {
 	name  string
-	words []string // with marks
+	words []string // with placeholders
 }
 
 // Line returns the user's command with the changes that some settings need, or else a new command.
@@ -64,6 +64,8 @@ func (v *Variables) Line(s Server) *Line {
 	line := &Line{variables: v, syntax: builder.syntax, Role: s.Role}
 	command := &Command{syntax: builder.syntax, isPasted: true}
 	flagless := slices.Sorted(maps.Keys(builder.remaining))
+
+	// Start from the user's command if it is for the same engine, and otherwise from the composed one.
 	switch {
 	case builder.syntax == nil:
 		line.addMissing("It has no command for %s: start that with the settings in its comments.", s.Engine)
@@ -80,6 +82,7 @@ func (v *Variables) Line(s Server) *Line {
 			command.arguments = append(command.arguments, line.portableArguments(s.Own)...)
 		}
 	}
+
 	if builder.usesStore {
 		line.addMissing("It does not start the shared store: provide one of the size and the speed that cluster.cache.storage states.")
 	}
@@ -88,6 +91,7 @@ func (v *Variables) Line(s Server) *Line {
 			line.addNote("No flag sets %s: %s.", key, value)
 		}
 	}
+
 	if builder.syntax != nil {
 		line.copyArguments(command, s)
 		line.addCheckpointFlags(s)
@@ -97,6 +101,7 @@ func (v *Variables) Line(s Server) *Line {
 		line.requireAPIKey(s.ClientKey)
 		line.findClaims(command)
 	}
+
 	if slices.ContainsFunc(line.arguments, func(a lineArgument) bool {
 		return strings.Contains(a.value(), draftModelPlaceholder) && script.Variables(a.value()) == nil
 	}) {
@@ -145,6 +150,7 @@ func (l *Line) portableArguments(other *Command) (portable []Argument) {
 			dropped = append(dropped, "--"+a.Name)
 		}
 	}
+
 	if dropped != nil {
 		l.addMissing("Your command is for %s: add what %s has for %s.", other.syntax.name, l.syntax.name, strings.Join(dropped, ", "))
 	}
@@ -169,6 +175,7 @@ func (l *Line) copyArguments(c *Command, s Server) {
 		model = []string{option, model[0]}
 	}
 	l.arguments = []lineArgument{{c.syntax.modelFlag, model}}
+
 	var replaced, dynamoOnly, retired []string
 	for _, a := range c.arguments {
 		flag, _, _ := strings.Cut(a.Name, ".")
@@ -184,6 +191,7 @@ func (l *Line) copyArguments(c *Command, s Server) {
 			l.arguments = append(l.arguments, l.maskArgument(c, a))
 		}
 	}
+
 	if replaced != nil {
 		l.addNote("The script places the servers, so it leaves out your %s.", strings.Join(sortedUnique(replaced), ", "))
 	}
@@ -199,6 +207,7 @@ func (l *Line) copyArguments(c *Command, s Server) {
 	if l.hasFlag("config") {
 		l.addNote("The file of --config must be there when the script runs.")
 	}
+
 	l.addDefaultEventsAddress()
 	if c.syntax == vllm {
 		l.setConnector(c, s)
@@ -227,6 +236,7 @@ func (l *Line) maskArgument(c *Command, a Argument) lineArgument {
 			masked.words = append(masked.words, value)
 			continue
 		case i == 0:
+			// The first word is the option, and ends in the value if there is no other word.
 			attachedLen := 0
 			if len(a.Words) == 1 {
 				attachedLen = len(a.Value.Text())
@@ -235,10 +245,13 @@ func (l *Line) maskArgument(c *Command, a Argument) lineArgument {
 		default:
 			value = expandHome(c, value)
 		}
+
 		hidden := l.variables.Hide("--"+a.Name, value)
 		if a.Name == "api-key" && hidden != "" {
 			l.Key = cmp.Or(l.Key, hidden)
 		}
+
+		// A secret becomes a word of its own, unless it begins with a dash and would then read as a flag.
 		if separable := isSecret(a.Name) && strings.HasSuffix(option, "=") && value != "" && value[0] != '-'; separable {
 			masked.words = append(masked.words, strings.TrimSuffix(option, "="))
 			option = ""
@@ -252,7 +265,7 @@ func (a lineArgument) setsFlag(flag string) bool {
 	return a.name == flag || strings.HasPrefix(a.name, flag+".")
 }
 
-// value returns that of a flag with one value.
+// value returns the value of a flag with one value.
 func (a lineArgument) value() string {
 	last := a.words[len(a.words)-1]
 	if len(a.words) == 1 {
@@ -300,6 +313,8 @@ func (l *Line) At(place Place) (environment []string, command string) {
 	for _, e := range l.environment {
 		environment = append(environment, l.assignment(e[0], e[1]))
 	}
+
+	// Of a vLLM server on several nodes, only the first node serves the API.
 	headless := l.syntax == vllm && place.Rank > 0
 	words := []string{l.syntax.name, "serve"}
 	for _, a := range l.withUniqueEventPorts(place.FirstGPU) {
@@ -311,12 +326,14 @@ func (l *Line) At(place Place) (environment []string, command string) {
 	if l.offersRemoteCode {
 		words = append(words, "${"+remoteCodeVariable+":+--trust-remote-code}")
 	}
+
 	if l.syntax == sglang && l.Role != "" {
 		words = append(words, "--disaggregation-mode", l.Role)
 	}
 	if l.syntax == sglang && l.Role == Prefill {
 		words = append(words, "--disaggregation-bootstrap-port", fmt.Sprint(place.SidePort))
 	}
+
 	if place.Nodes > 1 {
 		leader := `--master-addr "` + place.Leader + `"`
 		if l.syntax == sglang {
@@ -349,7 +366,7 @@ func (l *Line) quoteArgument(a lineArgument) (words []string) {
 	return words
 }
 
-// Scheme returns that of the servers' URLs.
+// Scheme returns the scheme of the servers' URLs.
 func (l *Line) Scheme() string {
 	if l.hasFlag("ssl-certfile") {
 		return "https"

@@ -18,6 +18,7 @@ func (l *Line) keepOffloading(c *Command, handOff, kvRole string) bool {
 	if index < 0 || connectors == nil || slices.ContainsFunc(connectors, isOtherKind) || l.hasFlag(offloadFlag) || c.Role() != "" {
 		return false
 	}
+
 	if kvRole != "" {
 		joined := joinConnectors(kvRole, connectorJSON(handOff, kvRole, ""), l.arguments[index].value())
 		l.arguments[index].words = []string{"--" + transferFlag, joined}
@@ -33,6 +34,8 @@ func (l *Line) setConnector(c *Command, s Server) {
 	if l.keepOffloading(c, nixl, kvRole) {
 		return
 	}
+
+	// Keep the user's connector if the role is unchanged, or if neither the old nor the new server hands KV over.
 	userConnector := c.flagValues[transferFlag+".kv_connector"]
 	connectsPools := s.OwnRole != "" || c.Role() != "" || userConnector == nixl
 	keepsRole := s.Role == s.OwnRole && (s.Role != "" || c.Role() == "")
@@ -45,6 +48,7 @@ func (l *Line) setConnector(c *Command, s Server) {
 		}
 		l.arguments = slices.DeleteFunc(l.arguments, func(a lineArgument) bool { return a.setsFlag(transferFlag) })
 	}
+
 	switch {
 	case s.Role == "":
 		return
@@ -58,6 +62,7 @@ func (l *Line) setConnector(c *Command, s Server) {
 			}
 		}
 	}
+
 	if l.hasFlag(offloadFlag) {
 		l.joinOffloading(c, kvRole)
 	}
@@ -73,6 +78,7 @@ func (l *Line) joinOffloading(c *Command, kvRole string) {
 		l.addMissing("--%s overwrites the connector between the pools: replace both flags by a MultiConnector with %s and %s.", offloadFlag, l.Connector, offloadingConnector)
 		return
 	}
+
 	l.arguments[index].words = []string{"--" + transferFlag, joinConnectors(kvRole, l.arguments[index].value(), offloadingJSON(gib, ""))}
 	l.arguments = slices.DeleteFunc(l.arguments, func(a lineArgument) bool { return a.setsFlag(offloadFlag) })
 }

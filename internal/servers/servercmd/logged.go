@@ -24,14 +24,18 @@ func Logged(r *serverinfo.Report) (c *Command, reportedKeys []string, err error)
 	}
 	c.IsLogged = true
 	c.CheckpointBytes = int64(r.Log.CheckpointBytes)
+
 	arguments := gjson.Parse(r.Log.Arguments)
 	model := cmp.Or(arguments.Get("model_tag").Str, arguments.Get("model_path").Str, arguments.Get("model").Str)
 	words := plainWords(optionWith("--"+c.syntax.modelFlag, model)...)
+
+	// If the log lists the defaults too, start from the flags that [FromReport] has read.
 	for _, a := range c.arguments {
 		if r.Log.HasDefaults && a.Name != c.syntax.modelFlag {
 			words = append(words, a.Words...)
 		}
 	}
+
 	spellings := c.syntax.spellings()
 	for key, value := range arguments.ForEach {
 		name := strings.ReplaceAll(key.Str, "_", "-")
@@ -41,13 +45,18 @@ func Logged(r *serverinfo.Report) (c *Command, reportedKeys []string, err error)
 			words = append(words, plainWords(loggedWords(name, f, value)...)...)
 		}
 	}
+
 	c.Resolved = gjson.Parse(r.Log.Stated)
-	for _, s := range [][2]string{{"enable_prefix_caching", "false"}, {"enforce_eager", "true"}} { // vLLM may choose these itself
+
+	// vLLM may choose these values itself, so they need not be among the arguments.
+	for _, s := range [][2]string{{"enable_prefix_caching", "false"}, {"enforce_eager", "true"}} {
 		if value := c.Resolved.Get(s[0]); value.Raw == s[1] && arguments.Get(s[0]).Raw != s[1] {
 			words = append(words, plainWords(loggedWords(strings.ReplaceAll(s[0], "_", "-"), &flagSpec{}, value)...)...)
 		}
 	}
-	for _, f := range c.syntax.flags { // silence means the default
+
+	// These keys count as reported even if the log omits them, because they then have their defaults.
+	for _, f := range c.syntax.flags {
 		if key := c.syntax.keyOf(f.name()); strings.HasPrefix(key, "engine.") || key == graphKey {
 			reportedKeys = append(reportedKeys, key)
 		}
@@ -94,7 +103,7 @@ func isUserSet(name string, f *flagSpec, value gjson.Result) bool {
 	return slices.Contains(userSetFlags, name)
 }
 
-// engineIDField matches the id that vLLM draws for a KV connector. No two servers may share it.
+// engineIDField matches the id that vLLM generates for a KV connector. No two servers may share it.
 var engineIDField = regexp.MustCompile(`,"engine_id":"[^"]*"`)
 
 // loggedWords writes an argument as on a command line.

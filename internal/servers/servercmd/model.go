@@ -64,13 +64,14 @@ func (l *Line) addCheckpointFlags(s Server) {
 	if revision != "" && !l.hasFlag("revision") {
 		l.arguments = append(l.arguments, lineArgument{"revision", []string{"--revision", revision}})
 	}
+
 	l.offersRemoteCode = hub.NeedsCode(id) && !l.hasFlag("trust-remote-code")
 	if l.offersRemoteCode {
 		l.addNote("vLLM's recipes serve %s with --trust-remote-code, which runs code from its repository: set %s=1 to allow that.", id, remoteCodeVariable)
 	}
 }
 
-// modelWord returns the mark of the variable that holds a line's checkpoint. If the user's command has its
+// modelWord returns the placeholder of the variable that holds a line's checkpoint. If the user's command has its
 // own variable for that, or another use for MODEL, the model stays as it is written.
 func (l *Line) modelWord(c *Command, s Server) string {
 	v := l.variables
@@ -79,6 +80,7 @@ func (l *Line) modelWord(c *Command, s Server) string {
 	if strings.HasPrefix(model, "-") {
 		model = "./" + model
 	}
+
 	hasVariable := slices.ContainsFunc(script.Variables(model), func(name string) bool { return name != "HOME" })
 	nameTaken := slices.ContainsFunc(c.arguments, func(a Argument) bool {
 		return slices.Contains(script.Variables(a.Value.Text()), modelVariable)
@@ -86,10 +88,13 @@ func (l *Line) modelWord(c *Command, s Server) string {
 	if hasVariable || nameTaken && model != "" {
 		return model
 	}
+
 	checkpoint := Checkpoint{Name: modelVariable, Default: model}
 	if model == "" {
 		checkpoint.model = string(s.Settings["latency.model_name"]) + string(s.Settings["latency.weights"])
 	}
+
+	// Lines with the same checkpoint share a variable. Further checkpoints get MODEL_2, MODEL_3 and so on.
 	for i, existing := range v.checkpoints {
 		if existing == checkpoint {
 			return script.Unknown(checkpoint.Name).Text()

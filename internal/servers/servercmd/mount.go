@@ -21,6 +21,7 @@ func ParseMount(text string) Mount {
 	if parts := strings.Split(text, ":"); len(parts) > 1 {
 		return Mount{Source: parts[0], Target: parts[1]}
 	}
+
 	fields := map[string]string{}
 	for field := range strings.SplitSeq(text, ",") {
 		key, value, _ := strings.Cut(field, "=")
@@ -52,15 +53,19 @@ func (c *Command) FollowMounts(mounts []Mount) {
 	if source == "" {
 		return
 	}
+
 	if _, err := input.Stat(path.Join(source, "config.json")); err == nil {
 		c.modelSource = source
 		return
 	}
+
+	// Without a config.json, only the names in the two paths can identify the checkpoint.
 	containerInfo, sourceInfo := parseCheckpointPath(containerPath), parseCheckpointPath(variableFolder.ReplaceAllString(source, ""))
 	c.mountedFormats = sourceInfo.formats
 	chosenName := containerInfo.completedBy(sourceInfo)
 	containerName, _ := arch.Match(containerPath)
 	sourceName, isExactMatch := arch.Match(source)
+
 	switch {
 	case chosenName == "":
 		return
@@ -71,7 +76,8 @@ func (c *Command) FollowMounts(mounts []Mount) {
 	default:
 		c.modelSource = chosenName
 	}
-	isWarnedElsewhere := c.modelSource == source && !isExactMatch // as every loosely matched path does
+
+	isWarnedElsewhere := c.modelSource == source && !isExactMatch // as every loosely matched path is
 	addsUnnoticed := chosenName != containerName && !isWarnedElsewhere
 	if addsUnnoticed || containerInfo.conflictsWith(sourceInfo) {
 		c.mountWarning = fmt.Sprintf("The folder %s is not on this machine, and is mounted as %s, so the run takes %s from these names", source, containerPath, chosenName)
@@ -95,8 +101,8 @@ type checkpointPath struct {
 	formats   string      // the parts of the path that may state a number format
 }
 
-// parseCheckpointPath reads a path. A folder that is only a number format, as in /srv/awq/NAME or NAME/fp8, is no part of a
-// model's name.
+// parseCheckpointPath reads a path. A folder that is only a number format, as in /srv/awq/NAME or NAME/fp8, is no part
+// of a model's name.
 func parseCheckpointPath(file string) checkpointPath {
 	var formats, others []string
 	for folder := range strings.SplitSeq(file, "/") {
@@ -106,6 +112,7 @@ func parseCheckpointPath(file string) checkpointPath {
 			others = append(others, folder)
 		}
 	}
+
 	rest := strings.Join(others, "/")
 	p := checkpointPath{formats: path.Join(path.Join(formats...), trimBeforeModel(rest))}
 	p.modelName, _ = arch.Match(rest)

@@ -15,6 +15,7 @@ func (c *Command) Meets(n deploy.Need) bool {
 	if n.Flag != "" {
 		return c.Argument(n.Flag).Name != ""
 	}
+
 	value := c.Variables()[n.Variable].Text()
 	minimum, parseErr := strconv.Atoi(n.Value)
 	actual, _ := strconv.Atoi(value) // any other text counts as 0
@@ -43,13 +44,14 @@ func (l *Line) setVariable(name, value string) {
 	l.environment = append(l.environment, [2]string{name, value})
 }
 
-// Refusal says why the engine refuses flags of the command that no key stands for, or returns "". Source:
+// Refusal says why the engine rejects flags of the command that no key stands for, or returns "". Source:
 // SGLang's handle_pd_disaggregation and handle_cache_compatibility.
 func (c *Command) Refusal() string {
 	const decodeCacheFlag = "disaggregation-decode-enable-radix-cache"
 	if c.Role() == Decode && c.flagValues["enable-hierarchical-cache"] == "true" && c.Argument(decodeCacheFlag).Name == "" {
 		return "SGLang refuses --enable-hierarchical-cache on a decode server without --" + decodeCacheFlag
 	}
+
 	isKnown := len(c.Gaps()) == 0 && c.Argument("").Words == nil // a variable may hold the layout
 	for _, rule := range c.layoutRules() {
 		if name := strings.Fields(rule.flags)[0]; isKnown && rule.requirement != "" && c.violatesRule(rule) {

@@ -42,6 +42,7 @@ func (c *Command) HostGiBPerGPU() float64 {
 	if err != nil || c.syntax != sglang && !slices.ContainsFunc(connectorsOf(c.flagValues), sizesEachGPU) {
 		return 0
 	}
+
 	for _, s := range t.Settings {
 		if s.Key == hostSizeKey && s.Flag != "--"+offloadFlag {
 			return positiveOrZero(s.Value) * float64(t.Replicas) / float64(c.GPUs())
@@ -59,6 +60,7 @@ func translateOffloadSGLang(t *translator, gpus float64) {
 	gb, ratio := t.peekNumber("hicache-size", 0), t.peekNumber("hicache-ratio", 2)
 	t.take("hicache-size")
 	t.take("hicache-ratio")
+
 	switch {
 	case t.take("enable-hierarchical-cache") == "":
 		t.take(policy)
@@ -69,10 +71,12 @@ func translateOffloadSGLang(t *translator, gpus float64) {
 	default:
 		t.setHostCache("hicache-ratio", "l1_ratio", ratio)
 	}
+
 	writesBack := t.remaining[policy] == "write_back"
 	if writesBack {
 		t.setKey(policy, hostWriteKey, "back")
 	}
+
 	if t.remaining[backend] == "" {
 		t.take(prefetch)
 		return
@@ -105,6 +109,7 @@ func composeOffloadVLLM(c *commandBuilder, ranks int) {
 		c.take(hostSizeKey)
 		writesBack, perGPU = c.takeHostModes()
 	}
+
 	var connectors []string
 	switch {
 	case gib == 0:
@@ -123,6 +128,7 @@ func composeOffloadVLLM(c *commandBuilder, ranks int) {
 	default:
 		c.addFlag(offloadFlag, Decimal(gib))
 	}
+
 	if needsStore {
 		c.addNote("Name your Mooncake Store in the file of MOONCAKE_CONFIG_PATH.")
 		connectors = append(connectors, connectorJSON(mooncakeStoreConnector, "kv_both", ""))
@@ -185,6 +191,7 @@ func composeOffloadSGLang(c *commandBuilder, gpus int) {
 	default:
 		return
 	}
+
 	if writesBack, _ := c.takeHostModes(); writesBack {
 		c.addFlag("hicache-write-policy", "write_back")
 	}

@@ -14,7 +14,7 @@ import (
 // otherEngine matches the programs of engines that Reprise does not simulate.
 var otherEngine = regexp.MustCompile(`\b(ollama|llama[-_.](server|cli|cpp)|lmdeploy|mlx_lm|text-(generation|embeddings)-\w+)\b`)
 
-// OtherEngineError refuses the command of such an engine.
+// OtherEngineError rejects the command of such an engine.
 type OtherEngineError struct {
 	Engine  string
 	Model   string // "" if the command names none
@@ -35,7 +35,8 @@ func (e *OtherEngineError) Message() *usererr.Error {
 func newOtherEngineError(engine string, calls []script.Call) error {
 	e := &OtherEngineError{Engine: engine}
 	const ollamaCache = "OLLAMA_KV_CACHE_TYPE"
-	var file string // of the repository; it names the type
+	var file string // a file of the repository, whose name states the quantization type
+
 	for _, call := range calls {
 		variables := script.Assignments(call.Words)
 		for i, name := range []string{"LLAMA_ARG_CACHE_TYPE_K", "LLAMA_ARG_CACHE_TYPE_V"} {
@@ -43,12 +44,15 @@ func newOtherEngineError(engine string, calls []script.Call) error {
 				e.CacheTypes[i] = cmp.Or(e.CacheTypes[i], w.Text())
 			}
 		}
+
+		// Take the words from the engine's program on, and split --flag=value in two.
 		var words []string
 		for _, w := range call.Words {
 			if words != nil || otherEngine.MatchString(w.Text()) {
 				words = append(words, strings.SplitN(w.Text(), "=", 2)...)
 			}
 		}
+
 		for i := 1; i < len(words); i++ {
 			switch flag, value := words[i-1], words[i]; {
 			case slices.Contains([]string{"-m", "--model", "-hf", "--hf-repo"}, flag):
@@ -70,6 +74,7 @@ func newOtherEngineError(engine string, calls []script.Call) error {
 			}
 		}
 	}
+
 	e.Model = cmp.Or(file, e.Model)
 	return e
 }

@@ -15,7 +15,6 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
-// flagForm matches an option, the field of an object after it, and the value after "=".
 // FlagForm matches a flag, and captures its name, its ".field" and its "=value".
 var FlagForm = regexp.MustCompile(`(?s)^(--?[A-Za-z][\w-]*)(\.[^=\s]*)?(=.*)?$`)
 
@@ -47,6 +46,7 @@ func (c *Command) applyPositional(w script.Word, after string) error {
 	if !unknown {
 		c.dropGuessedModel()
 	}
+
 	switch {
 	case !c.hasModel():
 		c.flagValues[c.syntax.modelFlag] = w.Text()
@@ -60,7 +60,8 @@ func (c *Command) applyPositional(w script.Word, after string) error {
 	return nil
 }
 
-// dropGuessedModel is called where the command names its model. A variable that was taken for it is none.
+// dropGuessedModel is called where the command names its model. A variable that was taken for the model becomes one
+// that may hold flags.
 func (c *Command) dropGuessedModel() {
 	for i, a := range c.arguments {
 		if a.Name == c.syntax.modelFlag && script.IsUnknown(a.Words[0].Text()) {
@@ -76,17 +77,23 @@ func (c *Command) applyFlag(spellings map[string]flagSpelling, args []script.Wor
 	m := FlagForm.FindStringSubmatch(first.Text())
 	option = strings.ReplaceAll(m[1], "_", "-")
 	field, attached := m[2], m[3]
+
 	matches := resolveOption(spellings, option)
-	if _, short := spellings[option[:2]]; short && matches == nil { // as in -O3
+
+	// A short flag may have its value attached, as in -O3.
+	if _, short := spellings[option[:2]]; short && matches == nil {
 		option = option[:2]
 		field = ""
 		attached = "=" + first.Text()[2:]
 		matches = resolveOption(spellings, option)
 	}
-	if matches == nil && option[1] != '-' { // it may be a secret that begins with a dash
+
+	// The error does not quote the word, which may be a secret that begins with a dash.
+	if matches == nil && option[1] != '-' {
 		return "", 0, usererr.New("the short flag after %s is not a known flag of %s", after, c.syntax.name).
 			Remedy("Write its full name with two dashes. If it is a value, write --FLAG=VALUE.")
 	}
+
 	f, err := c.chooseFlag(option, matches)
 	if err != nil {
 		return "", 0, err
@@ -94,12 +101,15 @@ func (c *Command) applyFlag(spellings map[string]flagSpelling, args []script.Wor
 	if f.name() == c.syntax.modelFlag {
 		c.dropGuessedModel()
 	}
+
+	// The value is attached with "=", or else the values are the following words.
 	numWords = 1
 	values := []script.Word{first.Slice(len(first.Text())-len(attached)+1, len(first.Text()))}
 	if attached == "" {
 		values = args[1 : 1+c.arity(f.flagSpec, args[1:])]
 		numWords += len(values)
 	}
+
 	a := Argument{Name: cmp.Or(f.name(), strings.TrimLeft(option, "-")) + field, Words: args[:numWords:numWords]}
 	if len(values) > 0 {
 		a.Value = values[0]
@@ -120,9 +130,12 @@ func (c *Command) chooseFlag(option string, matches []flagSpelling) (flagSpellin
 		return flagSpelling{}, usererr.New("%s is ambiguous, because it may mean --%s or --%s", option, matches[0].name(), matches[1].name()).
 			Remedy("Write the flag's full name.")
 	}
+
 	c.unknownNames = append(c.unknownNames, option)
 	f := &flagSpec{kind: kindList}
-	if !c.hasModel() { // the model may follow
+
+	// The model may follow, so the unknown flag must not swallow all the words after it.
+	if !c.hasModel() {
 		f.kind = kindWord
 		if togglePrefix.MatchString(option) {
 			f.kind = kindToggle
@@ -141,7 +154,8 @@ func (c *Command) arity(f *flagSpec, args []script.Word) int {
 	}
 	switch {
 	case f.kind == kindList:
-		for n > 1 && !c.isPasted && script.IsUnknown(args[n-1].Text()) { // it may hold flags
+		// Unknown variables at the end of a container's list may hold flags.
+		for n > 1 && !c.isPasted && script.IsUnknown(args[n-1].Text()) {
 			n--
 		}
 		return n
@@ -168,6 +182,7 @@ func (c *Command) storeValue(f flagSpelling, option, field string, values []scri
 	case len(values) == 0:
 		return usererr.New("%s has no value", option).Remedy("Follow it with %s.", validValues[f.kind])
 	}
+
 	value, ok := values[0].Text(), true
 	switch {
 	case f.harmless, slices.Contains(strings.Fields(f.neutralValues), value):
@@ -187,6 +202,7 @@ func (c *Command) storeValue(f flagSpelling, option, field string, values []scri
 	default:
 		value, ok = c.syntax.normalizeValue(f, value)
 	}
+
 	if !ok {
 		return invalidValue(option, usererr.Words("%s", quoteValue(values[0].Text())), validValues[f.kind])
 	}
@@ -194,7 +210,7 @@ func (c *Command) storeValue(f flagSpelling, option, field string, values []scri
 	return nil
 }
 
-// invalidValue refuses the value of a server's flag. Programs are not told that flag, since it is none of Reprise's.
+// invalidValue rejects the value of a server's flag. Programs are not told that flag, since it is none of Reprise's.
 func invalidValue(option string, value any, valid string) error {
 	return usererr.Invalid(option, value, valid).OfFlag("")
 }

@@ -38,12 +38,14 @@ func (p Pool) Translate(m *arch.Model) (*Translation, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	for _, c := range p.Commands[1:] {
 		if other, err := c.Translate(m); err == nil {
 			t.Unmodelled = append(t.Unmodelled, other.Unmodelled...)
 			t.Tuning = append(t.Tuning, other.Tuning...)
 		}
 	}
+
 	t.Tuning = slices.DeleteFunc(sortedUnique(t.Tuning), func(name string) bool { return slices.Contains(roleFlags, name) })
 	t.Unmodelled = slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(t.Unmodelled))), func(name string) bool {
 		onlyHandsOff := name == "--kv-transfer-config" && t.onlyHandOffsLeft
@@ -64,12 +66,15 @@ func poolsOf(commands []*Command, calls []script.Call) (pools []Pool, err error)
 			leaderCalls = append(leaderCalls, calls[i])
 		}
 	}
+
+	// Each leader that runs counts as a server. Those in the script's other branches do not.
 	for i, runs := range script.Together(leaderCalls) {
 		c := leaders[i]
 		if !runs {
 			others = append(others, c)
 			continue
 		}
+
 		p := addToPool(&pools, c)
 		p.Servers++
 		p.Uncounted = p.Uncounted || leaderCalls[i].Repeated
@@ -77,6 +82,8 @@ func poolsOf(commands []*Command, calls []script.Call) (pools []Pool, err error)
 			return nil, &Error{c.programWord, ErrTwoServers}
 		}
 	}
+
+	// Workers and the leaders of other branches add no server, and such a leader must equal one that runs.
 	for _, c := range others {
 		signature := c.Signature()
 		hasSameSettings := func(p Pool) bool { return p.Command().Signature() == signature }
@@ -94,7 +101,7 @@ func poolsOf(commands []*Command, calls []script.Call) (pools []Pool, err error)
 var errBranchesDiffer = usererr.New("the script's branches start the server with different settings").
 	Remedy("Keep only the command that runs, or give it the same flags in each branch.")
 
-// ErrTwoServers refuses servers that are neither equal nor a prefill and a decode pool.
+// ErrTwoServers rejects servers that are neither equal nor a prefill and a decode pool.
 var ErrTwoServers = usererr.New("the command starts two servers that differ, and are not a prefill and a decode server").
 	Remedy("Keep one of them, or describe them under cluster.buckets in a configuration file.")
 
@@ -121,7 +128,9 @@ func ParsePools(text string, read func(path string) ([]byte, error), isRouter fu
 	if err != nil {
 		return nil, err
 	}
-	slices.SortStableFunc(pools, func(a, b Pool) int { return len(b.Role) - len(a.Role) }) // prefill, decode, none
+
+	// Sorting by the length of the role gives the order prefill, decode, none.
+	slices.SortStableFunc(pools, func(a, b Pool) int { return len(b.Role) - len(a.Role) })
 	switch {
 	case len(pools) == 0 && yamlLine.MatchString(text):
 		return nil, ErrYAML

@@ -51,6 +51,7 @@ func (c *Command) NamedWeights(m *arch.Model) string {
 	if m == nil {
 		return ""
 	}
+
 	for _, suffix := range formatCandidates(c.mountedFormats + "/" + c.Model()) {
 		named, err := arch.Find(m.Name + "-" + suffix)
 		if err == nil && named.Weights[arch.Experts].Bytes < m.Weights[arch.Experts].Bytes {
@@ -78,7 +79,7 @@ func formatCandidates(file string) (candidates []string) {
 
 // Contradicts reports whether the server cannot bring a checkpoint into the format of its --quantization.
 //
-// Both engines refuse a method that differs from that of a quantized checkpoint, unless the checkpoint's
+// Both engines reject a method that differs from that of a quantized checkpoint, unless the checkpoint's
 // overrides it (ModelConfig._verify_quantization). Only SGLang converts fp8 to nvfp4. On an unquantized
 // checkpoint, a method that reads its scales from there finds no config (get_quant_config).
 func (c *Command) Contradicts(m *arch.Model) bool {
@@ -90,6 +91,7 @@ func (c *Command) Contradicts(m *arch.Model) bool {
 	convertsToNVFP4 := isSGLang && formatFamily(stored) == "fp8" && slices.Contains([]string{"modelopt_fp4", "nvfp4_online"}, method)
 	bothNameTools := int4Tool(method) != "" && int4Tool(m.Name) != ""
 	loadsINT8 := int4Tool(method) == "gptq" || requested == precision.W8A8
+
 	switch {
 	case !known, hasFP4Experts(m, method):
 		return false

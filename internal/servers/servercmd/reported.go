@@ -29,6 +29,7 @@ func Reported(s *trace.Server) (c *Command, reportedKeys []string, err error) {
 	c = &Command{syntax: cmp.Or(syntaxOf(s.Engine), vllm), isPasted: true, readFile: noFile}
 	c.Version = releaseForm.FindString(strings.TrimPrefix(s.Version, "v"))
 	values := reportedValues(s)
+
 	var words []string
 	for _, f := range c.syntax.flags {
 		names := strings.Fields(f.names + " " + reportedNames[f.name()])
@@ -36,7 +37,8 @@ func Reported(s *trace.Server) (c *Command, reportedKeys []string, err error) {
 		if i < 0 || f.harmless {
 			continue
 		}
-		name := names[i] // its version knows this spelling
+
+		name := names[i] // the server's version knows this spelling
 		value := values[name]
 		if name == reportedNames[f.name()] {
 			name = f.name()
@@ -44,6 +46,7 @@ func Reported(s *trace.Server) (c *Command, reportedKeys []string, err error) {
 		if key := c.syntax.keyOf(f.name()); key != "" && f.name() != c.syntax.modelFlag {
 			reportedKeys = append(reportedKeys, key)
 		}
+
 		switch {
 		case f.name() == c.syntax.modelFlag && !hub.IsID(value): // a report chooses no files to read
 		case slices.Contains(strings.Fields(f.neutralValues), value) && !IsOfDrafts(name):
@@ -71,6 +74,8 @@ func reportedValues(s *trace.Server) map[string]string {
 	if values["speculative-config"] != "" {
 		delete(values, "num-speculative-tokens")
 	}
+
+	// The report has the TP size of one attention rank, but SGLang's --tp-size counts the GPUs of all ranks.
 	parallel := s.Parallel
 	ranks, _ := strconv.Atoi(values["attn-dp-size"])
 	if values["enable-dp-attention"] == "true" {
@@ -80,11 +85,14 @@ func reportedValues(s *trace.Server) map[string]string {
 		parallel.Tensor *= ranks
 		undoAttentionDP(values, float64(ranks))
 	}
+
 	if values["attn-dp-size"] == "1" || values["enable-dp-attention"] == "true" && values["attn-dp-size"] == values["dp-size"] {
 		delete(values, "attn-dp-size") // --dp-size counts the ranks
 	} else if values["attn-dp-size"] != "" {
 		parallel.Data = 0
 	}
+
+	// Fill in the sizes that the arguments lack.
 	sizes := map[string]int{"tensor-parallel-size": parallel.Tensor, "pipeline-parallel-size": parallel.Pipeline, "data-parallel-size": parallel.Data, "ep-size": parallel.Expert, "block-size": s.BlockSize}
 	for name, n := range sizes {
 		if n > 0 && values[name] == "" {

@@ -19,8 +19,8 @@ type Variables struct {
 	usedNames   []string // with repeats
 	checkpoints []Checkpoint
 
-	assignedNames  map[string]map[string]string // of the known ones, by their name without a number and their value
-	secretReplacer *strings.Replacer            // of their values; nil after a new one
+	assignedNames  map[string]map[string]string // the secrets' variables, by their name without a number and then by their value
+	secretReplacer *strings.Replacer            // replaces the secrets' values; nil after a new secret
 }
 
 // Variable is a value that a script does not hold.
@@ -37,6 +37,7 @@ func (v *Variables) Required() (list []Variable) {
 	for _, secret := range slices.Backward(v.secrets) {
 		meanings[secret.Name] = secret.For
 	}
+
 	listed := map[string]bool{"HOME": true}
 	for _, c := range v.checkpoints {
 		listed[c.Name] = true
@@ -69,7 +70,8 @@ func variableName(name string) string {
 // isSecret reports whether the name of a flag, variable or field says that its value is a secret.
 func isSecret(name string) bool { return secretPart.MatchString(variableName(name)) }
 
-// placeholderFor returns the mark of the variable for a value. Other values of the same name get numbers.
+// placeholderFor returns the placeholder ([script.Unknown]) of the variable that stands for a value. Other values of
+// the same name get numbers.
 func (v *Variables) placeholderFor(name, meaning, value string) string {
 	name = variableName(name)
 	if v.assignedNames == nil {
@@ -78,6 +80,7 @@ func (v *Variables) placeholderFor(name, meaning, value string) string {
 	if v.assignedNames[name] == nil {
 		v.assignedNames[name] = map[string]string{}
 	}
+
 	namesakes := v.assignedNames[name]
 	if namesakes[value] == "" {
 		if len(namesakes) > 0 {
@@ -90,7 +93,7 @@ func (v *Variables) placeholderFor(name, meaning, value string) string {
 	return script.Unknown(namesakes[value]).Text()
 }
 
-// Hide returns the value of a flag or a variable with marks in place of its secrets. meaning is its
+// Hide returns the value of a flag or a variable with placeholders for its secrets. meaning is its
 // name as the user writes it.
 func (v *Variables) Hide(meaning, value string) string {
 	names := script.Variables(value)
@@ -102,6 +105,7 @@ func (v *Variables) Hide(meaning, value string) string {
 	case isSecret(meaning), isFreeField(meaning, value):
 		return v.placeholderFor(meaning, meaning, value)
 	}
+
 	value = secretURL.ReplaceAllStringFunc(value, func(url string) string {
 		if url == value {
 			return v.placeholderFor(meaning, meaning, url)
@@ -156,15 +160,19 @@ func (v *Variables) hideFields(meaning, text string) string {
 		field := text[m[2]:m[3]]
 		out.WriteString(text[:m[1]])
 		text = text[m[1]:]
+
+		// Hide a field whose name marks a secret, and also a string in a free field unless it is known to be harmless.
 		isFree := freeFields.MatchString(meaning) && (strings.HasPrefix(text, `"`) || strings.HasPrefix(text, `\"`))
 		if !isSecret(field) && !isFree {
 			continue
 		}
+
 		from, to := valueSpan(text)
 		value := text[from:to]
 		if isFree && !isSecret(field) && (isHarmless(field, value) || strings.HasPrefix(value, "{")) { // an object in a string has fields too
 			continue
 		}
+
 		if !noSecret.MatchString(strings.TrimSpace(value)) && !script.IsUnknown(value) {
 			value = v.placeholderFor(meaning+"_"+field, field+" in "+meaning, value)
 		}
@@ -182,6 +190,8 @@ func valueSpan(text string) (from, to int) {
 		}
 		return 0, len(value)
 	}
+
+	// Each alternative of the pattern has one group. Find the group that matched.
 	m := fieldValue.FindStringSubmatchIndex(text)
 	for m = m[2:]; m[0] < 0; {
 		m = m[2:]
@@ -205,6 +215,7 @@ func (v *Variables) hideRepeated(text string) string {
 		}
 		v.secretReplacer = strings.NewReplacer(pairs...)
 	}
+
 	var out strings.Builder
 	for _, part := range script.Parts(text) {
 		if part.Variable {
@@ -216,7 +227,7 @@ func (v *Variables) hideRepeated(text string) string {
 	return out.String()
 }
 
-// Word writes a text with marks as one word of a script.
+// Word writes a text with placeholders as one word of a script.
 func (v *Variables) Word(text string) string {
 	var word strings.Builder
 	for _, part := range script.Parts(v.hideRepeated(text)) {

@@ -149,25 +149,30 @@ func combineSGLang(t *translator) error {
 	stages := sizes[1]
 	replicas := sizes[2]
 	ranks := sizes[3]
+
 	t.take("dp-size")
 	if t.take("enable-dp-attention") != "" && ranks == 1 { // the spelling of 0.5
 		t.setKey("dp-size", "engine.dp_size", replicas)
 		ranks, replicas = replicas, 1
 	}
 	t.Replicas = replicas
+
 	if gpus%ranks != 0 {
 		return invalidValue("--tp-size", gpus, fmt.Sprintf("a multiple of the %d attention DP ranks", ranks))
 	}
 	if t.remaining["tp-size"] != "" {
 		t.setKey("tp-size", "engine.tensor_parallel_size", gpus/ranks)
 	}
+
 	replicateExperts(t, gpus)
 	translateAllToAllSGLang(t, gpus, ranks)
 	translateOffloadSGLang(t, float64(gpus*stages))
 	translateDraftsSGLang(t)
 	translateVariablesSGLang(t)
 	adjustSchedulerSGLang(t, ranks, stages)
-	autoStrategy := "extra_buffer" // the strategy that auto picks is the one that is modelled
+
+	// Only the strategy that auto picks is modelled, so naming that one changes nothing.
+	autoStrategy := "extra_buffer"
 	if t.remaining["disable-overlap-schedule"] == "true" && t.peekNumber("page-size", 1) == 1 {
 		autoStrategy = "no_buffer"
 	}
@@ -200,6 +205,7 @@ func translateAllToAllSGLang(t *translator, gpus, ranks int) {
 	if backend == "" && t.peekNumber("ep-size", 0) != float64(gpus) {
 		return
 	}
+
 	t.setKey("ep-size", "latency.enable_expert_parallel", true)
 	switch backend {
 	case "":
@@ -208,7 +214,7 @@ func translateAllToAllSGLang(t *translator, gpus, ranks int) {
 		t.setKey(flag, key, "nvlink_one_sided")
 	case "megamoe", "flashinfer_megamoe":
 		// These kernels exchange the tokens over NVLink themselves, without DeepEP (create_moe_dispatcher).
-		// The flag stays untranslated, because their overlap with the experts is not priced.
+		// The flag stays untranslated, because their overlap with the experts is not modelled.
 		t.Settings = append(t.Settings, Setting{"--" + flag, key, "nvlink_one_sided"})
 	case "deepep":
 		modes := map[string]string{"normal": "_high_throughput", "low_latency": "_low_latency"}
@@ -227,10 +233,13 @@ func adjustSchedulerSGLang(t *translator, ranks, stages int) {
 	if maxRunning := int(t.peekNumber("max-running-requests", 0)); maxRunning > 0 {
 		t.setKey("max-running-requests", "engine.max_num_seqs", max(1, maxRunning/ranks))
 	}
-	const defaultPrefillTokens = 16384 // the default
+
+	// The budget of a prefill batch grows to hold one rank's chunk.
+	const defaultPrefillTokens = 16384
 	if chunk := int(t.peekNumber("chunked-prefill-size", 0)) / ranks; chunk > int(t.peekNumber("max-prefill-tokens", defaultPrefillTokens)) {
 		t.setKey("max-prefill-tokens", "engine.sglang.max_prefill_tokens", chunk)
 	}
+
 	if t.remaining["disable-radix-cache"] == "true" && slices.Contains(cachePolicies, t.remaining["schedule-policy"]) {
 		t.take("schedule-policy")
 	}

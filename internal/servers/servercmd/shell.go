@@ -23,7 +23,7 @@ var (
 	yamlLine = regexp.MustCompile(`(?m)^[ \t]*(?:- +["']?--?[A-Za-z]|(?:- +)?"?(?:apiVersion|kind|services|containers|image|command|args|entrypoint)"?:(?:\s|$))`)
 )
 
-// ErrYAML refuses a manifest, or lines of one, in place of a command.
+// ErrYAML rejects a manifest, or lines of one, in place of a command.
 var ErrYAML = usererr.New("the text is YAML, not a shell command").
 	Remedy("Write it as a command, such as 'vllm serve MODEL -tp 4', or give the whole YAML file.").
 	Advise("", "For the file, use --deployment FILE.")
@@ -43,11 +43,13 @@ func pastedCalls(text string) (calls []script.Call, err error) {
 	if err := script.CheckLength(text); err != nil {
 		return nil, err
 	}
+
 	text = codeFence.ReplaceAllString(lineContinuation.ReplaceAllString(undoTypesetting.Replace(text), "\\\n"), "")
 	var list []string
 	if json.Unmarshal([]byte(text), &list) == nil {
 		return script.Run(plainWords(list...), script.Environment{})
 	}
+
 	parsed, err := script.Read(text)
 	for _, call := range parsed {
 		first := call.Words[0].Text()
@@ -60,6 +62,7 @@ func pastedCalls(text string) (calls []script.Call, err error) {
 			calls = append(calls, call)
 		}
 	}
+
 	if err != nil && yamlLine.MatchString(text) {
 		return nil, ErrYAML
 	}
@@ -82,6 +85,7 @@ func findServerStart(words []script.Word) (*engineSyntax, int) {
 			}
 		}
 	}
+
 	isImage := func(w script.Word) bool { return vllmImage.MatchString(w.Text()) }
 	if i := slices.IndexFunc(words, isImage); i >= 0 && !slices.ContainsFunc(words[:i], fetchesImage) {
 		return vllm, i + 1
@@ -103,6 +107,7 @@ func FindPools(words []script.Word, env script.Environment, read func(path strin
 	if err != nil {
 		return nil, err
 	}
+
 	for i, call := range calls {
 		if i == 0 || !isFlag(call.Words[0]) {
 			continue
@@ -114,7 +119,7 @@ func FindPools(words []script.Word, env script.Environment, read func(path strin
 	return poolsInCalls(calls, Command{readFile: read}, isRouter)
 }
 
-// poolsInCalls picks the servers from a script's calls. Each command starts as a copy of like.
+// poolsInCalls picks the servers from a script's calls. Each command starts as a copy of template.
 func poolsInCalls(calls []script.Call, template Command, isRouter func(script.Call) bool) ([]Pool, error) {
 	var commands []*Command
 	var serverCalls []script.Call
@@ -126,13 +131,17 @@ func poolsInCalls(calls []script.Call, template Command, isRouter func(script.Ca
 		if isRouter(call) {
 			continue
 		}
+
 		syntax, firstArg := findServerStart(call.Words)
-		if syntax == nil && template.isPasted { // a manifest's command must be one that can be edited
+
+		// TensorRT-LLM is read only from pasted text, because a manifest's command must be one that can be edited.
+		if syntax == nil && template.isPasted {
 			syntax, firstArg = findTRTLLMStart(call.Words)
 		}
 		if syntax == nil {
 			continue
 		}
+
 		if syntax == trtllm && firstArg < len(call.Words) && strings.HasPrefix(call.Words[firstArg].Text(), "disaggregated") {
 			return nil, errDisaggregated
 		}
@@ -140,6 +149,7 @@ func poolsInCalls(calls []script.Call, template Command, isRouter func(script.Ca
 			return nil, usererr.New("the script starts more than %s servers", human.Count(maxCommands)).
 				Remedy("Give the command of one server, and their number with --instances.")
 		}
+
 		c := template
 		c.syntax = syntax
 		c.programWord = call.Words[firstArg-1]
@@ -149,6 +159,7 @@ func poolsInCalls(calls []script.Call, template Command, isRouter func(script.Ca
 		c.exportedVariables = call.Exported
 		c.env = maps.Clone(call.Variables)
 		maps.Copy(c.env, script.Assignments(call.Words[:firstArg]))
+
 		if err := c.parse(call.Words[firstArg:]); err != nil {
 			return nil, err
 		}

@@ -26,19 +26,26 @@ func WithoutSecrets(text string) (redacted string, ok bool) {
 	if err != nil || commentStart.MatchString(text) {
 		return "", false
 	}
+
 	var v Variables
 	for _, call := range calls {
 		v.findSecrets(call)
 	}
+
+	// Replace the longest secrets first, because one secret may contain another.
 	longestFirst := slices.SortedFunc(slices.Values(v.secrets), func(a, b Variable) int { return cmp.Compare(len(b.value), len(a.value)) })
 	var pairs []string
 	for _, secret := range longestFirst {
 		n := strings.Count(text, secret.value)
-		if n == 0 || n > 1 && len(secret.value) < minRepeatedSecretLen { // it is put together, or may be part of another word
+
+		// Give up if the script assembles the secret from pieces, or if a short secret may also be part of another
+		// word.
+		if n == 0 || n > 1 && len(secret.value) < minRepeatedSecretLen {
 			return "", false
 		}
 		pairs = append(pairs, secret.value, hiddenValue)
 	}
+
 	redacted = strings.NewReplacer(pairs...).Replace(text)
 	if hasSecret(redacted) {
 		return "", false
@@ -58,7 +65,9 @@ func (v *Variables) findSecrets(call script.Call) {
 			}
 		}
 	}
-	flag := "" // a flag such as --api-key takes several values
+
+	// The last flag is remembered, because one such as --api-key takes several values.
+	flag := ""
 	for _, word := range call.Words {
 		value := word.Text()
 		if m := FlagForm.FindStringSubmatch(value); m != nil {

@@ -49,6 +49,7 @@ func translateDraftsVLLM(t *translator) {
 	if i < 0 {
 		return
 	}
+
 	drafts := int(t.peekNumber("spec-tokens", t.peekNumber(specConfigPrefix+"num_speculative_tokens", max(1, blockDrafts[methods[i]]))))
 	t.enableSpeculation("speculative-config", methods[i], drafts)
 	for _, name := range []string{"spec-method", "spec-model", "spec-tokens"} {
@@ -57,6 +58,7 @@ func translateDraftsVLLM(t *translator) {
 	for _, field := range []string{"method", "model", "revision", "num_speculative_tokens", "prompt_lookup_min", "prompt_lookup_max", "draft_tensor_parallel_size"} {
 		t.take(specConfigPrefix + field)
 	}
+
 	if t.take(specConfigPrefix+"rejection_sample_method") == "synthetic" { // the others only change the acceptance, which is assumed
 		translateAcceptanceVLLM(t, drafts)
 	}
@@ -73,6 +75,7 @@ func translateAcceptanceVLLM(t *translator, drafts int) {
 			}
 		}
 	}
+
 	if len(rates) > 0 && slices.Max(rates) <= 1 && slices.Min(rates) >= 0 {
 		t.take(lengthField)
 		t.take(ratesField)
@@ -87,6 +90,7 @@ func translateDraftsSGLang(t *translator) {
 	if method == "" {
 		return
 	}
+
 	const windowFlag = "speculative-num-draft-tokens" // it includes the token that is verified anyway
 	drafts := t.peekNumber("speculative-num-steps", 3)
 	switch draft := t.take("speculative-draft-model-path"); {
@@ -99,11 +103,13 @@ func translateDraftsSGLang(t *translator) {
 	case draft == "": // the checkpoint's own layer drafts
 		method = "mtp"
 	}
+
 	for _, name := range []string{"speculative-num-steps", windowFlag, "speculative-dflash-block-size", "speculative-dspark-block-size"} {
 		t.take(name)
 	}
 	t.enableSpeculation("speculative-algorithm", method, int(drafts))
 	translateAcceptanceSGLang(t, int(drafts))
+
 	if t.remaining["max-running-requests"] == "" {
 		t.remaining["max-running-requests"] = "48" // SGLang's default with speculation
 	}
@@ -149,11 +155,13 @@ func composeDraftsSGLang(c *commandBuilder) {
 	if method == "" {
 		return
 	}
+
 	// The models' hooks run before SGLang resolves the alias NEXTN, and several know only EAGLE (arg_groups/pipeline.py).
 	c.addFlag("speculative-algorithm", strings.Replace(strings.ToUpper(method), "MTP", "EAGLE", 1))
 	if model != "" {
 		c.addFlag("speculative-draft-model-path", model)
 	}
+
 	switch method {
 	case "dspark": // the checkpoint's block would override a number of draft tokens
 		c.addFlag("speculative-dspark-block-size", tokens)

@@ -31,11 +31,14 @@ func (v *Variables) Store(c *Command) Stored {
 	if c.IsDynamo() {
 		s.Program = "dynamo." + c.Engine()
 	}
+
 	l := Line{variables: v}
 	for _, a := range c.arguments {
 		s.Arguments = append(s.Arguments, l.maskArgument(c, a).words...)
 	}
 	l.copyEnvironment(c)
+
+	// Write the words only now that all secrets are known, because any word may repeat one.
 	for i, word := range s.Arguments {
 		s.Arguments[i] = v.StoredWord(word)
 	}
@@ -45,7 +48,7 @@ func (v *Variables) Store(c *Command) Stored {
 	return s
 }
 
-// StoredWord writes a text with marks as in [Stored].
+// StoredWord writes a text with placeholders as in [Stored].
 func (v *Variables) StoredWord(text string) (word string) {
 	for _, part := range script.Parts(v.hideRepeated(text)) {
 		switch {

@@ -11,10 +11,10 @@ import (
 type valueKind uint8
 
 const (
-	kindWord    valueKind = iota
-	kindToggle            // no value: true, or false in the negative spelling
-	kindInteger           // a whole number
-	kindSize              // a whole number that may have a suffix, as in 32k
+	kindWord   valueKind = iota
+	kindToggle           // no value: true, or false in the negative spelling
+	kindInteger
+	kindSize // an integer that may have a suffix, as in 32k
 	kindNumber
 	kindObject // JSON, or single fields as --flag.field VALUE
 	kindList   // any number of words
@@ -28,10 +28,10 @@ type flagSpec struct {
 	// engine's combine function deals with the flag. A flag that neither takes is unmodelled.
 	configKey     string
 	inverted      bool   // the key holds the opposite of a toggle
-	choices       string // those that the key accepts, if the flag has others too
+	choices       string // the values that configKey accepts, if the flag has others too
 	neutralValues string // values that are as good as leaving the flag out
 	harmless      bool   // no value changes a result
-	needsFullName bool   // no abbreviation stands for it
+	needsFullName bool
 }
 
 func (f *flagSpec) name() string {
@@ -45,7 +45,8 @@ type engineSyntax struct {
 	modules   []string // the modules by which python -m starts it
 	flags     []flagSpec
 	modelFlag string // the flag that the positional argument stands for
-	// negatesToggles: a toggle x has the negative spelling no-x, and enable-x and disable-x negate each other.
+	// negatesToggles reports that a toggle x has the negative spelling no-x, and that enable-x and disable-x negate
+	// each other.
 	negatesToggles  bool
 	sizeSuffixes    map[string]float64 // the multiplier of each size suffix
 	variablePattern *regexp.Regexp     // matches the names of the environment variables that configure it
@@ -81,7 +82,7 @@ func harmlessFlags(k valueKind, names string) (rows []flagSpec) {
 	return rows
 }
 
-// requireFullNames returns rows that only their whole names select.
+// requireFullNames returns rows that only their full names select.
 func requireFullNames(rows []flagSpec) []flagSpec {
 	for i := range rows {
 		rows[i].needsFullName = true
@@ -109,6 +110,7 @@ func (s *engineSyntax) spellings() map[string]flagSpelling {
 				byOption[name] = flagSpelling{flagSpec: f}
 				continue
 			}
+
 			byOption["--"+name] = flagSpelling{f, f.kind == kindToggle && name == "no-"+f.name()}
 			if f.kind == kindToggle && s.negatesToggles {
 				byOption["--no-"+name] = flagSpelling{f, true}
@@ -166,11 +168,13 @@ func resolveOption(spellings map[string]flagSpelling, option string) (matches []
 	if f, ok := spellings[option]; ok {
 		return []flagSpelling{f}
 	}
+
 	for _, full := range slices.Sorted(maps.Keys(spellings)) {
 		if f := spellings[full]; strings.HasPrefix(full, option) && !f.needsFullName && !slices.Contains(matches, f) {
 			matches = append(matches, f)
 		}
 	}
+
 	if f, ok := spellings[option[1:]]; ok && len(matches) != 1 { // --tp is taken for -tp
 		return []flagSpelling{f}
 	}

@@ -40,7 +40,7 @@ type Translation struct {
 	onlyHandOffsLeft bool // the KV connectors that are not translated only connect pools
 }
 
-// translator is a Translation in the making.
+// translator builds a Translation.
 type translator struct {
 	Translation
 	remaining map[string]string // the values that have not been translated yet
@@ -54,6 +54,8 @@ type translator struct {
 func (c *Command) Translate(m *arch.Model) (*Translation, error) {
 	t := &translator{Translation: Translation{Replicas: 1, Unmodelled: slices.Clone(c.unknownNames)}, remaining: maps.Clone(c.flagValues), model: m}
 	t.env = c.env
+
+	// Leave out the flags that change nothing, and those that [Command.Gaps] reports.
 	for _, f := range c.syntax.flags {
 		if f.harmless || slices.Contains(strings.Fields(f.neutralValues), t.remaining[f.name()]) {
 			delete(t.remaining, f.name())
@@ -64,13 +66,17 @@ func (c *Command) Translate(m *arch.Model) (*Translation, error) {
 			delete(t.remaining, name)
 		}
 	}
+
 	t.Settings = []Setting{{c.syntax.name, "engine.backend", c.syntax.name}}
 	if t.take(c.syntax.modelFlag) != "" && c.Model() != "" {
 		t.remaining[c.syntax.modelFlag] = c.Model()
 	}
+
+	// [Command.Model] lacks the revision if the Hugging Face cache does not hold it.
 	if c.revision() != "" && c.Model() == c.repository() {
 		t.Unmodelled = append(t.Unmodelled, "--revision")
 	}
+
 	if c.syntax == trtllm {
 		defer t.spellAsTyped(c)
 	} else {
@@ -81,6 +87,8 @@ func (c *Command) Translate(m *arch.Model) (*Translation, error) {
 	if err := c.syntax.combine(t); err != nil {
 		return nil, err
 	}
+
+	// The remaining flags set the keys of their rows in the table. Whatever is left after that is unmodelled.
 	for _, f := range c.syntax.flags {
 		value, isSet := t.remaining[f.name()]
 		switch {
@@ -93,6 +101,7 @@ func (c *Command) Translate(m *arch.Model) (*Translation, error) {
 		}
 		t.setKey(f.name(), f.configKey, value)
 	}
+
 	for name := range t.remaining {
 		t.Unmodelled = append(t.Unmodelled, "--"+name)
 	}
@@ -112,7 +121,7 @@ func (t *translator) take(name string) string {
 	return t.remaining[name]
 }
 
-// peekNumber returns the numeric value of a flag, or unset if it is not given or is no number.
+// peekNumber returns the numeric value of a flag, or fallback if it is not given or is no number.
 func (t *translator) peekNumber(name string, fallback float64) float64 {
 	v, err := strconv.ParseFloat(t.remaining[name], 64)
 	if err != nil || !(math.Abs(v) < 1<<53) {
@@ -152,6 +161,7 @@ func (t *translator) translateFormats() {
 			t.Unmodelled = append(t.Unmodelled, "--kv-cache-dtype")
 		}
 	}
+
 	stored := precision.BF16
 	if t.model != nil {
 		stored = t.model.Weights[arch.Experts]

@@ -62,6 +62,7 @@ func combineTRTLLM(t *translator) error {
 	if err != nil {
 		return err
 	}
+
 	if t.take("enable-attention-dp") != "" {
 		t.setKey("tp-size", "engine.tensor_parallel_size", 1)
 		t.setKey("enable-attention-dp", "engine.dp_size", n[0])
@@ -74,7 +75,7 @@ func combineTRTLLM(t *translator) error {
 }
 
 // addDefaultsTRTLLM follows BaseLlmArgs and CudaGraphConfig in llmapi/llm_args.py, and get_model_defaults of the
-// models with Mamba states. The defaults of the token budget, the memory share, the block size, the capacity
+// models with Mamba states. The defaults of the token budget, the GPU memory utilization, the block size, the capacity
 // scheduler and the experts' layout are Reprise's too.
 func addDefaultsTRTLLM(t *translator) {
 	assume := func(key, value string) { t.Defaults = append(t.Defaults, Setting{"trtllm-serve", key, value}) }
@@ -113,6 +114,7 @@ func (t *translator) spellAsTyped(c *Command) {
 		}
 		return option
 	}
+
 	for i := range t.Settings {
 		t.Settings[i].Flag = typed(t.Settings[i].Flag)
 	}
@@ -127,6 +129,6 @@ var errDisaggregated = usererr.New("trtllm-serve disaggregated is not supported"
 // TRTLLMProgram matches the programs that serve with TensorRT-LLM.
 var TRTLLMProgram = regexp.MustCompile(`\b(dynamo\.trtllm|trtllm-serve)\b`)
 
-// ErrUnreadTRTLLM refuses such a program where only vLLM and SGLang are read: in a manifest, or as a worker of Dynamo.
+// ErrUnreadTRTLLM rejects such a program where only vLLM and SGLang are read: in a manifest, or as a worker of Dynamo.
 var ErrUnreadTRTLLM = usererr.New("the servers run TensorRT-LLM, whose flags are read only from a trtllm-serve command in --server-command").
 	Remedy("Describe them with --engine trtllm, --model, --tp and --instances instead.")

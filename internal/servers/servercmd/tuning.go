@@ -46,7 +46,7 @@ func matchesAny(patterns, name string) bool {
 }
 
 // classifyUnmodelled drops what is inert from Unmodelled, and moves what tunes kernels to Tuning. A field of an
-// object is judged by itself, and then stands for its flag.
+// object is classified by itself, and then stands for its flag.
 func (t *translator) classifyUnmodelled(c *Command) {
 	var unmodelled []string
 	for _, name := range t.Unmodelled {
@@ -61,6 +61,7 @@ func (t *translator) classifyUnmodelled(c *Command) {
 			unmodelled = append(unmodelled, option)
 		}
 	}
+
 	t.Unmodelled = sortedUnique(unmodelled)
 	t.Tuning = sortedUnique(t.Tuning)
 }

@@ -19,7 +19,6 @@ var keyVariables = []flagSpec{
 // envValue returns the value of one of the server's environment variables, or "".
 func (t *translator) envValue(name string) string { return script.Join(t.env[name]...).Text() }
 
-// markVariablesTranslated counts variables as translated.
 func (t *translator) markVariablesTranslated(names ...string) {
 	t.Unmodelled = slices.DeleteFunc(t.Unmodelled, func(name string) bool { return slices.Contains(names, name) })
 }

@@ -167,6 +167,8 @@ func combineVLLM(t *translator) error {
 	if err != nil {
 		return err
 	}
+
+	// If the model is unknown, --enable-expert-parallel shows that it has experts.
 	ranks, isMoE := n[0], t.remaining["enable-expert-parallel"] != ""
 	if t.model != nil {
 		isMoE = t.model.MoE()
@@ -175,9 +177,11 @@ func combineVLLM(t *translator) error {
 		t.take("data-parallel-size")
 		t.Replicas, ranks = ranks, 1
 	}
+
 	if interval := t.remaining["prefix-cache-retention-interval"]; interval != "" {
 		t.setKey("prefix-cache-retention-interval", "engine.vllm.prefix_cache_retention_interval", strings.Replace(interval, "None", "-1", 1))
 	}
+
 	translateAllToAllVLLM(t, ranks)
 	translateOffloadVLLM(t, float64(ranks))
 	translateDraftsVLLM(t)

@@ -33,13 +33,14 @@ type Activity struct {
 // Rank holds the gauges of one scheduler.
 type Rank struct {
 	Running, Waiting int
-	Usage            float64 // the share of the KV cache in use
+	Usage            float64 // the fraction of the KV cache in use
 }
 
 // ReadActivity parses the page /metrics.
 func ReadActivity(text []byte) Activity {
 	page := metricsPage(ParseMetrics(text))
 	activity := Activity{Known: true, Started: page.sum("process_start_time_seconds")}
+
 	for _, d := range dialect.All {
 		m := &d.Metrics
 		prefix, _, _ := strings.Cut(m.Running, ":")
@@ -54,7 +55,8 @@ func ReadActivity(text []byte) Activity {
 			return activity
 		}
 	}
-	// These have no line before the first request (Dynamo, lib/llm/src/http/service/metrics.rs).
+
+	// A frontend's metrics have no line before the first request (Dynamo, lib/llm/src/http/service/metrics.rs).
 	const dynamo = "dynamo_frontend_"
 	if !page.hasPrefix(dynamo) {
 		return Activity{}

@@ -31,6 +31,7 @@ func Drafts(families map[string]*dto.MetricFamily) *draftreuse.Count {
 	case !p.hasPrefix("sglang:"):
 		return nil
 	}
+
 	// SGLang counts the verifications of each finished request (observe_one_finished_request). The prefill and each
 	// verification yield one token that is no draft.
 	c := &draftreuse.Count{Outputs: int64(p.sum(dialect.SGLang.Metrics.Outputs))}
@@ -47,14 +48,16 @@ func Identity(address string, get func(page string) []byte) string {
 }
 
 func processFingerprint(address string, get func(page string) []byte) string {
-	// llama.cpp draws this marker when it starts (get_media_marker), and older versions have a fixed one.
+	// llama.cpp picks a random marker when it starts (get_media_marker), and older versions have a fixed one.
 	if marker := gjson.GetBytes(get("/props"), "media_marker").Str; marker != "" && marker != "<__media__>" {
 		return marker
 	}
+
 	if started := metricsPage(ParseMetrics(get("/metrics"))).sum("process_start_time_seconds"); started > 0 {
 		return fmt.Sprint(started)
 	}
-	// SGLang draws its seed unless it is given one.
+
+	// SGLang picks a random seed unless it is given one.
 	if info := gjson.ParseBytes(get("/server_info")); info.Get("random_seed").Exists() {
 		return info.Get("[random_seed,speculative_algorithm,speculative_draft_model_path,speculative_num_draft_tokens]").Raw
 	}

@@ -18,7 +18,8 @@ func OfLog(l *enginelog.Log) *Report {
 	i.server.Version = l.Release()
 	arguments := gjson.Parse(cmp.Or(l.Arguments, l.Stated))
 	i.addArguments(arguments)
-	// SGLang derives a share of three or more decimals for one layout, and people type rounder ones.
+
+	// SGLang derives a memory fraction of three or more decimals for one layout, and people type rounder ones.
 	if steps := float64(200 * arguments.Get("mem_fraction_static").Num); math.Abs(steps-math.Round(steps)) > 1e-9 {
 		delete(i.server.Args, "mem_fraction_static")
 	}

@@ -38,7 +38,7 @@ func ReadReport(page, model gjson.Result) Report {
 	return Report{Server: *read(decode[0]), Prefill: read(prefill[0]), Prefills: len(prefill), Decodes: len(decode)}
 }
 
-// Difference is a configuration key in which a description contradicts a report.
+// Difference is a configuration key in which the user's configuration contradicts a report.
 type Difference struct{ Key, Reported, Described string }
 
 // Name returns the flag of the key, or else the key.

@@ -33,9 +33,11 @@ func (i *Info) Read(page string, text []byte) {
 	if !json.Valid(text) {
 		return
 	}
+
 	s, doc := &i.server, gjson.ParseBytes(text)
 	s.Version = cmp.Or(doc.Get("version").Str, s.Version)
 	i.isSimulated = i.isSimulated || doc.Get("simulated_by").Exists()
+
 	switch config := doc.Get("vllm_config"); {
 	case page == "/v1/models":
 		served := doc.Get("data.0")
@@ -110,19 +112,24 @@ func (i *Info) Server() *trace.Server {
 	if s.BlockSize > 0 && s.NumBlocks == 0 {
 		s.NumBlocks = i.intArgument("max_total_num_tokens") / s.BlockSize
 	}
+
 	parallel := trace.Parallel{Tensor: i.intArgument("tensor_parallel_size", "tp_size"), Pipeline: i.intArgument("pipeline_parallel_size", "pp_size"),
 		Data: cmp.Or(i.intArgument("data_parallel_size", "dp_size"), s.Parallel.Data), Expert: i.intArgument("ep_size")}
-	if ranks := i.intArgument("attn_dp_size"); ranks > 1 || i.intArgument("enable_dp_attention") > 0 { // SGLang's tp_size then covers all ranks
+	// With DP attention, SGLang's tp_size covers all ranks.
+	if ranks := i.intArgument("attn_dp_size"); ranks > 1 || i.intArgument("enable_dp_attention") > 0 {
 		parallel.Data = max(parallel.Data, ranks)
 		parallel.Tensor /= max(1, parallel.Data)
 	}
 	if i.intArgument("enable_expert_parallel") > 0 {
 		parallel.Expert = parallel.Tensor * max(1, parallel.Data)
 	}
-	if s.Engine == "vllm" && !i.isSimulated { // vLLM 0.32 adds up the blocks of its engines (v1/engine/core_client.py)
+
+	// vLLM 0.32 adds up the blocks of its engines (v1/engine/core_client.py).
+	if s.Engine == "vllm" && !i.isSimulated {
 		s.NumBlocks /= max(1, parallel.Data)
 	}
 	s.Parallel, s.GPUs = parallel, parallel.Tensor*max(1, parallel.Pipeline)*max(1, parallel.Data)
+
 	for name, known := range map[string]bool{"engine": s.Engine != "", "version": s.Version != "", "args": parallel.Tensor > 0, "block_size": s.BlockSize > 0,
 		"num_blocks": s.NumBlocks > 0, "gpu": s.GPU != "", "gpus": s.GPUs > 0, "parallel": parallel.Tensor > 0} {
 		if !known {

@@ -11,8 +11,8 @@ import (
 type cancelTracker struct {
 	counter                    enginelog.Ends
 	lastCounts                 roleCounts
-	promptTokens, outputTokens float64 // the tokens of those that were found
-	hasBaseline                bool    // those from before the period are behind
+	promptTokens, outputTokens float64 // of the cancelled requests found so far
+	hasBaseline                bool    // the cancellations from before the period have been skipped
 }
 
 // addTo adds the newly cancelled requests to a step, at whose end the counters are at now. They share the tokens of all
@@ -22,6 +22,8 @@ func (c *cancelTracker) addTo(step *frommetrics.Step, now roleCounts) {
 	numOpen := step.Running + min(step.Waiting, increase(rolePreempted)) // a preempted request waits after its first token
 	numCancelled := c.counter.Add(increase(roleBegun), increase(roleFinished), numOpen)
 	c.lastCounts = now
+
+	// Without a counter of all tokens, a cancelled request gets the mean length of the finished ones.
 	claimTokens := func(ofAll, ofFinished metricRole, claimed *float64) float64 {
 		estimate := float64(numCancelled) * now[ofFinished] / max(1, now[roleFinished])
 		if now[ofAll] > 0 {
@@ -32,6 +34,7 @@ func (c *cancelTracker) addTo(step *frommetrics.Step, now roleCounts) {
 	}
 	prompts := claimTokens(roleAllPrompts, rolePromptSum, &c.promptTokens)
 	outputs := claimTokens(roleAllOutputs, roleOutputSum, &c.outputTokens)
+
 	if n := requestCount(float64(numCancelled)); c.hasBaseline && n > 0 {
 		step.Prompts.Extend(step.Finished, n, prompts)
 		step.Outputs.Extend(step.Finished, n, outputs)

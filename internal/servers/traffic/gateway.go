@@ -11,10 +11,11 @@ import (
 	"github.com/reprise-sim/reprise/internal/traces/frommetrics"
 )
 
-// gatewayQueue is one queue of the flow control of llm-d's endpoint picker, which holds requests while all servers are full.
+// gatewayQueue is one queue of the flow control of llm-d's endpoint picker, which holds requests while all servers are
+// full.
 type gatewayQueue struct {
 	labels         model.Metric
-	lengthByTimeMs map[int64]int // by the time of their scrape
+	lengthByTimeMs map[int64]int
 }
 
 var (
@@ -40,6 +41,7 @@ func (f *fleetCollector) gatewaySteps(stepMs int64) (steps []frommetrics.Step, e
 	pools := labelValues{}
 	for _, key := range slices.Sorted(maps.Keys(f.gatewayQueues)) {
 		q := f.gatewayQueues[key]
+		// A queue belongs to other servers if it names a model, a namespace or a cluster that no selected server has.
 		isElsewhere := slices.ContainsFunc(placeLabels, func(name model.LabelName) bool {
 			return q.labels[name] != "" && f.placeValues[name] != nil && !slices.Contains(f.placeValues[name], string(q.labels[name]))
 		})
@@ -48,6 +50,7 @@ func (f *fleetCollector) gatewaySteps(stepMs int64) (steps []frommetrics.Step, e
 			steps = append(steps, q.steps(f.period, stepMs)...)
 		}
 	}
+
 	if several := pools.format(2); several != "" && steps != nil {
 		return nil, usererr.New("the gateway's queues cannot be assigned to servers, because they are of several pools (%s)", several).
 			Advise("trace.match", "Exclude the other pools with --match 'LABEL!=VALUE'.")

@@ -23,16 +23,16 @@ func unusableLogError(reason string) error {
 
 const addNamesRemedy = "start each line with its server's name"
 
-// serverLog holds the periodic lines of one start of a vLLM as steps. Until [serverLog.buildServer], their tokens are those
-// that were computed during the step, and not those of its finished requests.
+// serverLog holds the periodic lines of one start of a vLLM as steps. Until [serverLog.buildServer], their tokens are
+// those that were computed during the step, and not those of its finished requests.
 type serverLog struct {
 	start            *enginelog.Start
 	steps            []frommetrics.Step
-	lastSampleByRank map[int]enginelog.Sample // of each engine
-	fromStart        bool                     // no request was open before the first line
-	usesAccessLines  bool                     // access lines count the requests
-	handedOver       bool                     // another server has computed its prompts
-	unservedByStep   map[int]int              // by step, the requests that have left the queue without a token
+	lastSampleByRank map[int]enginelog.Sample
+	fromStart        bool        // no request was open before the first line
+	usesAccessLines  bool        // access lines count the requests
+	handedOver       bool        // another server has computed its prompts
+	unservedByStep   map[int]int // the requests that have left the queue without a token
 }
 
 // logCollector collects the samples of all starts.
@@ -72,7 +72,7 @@ func (o *observation) readLog(name string, r io.Reader) error {
 func OfSamples(log *enginelog.Log, samples []enginelog.Sample, context int) (*frommetrics.Traffic, error) {
 	c := logCollector{currentByServer: map[*enginelog.Server]*serverLog{}}
 	for _, s := range samples {
-		_ = c.add(s) // it refuses none
+		_ = c.add(s) // add returns no errors
 	}
 	o := &observation{source: "log"}
 	if err := o.addLog(log, c.serverLogs); err != nil {
@@ -97,6 +97,7 @@ func (o *observation) addLog(log *enginelog.Log, serverLogs []*serverLog) error 
 	if !slices.ContainsFunc(serverLogs, (*serverLog).hasCounts) || slices.ContainsFunc(serverLogs, (*serverLog).lacksCounts) {
 		return unusableLogError("the log counts no requests of a server, for which it needs access lines or the field Finished")
 	}
+
 	for _, l := range serverLogs {
 		if l.handedOver && l.total().Prompts.Sum == 0 {
 			return unusableLogError("a decode server's prompts show only in its used KV cache, " +
@@ -106,6 +107,7 @@ func (o *observation) addLog(log *enginelog.Log, serverLogs []*serverLog) error 
 		server.Context = contextOf(l.start)
 		o.servers = append(o.servers, server)
 	}
+
 	for _, engine := range log.Engines {
 		o.minServers = max(o.minServers, 1+engine.Server.Further)
 	}
@@ -151,17 +153,19 @@ func (l *serverLog) add(s enginelog.Sample) {
 	atMs := int64(1000 * s.At)
 	span := frommetrics.Span{FromMs: atMs - int64(1000*s.Seconds), ToMs: atMs}
 	maxLagMs := span.Ms() / 2
-	if s.Server.Mixed { // they log in turns, up to the rounding of two times
+	if s.Server.Mixed { // its servers log in turns, up to the rounding of two times
 		maxLagMs = span.Ms() - 2000
 	}
 	if n := len(l.steps); n == 0 || atMs-l.steps[n-1].ToMs > maxLagMs {
 		l.steps = append(l.steps, frommetrics.Step{Span: span})
 	}
+
 	step := &l.steps[len(l.steps)-1]
 	l.handedOver = l.handedOver || s.HandedOver
 	if unserved := requestCount(s.Unserved); unserved > 0 {
 		l.unservedByStep[len(l.steps)-1] += unserved
 	}
+
 	step.Finished += requestCount(s.Requests)
 	step.Prompts.Sum += float64(s.Prompt * s.Seconds)
 	step.Outputs.Sum += float64(s.Output * s.Seconds)
@@ -169,6 +173,8 @@ func (l *serverLog) add(s enginelog.Sample) {
 	step.Queried = step.Prompts.Sum
 	step.Running += requestCount(s.Running)
 	step.Waiting += requestCount(s.Waiting)
+
+	// The growth at an engine's first line is known only if the log covers the server's start.
 	if before, known := l.lastSampleByRank[s.Rank]; known || l.fromStart {
 		step.Growth += requestCount(s.Running+s.Waiting) - requestCount(before.Running+before.Waiting)
 	}
@@ -176,6 +182,8 @@ func (l *serverLog) add(s enginelog.Sample) {
 }
 
 func (l *serverLog) buildServer() frommetrics.Server {
+	// Turn arrivals into finished requests by subtracting the growth of the open ones. A negative balance carries over
+	// to the next step.
 	if l.usesAccessLines && l.countsArrivals() {
 		balance := 0
 		for i := range l.steps {
@@ -187,6 +195,7 @@ func (l *serverLog) buildServer() frommetrics.Server {
 			balance -= s.Finished
 		}
 	}
+
 	l.averageLengths()
 	fullSpan := frommetrics.Span{FromMs: l.steps[0].FromMs, ToMs: l.steps[len(l.steps)-1].ToMs}
 	return frommetrics.Server{Ranks: len(l.lastSampleByRank), Seen: []frommetrics.Span{fullSpan}, Steps: l.steps}
@@ -203,14 +212,15 @@ func (l *serverLog) countsArrivals() bool {
 	return againstStarts <= againstEnds
 }
 
-// averageLengths gives the finished requests the mean lengths of a stretch of steps, in which far more requests have
+// averageLengths gives the finished requests the mean lengths of a group of steps, in which far more requests have
 // finished than run at its ends. A running request has had its prompt counted, and on average half of its output.
 func (l *serverLog) averageLengths() {
 	const minRatio = 8
-	var group frommetrics.Step // with those that ran at its start
+	var group frommetrics.Step // its Running counts the requests at its start
 	if !l.fromStart {
 		group.Running = l.steps[0].Running
 	}
+
 	requestsLeft := l.total().Finished
 	first := 0
 	for i, s := range l.steps {
@@ -218,16 +228,19 @@ func (l *serverLog) averageLengths() {
 		group.Prompts.Sum += s.Prompts.Sum
 		group.Outputs.Sum += s.Outputs.Sum
 		requestsLeft -= s.Finished
+
+		// End the group only if enough requests are left for another one.
 		isEnough := group.Finished > minRatio*max(group.Running, s.Running) && requestsLeft > minRatio*s.Running
 		if !isEnough && i < len(l.steps)-1 {
 			continue
 		}
+
 		begun := float64(group.Finished + s.Running - group.Running)
 		meanPrompt := group.Prompts.Sum / max(1, begun)
 		meanOutput := 2 * group.Outputs.Sum / max(1, begun+float64(group.Finished))
 		for ; first <= i; first++ {
 			step := &l.steps[first]
-			step.Finished += l.unservedByStep[first] // they are taken to be like the others
+			step.Finished += l.unservedByStep[first] // unserved requests are taken to be like the others
 			step.Prompts.Sum = math.Round(meanPrompt * float64(step.Finished))
 			step.Outputs.Sum = math.Round(meanOutput * float64(step.Finished))
 		}
@@ -244,6 +257,7 @@ func (o *observation) selectLogPeriod(selection Selection) error {
 		return usererr.New("an engine's log cannot be cut by dates, because it has no year or time zone").
 			Advise("trace.match", "Give a duration, such as --period 2h for its last two hours.")
 	}
+
 	period := selection.span(frommetrics.Total(o.servers).Span)
 	for i := range o.servers {
 		server := &o.servers[i]

@@ -35,7 +35,7 @@ func (v labelValues) addValue(name model.LabelName, value model.LabelValue) {
 	}
 }
 
-// format names the labels that have had at least so many values, as matchers.
+// format names the labels that have had at least minValues values, as matchers.
 func (v labelValues) format(minValues int) string {
 	const maxListed = 8
 	var parts []string
@@ -82,10 +82,12 @@ func (f *fleetCollector) acceptSeries(labels model.Metric) bool {
 	case roleGatewayQueue:
 		return f.selection.exclusions().matches(labels)
 	}
+
 	if !f.selection.matches(labels) {
 		f.unmatchedLabels.add(labels, serviceLabels)
 		return false
 	}
+
 	f.matchedLabels.add(labels, serviceLabels)
 	f.placeValues.add(labels, placeLabels)
 	f.namePrefixes[prefix] = true
@@ -107,6 +109,7 @@ func (f *fleetCollector) filterSamples(matrix model.Matrix) (filtered model.Matr
 		if len(stream.Values) == 0 || !f.acceptSeries(stream.Metric) {
 			continue
 		}
+
 		for _, v := range stream.Values {
 			if v.Value < 0 || v.Value >= maxExact {
 				return nil, usererr.New("%s must be a count, but is %.6g at %s",
@@ -124,6 +127,7 @@ func (f *fleetCollector) add(matrix model.Matrix) error {
 	if err != nil {
 		return err
 	}
+
 	for _, stream := range matrix {
 		if roleOf(stream.Metric) == roleGatewayQueue {
 			f.addQueue(stream)
@@ -135,13 +139,15 @@ func (f *fleetCollector) add(matrix model.Matrix) error {
 			s.server.pendingScrapes[atMs] = append(s.server.pendingScrapes[atMs], sample{s, math.Round(float64(v.Value))})
 		}
 	}
-	requestsByAddress := map[string]int{} // several scrapers may have counted the same requests
+
+	// Enforce the limit on requests. Each address counts once, since several scrapers may have seen the same requests.
+	requestsByAddress := map[string]int{}
 	for _, s := range f.sortedServers() {
 		if err := s.flush(); err != nil {
 			return err
 		}
 		if s.keepsDecreasing() && s.numRequests > frommetrics.MaxRequests {
-			return s.validate() // which has the cause of so many
+			return s.validate() // its error names the cause of so many requests
 		}
 		requestsByAddress[s.address] = max(requestsByAddress[s.address], s.numRequests)
 	}
@@ -179,6 +185,7 @@ func (f *fleetCollector) serverOf(labels model.Metric) *scrapedServer {
 		lacks := func(seen model.LabelSet) bool { return len(seen) > 0 && seen[name] == "" }
 		return slices.Contains(engineLabels, name) || lacks(f.gaugeLabels) || lacks(f.counterLabels)
 	})
+
 	address := addressOf(labels)
 	key := address + identity.String()
 	if f.servers[key] == nil {
@@ -195,6 +202,7 @@ func (f *fleetCollector) seriesOf(labels model.Metric) *timeSeries {
 	if s := f.series[labels.Fingerprint()]; s != nil {
 		return s
 	}
+
 	server := f.serverOf(labels)
 	rank := keyOf(labels, rankLabels)
 	s := &timeSeries{server: server, role: roleByName[name], gauge: gaugeID{name: name, rank: rank}}
@@ -203,6 +211,7 @@ func (f *fleetCollector) seriesOf(labels model.Metric) *timeSeries {
 	if bound, _ := strconv.ParseFloat(string(labels[model.BucketLabel]), 64); bound > 0 {
 		s.bucketBound = math.Floor(bound)
 	}
+
 	if s.role.isGauge() && !slices.Contains(server.ranks, rank) {
 		server.ranks = append(server.ranks, rank)
 	}
@@ -226,6 +235,7 @@ func (f *fleetCollector) buildObservation() (*observation, error) {
 	if len(f.servers) == 0 {
 		return nil, f.noSeriesError()
 	}
+
 	o := &observation{source: "metrics"}
 	servers := f.sortedServers()
 	lacksGauges := false
@@ -236,19 +246,24 @@ func (f *fleetCollector) buildObservation() (*observation, error) {
 		lacksGauges = lacksGauges || len(s.Steps) > 0 && !s.hasRole[roleRunning]
 		o.servers = append(o.servers, s.Server)
 	}
+
 	stepMs := frommetrics.UsualStepMs(o.servers)
 	countNewServers(servers, f.period, stepMs)
 	copyLabels, err := dropCopies(servers)
 	if err != nil {
 		return nil, err
 	}
+
+	// Copy the servers again, since their steps may just have changed.
 	for i, s := range servers {
 		o.servers[i] = s.Server
 	}
+
 	o.gatewaySteps, err = f.gatewaySteps(stepMs)
 	if err != nil {
 		return nil, err
 	}
+
 	if copyLabels != "" {
 		o.notes = append(o.notes, "series with the same counts are read as one server, such as those with "+copyLabels)
 	}
@@ -267,7 +282,7 @@ func (f *fleetCollector) buildObservation() (*observation, error) {
 	return o, nil
 }
 
-// validate refuses a server whose samples give no requests, or those of several servers.
+// validate rejects a server whose samples give no requests, or those of several servers.
 func (s *scrapedServer) validate() error {
 	if s.keepsDecreasing() {
 		return s.mixedServersError(human.Plural(s.numDecreases, "time"))
@@ -290,6 +305,7 @@ func coveredMs(servers []frommetrics.Server) (ms int64) {
 		spans = append(spans, s.Seen...)
 	}
 	slices.SortFunc(spans, func(a, b frommetrics.Span) int { return cmp.Compare(a.FromMs, b.FromMs) })
+
 	endMs := int64(math.MinInt64)
 	for _, span := range spans {
 		ms += max(0, span.ToMs-max(endMs, span.FromMs))
@@ -309,7 +325,7 @@ func requestsInGaps(servers []frommetrics.Server) (requests int) {
 	return requests
 }
 
-// peakRate returns the most requests per second that the servers have finished together.
+// peakRate returns the highest number of requests per second that the servers have finished together.
 func peakRate(servers []frommetrics.Server) (peak float64) {
 	rateChangeByTimeMs := map[int64]float64{}
 	for _, server := range servers {
@@ -319,6 +335,7 @@ func peakRate(servers []frommetrics.Server) (peak float64) {
 			rateChangeByTimeMs[s.ToMs] -= rate
 		}
 	}
+
 	rate := 0.0
 	for _, atMs := range slices.Sorted(maps.Keys(rateChangeByTimeMs)) {
 		rate += rateChangeByTimeMs[atMs]
@@ -339,7 +356,8 @@ func meanFlags(total frommetrics.Step) string {
 
 func formatTime(unixMs int64) string { return time.UnixMilli(unixMs).UTC().Format(time.RFC3339) }
 
-// partialAnswerError refuses an answer with a warning, which is how Thanos and remote reads tell of a partial one.
+// partialAnswerError is the error for an answer with a warning, which is how Thanos and remote reads tell of a partial
+// one.
 func partialAnswerError(warning string) error {
 	return usererr.New("the answer may lack samples, because it has the warning %q", warning).
 		Remedy("Remove the cause of the warning, and repeat the query.")

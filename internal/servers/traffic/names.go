@@ -23,7 +23,7 @@ const (
 	roleExternalHits // hits among the tokens that the GPU's cache has missed
 	roleQueried
 	roleBegun      // requests that have had their first token
-	roleAllPrompts // the tokens of those
+	roleAllPrompts // the tokens of those requests
 	roleAllOutputs
 	rolePreempted
 	roleRunning
@@ -40,8 +40,8 @@ var requiredRoles = []metricRole{roleFinished, rolePromptSum, roleOutputSum}
 // roleCounts has a number for each role.
 type roleCounts [numRoles]float64
 
-// roleByName has the metrics of vLLM's v1/metrics/loggers.py and of SGLang's metrics collectors. Both count lengths when
-// a request ends, and prompts with their hits. SGLang also counts a request that is cancelled while it runs.
+// roleByName has the metrics of vLLM's v1/metrics/loggers.py and of SGLang's metrics collectors. Both count lengths
+// when a request ends, and prompts with their hits. SGLang also counts a request that is cancelled while it runs.
 var roleByName = map[string]metricRole{
 	"vllm:request_prompt_tokens_count":       roleFinished,
 	"vllm:request_prompt_tokens_sum":         rolePromptSum,
@@ -81,7 +81,7 @@ const pickerQueue = "llm_d_epp_flow_control_queue_size"
 // nameParts splits a name after the engine's. KServe and Ray put their own before it, and collectors replace the colon.
 var nameParts = regexp.MustCompile(`^(.*(vllm|sglang)[:_])(\w+)$`)
 
-// splitName returns a metric's key in [roleByName] if it has one, and the start that all names of its server share.
+// splitName returns a metric's key in [roleByName] if it has one, and the prefix that all names of its server share.
 func splitName(name string) (key, prefix string) {
 	if strings.HasSuffix(name, "_flow_control_queue_size") {
 		return pickerQueue, ""

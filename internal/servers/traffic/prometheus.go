@@ -34,7 +34,7 @@ const (
 	queryTimeout  = time.Minute
 )
 
-// Progress, if set, hears how many hours of a period have been read. Like the terminal, it belongs to the process.
+// Progress, if set, is told how many hours of a period have been read. Like the terminal, it belongs to the process.
 var Progress atomic.Pointer[func(done, hours int)]
 
 // IsURL reports whether the path of a trace names a Prometheus.
@@ -43,7 +43,7 @@ func IsURL(path string) bool {
 	return found && (scheme == "http" || scheme == "https")
 }
 
-// Public returns a path without the user and the query that a URL may have.
+// RedactURL returns a path without the user and the query that a URL may have.
 func Public(path string) string {
 	if !IsURL(path) {
 		return path
@@ -55,7 +55,7 @@ func Public(path string) string {
 	return u.Scheme + "://" + u.Host + u.EscapedPath()
 }
 
-// parseURL refuses a password that a /, ? or # has cut, because its parts would pass for host and path.
+// parseURL rejects a password that a /, ? or # has cut, because its parts would pass for host and path.
 func parseURL(text string) (*url.URL, error) {
 	u, err := url.Parse(text)
 	if err != nil || u.Hostname() == "" || strings.Contains(u.Path+u.RawQuery+u.Fragment, "@") {
@@ -79,18 +79,21 @@ func (p *prometheusClient) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	// The API client repeats a POST as a GET after these statuses, so it must see them.
 	status := response.StatusCode
 	isRepeatedAsGet := r.Method == http.MethodPost &&
 		slices.Contains([]int{http.StatusForbidden, http.StatusMethodNotAllowed, http.StatusNotImplemented}, status)
 	if status < 300 || isRepeatedAsGet {
 		return response, nil
 	}
+
 	defer response.Body.Close()
 	reason := p.reasonOf(response.Body, r)
 	return nil, statusError(status, reason)
 }
 
-// statusError refuses a response, for which the server may have given a reason.
+// statusError is the error for a failed response, for which the server may have given a reason.
 func statusError(status int, reason string) error {
 	newError := func(reason string) *usererr.Error {
 		return usererr.New("the server answered with status %d (%.250s)", status, cmp.Or(reason, http.StatusText(status)))
@@ -130,12 +133,13 @@ type prometheusClient struct {
 	privateValues []string // the URL's user and the values of its query, which may be too short to hide in every text
 }
 
-// fetch reads the counts of requests first. They are a small part of the samples, and decide most refusals.
+// fetch reads the counts of requests first. They are a small part of the samples, and reveal most errors.
 func fetch(address string, selection Selection, timeout time.Duration) (*observation, error) {
 	u, err := parseURL(address)
 	if err != nil {
 		return nil, err
 	}
+
 	token := strings.TrimSpace(os.Getenv(tokenVariable))
 	nowMs := time.Now().UnixMilli()
 	password, _ := u.User.Password()
@@ -145,6 +149,8 @@ func fetch(address string, selection Selection, timeout time.Duration) (*observa
 	}
 	p.privateValues = append(slices.Concat(slices.Collect(maps.Values(u.Query()))...), u.User.Username())
 	httpClient := &http.Client{Transport: &p, Timeout: timeout}
+
+	// A server's own page gives no traffic. It is read only for the means that the error suggests.
 	if strings.HasSuffix(u.Path, "/metrics") {
 		response, err := httpClient.Get(address)
 		if err != nil {
@@ -153,6 +159,7 @@ func fetch(address string, selection Selection, timeout time.Duration) (*observa
 		defer response.Body.Close()
 		return nil, singlePageError(response.Body, selection)
 	}
+
 	client, _ := api.NewClient(api.Config{Address: address, Client: httpClient}) // the address is valid
 	p.api = v1.NewAPI(client)
 
@@ -169,6 +176,8 @@ func fetch(address string, selection Selection, timeout time.Duration) (*observa
 		_ = p.read(Selection{}, counters, firstPass, false) // only for the message
 		return nil, firstPass.noSeriesError()
 	}
+
+	// Read all metrics, but only under the prefixes that the selected servers use.
 	names = lists.Filter(names, func(name string) bool {
 		key, prefix := splitName(name)
 		return roleByName[key] == roleGatewayQueue || firstPass.namePrefixes[prefix]
@@ -180,8 +189,8 @@ func fetch(address string, selection Selection, timeout time.Duration) (*observa
 	return secondPass.buildObservation()
 }
 
-// metricNames returns the metrics that have a role, as this Prometheus spells them. If it lists none, as behind a proxy that
-// allows only queries, it returns their usual spellings.
+// metricNames returns the metrics that have a role, as this Prometheus spells them. If it lists none, as behind a proxy
+// that allows only queries, it returns their usual spellings.
 func (p *prometheusClient) metricNames() (names []string) {
 	listed, warnings, _, _ := p.api.LabelValues(context.Background(), model.MetricNameLabel, nil,
 		time.UnixMilli(p.period.FromMs), time.UnixMilli(p.period.ToMs))
@@ -190,6 +199,7 @@ func (p *prometheusClient) metricNames() (names []string) {
 			names = append(names, string(name))
 		}
 	}
+
 	if names == nil || len(warnings) > 0 {
 		for _, name := range namesOf() {
 			plain := strings.Replace(name, ":", "_", 1)
@@ -200,7 +210,7 @@ func (p *prometheusClient) metricNames() (names []string) {
 	return slices.Compact(names)
 }
 
-// read asks hour by hour, which stays below the limits on a query's samples. Unless it is the last reading, it
+// read asks hour by hour, which stays below the limits on a query's samples. Unless it is the last pass, it
 // counts as no progress.
 func (p *prometheusClient) read(selection Selection, names []string, collector *fleetCollector, isLastPass bool) error {
 	hours := int((p.period.Ms() + hourMs - 1) / hourMs)
@@ -214,6 +224,7 @@ func (p *prometheusClient) read(selection Selection, names []string, collector *
 		if err := collector.add(matrix); err != nil {
 			return err
 		}
+
 		if isLastPass {
 			hoursDone++
 		}

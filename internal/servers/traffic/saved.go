@@ -32,12 +32,13 @@ var (
 )
 
 // readSaved streams the answers in a file. Only one that is no strict JSON, such as an edited one with comments, is
-// held as a whole.
+// read into memory.
 func readSaved(in *trace.Input, text io.Reader) (model.Matrix, error) {
 	matrix, err := readAnswers(text)
 	if err == nil {
 		return matrix, nil
 	}
+
 	reopened, readErr := in.Text()
 	if readErr != nil {
 		return nil, readErr
@@ -60,6 +61,7 @@ func readAnswers(r io.Reader) (matrix model.Matrix, err error) {
 		if start == json.Delim('{') {
 			err = answer.readMembers(d)
 		}
+
 		switch {
 		case err != nil:
 			return nil, usererr.New("the file is not a whole answer of Prometheus, because %.200s", jsonfield.Explain(err)).
@@ -79,7 +81,7 @@ func readAnswers(r io.Reader) (matrix model.Matrix, err error) {
 	}
 }
 
-// savedAnswer is one saved answer. Most of its series have no role, so they are decoded one at a time.
+// savedAnswer is one response of /api/v1/query. Most of its series have no role, so they are decoded one at a time.
 type savedAnswer struct {
 	queryError, resultType string
 	warnings               []string
@@ -111,6 +113,8 @@ func (a *savedAnswer) readMembers(d *json.Decoder) error {
 			}
 			return err
 		}
+
+		// Skip the value of any other member.
 		return d.Decode(new(json.RawMessage))
 	})
 }
@@ -126,6 +130,7 @@ func (a *savedAnswer) readSeries(d *json.Decoder) error {
 	if !utf8.Valid(text) {
 		return errors.New("a series is not valid UTF-8")
 	}
+
 	stream := &model.SampleStream{}
 	a.series = append(a.series, stream)
 	err := json.Unmarshal(text, stream)
@@ -155,6 +160,7 @@ func observationOfAnswers(matrix model.Matrix, selection Selection) (*observatio
 			fullSpan.ToMs = max(fullSpan.ToMs, int64(v.Timestamp))
 		}
 	}
+
 	f := newFleet(selection, selection.span(fullSpan))
 	if err := f.add(matrix); err != nil {
 		return nil, err
@@ -175,6 +181,7 @@ func singlePageError(r io.Reader, selection Selection) error {
 	for _, line := range pageLine.FindAll(text, -1) {
 		lines = fmt.Appendf(lines, "%s\n", bytes.TrimSpace(line))
 	}
+
 	d := expfmt.SampleDecoder{Dec: expfmt.NewDecoder(bytes.NewReader(lines), expfmt.NewFormat(expfmt.TypeTextPlain)), Opts: &expfmt.DecodeOptions{}}
 	f := newFleet(selection, frommetrics.Span{})
 	var sums roleCounts
@@ -185,14 +192,17 @@ func singlePageError(r io.Reader, selection Selection) error {
 				continue
 			}
 			sums[r] += float64(sample.Value)
+			// SGLang has no counter of cache queries, so all prompt tokens count as queried.
 			if r == rolePromptSum && isSGLang(sample.Metric) {
 				sums[roleQueried] += float64(sample.Value)
 			}
 		}
 	}
+
 	if err := f.checkOneService(); err != nil || min(sums[roleFinished], sums[rolePromptSum], sums[roleOutputSum]) < 1 {
 		return errors.Join(pageErr.Advise("trace.input", "%s.", givePrometheus), err)
 	}
+
 	total := frommetrics.Step{Finished: int(sums[roleFinished]), Hits: sums.reusedTokens(), Queried: sums[roleQueried]}
 	total.Prompts.Sum = sums[rolePromptSum]
 	total.Outputs.Sum = sums[roleOutputSum]

@@ -18,7 +18,7 @@ func (t tokenTotals) isAtMost(other tokenTotals) bool {
 	return t.prompts <= other.prompts && t.outputs <= other.outputs
 }
 
-// agreement returns the share of a server's new totals that another's could have passed through at that time.
+// agreement returns the fraction of a server's new totals that another's could have passed through at that time.
 func agreement(totals, other []tokenTotals) float64 {
 	var compared, agreed float64
 	for i := 1; i < len(totals); i++ {
@@ -27,10 +27,14 @@ func agreement(totals, other []tokenTotals) float64 {
 		if isSameTime {
 			prev = next
 		}
+
+		// Compare only a total that has grown, and that lies between two scrapes of the other server with no restart
+		// between them.
 		isCovered := prev >= 0 && next < len(other) && other[prev].isAtMost(other[next])
 		if !isCovered || totals[i].isAtMost(totals[i-1]) {
 			continue
 		}
+
 		compared++
 		if other[prev].isAtMost(totals[i]) && totals[i].isAtMost(other[next]) {
 			agreed++
@@ -47,6 +51,7 @@ func (s *scrapedServer) isCopyOf(other *scrapedServer) (bool, error) {
 		isUneven := func(step frommetrics.Step) bool { return step.Finished > 0 && int(step.Prompts.Sum)%step.Finished != 0 }
 		return slices.Equal(s.totals, other.totals) && slices.ContainsFunc(s.Steps, isUneven), nil
 	}
+
 	fraction := agreement(s.totals, other.totals)
 	if fraction > ambiguousThreshold && fraction < copyThreshold {
 		return false, askForOneMatch(usererr.New("the samples cannot be assigned to servers").

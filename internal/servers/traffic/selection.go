@@ -23,7 +23,7 @@ type Selection struct {
 	end      time.Time     // zero unless the period names it
 }
 
-// labelMatcher is a label matcher of PromQL.
+// labelMatcher is one condition of a PromQL selector, such as pod=~"chat-.*".
 type labelMatcher struct {
 	label, operator, value string
 	pattern                *regexp.Regexp
@@ -32,7 +32,7 @@ type labelMatcher struct {
 // firstMatcher also takes a value without quotes, since shells remove them.
 var firstMatcher = regexp.MustCompile(`^\s*([a-zA-Z_]\w*)\s*(=~|!~|!=|=)\s*("(?:[^"\\]|\\.)*"|'[^']*'|[^\s,"'{}=~]+)\s*(?:,|$)`)
 
-// Select reads the values of --match and --period, which may be empty.
+// ParseSelection reads the values of --match and --period, which may be empty.
 func Select(match, period string) (selection Selection, err error) {
 	var p setting.Problems
 	if !selection.parseMatch(match) {
@@ -54,11 +54,13 @@ func (s *Selection) parseMatch(text string) bool {
 			return false
 		}
 		rest = rest[len(parts[0]):]
+
 		m := labelMatcher{label: parts[1], operator: parts[2], value: strings.Trim(parts[3], "'")}
 		var quoteErr, patternErr error
 		if parts[3][0] == '"' {
 			m.value, quoteErr = strconv.Unquote(parts[3])
 		}
+
 		pattern := m.value
 		if !strings.HasSuffix(m.operator, "~") {
 			pattern = regexp.QuoteMeta(pattern)

@@ -27,7 +27,7 @@ type scrapedServer struct {
 
 	pendingScrapes map[int64][]sample // by the time of their scrape
 	scrapedMs      int64              // the time of the latest scrape
-	lastMs         int64              // and of the latest that was no dip
+	lastMs         int64              // the time of the latest scrape that was not stale
 	numOpen        int                // running and waiting requests at that time
 	cancellations  cancelTracker
 
@@ -38,7 +38,7 @@ type scrapedServer struct {
 	numDecreases    int              // of its counters
 }
 
-// timeSeries is one time series of a server.
+// timeSeries holds the latest value of one of a server's series.
 type timeSeries struct {
 	server      *scrapedServer
 	role        metricRole
@@ -65,6 +65,7 @@ func (s *scrapedServer) flush() error {
 		if !isFirst && sinceMs <= 0 {
 			continue
 		}
+
 		cause := s.classifyDecrease(s.pendingScrapes[atMs], sinceMs)
 		s.scrapedMs = atMs
 		if cause != noDecrease && sinceMs >= sameMomentMs {
@@ -81,6 +82,7 @@ func (s *scrapedServer) flush() error {
 				series.lastValue = 0
 			}
 		}
+
 		step := s.applyScrape(s.pendingScrapes[atMs], atMs)
 		if isFirst {
 			s.firstStep = step
@@ -103,6 +105,7 @@ func (s *scrapedServer) addStep(step frommetrics.Step) {
 	default:
 		s.Seen = append(s.Seen, step.Span)
 	}
+
 	if step.Ms() <= maxStepMs {
 		s.maxStepRequests = max(s.maxStepRequests, step.Finished)
 	}
@@ -119,6 +122,7 @@ func isIdle(s frommetrics.Step) bool {
 func (s *scrapedServer) applyScrape(scrape []sample, atMs int64) frommetrics.Step {
 	// The first value of a late series is its base, but a running SGLang creates a counter when it first adds to it.
 	startsAtZero := s.totals == nil || s.isSGLang && slices.ContainsFunc(scrape, func(point sample) bool { return point.hasValue })
+
 	var increases roleCounts
 	var histograms [numRoles]histogram
 	for _, point := range scrape {
@@ -129,6 +133,7 @@ func (s *scrapedServer) applyScrape(scrape []sample, atMs int64) frommetrics.Ste
 		if isLate {
 			s.cancellations = cancelTracker{}
 		}
+
 		growth := max(0, point.value-point.lastValue)
 		point.lastValue += growth
 		point.lastMs = atMs
@@ -138,6 +143,7 @@ func (s *scrapedServer) applyScrape(scrape []sample, atMs int64) frommetrics.Ste
 			histograms[point.role] = append(histograms[point.role], frommetrics.Bucket{UpTo: point.bucketBound, Count: requestCount(growth)})
 		}
 	}
+
 	now, isComplete := s.currentCounts(atMs)
 	s.totals = append(s.totals, tokenTotals{atMs: atMs, prompts: now[rolePromptSum], outputs: now[roleOutputSum]})
 	step := frommetrics.Step{
@@ -147,9 +153,12 @@ func (s *scrapedServer) applyScrape(scrape []sample, atMs int64) frommetrics.Ste
 		Outputs: frommetrics.Lengths{Sum: increases[roleOutputSum], Buckets: histograms[roleOutputBucket].buckets()},
 		Hits:    increases.reusedTokens(), Queried: increases[roleQueried],
 	}
+
+	// SGLang has no counter of cache queries, so all prompt tokens count as queried.
 	if s.isSGLang {
 		step.Queried = increases[rolePromptSum]
 	}
+
 	step.Growth = step.Running + step.Waiting - s.numOpen
 	s.numOpen += step.Growth
 	if isComplete && s.hasRole[roleBegun] && s.hasRole[roleRunning] {
@@ -166,8 +175,8 @@ func (c roleCounts) reusedTokens() float64 {
 	return c[roleHits] + c[roleExternalHits]
 }
 
-// currentCounts adds up the latest values of the series, and reports whether the counts of requests are all of one scrape.
-// SGLang may repeat a gauge for each tensor-parallel rank, and list each priority beside the total.
+// currentCounts adds up the latest values of the series, and reports whether the counts of requests are all of one
+// scrape. SGLang may repeat a gauge for each tensor-parallel rank, and list each priority beside the total.
 func (s *scrapedServer) currentCounts(atMs int64) (now roleCounts, isComplete bool) {
 	isComplete = true
 	highest := map[gaugeID]float64{}
@@ -177,6 +186,7 @@ func (s *scrapedServer) currentCounts(atMs int64) (now roleCounts, isComplete bo
 		if isLive && countsRequests && series.lastMs != atMs {
 			isComplete = false
 		}
+
 		if !series.role.isGauge() {
 			now[series.role] += series.lastValue
 		} else if isLive && series.lastValue > highest[series.gauge] {

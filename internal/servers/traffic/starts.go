@@ -7,7 +7,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/traces/frommetrics"
 )
 
-// decreaseCause is what it means that a server's counters are lower than before.
+// decreaseCause says why a server's counters are lower than before.
 type decreaseCause int
 
 const (
@@ -27,12 +27,17 @@ func (s *scrapedServer) classifyDecrease(scrape []sample, sinceMs int64) decreas
 		before[point.role] += point.lastValue
 		now[point.role] += point.value
 	}
+
 	isBelow := func(fraction float64) bool {
 		return slices.ContainsFunc(requiredRoles, func(r metricRole) bool { return now[r] < fraction*before[r] })
 	}
+
+	// A stale sample lags by only a few requests. A server that has just restarted has finished no more than fit into
+	// one step.
 	isSlight := requestCount(before[roleFinished]-now[roleFinished]) <= 2+s.maxStepRequests/10
 	mayHaveRestarted := now[roleFinished] < before[roleFinished] && requestCount(now[roleFinished]) <= s.maxStepRequests
 	lastWasStale := s.scrapedMs > s.lastMs
+
 	switch {
 	case !isBelow(1):
 		return noDecrease
@@ -48,13 +53,13 @@ func (s *scrapedServer) classifyDecrease(scrape []sample, sinceMs int64) decreas
 	return otherServer
 }
 
-// keepsDecreasing reports whether a server's counters fall more often than restarts and dips can explain.
+// keepsDecreasing reports whether a server's counters decrease more often than restarts and stale samples can explain.
 func (s *scrapedServer) keepsDecreasing() bool {
 	const minDecreases, oneIn = 3, 5
 	return s.numDecreases >= minDecreases && oneIn*s.numDecreases > len(s.totals)
 }
 
-// mixedServersError refuses counters that several servers have answered for in turn.
+// mixedServersError is the error for counters that several servers have answered for in turn.
 func (s *scrapedServer) mixedServersError(when string) error {
 	return usererr.New("the samples cannot be assigned to servers").
 		Because("the counters of %.200s fall %s, as behind a load balancer", s.labels, when).
@@ -68,6 +73,7 @@ func countNewServers(servers []*scrapedServer, period frommetrics.Span, stepMs i
 	for _, s := range servers {
 		maxStepRequests = max(maxStepRequests, s.maxStepRequests)
 	}
+
 	for _, s := range servers {
 		first := s.firstStep
 		first.FromMs = first.ToMs - stepMs

@@ -60,7 +60,7 @@ func kindOf(in *trace.Input) fileKind {
 	return otherFile
 }
 
-// Reads reports whether a file is one for [Read].
+// CanRead reports whether a file is one for [Read].
 func Reads(in *trace.Input) bool { return kindOf(in) != otherFile }
 
 // Read is [Fetch] for saved answers, for logs, or for the file in which a run has kept its traffic.
@@ -72,11 +72,13 @@ func Read(inputs []*trace.Input, selection Selection, context int) (t *frommetri
 				Remedy("Give only engine logs, or only answers of Prometheus. To join other traffic, use reprise trace mix.")
 		}
 	}
+
 	for _, in := range inputs {
 		if err := enginelog.CheckSize(in.Path()); err != nil {
 			return nil, err
 		}
 	}
+
 	o := &observation{source: "log"}
 	var samples model.Matrix
 	err = eachText(inputs, func(in *trace.Input, text io.Reader) (err error) {
@@ -93,6 +95,7 @@ func Read(inputs []*trace.Input, selection Selection, context int) (t *frommetri
 		}
 		return singlePageError(text, selection)
 	})
+
 	switch {
 	case err != nil:
 		return nil, err
@@ -103,6 +106,8 @@ func Read(inputs []*trace.Input, selection Selection, context int) (t *frommetri
 	case selection.matchers != nil || selection.length > 0:
 		err = selection.alreadyRebuiltError()
 	}
+
+	// Only a file of rebuilt traffic has set t by now.
 	if err == nil && t == nil {
 		t, err = o.rebuild(context)
 	}
@@ -164,6 +169,8 @@ func (o *observation) rebuild(context int) (*frommetrics.Traffic, error) {
 			Remedy("Give only the logs or the metrics of the decode pool.").
 			Advise("trace.match", "Select its metrics with --match LABEL=VALUE.")
 	}
+
+	// The smaller of the two context limits applies, where 0 means that one is unknown.
 	t, err := frommetrics.From(o.servers, cmp.Or(min(context, o.maxContext), context, o.maxContext), o.gatewaySteps...)
 	if err != nil {
 		return nil, err

@@ -44,6 +44,7 @@ func (rep *Report) partBars() partBars {
 	for _, r := range rep.runs {
 		rowsByRunAndGroup = append(rowsByRunAndGroup, compare.Slowest(r.Run, 1, 0.1, 0.01))
 	}
+
 	bars, used := partBars{Note: detail.Note(), Empty: rep.runs[0].whyEmpty()}, map[string]bool{}
 	for i, title := range [...]string{"all requests", "slowest 10 %", "slowest 1 %"} {
 		g := barGroup{Title: title}
@@ -56,6 +57,7 @@ func (rep *Report) partBars() partBars {
 			bars.Groups = append(bars.Groups, g)
 		}
 	}
+
 	for _, g := range bars.Groups {
 		g.layOut(bars.longestMs(), names[:], used)
 	}
@@ -102,6 +104,7 @@ func (rep *Report) taskTimeBars() (bars []bar) {
 			longestMs = ms
 		}
 	}
+
 	for _, r := range rep.runs {
 		totalMs := r.Figure(summarykey.TasksMeanMakespanMs)
 		b := bar{Label: "all tasks", Run: r.number, Total: human.Duration(totalMs)}

@@ -68,6 +68,7 @@ func scenarioObject(r *runs.Run) jsonObject {
 	if length(summarykey.TotalInputTokens) == nil { // the schema requires the input length
 		return nil
 	}
+
 	standardized := jsonObject{"tool": "reprise", "tool_version": r.Info.Tool.Version, "source": "unknown",
 		"input_seq_len": length(summarykey.TotalInputTokens), "output_seq_len": length(summarykey.TotalOutputTokens),
 		"concurrency": runs.Number(r.Setting("arrival.concurrency"))}
@@ -82,10 +83,13 @@ func aggregateObject(r *runs.Run) jsonObject {
 	}
 	rate := func(units, path string) jsonObject { return statisticsObject(units, r.Figure(path), nil) }
 	count := func(status string) int64 { return r.Summary.Get("accounting." + status).Int() }
+
+	// The normalized time per output token is a request's E2E divided by its output tokens.
 	outputs, perToken := r.OfMeasured("output_tokens"), r.OfMeasured("e2e_ms")
 	for i, n := range outputs {
 		perToken[i] /= max(1, n)
 	}
+
 	return omitMissing(jsonObject{
 		"requests": omitMissing(jsonObject{"total": count("offered"), "failures": count("failed") + count("rejected"),
 			"incomplete":    count("unfinished") + count("cancelled"),

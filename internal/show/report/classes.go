@@ -30,11 +30,13 @@ func (r *run) classTable() page.Table {
 		m.label = "p99 " + l.name
 		columns = append(columns, m)
 	}
+
 	t := page.Table{Title: "Classes of " + r.Name, Head: page.Cells("class"), Run: r.number}
 	if targets := r.Targets().String(); targets != "" {
 		columns = append(columns, summaryMetric{summarykey.Attainment, "attainment", "share", "requests that meet the SLO of their class ÷ its requests"})
 		t.Note = "SLOs: " + targets + "."
 	}
+
 	for _, m := range columns {
 		t.Head = append(t.Head, m.labelCell())
 	}

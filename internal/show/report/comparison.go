@@ -14,7 +14,7 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// Comparison lays out a comparison. all adds the less common figures and the paired requests.
+// ComparisonTables lays out a comparison. inFull adds the less common figures and the paired requests.
 func Comparison(r *compare.Result, inFull bool) []page.Table {
 	tables := []page.Table{headingTable(r, true)}
 	if findings := findingsOf(r); findings != nil {
@@ -72,12 +72,13 @@ func Differences(list ...compare.Difference) string {
 	return strings.Join(texts, "; ")
 }
 
-// headingTable says what was compared, and how. all adds the details for which a screen has no room.
+// headingTable says what was compared, and how. inFull adds the details for which a screen has no room.
 func headingTable(r *compare.Result, inFull bool) (t page.Table) {
 	maxChanges := 4
 	if inFull {
 		maxChanges = math.MaxInt
 	}
+
 	label := "changed"
 	for _, d := range r.Changed[:min(len(r.Changed), maxChanges)] {
 		t.AddText(label, Differences(d))
@@ -86,6 +87,7 @@ func headingTable(r *compare.Result, inFull bool) (t page.Table) {
 	if more := len(r.Changed) - maxChanges; more > 0 {
 		t.AddText(label, human.Plural(more, "more key"))
 	}
+
 	switch hasLog := r.Base.Log || r.New.Log; {
 	case hasLog && len(r.Changed) == 0:
 		t.AddText(label, "not known: a log does not record its settings")
@@ -96,6 +98,7 @@ func headingTable(r *compare.Result, inFull bool) (t page.Table) {
 	case len(r.Changed) == 0:
 		t.AddText(label, "no setting")
 	}
+
 	t.AddText(workRow(r, inFull))
 	assumption := cmp.Or(r.MainAssumption, r.Assumption)
 	if inFull {
@@ -106,6 +109,7 @@ func headingTable(r *compare.Result, inFull bool) (t page.Table) {
 	if slices.ContainsFunc(r.Figures, func(f compare.Figure) bool { return f.Completed != nil }) {
 		t.AddText("lost requests", "count as infinitely slow in percentiles")
 	}
+
 	t.AddText("compared", describeMethod(r))
 	if hasRepetitions(r) {
 		t.AddText("averaged", "each side's runs; times by their geometric mean")
@@ -113,6 +117,7 @@ func headingTable(r *compare.Result, inFull bool) (t page.Table) {
 	if r.NoVerdict == "" {
 		t.AddText("assumes", assumption)
 	}
+
 	reason := r.NoVerdict
 	if isExact(r) {
 		reason = "on other traffic: " + reason
@@ -124,7 +129,7 @@ func headingTable(r *compare.Result, inFull bool) (t page.Table) {
 	return t
 }
 
-// workRow says whether both sides did the same work. all lists every difference.
+// workRow says whether both sides did the same work. inFull lists every difference.
 func workRow(r *compare.Result, inFull bool) (label, text string) {
 	switch {
 	case r.SameWork && r.IsTimedLoop:
@@ -147,7 +152,7 @@ func firstDifference(list []compare.Difference) string {
 	return Differences(list[0]) + "; " + human.Plural(len(list)-1, "more difference")
 }
 
-// describeDrafts gives the share of accepted draft tokens on each side, unless neither had any.
+// describeDrafts gives the fraction of accepted draft tokens on each side, unless neither had any.
 func describeDrafts(r *compare.Result) string {
 	if optional.Or(r.Base.DraftShare, 0)+optional.Or(r.New.DraftShare, 0) == 0 {
 		return ""
@@ -206,10 +211,12 @@ func describeMethod(r *compare.Result) string {
 		}
 		return human.Plural(len(s.Runs), kind)
 	}
+
 	sides := side(r.Base) + " against " + side(r.New)
 	if side(r.Base) == side(r.New) {
 		sides = side(r.Base) + " per side"
 	}
+
 	switch {
 	case !hasIntervals(r):
 		return sides
@@ -229,7 +236,7 @@ func hasIntervals(r *compare.Result) bool {
 	return slices.ContainsFunc(r.Figures, func(f compare.Figure) bool { return f.Low.Known() })
 }
 
-// formatQuantity formats a value in one of the units of figures and plots.
+// formatQuantity formats a value in one of the units of metrics and plots.
 func formatQuantity(v float64, unit string) string {
 	switch unit {
 	case "ms":
@@ -246,6 +253,8 @@ func formatQuantity(v float64, unit string) string {
 
 func partsTable(b *compare.Breakdown) page.Table {
 	t := page.Table{Head: page.Cells("", "base", "new", "change", "slowest 10 %: base", "new", "change"), Note: b.Note}
+
+	// Count in units of the last digit shown, and round so that the parts of each column add up to its total.
 	decimals := human.Decimals(max(b.Total.Base, b.Total.New))
 	scale := math.Pow10(decimals)
 	var columns [4][]float64
@@ -258,6 +267,7 @@ func partsTable(b *compare.Breakdown) page.Table {
 		total := apportion(columns[k])
 		columns[k] = slices.Insert(columns[k], 0, total)
 	}
+
 	formatMs := func(v float64) string { return human.Fixed(v/scale, decimals) + " ms" }
 	for i, p := range slices.Concat([]compare.Part{b.Total}, b.Parts) {
 		v := [...]float64{columns[0][i], columns[1][i], columns[2][i], columns[3][i]}
@@ -282,6 +292,7 @@ func apportion(parts []float64) (total float64) {
 		total = total + v
 		floors = floors + parts[i]
 	}
+
 	total = math.Round(total)
 	for range min(int(total-floors), len(parts)) {
 		i := slices.Index(remainders, slices.Max(remainders))
@@ -315,6 +326,7 @@ func Variation(v *compare.Variation) page.Table {
 		}
 		return human.Percent(float64(n))
 	}
+
 	for _, s := range v.Figures {
 		formatMean := human.Short
 		if strings.HasSuffix(s.Key, "_ms") {

@@ -28,11 +28,12 @@ func Compare(base, changed []*runs.Run, o compare.Options) (_ Compared, err erro
 }
 
 // Tables lays the comparisons out for a terminal or Markdown. Several get a column for each system, and many, or
-// several loads, a row. all gives every comparison in full, with definitions.
+// several loads, a row. inFull gives every comparison in full, with definitions.
 func (c Compared) Tables(inFull bool) []page.Table {
 	const hint = "compare --all shows every figure."
 	results, first := c.Results, c.Results[0]
 	tables := []page.Table{c.report.comparisonAnswer()}
+
 	needsRows := len(results) > maxShownInFull || len(results) > 1 && first.Load != ""
 	switch {
 	case inFull && len(results) == 1:
@@ -53,6 +54,8 @@ func (c Compared) Tables(inFull bool) []page.Table {
 		}
 		return append(tables, systemsTable(results), page.Table{Findings: findingsOfMany(results), Note: hint})
 	}
+
+	// What remains is a single comparison in brief.
 	tables[0].Findings = findingsOf(first)
 	tables[0].HoldsCautions = true
 	figures := figureTable(forScreen(first), false)
@@ -70,6 +73,7 @@ func forScreen(r *compare.Result) *compare.Result {
 			advisedKey = cmp.Or(advisedKey, f.Key)
 		}
 	}
+
 	brief := *r
 	brief.Figures = slices.Clone(r.Figures)
 	for i, f := range r.Figures {
@@ -84,8 +88,8 @@ func forScreen(r *compare.Result) *compare.Result {
 	return &brief
 }
 
-// comparisonAnswer holds the answer of the page as text. It is empty without a comparison. A void takes the place
-// of the answer, as it does on the page.
+// comparisonAnswer holds the answer of the page as text. It is empty without a comparison. A void finding takes the
+// place of the answer, as it does on the page.
 func (rep *Report) comparisonAnswer() page.Table {
 	switch {
 	case len(rep.comparisons) == 1 && isVoid(rep.comparisons[0]):
@@ -113,10 +117,12 @@ func largestParts(b *compare.Breakdown) string {
 	if b == nil {
 		return ""
 	}
+
 	size := func(p compare.Part) float64 { return math.Abs(p.New - p.Base) }
 	change := func(p compare.Part) string { return human.Signed(human.Duration(p.New - p.Base)) }
 	moved := lists.Filter(b.Parts, func(p compare.Part) bool { return size(p) > minNoticeableChange*b.Total.Base })
 	slices.SortStableFunc(moved, func(p, q compare.Part) int { return cmp.Compare(size(q), size(p)) })
+
 	var names []string
 	for _, p := range moved[:min(3, len(moved))] {
 		names = append(names, p.Name+" ("+change(p)+")")

@@ -28,6 +28,7 @@ func WriteComparisonCSV(w io.Writer, results ...*compare.Result) error {
 	lines := [][]string{strings.Fields("key unit primary base new base_cv new_cv ratio ratio_low ratio_high p adjusted_p " +
 		"verdict runs_needed longer_trace base_failures_infinite new_failures_infinite base_name new_name group")}
 	blankIfZero := func(n int) string { return strings.TrimPrefix(strconv.Itoa(n), "0") }
+
 	for _, r := range results {
 		names := []string{table.EscapeFormula(r.Base.Name), table.EscapeFormula(r.New.Name)}
 		for _, f := range r.Figures {
@@ -39,6 +40,7 @@ func WriteComparisonCSV(w io.Writer, results ...*compare.Result) error {
 				formatExact(f.Base, f.New, f.BaseSpread, f.NewSpread, f.Ratio, f.Low, f.High, f.P, f.AdjustedP),
 				[]string{string(f.Verdict), blankIfZero(f.RunsNeeded), blankIfZero(f.LongerTrace)}, infinite, names, []string{""}))
 		}
+
 		for _, g := range r.Groups {
 			for _, f := range g.Figures {
 				lines = append(lines, slices.Concat([]string{f.Key, f.Unit, "false"}, formatExact(f.Base, f.New), make([]string, 2),

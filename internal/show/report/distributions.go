@@ -36,6 +36,7 @@ func (rep *Report) distributionPlots() (plots []page.Plot) {
 	if rep.anyRun(func(r *run) bool { return r.tasks != nil }) {
 		latencies = append(latencies, compare.Makespan)
 	}
+
 	for _, l := range latencies {
 		p := rep.overlayRuns(page.Plot{Key: l.Key, Title: l.Label, Help: l.Definition, Empty: rep.runs[0].whyEmpty(),
 			X: page.Axis{Label: "percentile", Unit: page.Tail}, Y: page.Axis{Unit: "ms"}}, func(r *run) page.Series {
@@ -44,6 +45,7 @@ func (rep *Report) distributionPlots() (plots []page.Plot) {
 			}
 			return page.Series{Line: tailCurve(r.OfMeasured(l.Column))}
 		})
+
 		_, maxX := p.Extent(0)
 		p.X.To = max(1, maxX)
 		addTargets(&p, rep.targetLines(l, 0, p.X.To))
@@ -59,6 +61,8 @@ func tailCurve(values []float64) (points [][2]float64) {
 	if len(sorted) == 0 {
 		return nil
 	}
+
+	// On the tail axis, x stands for the quantile 1 - 10^-x: 1 is p90, and 2 is p99.
 	for k := range int(math.Ceil(perDecade*max(1, math.Log10(2*float64(len(sorted)))))) + 1 {
 		x := float64(k) / perDecade
 		points = append(points, [2]float64{x, stats.Quantile(sorted, 1-math.Pow(10, -x))})

@@ -34,6 +34,7 @@ func findingsOfMany(results []*compare.Result) metrics.Findings {
 		}
 		sources[i].findings.Join(findings...)
 	}
+
 	for _, r := range results {
 		add(r.Base.Name, r.Base.Findings...)
 		add(r.New.Name, slices.Concat(r.New.Findings, r.Findings)...)
@@ -57,16 +58,19 @@ func attributeFindings(sources []findingSource) (findings metrics.Findings) {
 				names[i] = page.AppendNew(names[i], s.name)
 				continue
 			}
+
 			i := slices.IndexFunc(findings, func(other metrics.Finding) bool { return other.Code == f.Code && other.Weight == f.Weight })
 			if len(sources) > maxShownInFull && i >= 0 && !slices.Contains(names[i], s.name) {
 				similarIn[i] = page.AppendNew(similarIn[i], s.name)
 				continue
 			}
+
 			findings = append(findings, f)
 			names = append(names, []string{s.name})
 			similarIn = append(similarIn, nil)
 		}
 	}
+
 	for i, f := range findings {
 		if onlyInSome := len(sources) > 2 && len(names[i])+len(similarIn[i]) < len(sources); onlyInSome {
 			findings[i] = f.AtMost(metrics.Caution) // the other systems can still be compared

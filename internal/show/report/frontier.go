@@ -53,6 +53,8 @@ func (rep *Report) taskPoint(r *run) [2]float64 {
 
 func (rep *Report) pricePoint(r *run) [2]float64 {
 	tokens, price := rep.tokenPoint(r), rep.usdPerGPUHour(r)
+
+	// One token per second is 0.0036 million tokens per hour.
 	return [2]float64{tokens[0], price / (tokens[1] * 0.0036)}
 }
 
@@ -62,6 +64,7 @@ func (rep *Report) frontierPlots() []page.Plot {
 	if !severalLoads {
 		return nil
 	}
+
 	const noGPUs = "Not measured: it needs completed requests and, for live runs, --gpus."
 	interactivity := page.Axis{Label: "interactivity: output tokens per second for one user (1000 ÷ p90 TPOT)"}
 	return []page.Plot{
@@ -76,6 +79,7 @@ func (rep *Report) frontierPlots() []page.Plot {
 
 // frontierSeries returns one series per system. better is 1 if a larger y is better, else −1.
 func (rep *Report) frontierSeries(systems []string, point func(*run) [2]float64, better float64) (series []page.Series) {
+	// Runs without a label are listed by name if some other run has a label.
 	unnamed := "all runs"
 	if slices.Max(systems) != "" {
 		var names []string
@@ -86,6 +90,7 @@ func (rep *Report) frontierSeries(systems []string, point func(*run) [2]float64,
 		}
 		unnamed = page.ListOf(names)
 	}
+
 	for i, r := range rep.runs {
 		xy, name := point(r), cmp.Or(systems[i], unnamed)
 		if sum := xy[0] + xy[1]; math.IsNaN(sum) || math.IsInf(sum, 0) {
@@ -97,6 +102,7 @@ func (rep *Report) frontierSeries(systems []string, point func(*run) [2]float64,
 		}
 		series[k].Marks = append(series[k].Marks, page.Mark{Name: r.Name, Run: r.number, At: xy})
 	}
+
 	for k := range series {
 		series[k].Line = paretoSteps(series[k].Marks, better)
 	}

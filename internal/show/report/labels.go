@@ -35,15 +35,18 @@ func topicOf(key string) string {
 	return cmp.Or(tunable.Of(rest).Topic, page.PlainSection.ReplaceAllString(rest, ""))
 }
 
-// describeSetting words a setting of the run. detail reports that another setting usually stands for it.
+// describeSetting describes a setting of the run. isDetail reports that another setting usually stands for it.
 func (r *run) describeSetting(key, value string) (text string, isDetail bool) {
 	bucket, pool, rest := tunable.Split(key)
 	if bucket != "" {
 		pool = strings.TrimSpace(r.Setting("cluster.buckets."+bucket+".name").Str + " " + pool)
 	}
+
+	// A price such as 2.5 is shown as 2.50.
 	if _, cents, _ := strings.Cut(value, "."); "cluster."+rest == tunable.Price && len(cents) == 1 {
 		value += "0"
 	}
+
 	text = strings.Replace(tunable.Of(rest).Phrase, "*", value, 1)
 	switch {
 	case rest == "num_instances":
@@ -56,6 +59,7 @@ func (r *run) describeSetting(key, value string) (text string, isDetail bool) {
 	case text == "":
 		text, isDetail = page.PlainSection.ReplaceAllString(rest, "")+" "+value, detailKey.MatchString(rest)
 	}
+
 	if pool != "" {
 		text = pool + ": " + text
 	}
@@ -78,7 +82,7 @@ func (l settingsLabel) parts() []string {
 	return slices.Concat(l.main, page.AppendNew(nil, page.ListOf(l.faults)), l.details)
 }
 
-// settingLabels words, for each run, the settings that its user chose and that vary between the runs. It
+// settingLabels describes, for each run, the settings that its user chose and that vary between the runs. It
 // considers the keys that keep accepts. Details appear only where they alone tell two runs apart.
 func (rep *Report) settingLabels(keep func(key string) bool) []settingsLabel {
 	labels := make([]settingsLabel, len(rep.runs))
@@ -89,6 +93,7 @@ func (rep *Report) settingLabels(keep func(key string) bool) []settingsLabel {
 		if rep.anyRun(func(other *run) bool { return other.IsLive() != r.IsLive() }) {
 			l.main = []string{strings.ToLower(page.OriginOf(r.IsLive()))}
 		}
+
 		for _, key := range slices.Sorted(maps.Keys(choices)) {
 			text, isDetail := r.describeSetting(key, choices[key])
 			switch {
@@ -102,6 +107,8 @@ func (rep *Report) settingLabels(keep func(key string) bool) []settingsLabel {
 			}
 		}
 	}
+
+	// Add the details in which a run differs from another run with the same label.
 	for i := range labels {
 		l := &labels[i]
 		for k, other := range labels {

@@ -15,7 +15,7 @@ import (
 	"github.com/reprise-sim/reprise/rundir"
 )
 
-// latencyPlots shows the judged latencies over an axis of time, with their targets.
+// latencyPlots shows the key latencies over an axis of time, with their targets.
 func (rep *Report) latencyPlots(x page.Axis) (plots []page.Plot) {
 	for _, l := range rep.keyLatencies() {
 		p := page.Plot{Key: l.Key + "-time", Title: fmt.Sprintf("%.0fth percentile of the %s", 100*rep.tailQuantile(), l.Label),
@@ -28,6 +28,7 @@ func (rep *Report) latencyPlots(x page.Axis) (plots []page.Plot) {
 			}
 			return page.Series{Line: line, Band: band}
 		})
+
 		addTargets(&p, rep.targetLines(l, x.From, x.To))
 		plots = append(plots, p)
 	}
@@ -53,6 +54,7 @@ func (rep *Report) targetLines(l *compare.Latency, from, to float64) (lines []pa
 			lines = append(lines, line)
 		}
 	}
+
 	for _, r := range rep.runs {
 		sla := r.Targets()
 		add(*sla, "")
@@ -88,6 +90,7 @@ func binnedQuantiles(timesMs, values []float64, quantile, fromMs, toMs float64) 
 			bins[k] = append(bins[k], max(timeUnitMs, roundAsPacked(v)))
 		}
 	}
+
 	for k, bin := range bins {
 		if bin != nil {
 			slices.Sort(bin)
@@ -95,6 +98,7 @@ func binnedQuantiles(timesMs, values []float64, quantile, fromMs, toMs float64) 
 			line, band = append(line, [2]float64{centerMs, stats.Quantile(bin, quantile)}), append(band, [2]float64{centerMs, stats.Quantile(bin, 0.5)})
 		}
 	}
+
 	slices.Reverse(band)
 	return line, slices.Concat(line, band)
 }

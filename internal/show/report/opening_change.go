@@ -72,14 +72,18 @@ func largestChanges(c *compare.Result) page.Table {
 			brief.Figures = append(brief.Figures, f)
 		}
 	}
+
 	t := figureTable(&brief, false)
 	t.Title = human.Join(" at ", "What changed most from "+c.Base.Name+" to "+c.New.Name, c.Load)
 	t.Head[1].Text, t.Head[2].Text = c.Base.Name, c.New.Name
-	if last := len(t.Head) - 1; hasIntervals(&brief) { // a phone has room for the verdict, and not for both
+
+	// The verdict goes before the interval, because a phone has no room for both.
+	if last := len(t.Head) - 1; hasIntervals(&brief) {
 		for _, row := range append([][]page.Cell{t.Head}, t.Rows...) {
 			row[last-1], row[last] = row[last], row[last-1]
 		}
 	}
+
 	if !c.SameWork {
 		t.Note = human.Join(" ", t.Note, "The work differs.")
 	}
@@ -92,7 +96,7 @@ func largestChanges(c *compare.Result) page.Table {
 // withPeriod ends a clause or a sentence with one period.
 func withPeriod(text string) string { return strings.TrimSuffix(text, ".") + "." }
 
-// describeChange words what the new side has in place of the base side, or else names both.
+// describeChange says what the new side has in place of the base side, or else names both.
 func (rep *Report) describeChange(c *compare.Result) string {
 	const maxLength = 90
 	if len(rep.systems) == 2 {
@@ -153,7 +157,7 @@ func largestEffect(c *compare.Result) *compare.Figure {
 	return nil
 }
 
-// priceEffect words the change of the price of an hour if both fleets have one and keep their size. The cost of
+// priceEffect describes the change of the price of an hour if both fleets have one and keep their size. The cost of
 // such a run also counts the time in which its queues drain. For other fleets, and for a batch job, it is [costEffect].
 func (rep *Report) priceEffect(c *compare.Result) string {
 	if len(rep.systems) != 2 || rep.anyRun((*run).wasResized) || rep.anyRun((*run).IsBatchJob) {
@@ -170,7 +174,7 @@ func (rep *Report) priceEffect(c *compare.Result) string {
 	return "the price of an hour " + describeRatio(changed/base)
 }
 
-// costEffect words the change of the cost of the same work, or else of its GPU time. It is "" without one.
+// costEffect describes the change of the cost of the same work, or else of its GPU time. It is "" without one.
 func costEffect(c *compare.Result) (text string) {
 	for _, f := range c.Figures {
 		switch {
@@ -184,7 +188,7 @@ func costEffect(c *compare.Result) (text string) {
 	return text
 }
 
-// describeRatio words a ratio of a new value to an old one.
+// describeRatio describes the ratio of a new value to an old one.
 func describeRatio(ratio float64) string {
 	switch {
 	case ratio >= 2.5:
@@ -210,6 +214,7 @@ func (rep *Report) describeLatencyRanges() string {
 			parts = append(parts, rep.tailPercentile()+" "+strings.ToUpper(l.Key)+" is "+span)
 		}
 	}
+
 	switch {
 	case parts != nil:
 	case rep.anyRun(func(r *run) bool { return r.Figure(summarykey.AccountingCompleted) > 0 }):
@@ -238,7 +243,10 @@ func comparisonHeadline(c *compare.Result) (text, style string) {
 		if !isMeasuredPrimary || f.Verdict != compare.Same && c.WithinModelError(&f) {
 			continue
 		}
+
 		isBetter, isWorse := f.Verdict.Better(), f.Verdict.Worse()
+
+		// An exact comparison has no statistical verdict, so any noticeable change of a time decides.
 		if exact && f.Unit == "ms" {
 			isBetter = f.Ratio < 1-minNoticeableChange
 			isWorse = f.Ratio > 1+minNoticeableChange
@@ -250,6 +258,7 @@ func comparisonHeadline(c *compare.Result) (text, style string) {
 		anyWorse = anyWorse || isWorse
 		anyTested = anyTested || f.Verdict == compare.NotShown || f.Verdict == compare.Same
 	}
+
 	base := human.Join(", judged by ", human.Join(" at ", c.Base.Name, c.Load), page.ListOf(decidingLabels))
 	subject := c.New.Name
 	if exact {
@@ -257,6 +266,7 @@ func comparisonHeadline(c *compare.Result) (text, style string) {
 	} else if c.Pairing != nil && c.Pairing.Of == compare.OfSeeds {
 		subject = "With only the seed varied, " + subject
 	}
+
 	switch {
 	case c.Method == compare.Crossed:
 		return "The simulation against the measurement", ""

@@ -21,10 +21,12 @@ func (rep *Report) opening() *page.Opening {
 	if rep.hasSeveralRuns() {
 		return rep.openingOfSeveral()
 	}
+
 	r := rep.runs[0]
 	o := &page.Opening{
 		Origin: r.origin(), Lead: r.leadText(), Answer: r.answer(), Tiles: rep.tiles(rep.runs), Findings: rep.findings(),
 	}
+
 	o.Title = r.hardware().Title(rep.namedGPUs(r))
 	switch {
 	case o.Title == "" && r.IsLog():
@@ -37,6 +39,7 @@ func (rep *Report) opening() *page.Opening {
 		o.Title += " on average,"
 	}
 	o.Title += " " + r.describeLoad()
+
 	perHour, _ := rep.meanCosts(rep.runs)
 	o.Answer.Price = page.HourlyPrice(perHour)
 	o.Answer.Range = r.errorRange()
@@ -84,7 +87,7 @@ func (r *run) wasResized() bool {
 	return r.Figure(summarykey.ScalingMinInstances) < r.Figure(summarykey.ScalingMaxInstances)
 }
 
-// describeLoad words the traffic that the run was offered.
+// describeLoad describes the traffic that the run was offered.
 func (r *run) describeLoad() string {
 	if loggedLoad := r.Load().String(); r.IsLog() && loggedLoad != "" {
 		return "at " + loggedLoad
@@ -95,6 +98,8 @@ func (r *run) describeLoad() string {
 	if n := r.Setting("arrival.concurrency").Int(); n > 0 && r.Setting("arrival.mode").Str == "concurrency" {
 		return "with " + human.Plural(n, "concurrent task")
 	}
+
+	// The load's rate counts tasks, so it is the request rate only if each task is one request.
 	offered := r.Figure(summarykey.AccountingOffered)
 	if l := r.Summary.Get(summarykey.Load); l.Get("rate").Num > 0 && l.Get("reached").Bool() && l.Get("tasks").Num == offered {
 		return page.AtRate(l.Get("rate").Num)
@@ -111,6 +116,7 @@ func (r *run) describeTraffic() string {
 	if n := r.Summary.Get(summarykey.TasksReleased).Int(); r.tasks != nil && n > 0 {
 		text += " in " + human.Plural(n, "task")
 	}
+
 	var names []string
 	for _, t := range r.Info.Traces {
 		names = page.AppendNew(names, strings.Split(t.Path, ", ")...) // a folder is stored as the list of its files
@@ -120,6 +126,7 @@ func (r *run) describeTraffic() string {
 	} else if names != nil {
 		text += " from " + page.ListOf(names)
 	}
+
 	if scale := r.Setting("arrival.scale").Num; scale > 0 && scale != 1 {
 		text += fmt.Sprintf(", with %s times the users", human.Short(scale))
 	}
@@ -134,6 +141,7 @@ func (r *run) leadText() string {
 	if ms := r.Figure(summarykey.DurationMs); ms > 0 {
 		text += ", over " + human.Duration(ms)
 	}
+
 	if live := r.Info.Live; live != nil {
 		var servers []string
 		for _, t := range live.Targets {
@@ -144,6 +152,7 @@ func (r *run) leadText() string {
 	if r.IsLog() {
 		return text + ". The times are those in the log."
 	}
+
 	fleet := r.Summary.Get(summarykey.System).Str
 	if fleet == "" || r.wasResized() {
 		fleet = strings.Join(append([]string{r.describeSize()}, r.scalingPolicies()...), ", ")
@@ -155,7 +164,7 @@ func (r *run) leadText() string {
 	return text
 }
 
-// attainment returns the share of the due requests that met their bounds, or NaN without bounds.
+// attainment returns the fraction of the due requests that met their bounds, or NaN without bounds.
 func (r *run) attainment() float64 {
 	if r.Targets().String() == "" {
 		return math.NaN()
@@ -180,7 +189,7 @@ func (r *run) weakestClass() (name string, lowest float64) {
 
 func (r *run) isSaturated() bool { return r.Summary.Get(summarykey.Saturated).Bool() }
 
-// requiredPercent words the share of the requests that must meet the bounds.
+// requiredPercent formats the attainment that the SLO requires.
 func (r *run) requiredPercent() string { return fmt.Sprintf("%.6g %%", 100*r.target.Attain) }
 
 // verdict judges the stored summary. One that cannot be read has measured nothing.
@@ -197,7 +206,8 @@ func (r *run) meetsSLO() bool { return r.verdict() == slo.Met }
 // missesSLO reports whether the run has an attainment, and misses its SLO.
 func (r *run) missesSLO() bool { return r.verdict().Misses() && !math.IsNaN(r.attainment()) }
 
-// headline returns the first line that the run would have printed, had it known the share that the report asks for.
+// headline returns the first line that the run would have printed, had it known the attainment that the report asks
+// for.
 func (r *run) headline() string {
 	s := r.Decode()
 	if s == nil {
@@ -223,6 +233,7 @@ func (r *run) answer() page.Answer {
 	case verdict.Misses(), verdict == slo.Unreached, lost > 0 && !hasSLO:
 		a.Style = page.Bad
 	}
+
 	var sentences []string
 	if verdict == slo.Unreached {
 		sentences = append(sentences, human.Sentence(verdict.Reason()))
@@ -232,6 +243,8 @@ func (r *run) answer() page.Answer {
 	if class, lowest := r.weakestClass(); class != "" && r.Targets().OwnTargets() == nil {
 		sentences = append(sentences, fmt.Sprintf("The class %s reached %s.", class, page.Attained(&lowest)))
 	}
+
+	// If the simulation meets the SLO and the log misses it, the headline already says so.
 	if inHeadline := verdict == slo.Met && logMisses; !math.IsNaN(logged) && !inHeadline {
 		sentences = append(sentences, fmt.Sprintf("The times in your log give an SLO attainment of %s%s.", page.Attained(&logged), human.InClass(r.Summary.Get(summarykey.LoggedAttainmentClass).Str)))
 	}
@@ -254,15 +267,17 @@ func (rep *Report) tiles(group []*run) (tiles []page.Tile) {
 	default:
 		tiles = append(tiles, page.Tile{Value: page.Attained(&attainment), Name: "within the SLO"})
 	}
+
 	perHour, perMillion := rep.meanCosts(group)
 	tiles = append(tiles, page.CostTile(perHour, perMillion, meanOf(group, rep.namedGPUs)))
 	for _, l := range rep.keyLatencies() {
 		bound := boundOn(l, group[0].Targets())
-		if group[0].Targets().OwnTargets() != nil { // the figure mixes requests with other bounds
+		if group[0].Targets().OwnTargets() != nil { // the percentile mixes requests with other bounds
 			bound = nil
 		}
 		tiles = append(tiles, page.LatencyTile(rep.tailPercentile()+" "+strings.ToUpper(l.Key), stored(latencyMetric(l, rep.tailPercentile()).path), bound))
 	}
+
 	if ms := meanOf(group, (*run).taskMs); group[0].tasks != nil && ms > 0 {
 		t := page.Tile{Value: human.Duration(ms), Name: "mean task time"}
 		if toolsMs := stored(summarykey.TasksMeanInToolsMs); toolsMs > 0 {
@@ -283,11 +298,11 @@ func (r *run) taskMs() float64 {
 }
 
 // judgesAttainment reports whether attainments get a verdict. Those of compared systems get one only against
-// a share that the user chose.
+// a required attainment that the user chose.
 func (rep *Report) judgesAttainment() bool { return len(rep.systems) == 1 || rep.hasExplicitAttain() }
 
-// sloPercentile names the percentile that stands for the share of the requests which the SLO asks for. It is "" unless
-// all runs are judged, and by the same one.
+// sloPercentile names the percentile that stands for the fraction of the requests which the SLO asks for. It is ""
+// unless all runs are judged, and by the same one.
 func (rep *Report) sloPercentile() string {
 	percentileOf := func(r *run) string { return (&study.Target{SLA: r.Targets(), Attain: r.target.Attain}).Percentile() }
 	first := percentileOf(rep.runs[0])
@@ -306,7 +321,7 @@ func (rep *Report) tailPercentile() string {
 	return cmp.Or(rep.sloPercentile(), "p99")
 }
 
-// tailQuantile is [Report.tailPercentile] as a share.
+// tailQuantile is [Report.tailPercentile] as a quantile.
 func (rep *Report) tailQuantile() float64 {
 	return map[string]float64{"p75": 0.75, "p90": 0.9, "p95": 0.95, "p99": 0.99}[rep.tailPercentile()]
 }

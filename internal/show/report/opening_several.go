@@ -23,7 +23,7 @@ type system struct {
 	runs     []*run
 }
 
-// label names a system whose figures are shown.
+// label names a system whose metrics are shown.
 func (s *system) label() string {
 	if len(s.runs) > 1 {
 		return fmt.Sprintf("%s, mean of %d runs", s.name, len(s.runs))
@@ -45,8 +45,11 @@ func (rep *Report) groupBySystem() (systems []system) {
 		if k < 0 {
 			k, systems = len(systems), append(systems, system{name: r.Name, settings: settings})
 		}
+
 		s := &systems[k]
 		s.runs = append(s.runs, r)
+
+		// Several runs take the name of their folder if they are repetitions, and else that of the first run.
 		if first := s.runs[0]; first != r {
 			s.name = first.Name
 			if first.IsRepetition() {
@@ -61,6 +64,7 @@ func (rep *Report) openingOfSeveral() *page.Opening {
 	o := &page.Opening{Findings: rep.findings()}
 	first := rep.runs[0]
 	systems := rep.systems
+
 	var hardware page.Hardware
 	var origins []string
 	for _, r := range rep.runs {
@@ -70,10 +74,14 @@ func (rep *Report) openingOfSeveral() *page.Opening {
 		origins = page.AppendNew(origins, r.origin())
 	}
 	o.Origin = strings.Join(origins, " · ")
+
 	o.Title = cmp.Or(hardware.Title(math.NaN()), "A fleet")
 	if page.All(rep.runs, func(r *run) bool { return r.describeTraffic() == first.describeTraffic() }) {
 		o.Lead = "Each run was offered " + first.describeTraffic() + ". "
 	}
+
+	// The title names the load as precisely as all runs agree on it. So far, o.Lead is empty unless their traffic is
+	// the same.
 	if page.All(rep.runs, func(r *run) bool { return r.describeLoad() == first.describeLoad() }) || o.Lead != "" && len(systems) == 1 {
 		o.Title += " " + first.describeLoad()
 	} else if o.Lead != "" {
@@ -82,6 +90,7 @@ func (rep *Report) openingOfSeveral() *page.Opening {
 		o.Title += " under several loads"
 	}
 	o.Lead += rep.describeDifferences()
+
 	if len(systems) > maxCards {
 		o.Table = new(rep.overviewTable())
 	} else {
@@ -93,6 +102,7 @@ func (rep *Report) openingOfSeveral() *page.Opening {
 			o.Cards = append(o.Cards, card)
 		}
 	}
+
 	if len(systems) == 2 {
 		o.Title += ": " + systems[1].name + " against " + systems[0].name
 	}
@@ -107,7 +117,8 @@ func (rep *Report) openingOfSeveral() *page.Opening {
 	return o
 }
 
-// describePrices words the price of an hour: of two systems in their order, and of more as a range. It is "" unless all have one.
+// describePrices gives the price of an hour: of two systems in their order, and of more as a range. It is "" unless all
+// have one.
 func (rep *Report) describePrices() string {
 	var usd []float64
 	for _, s := range rep.systems {
@@ -157,9 +168,11 @@ func (rep *Report) answerOfSeveral(systems []system) page.Answer {
 	default:
 		a.Headline = rep.describeLatencyRanges()
 	}
+
 	switch {
 	case target.Headline == "":
-	case rep.hasExplicitAttain() && picksOne && sameTraffic(systems) && !slices.ContainsFunc(rep.comparisons, isUndecidedLive): // the faster system may not be the one to take
+	// The SLO verdict leads if it picks one system, because the faster system may not be the one to take.
+	case rep.hasExplicitAttain() && picksOne && sameTraffic(systems) && !slices.ContainsFunc(rep.comparisons, isUndecidedLive):
 		if a.Reasons == nil {
 			a.Reasons = []string{a.Headline + "."}
 		}
@@ -168,7 +181,7 @@ func (rep *Report) answerOfSeveral(systems []system) page.Answer {
 		return target
 	case rep.hasExplicitAttain():
 		a.Reasons = append(a.Reasons, target.Headline+". "+target.Reasons[0])
-	case len(rep.comparisons) != 1: // that has them in its table
+	case len(rep.comparisons) != 1: // a single comparison has the attainments in its table
 		a.Reasons = append(a.Reasons, rep.describeAttainments(systems))
 	}
 	return a
@@ -177,12 +190,12 @@ func (rep *Report) answerOfSeveral(systems []system) page.Answer {
 // isUndecidedLive reports whether live runs allow no verdict. Which of them meets an SLO then names no winner either.
 func isUndecidedLive(c *compare.Result) bool { return (c.Base.Live || c.New.Live) && c.NoVerdict != "" }
 
-// hasExplicitAttain reports whether the user said which share of the requests must meet the bounds.
+// hasExplicitAttain reports whether the user said which fraction of the requests must meet the bounds.
 func (rep *Report) hasExplicitAttain() bool {
 	return rep.options.Attain > 0 || rep.anyRun(func(r *run) bool { return r.Targets().Attain != nil })
 }
 
-// describeAttainments says which share of the requests kept the bounds, without judging it.
+// describeAttainments says which fraction of the requests kept the bounds, without judging it.
 func (rep *Report) describeAttainments(systems []system) string {
 	var attainments []float64
 	var bounds, perSystem []string
@@ -193,6 +206,7 @@ func (rep *Report) describeAttainments(systems []system) string {
 			perSystem = append(perSystem, page.Attained(&attainment)+" in "+s.name)
 		}
 	}
+
 	text := "The share of the " + page.JudgedBy(systems[0].runs[0].Targets(), "requests") + " within "
 	if len(bounds) > 1 {
 		text += "each run's own SLO"
@@ -221,6 +235,7 @@ func (rep *Report) targetAnswer(systems []system) (a page.Answer, picksOne bool)
 			meetingSLO, names = append(meetingSLO, s), append(names, s.name)
 		}
 	}
+
 	switch {
 	case withSLO == nil:
 		return a, false
@@ -237,6 +252,7 @@ func (rep *Report) targetAnswer(systems []system) (a page.Answer, picksOne bool)
 	default:
 		a.Headline = page.ListOf(names) + " meet the SLO" + rep.cheapestClause(meetingSLO)
 	}
+
 	a.Style = page.Good
 	if meetingSLO == nil {
 		a.Style = page.Bad
@@ -245,6 +261,7 @@ func (rep *Report) targetAnswer(systems []system) (a page.Answer, picksOne bool)
 	if len(targets) > 1 {
 		a.Reasons[0] = "The runs have different SLOs. Each must meet its own, without a growing queue."
 	}
+
 	allSameSLO := len(withSLO) == len(systems) && len(targets) == 1
 	return a, allSameSLO && meetingSLO != nil && (len(meetingSLO) == 1 || rep.cheapestClause(meetingSLO) != "")
 }
@@ -257,7 +274,8 @@ func sameTraffic(systems []system) bool {
 	})
 }
 
-// cheapestClause names the system whose hour or batch job costs clearly least, if all have a price, the same traffic and the same targets.
+// cheapestClause names the system whose hour or batch job costs clearly least, if all have a price, the same traffic
+// and the same targets.
 func (rep *Report) cheapestClause(systems []system) string {
 	cost := func(s system) float64 {
 		return meanOf(s.runs, func(r *run) float64 {
@@ -267,6 +285,7 @@ func (rep *Report) cheapestClause(systems []system) string {
 			return rep.usdPerGPUHour(r) * rep.meanGPUs(r)
 		})
 	}
+
 	first := systems[0].runs[0]
 	comparable := func(s system) bool {
 		return cost(s) > 0 && s.runs[0].Targets().String() == first.Targets().String()

@@ -42,6 +42,7 @@ func (rep *Report) timePlots() (plots []page.Plot) {
 	fromMs, toMs := rep.timeSpan()
 	x := page.Axis{Label: "time since the start of the run (minutes:seconds)", Unit: page.ClockTime, From: fromMs, To: toMs}
 	plots = rep.latencyPlots(x)
+
 	for _, s := range allTimeSeries {
 		p := page.Plot{Key: s.key, Title: s.title, Help: s.help, Y: page.Axis{Unit: s.unit}, Empty: rep.runs[0].whyEmpty(), X: x}
 		if s.samples != nil {
@@ -58,6 +59,7 @@ func (rep *Report) timePlots() (plots []page.Plot) {
 			return page.Series{Line: means, Band: band}
 		}))
 	}
+
 	faults := rep.faultMarks(x)
 	phases := rep.warmUpPhases(x)
 	for i := range plots {
@@ -67,7 +69,7 @@ func (rep *Report) timePlots() (plots []page.Plot) {
 	return plots
 }
 
-// timePoints is the number of points of a line over time. assets/time.js thins a zoomed part alike.
+// timePoints is the number of points of a line over time. assets/time.js downsamples a zoomed part alike.
 const timePoints = 300
 
 // eventRate returns the events per second as a step line, or nil without events. A step is at least a
@@ -83,6 +85,7 @@ func eventRate(timesMs []float64, fromMs, toMs float64) (line [][2]float64) {
 	if slices.Max(counts) == 0 {
 		return nil
 	}
+
 	for k, n := range counts {
 		start := fromMs + float64(float64(k)*binMs)
 		line = append(line, [2]float64{start, 1000 * n / binMs}, [2]float64{start + binMs, 1000 * n / binMs})
@@ -106,6 +109,7 @@ func downsample(timesMs, values []float64, fromMs, toMs float64) (means, band []
 		b := &bins[len(bins)-1]
 		*b = bin{number, b.n + 1, b.sumMs + timesMs[i], b.sum + v, min(b.low, v), max(b.high, v)}
 	}
+
 	for _, b := range bins {
 		means, band = append(means, [2]float64{b.sumMs / b.n, b.sum / b.n}), append(band, [2]float64{b.sumMs / b.n, b.high})
 	}

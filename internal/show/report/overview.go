@@ -14,7 +14,7 @@ import (
 // maxShownInFull is the number of runs or comparisons up to which text gives all tables for each.
 const maxShownInFull = 3
 
-// overviewColumn is a figure of a system in the overview. value is NaN where the system lacks it.
+// overviewColumn is a metric of a system in the overview. value is NaN where the system lacks it.
 type overviewColumn struct {
 	name   string
 	value  func([]*run) float64
@@ -28,12 +28,14 @@ func (rep *Report) overviewColumns() []overviewColumn {
 	mean := func(metric func(*run) float64) func([]*run) float64 {
 		return func(group []*run) float64 { return meanOf(group, metric) }
 	}
+
 	columns := []overviewColumn{
 		{"GPUs", mean(rep.namedGPUs), human.Short},
 		{"$/h", func(group []*run) float64 { usd, _ := rep.meanCosts(group); return usd }, func(v float64) string { return human.Fixed(v, 2) }},
 		{"$/M output", func(group []*run) float64 { _, usd := rep.meanCosts(group); return usd }, human.Number},
 		{"attainment", mean((*run).attainment), human.Attainment},
 	}
+
 	if rep.anyRun(func(r *run) bool { return r.Measured().Lost > 0 }) {
 		columns = append(columns, overviewColumn{"lost", mean(func(r *run) float64 { return float64(r.Measured().Lost) }), human.Count})
 	}
@@ -46,12 +48,13 @@ func (rep *Report) overviewColumns() []overviewColumn {
 	return append(columns, overviewColumn{"output tok/s", stored(summarykey.OutputThroughput), human.Count})
 }
 
-// overviewTable has a row for each system. It leaves out the figures that none has.
+// overviewTable has a row for each system. It leaves out the metrics that none has.
 func (rep *Report) overviewTable() page.Table {
 	t := page.Table{Head: []page.Cell{{Text: "run", Style: page.Words}}}
 	for _, s := range rep.systems {
 		t.Add(page.Cell{Text: s.label(), Style: page.Words})
 	}
+
 	addColumn := func(head page.Cell, cellOf func(*system) page.Cell) {
 		var column []page.Cell
 		for i := range rep.systems {
@@ -65,6 +68,7 @@ func (rep *Report) overviewTable() page.Table {
 			t.Rows[i] = append(t.Rows[i], c)
 		}
 	}
+
 	addColumn(page.Cell{Text: "settings", Style: page.Words}, func(s *system) page.Cell {
 		return page.Cell{Text: s.settings.String(), Style: page.Words}
 	})
@@ -76,6 +80,7 @@ func (rep *Report) overviewTable() page.Table {
 			return page.Cell{Text: human.Missing}
 		})
 	}
+
 	addColumn(page.Cell{Text: "meets", Style: page.Words}, func(s *system) page.Cell {
 		switch {
 		case !rep.hasExplicitAttain() || math.IsNaN(s.runs[0].attainment()):
@@ -111,6 +116,8 @@ func changesTable(results []*compare.Result) page.Table {
 		}
 		t.Note = "There is no verdict on " + subject + ": " + withPeriod(results[i].NoVerdict) + " " + t.Note
 	}
+
+	// A figure that is primary in any comparison gets two columns: its value and its change.
 	var keys []string
 	for _, r := range results {
 		for _, f := range r.Figures {
@@ -121,6 +128,7 @@ func changesTable(results []*compare.Result) page.Table {
 		}
 	}
 	t.Head = append(t.Head, page.Cell{Text: "verdict", Style: page.Words})
+
 	for i, r := range results {
 		base := page.Cells(r.Base.Name + " (base)")
 		changed := page.Cells(r.New.Name)
@@ -135,11 +143,14 @@ func changesTable(results []*compare.Result) page.Table {
 			base = append(base, page.Cells(formatNumber(f.Base, f.Unit), "")...)
 			changed = append(changed, page.Cells(formatNumber(f.New, f.Unit), human.Change(float64(f.Ratio)))...)
 		}
+
 		if r.Load != "" {
 			t.Add(append(page.Cells("at "+r.Load), make([]page.Cell, len(base))...)...)
 			base[0].Text = "  " + base[0].Text
 			changed[0].Text = "  " + changed[0].Text
 		}
+
+		// Consecutive comparisons with the same base share its row.
 		if i == 0 || r.Base.Name != results[i-1].Base.Name {
 			t.Add(append(base, page.Cell{})...)
 		}
@@ -155,6 +166,7 @@ func shortVerdict(r *compare.Result) page.Cell {
 	}
 	better := anyPrimary(compare.Verdict.Better)
 	worse := anyPrimary(compare.Verdict.Worse)
+
 	switch {
 	case len(r.Regressions) > 0:
 		return page.Cell{Text: "regression", Style: page.Bad}

@@ -43,6 +43,7 @@ func (p *columnPacker) packNumbers(c packedColumn, values []float64) {
 		if math.IsNaN(v) {
 			continue
 		}
+
 		n := int64(math.Round(min(max(0, v/c.Unit), 1<<52)))
 		raw[i] = uint64(n)
 		if c.Delta {
@@ -51,12 +52,15 @@ func (p *columnPacker) packNumbers(c packedColumn, values []float64) {
 		}
 		maxRaw = max(maxRaw, raw[i])
 	}
+
+	// Choose the smallest width whose largest value stays free to mean "missing".
 	c.Width = 1
 	c.Offset = len(p.data)
 	c.N = len(values)
 	for c.Width < 8 && maxRaw >= 1<<(8*c.Width)-1 {
 		c.Width *= 2
 	}
+
 	for plane := range c.Width {
 		for _, u := range raw {
 			p.data = append(p.data, byte(u>>(8*plane)))
@@ -86,6 +90,7 @@ func (p *columnPacker) packDictionary(name string, n int, textAt func(int) strin
 		}
 		codes[i] = float64(k)
 	}
+
 	p.packTexts(name, len(distinct), func(i int) string { return distinct[i] })
 	p.packNumbers(packedColumn{Name: name, Unit: 1, Delta: len(distinct) > 1000}, codes)
 	return codes
@@ -97,11 +102,14 @@ func (p *columnPacker) packRun(r *run, latencies []*compare.Latency, tailQuantil
 	p.packNumbers(packedColumn{Name: "tail", Unit: 0.01}, []float64{tailQuantile})
 	requests := &r.Requests
 	arrival, end := requests.Numbers("arrival_ms"), requests.Numbers("end_ms")
+
+	// The admission and the end of a request are stored relative to its arrival.
 	admitted, life := slices.Clone(requests.Numbers("queue_ms")), slices.Clone(end)
 	for i, submit := range requests.Numbers("submit_ms") {
 		admitted[i] += submit - arrival[i]
 		life[i] -= arrival[i]
 	}
+
 	p.packNumbers(packedColumn{Name: "arrival", Unit: timeUnitMs, Delta: true}, arrival)
 	p.packNumbers(packedColumn{Name: "admitted", Unit: timeUnitMs}, admitted)
 	for _, l := range latencies {
@@ -111,6 +119,7 @@ func (p *columnPacker) packRun(r *run, latencies []*compare.Latency, tailQuantil
 	for _, name := range []string{"input", "cached", "output"} {
 		p.packNumbers(packedColumn{Name: name, Unit: 1}, requests.Numbers(name+"_tokens"))
 	}
+
 	p.packTexts("id", requests.Len, requests.Texts("request_id").At)
 	p.packDictionary("failure", requests.Len, func(i int) string {
 		if r.Completed[i] {
@@ -118,12 +127,14 @@ func (p *columnPacker) packRun(r *run, latencies []*compare.Latency, tailQuantil
 		}
 		return "not completed: " + requests.Texts("reason").At(i)
 	})
+
 	names := instanceNames(requests)
 	instances := p.packDictionary("instance", requests.Len, func(i int) string { return names[i] })
 	p.packNumbers(packedColumn{Name: "lane", Unit: 1}, assignLanes(instances, arrival, end))
 	if r.tasks != nil {
 		p.packTasks(p.packDictionary("task", requests.Len, requests.Texts("task_id").At), arrival, end)
 	}
+
 	p.packNumbers(packedColumn{Name: "time", Unit: timeUnitMs, Delta: true}, r.fleetSamples.TimeMs)
 	for _, s := range allTimeSeries {
 		if s.unit == "share" {

@@ -55,6 +55,7 @@ func (rep *Report) WriteHTML(w io.Writer) error {
 	if err != nil {
 		return err
 	}
+
 	opening := rep.opening()
 	body := h.Body(rep.header(opening), rep.sections(distributions, overTime, flatNote),
 		h.Footer(g.Text("Made by Reprise. This file holds every request and loads nothing.")),
@@ -79,8 +80,9 @@ func (rep *Report) hasSeveralRuns() bool { return len(rep.runs) > 1 }
 func (rep *Report) pageData(plots []page.Plot) (d pageData, err error) {
 	d = pageData{TimeSteps: page.TimeSteps, TimePoints: timePoints, Plots: []page.Plot{}}
 	d.FromMs, d.ToMs = rep.timeSpan()
+
 	for _, plot := range plots {
-		if plot.X.Unit == page.ClockTime { // the script thins the packed data at each zoom level
+		if plot.X.Unit == page.ClockTime { // the script downsamples the packed data at each zoom level
 			plot.Series = slices.Clone(plot.Series)
 			for i := range plot.Series {
 				if !plot.Series[i].Dashed {
@@ -92,6 +94,7 @@ func (rep *Report) pageData(plots []page.Plot) (d pageData, err error) {
 			d.Plots = append(d.Plots, plot)
 		}
 	}
+
 	var p columnPacker
 	for _, r := range rep.runs {
 		d.Runs = append(d.Runs, pageRun{r.Name, r.number, p.packRun(r, rep.keyLatencies(), rep.tailQuantile())})

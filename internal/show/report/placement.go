@@ -55,6 +55,7 @@ func (rep *Report) placementTables() (tables []page.Table) {
 			}
 			tables = append(tables, t)
 		}
+
 		if r.routingDecisions != nil {
 			add("Routing decisions", r.routingTable())
 		}
@@ -73,12 +74,16 @@ func (rep *Report) placementTables() (tables []page.Table) {
 // listTable returns a table with one row per item of a list in summary.json.
 func (r *run) listTable(listPath string, columns []summaryMetric) page.Table {
 	t, items := page.Table{Head: page.Cells("")}, r.Summary.Get(listPath).Array()
+
+	// Leave out the columns for which no item has a number.
 	columns = slices.DeleteFunc(slices.Clone(columns), func(m summaryMetric) bool {
 		return !slices.ContainsFunc(items, func(item gjson.Result) bool { return item.Get(m.path).Type == gjson.Number })
 	})
+
 	for _, m := range columns {
 		t.Head = append(t.Head, m.labelCell())
 	}
+
 	for i, item := range items {
 		names := []string{item.Get("bucket").Str, item.Get("name").Str, item.Get("pool").Str, item.Get("instance").Raw}
 		names = slices.DeleteFunc(names, func(name string) bool { return name == "" || name == "default" })
@@ -100,6 +105,7 @@ func (r *run) routingTable() page.Table {
 		row[1].Style = page.Words
 		t.Add(row...)
 	}
+
 	if r.Summary.Get(summarykey.NumBuckets).Int() == 1 { // there was no bucket to choose
 		t.Head = t.Head[1:]
 		for i := range t.Rows {

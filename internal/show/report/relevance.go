@@ -26,6 +26,7 @@ func (rep *Report) pagePlots() (shown []page.Plot, flatNote string) {
 		}
 		constants = append(constants, p.Title+" ("+page.ListOf(levels)+")")
 	}
+
 	slices.SortStableFunc(shown, func(a, b page.Plot) int { return cmp.Compare(weights[b.Key], weights[a.Key]) })
 	if constants != nil {
 		flatNote = "These did not change over time, and are not drawn: " + strings.Join(constants, "; ") + "."
@@ -34,7 +35,7 @@ func (rep *Report) pagePlots() (shown []page.Plot, flatNote string) {
 }
 
 // plotWeights weighs the plots over time by their keys. What failed comes first: a growing queue,
-// lost requests, and the latencies by the share that missed their bounds. Then follows what can explain
+// lost requests, and the latencies by the fraction that missed their bounds. Then follows what can explain
 // a failure. Plots without a weight keep their order.
 func (rep *Report) plotWeights() map[string]float64 {
 	const (
@@ -44,6 +45,7 @@ func (rep *Report) plotWeights() map[string]float64 {
 	)
 	weights := map[string]float64{}
 	raise := func(key string, weight float64) { weights[key] = max(weights[key], weight) }
+
 	for _, r := range rep.runs {
 		missed := r.missesSLO()
 		fractionAbove := map[*compare.Latency]float64{}
@@ -56,6 +58,7 @@ func (rep *Report) plotWeights() map[string]float64 {
 				raise(l.Key+"-time", bounded+fraction)
 			}
 		}
+
 		if r.isSaturated() {
 			raise("waiting", failed+1)
 			raise("offered", explains)
@@ -65,6 +68,8 @@ func (rep *Report) plotWeights() map[string]float64 {
 			raise("completed", failed+float64(m.Lost)/float64(max(1, m.Calls)))
 			raise("offered", explains)
 		}
+
+		// Only a missed SLO needs the plots that can explain it.
 		if !missed {
 			continue
 		}
@@ -85,7 +90,7 @@ func (rep *Report) plotWeights() map[string]float64 {
 	return weights
 }
 
-// fractionAboveBound returns the share of the measured requests whose latency exceeds the bound of their class.
+// fractionAboveBound returns the fraction of the measured requests whose latency exceeds the bound of their class.
 // It is NaN if none has such a bound.
 func (r *run) fractionAboveBound(l *compare.Latency) float64 {
 	var numBounded, numAbove float64

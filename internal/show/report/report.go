@@ -21,7 +21,7 @@ type Options struct {
 	Compare       compare.Options
 	GPUs          float64 // for runs that record no GPU count; 0 if unknown
 	USDPerGPUHour float64 // 0 uses each run's own price
-	Attain        float64 // the share that meets the target; 0 uses each run's own
+	Attain        float64 // the SLO attainment that is required; 0 uses each run's own
 }
 
 // Report describes one or more runs.
@@ -73,6 +73,8 @@ func newReport(groups [][]*runs.Run, o Options) *Report {
 			rep.runs = append(rep.runs, &run{Run: r, number: len(rep.runs) + 1, group: i, target: target})
 		}
 	}
+
+	// Each system has a colour. With only one system, each of its runs has one.
 	rep.systems = rep.groupBySystem()
 	for i, s := range rep.systems {
 		for _, r := range s.runs {
@@ -82,6 +84,7 @@ func newReport(groups [][]*runs.Run, o Options) *Report {
 			}
 		}
 	}
+
 	if rep.hasExplicitAttain() {
 		rep.options.Compare.Percentile = rep.sloPercentile()
 	}
@@ -112,6 +115,7 @@ func (rep *Report) Tables() []page.Table {
 	if len(rep.systems) > maxShownInFull {
 		return rep.overviewTables()
 	}
+
 	first := page.Table{Findings: rep.findings()}
 	if len(rep.runs) == 1 && first.Findings.Of(metrics.Void) == nil {
 		a := rep.runs[0].answer()

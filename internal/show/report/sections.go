@@ -128,12 +128,14 @@ func (rep *Report) timeSection(plots []page.Plot, flatNote string) g.Node {
 	if rep.anyRun(func(r *run) bool { return r.primingEndMs > 0 }) {
 		note += "; its darker part fills the caches"
 	}
+
 	plot := func(p page.Plot) g.Node {
 		if p.Y.Unit == "ms" {
 			return page.HTMLPlot(p, widePlotWidth, 136)
 		}
 		return page.HTMLPlot(p, widePlotWidth, 82)
 	}
+
 	return rep.detailSection("time", "Over time",
 		h.P(h.Class("note"), g.Text(note+". "),
 			h.Span(h.Class(scriptedClass+" wide"), g.Text("Zoom with Ctrl and the wheel, drag to move, or press + − ← → 0."))),
@@ -146,6 +148,7 @@ func (rep *Report) ganttView() g.Node {
 	if !rep.anyRun(func(r *run) bool { return r.Requests.Len > 0 }) {
 		return page.Paragraph("empty", rep.runs[0].whyEmpty())
 	}
+
 	option := func(r *run) g.Node { return h.Option(g.Text(r.Name)) }
 	return g.Group{page.Paragraph("empty unscripted", "This view needs JavaScript."), h.Div(h.Class(scriptedClass),
 		page.Paragraph("note", "Each bar is a request. Requests that overlap in time are drawn below each other."),
@@ -179,7 +182,7 @@ func zoomable(content ...g.Node) g.Node {
 	return h.Div(h.Class("zoom"), h.TabIndex("0"), g.Group(content))
 }
 
-// htmlTile renders a name and a figure as a tile.
+// htmlTile renders a name and a value as a tile.
 func htmlTile(row []page.Cell) g.Node {
 	name, value := row[0], row[1]
 	return h.Div(h.B(page.OfRun(value.Run), h.Data("key", value.Key), g.Text(value.Text)), h.Span(page.WithTooltip(name.Text, name.Help)))

@@ -11,7 +11,8 @@ import (
 )
 
 // ServerTables lays out the comparison of two servers that replayed one workload in turn. It says first which is
-// faster, under the addresses that the user gave, and then whether both did the same work. all is as in [Compared.Tables].
+// faster, under the addresses that the user gave, and then whether both did the same work. inFull is as in
+// [Compared.Tables].
 func (c Compared) ServerTables(baseAddress, newAddress string, inFull bool) []page.Table {
 	if len(c.Results) > 1 { // a server changed between the repetitions
 		return c.Tables(inFull)

@@ -21,6 +21,8 @@ func (rep *Report) setupTable() (t page.Table) {
 	for _, r := range rep.runs {
 		factsByRun = append(factsByRun, r.setupFacts())
 	}
+
+	// Every run has the same facts in the same order, each as a label and a value.
 	for i, fact := range factsByRun[0] {
 		var values []string
 		runsByValue := map[string][]string{}
@@ -31,6 +33,7 @@ func (rep *Report) setupTable() (t page.Table) {
 			}
 			runsByValue[value] = append(runsByValue[value], r.Name)
 		}
+
 		if len(values) == 1 {
 			t.AddText(fact[0], fact[1])
 			continue
@@ -51,6 +54,7 @@ func (r *run) setupFacts() [][2]string {
 	if means := r.Summary.Get(summarykey.LoadAssumed); means.Exists() { // the rows are only those of a sample
 		traces = []string{fmt.Sprintf("assumed traffic: %.6g tokens in, %.6g out, %.6g %% cached", means.Get("input").Num, means.Get("output").Num, 100*means.Get("cached").Num)}
 	}
+
 	arrivals := fmt.Sprintf("as in the trace, speed-up %s", r.Setting("arrival.speedup"))
 	if rate := cmp.Or(r.Setting("arrival.rate").Num, r.Setting("process.rate").Num); rate > 0 {
 		arrivals = fmt.Sprintf("sampled, %s per second", human.Short(rate))
@@ -68,6 +72,7 @@ func (r *run) setupFacts() [][2]string {
 	if load := r.Summary.Get(summarykey.Load); load.Get("peak_tasks").Int() < load.Get("concurrency").Int() && load.Get("peak_tasks").Exists() {
 		arrivals += ", but only " + load.Get("peak_tasks").Raw + " ran"
 	}
+
 	engine, accuracy := "", ""
 	if live := r.Info.Live; live != nil {
 		for _, t := range live.Targets {
@@ -83,6 +88,7 @@ func (r *run) setupFacts() [][2]string {
 		})
 		accuracy = cmp.Or(r.Info.LatencySource, "these times are not a prediction for a GPU")
 	}
+
 	return [][2]string{{"trace", strings.Join(traces, "; ")}, {"not read", human.Names(r.NotRead())},
 		{"arrivals", arrivals}, {"fleet", strings.Join(fleet, ", ")}, {"faults", r.describeFaults()},
 		{"engine", engine}, {"latency model", r.Info.LatencyModel}, {"accuracy", accuracy}, {"expected", strings.Join(r.Info.Expected, "; ")},
@@ -111,7 +117,7 @@ func (r *run) describeSize() string {
 	return instances
 }
 
-// describeInstances words the instances of the whole fleet, and those of each pool.
+// describeInstances describes the instances of the whole fleet, and those of each pool.
 func (r *run) describeInstances() (size string, pools []string) {
 	span := func(usage gjson.Result) string {
 		low, high := usage.Get("min_instances").Raw, usage.Get("max_instances").Raw
@@ -120,14 +126,16 @@ func (r *run) describeInstances() (size string, pools []string) {
 		}
 		return low + " to " + high
 	}
+
 	scaling := r.Summary.Get(summarykey.Scaling)
-	if !scaling.Get("max_instances").Exists() { // versions without this figure had no scaling and no faults
+	if !scaling.Get("max_instances").Exists() { // versions without this metric had no scaling and no faults
 		return human.Plural(r.Summary.Get(summarykey.NumInstances).Int(), "instance"), nil
 	}
 	size = human.Plural(scaling.Get("max_instances").Int(), "instance")
 	if scaling.Get("min_instances").Int() < scaling.Get("max_instances").Int() {
 		size = fmt.Sprintf("%s instances, %.1f on average", span(scaling), scaling.Get("mean_instances").Num)
 	}
+
 	for _, p := range scaling.Get("pools").Array() {
 		names := slices.DeleteFunc([]string{p.Get("bucket").Str, p.Get("pool").Str}, func(s string) bool { return s == "default" || s == "aggregated" })
 		pools = append(pools, strings.Join(append(names, span(p)), " "))
@@ -155,6 +163,7 @@ func (r *run) describeFaults() string {
 			list = append(list, "those in "+file)
 			continue
 		}
+
 		target := "every instance"
 		if instance := f.Get("instance"); instance.Type == gjson.Number {
 			target = "instance " + instance.Raw
@@ -164,6 +173,7 @@ func (r *run) describeFaults() string {
 		kind := faultName(f.Get("kind").Str)
 		list = append(list, fmt.Sprintf("%s of %s at %s", kind, target, human.Duration(f.Get("at_ms").Num)))
 	}
+
 	if len(list) > maxListed {
 		list = append(list[:maxListed], fmt.Sprintf("%d more", len(list)-maxListed))
 	}

@@ -19,10 +19,10 @@ import (
 // summaryMetric identifies a number in summary.json.
 type summaryMetric struct{ path, label, unit, definition string }
 
-// cell formats the figure for a run.
+// cell formats the metric for a run.
 func (m summaryMetric) cell(r *run) page.Cell { return m.cellOf(r.Summary, "", r) }
 
-// cellOf formats the figure from object, whose path in the run's summary is prefix.
+// cellOf formats the metric from object, whose path in the run's summary is prefix.
 func (m summaryMetric) cellOf(object gjson.Result, prefix string, r *run) page.Cell {
 	c := page.Cell{Text: string(compare.NotMeasured), Key: prefix + m.path, Run: r.number}
 	if v := runs.Number(object.Get(m.path)); !math.IsNaN(v) {
@@ -36,7 +36,7 @@ func (m summaryMetric) cellOf(object gjson.Result, prefix string, r *run) page.C
 
 func (m summaryMetric) labelCell() page.Cell { return page.Cell{Text: m.label, Help: m.definition} }
 
-// runMetrics lists the run-level figures that at least one run has.
+// runMetrics lists the run-level metrics that at least one run has.
 func (rep *Report) runMetrics() (list []summaryMetric) {
 	for _, m := range compare.Rates {
 		list = append(list, summaryMetric{m.Summary, m.Label, m.Unit, m.Definition})
@@ -50,6 +50,8 @@ func (rep *Report) runMetrics() (list []summaryMetric) {
 		summaryMetric{summarykey.FaultsFailedRequests, "failed by faults", "count", "requests that lost their instance and did not resume"},
 		summaryMetric{summarykey.GPUHours, "GPU-hours", "", "instances × GPUs of each × hours"},
 		summaryMetric{summarykey.ScalingUSD, "cost", "US$", "GPU-hours × the configured price"})
+
+	// The first metric stays even if no run has it.
 	return slices.DeleteFunc(list, func(m summaryMetric) bool {
 		return m != list[0] && !rep.anyRun(func(r *run) bool { return !math.IsNaN(r.Figure(m.path)) })
 	})
@@ -78,7 +80,7 @@ func (rep *Report) rowAcrossRuns(first page.Cell, cellOf func(*run) page.Cell) [
 	return row
 }
 
-// tableByRun returns a table of figures with a column for each run.
+// tableByRun returns a table of metrics with a column for each run.
 func (rep *Report) tableByRun(rows ...summaryMetric) page.Table {
 	t := page.Table{Head: rep.rowAcrossRuns(page.Cell{}, func(r *run) page.Cell { return page.Cell{Text: r.Name} })}
 	for _, m := range rows {
@@ -96,6 +98,7 @@ func (rep *Report) keyMetricTables() []page.Table {
 		}
 		return append([]page.Table{rep.tableByRun(rows...)}, rep.classTables()...)
 	}
+
 	t := page.Table{Head: page.Cells("", "mean", "median", "p90", "p95", "p99", "max")}
 	for _, l := range rep.latencies() {
 		row := []page.Cell{{Text: l.Label, Help: l.Definition}}
@@ -116,6 +119,7 @@ func (rep *Report) outcomeTables() []page.Table {
 	if len(kinds) == 0 {
 		return nil
 	}
+
 	t := rep.tableByRun(summaryMetric{summarykey.AccountingOffered, "offered", "count", "requests that were due to be sent"},
 		summaryMetric{summarykey.AccountingCompleted, "completed", "count", "latencies and rates describe only these requests"})
 	for _, kind := range slices.Sorted(maps.Keys(kinds)) {
@@ -144,10 +148,12 @@ func (r *run) slowestRequestsTable() page.Table {
 		{"cached_tokens", "from the cache", "count", "at the first admission"}, {"output_tokens", "output tokens", "count", ""},
 		{"queue_ms", "queue", "ms", "until the scheduler first admitted it"},
 		{"ttft_ms", "TTFT", "ms", compare.TTFT.Definition}, {"e2e_ms", "E2E", "ms", compare.E2E.Definition}}
+
 	t, instances := page.Table{Head: page.Cells("request", "served by")}, instanceNames(&r.Requests)
 	for _, m := range columns {
 		t.Head = append(t.Head, m.labelCell())
 	}
+
 	for _, i := range topTenRows(r.OfMeasured("e2e_ms")) {
 		row := page.Cells(r.Requests.Texts("request_id").At(i), instances[i])
 		for _, m := range columns {
@@ -155,6 +161,7 @@ func (r *run) slowestRequestsTable() page.Table {
 		}
 		t.Add(row...)
 	}
+
 	if t.Rows == nil {
 		return page.Table{Note: r.whyEmpty()}
 	}
@@ -178,6 +185,8 @@ func (rep *Report) differingRequestsTable() page.Table {
 	first := rep.runs[0]
 	unknown := slices.Repeat([]float64{math.NaN()}, first.Requests.Len)
 	e2eByRun, maxDiffMs := map[*run][]float64{}, slices.Clone(unknown)
+
+	// Align each run's E2E with the rows of the first run. A run on another trace has no such pairs.
 	for _, r := range rep.runs {
 		e2eByRun[r] = slices.Clone(unknown)
 		if r.Digest() != first.Digest() {
@@ -189,11 +198,14 @@ func (rep *Report) differingRequestsTable() page.Table {
 				continue
 			}
 			e2eByRun[r][row] = e2eMs[i]
+
+			// The negated comparison also holds while the maximum is still NaN.
 			if d := math.Abs(e2eMs[i] - e2eByRun[first][row]); d > 0 && !(d <= maxDiffMs[row]) {
 				maxDiffMs[row] = d
 			}
 		}
 	}
+
 	t := rep.tableByRun()
 	t.Note = "Time to the last token of the same request in each run."
 	for _, i := range topTenRows(maxDiffMs) {

@@ -24,6 +24,8 @@ func systemsTable(results []*compare.Result) page.Table {
 		result *compare.Result
 		isNew  bool
 	}
+
+	// Each distinct side gets a column, and takes its values from the first comparison that has it.
 	var systems []system
 	t := page.Table{Head: page.Cells("")}
 	for _, isNew := range []bool{false, true} {
@@ -39,6 +41,7 @@ func systemsTable(results []*compare.Result) page.Table {
 		}
 		t.Head = append(t.Head, page.Cells(names...)...)
 	}
+
 	var shownKeys []string
 	for _, r := range results {
 		for _, f := range r.Figures {
@@ -87,7 +90,7 @@ func valuesRow(label string, v compare.Values, unit string) []page.Cell {
 	return page.Cells(label, formatNumber(v.Base, unit), formatNumber(v.New, unit), human.Change(float64(v.Ratio)))
 }
 
-// formatNumber is [formatQuantity] with another digit for shares that are close to all.
+// formatNumber is [formatQuantity] with another digit for fractions that are close to 1.
 func formatNumber(v compare.Number, unit string) string {
 	if unit == "share" && v > 0.999 && v < 1 {
 		return human.Fixed(math.Floor(float64(v)*1e4)/100, 2) + " %"

@@ -18,10 +18,12 @@ func WriteTimeline(out io.Writer, r *runs.Run, window timeline.Window) error {
 	if err := addRequests(w, r); err != nil {
 		return err
 	}
+
 	t, err := r.Table(rundir.SamplesFile, runs.SampleColumns)
 	if err != nil {
 		return err
 	}
+
 	times := t.Numbers("time_ms")
 	waiting := t.Numbers("queue_len")
 	running := t.Numbers("running")
@@ -42,6 +44,7 @@ func addRequests(w *timeline.Writer, r *runs.Run) error {
 		return err
 	}
 	defer rows.Close()
+
 	var taskIDs []string
 	stepsByTask := map[string][]timeline.Step{}
 	for range r.Requests.Len {
@@ -55,6 +58,8 @@ func addRequests(w *timeline.Writer, r *runs.Run) error {
 		}
 		stepsByTask[row.Task] = append(stepsByTask[row.Task], timeline.Step{ID: row.Request, Kind: trace.LLM, StartMs: row.ArrivalMs, EndMs: row.EndMs})
 	}
+
+	// Tasks are written only if some task has several requests.
 	if len(taskIDs) < r.Requests.Len {
 		for _, id := range taskIDs {
 			w.Task(timeline.Task{ID: id, Steps: stepsByTask[id]})
@@ -69,6 +74,7 @@ func instanceNames(t *runs.Table) []string {
 	buckets := t.Texts("bucket")
 	pools := t.Texts("pool")
 	prefill := t.Numbers("prefill_instance")
+
 	type place struct {
 		bucket, pool string
 		instance     int
@@ -78,10 +84,13 @@ func instanceNames(t *runs.Table) []string {
 		if math.IsNaN(n) {
 			n = -1
 		}
+
+		// If a request has a prefill instance, its column "instance" refers to the decode pool.
 		pool := pools.At(i)
 		if !math.IsNaN(prefill[i]) {
 			pool = metrics.DecodePool.String()
 		}
+
 		key := place{buckets.At(i), pool, int(n)}
 		names[i] = nameCache[key]
 		if names[i] == "" {

@@ -8,7 +8,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/runs"
 )
 
-// Why says why a run missed its target, and which changes help most.
+// Diagnosis says why a run missed its target, and which changes help most.
 type Why struct {
 	Cause   string
 	Changes []Changes

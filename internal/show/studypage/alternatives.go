@@ -21,12 +21,13 @@ func priceOf(f *study.Fleet) float64 {
 	return optional.Or(f.USDPerHour, f.GPUs)
 }
 
-// betterAtSamePrice returns the alternative of the best fleet's price that attains most, if it does clearly better: it misses
-// the SLO at most half as often, and gains half a percentage point. Otherwise it returns nil.
+// betterAtSamePrice returns the alternative of the best fleet's price that attains most, if it does clearly better: it
+// misses the SLO at most half as often, and gains half a percentage point. Otherwise it returns nil.
 func betterAtSamePrice(r *study.Recommendation) (better *study.Fleet) {
 	if r.Best == nil {
 		return nil
 	}
+
 	bestAttainment := attainmentOf(r.Best, &r.Target)
 	toBeat := bestAttainment + max((1-bestAttainment)/2, noticeableGain)
 	for _, a := range r.Alternatives {
@@ -51,8 +52,8 @@ func attainmentOf(f *study.Fleet, t *study.Target) float64 {
 	return page.OrNaN(attainment)
 }
 
-// shownAlternatives returns the alternatives of the routers, the borders and the user's axes, and the [betterAtSamePrice]. The
-// comparisons stand for the rest, unless the answer is from a version without them.
+// shownAlternatives returns the alternatives of the routers, the borders and the user's axes, and the
+// [betterAtSamePrice]. The comparisons stand for the rest, unless the answer is from a version without them.
 func shownAlternatives(r *study.Recommendation) []study.Alternative {
 	better := betterAtSamePrice(r)
 	return slices.DeleteFunc(slices.Clone(r.Alternatives), func(a study.Alternative) bool {
@@ -80,6 +81,7 @@ func describeAlsoTried(r *study.Recommendation) string {
 		if len(comparedGPUs(r)) > 1 || len(r.Comparisons) < 2 || isBest || saves {
 			continue
 		}
+
 		name, cost := "aggregated serving", describeComparison(&c, false)
 		if c.Pools == study.SplitPools {
 			name = "P/D disaggregation"
@@ -89,6 +91,7 @@ func describeAlsoTried(r *study.Recommendation) string {
 		}
 		parts = append(parts, name+" ("+cost+")")
 	}
+
 	numRouters := 0
 	for _, a := range r.Alternatives {
 		if isRouterWithoutSaving(&a, r.Best) && !a.Excluded {
@@ -107,9 +110,10 @@ func sameLayout(a, b metrics.Deployment) bool { return a.Layout == b.Layout }
 // of their attainments.
 func addAlternatives(t *page.Table, answer *study.Recommendation, m outputMedium) {
 	alternatives, partlyCorrected := shownAlternatives(answer), answer.Findings.Has("fit_not_applied")
+
 	type row struct {
 		axis, cost, remark string
-		separator          string // the values
+		separator          string // between the values
 		values             []string
 		attainments        []float64
 	}
@@ -136,6 +140,8 @@ func addAlternatives(t *page.Table, answer *study.Recommendation, m outputMedium
 		} else if a.Excluded {
 			r.cost = "cannot run"
 		}
+
+		// Levers, a single pool and bucket borders each have their own wording.
 		value := alternativeValue(&a)
 		if how, lever := leverChange(&a, answer.Best); how != "" {
 			r.axis = how + " "
@@ -151,6 +157,7 @@ func addAlternatives(t *page.Table, answer *study.Recommendation, m outputMedium
 				value += " (" + a.Border.Routing + ")"
 			}
 		}
+
 		i := slices.IndexFunc(rows, func(o row) bool { return o.axis == r.axis && o.cost == r.cost && o.remark == r.remark })
 		if i < 0 {
 			i, rows = len(rows), append(rows, r)
@@ -160,6 +167,7 @@ func addAlternatives(t *page.Table, answer *study.Recommendation, m outputMedium
 			rows[i].attainments = append(rows[i].attainments, attainmentOf(a.Fleet, &answer.Target))
 		}
 	}
+
 	label := "instead"
 	for _, r := range rows {
 		text := r.axis + strings.Join(r.values, r.separator) + ": " + r.cost
@@ -173,7 +181,7 @@ func addAlternatives(t *page.Table, answer *study.Recommendation, m outputMedium
 }
 
 // describeBucketPayoff compares the cheapest fleet with buckets to that with one pool. It returns "" unless both
-// were searched. Buckets make up for some faults of a router, and no search sizes one pool with every router.
+// were searched. Buckets make up for some weaknesses of a router, and no search sizes one pool with every router.
 func describeBucketPayoff(alternatives []study.Alternative) string {
 	var onePool, bucketed []*study.Fleet
 	searchedBuckets := false
@@ -188,6 +196,7 @@ func describeBucketPayoff(alternatives []study.Alternative) string {
 			onePool = append(onePool, a.Fleet)
 		}
 	}
+
 	const untried = "; routers that were not tried for one pool may close the gap"
 	switch {
 	case !searchedBuckets || onePool == nil && bucketed == nil:
@@ -197,6 +206,7 @@ func describeBucketPayoff(alternatives []study.Alternative) string {
 	case onePool == nil:
 		return "pay: no fleet with one pool was found" + untried
 	}
+
 	cheapest := slices.MinFunc(bucketed, func(a, b *study.Fleet) int { return cmp.Compare(priceOf(a), priceOf(b)) })
 	sizes := formatCost(cheapest) + " with buckets, " + formatCost(onePool[0]) + " with one pool"
 	if isCheaper(cheapest, onePool[0]) {

@@ -14,9 +14,11 @@ import (
 // namesVariants reports whether an axis holds the user's named variants, and not the values of a key.
 func namesVariants(axis string) bool { return !strings.Contains(axis, ".") && axis != "seed" }
 
-// axisPhrase words one or more values of an axis.
+// axisPhrase describes one or more values of an axis.
 func axisPhrase(axis, values string) string {
 	_, pool, rest := tunable.Split(axis)
+
+	// In a phrase, * stands for the values.
 	phrase := tunable.Of(rest).Phrase
 	switch {
 	case axis == "pools" && values == study.OnePool:
@@ -38,7 +40,7 @@ func axisPhrase(axis, values string) string {
 	return strings.Replace(phrase, "*", values, 1)
 }
 
-// pointLabel words the values that a trial has on some axes, as a label in a plot or a sentence.
+// pointLabel describes the values that a trial has on some axes, as a label in a plot or a sentence.
 func pointLabel(axes []string, label func(axis int) string) string {
 	var parts []string
 	for i, axis := range axes {
@@ -53,7 +55,7 @@ func trialLabel(axes []string, r study.Record) string {
 	return pointLabel(axes, func(i int) string { return r[axes[i]] })
 }
 
-// axisValues words the values that an axis takes: a range of many numbers, or else a list.
+// axisValues describes the values that an axis takes: a range of many numbers, or else a list.
 func axisValues(axis string, records []study.Record) string {
 	var values []string
 	var low, high study.Record
@@ -71,6 +73,7 @@ func axisValues(axis string, records []study.Record) string {
 			high = r
 		}
 	}
+
 	if numeric && len(values) > 2 {
 		return low[axis] + " to " + high[axis]
 	}
@@ -88,7 +91,9 @@ func sweepTitle(s *study.Sweep, records []study.Record) string {
 		if values := axisValues(axis, records); values != "" {
 			tried = append(tried, axisPhrase(axis, values))
 		}
-		maySetBoth := namesVariants(axis) || strings.HasSuffix(axis, "latency") // variants and sections can set both
+
+		// The title omits a GPU or a model that varies. A variant or a whole latency section can set both.
+		maySetBoth := namesVariants(axis) || strings.HasSuffix(axis, "latency")
 		if maySetBoth || strings.HasSuffix(axis, ".gpu") {
 			hardware.GPUs = nil
 		}
@@ -96,6 +101,7 @@ func sweepTitle(s *study.Sweep, records []study.Record) string {
 			hardware.Models = nil
 		}
 	}
+
 	shared := hardware.Title(math.NaN())
 	switch {
 	case tried == nil:

@@ -11,7 +11,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
-// sensitivityRow is a row that says how far an opposite moves an answer.
+// sensitivityRow is a row that says how far a sensitivity case moves an answer.
 type sensitivityRow struct{ label, text string }
 
 func addSensitivityRows(t *page.Table, rows []sensitivityRow) {
@@ -20,7 +20,7 @@ func addSensitivityRows(t *page.Table, rows []sensitivityRow) {
 	}
 }
 
-// sensitivitySentences returns shifts for the opening of a page.
+// sensitivitySentences returns the rows as sentences for the opening of a page.
 func sensitivitySentences(rows []sensitivityRow) (texts []string) {
 	for _, s := range rows {
 		texts = append(texts, human.Sentence(s.label+": "+s.text))
@@ -37,8 +37,8 @@ func withChanges(changes map[string]string) string {
 	return " with " + pointLabel(axes, func(i int) string { return changes[axes[i]] })
 }
 
-// strongestCases returns the opposites that move an answer most in each direction; either may be nil. strain is greater
-// for more GPUs or less load.
+// strongestCases returns the sensitivity cases that move an answer most in each direction; either may be nil. strain is
+// greater for more GPUs or less load.
 func strongestCases(cases []study.Dependence, strain func(*study.Dependence) float64) (harder, easier *study.Dependence) {
 	for i := range cases {
 		switch d := &cases[i]; {
@@ -58,6 +58,7 @@ func fleetSensitivityRows(r *study.Recommendation, inDetail bool) (rows []sensit
 	if r.MaxLoad != nil || r.Maximized != "" && r.Best == nil {
 		return loadSensitivityRows(r.DependsOn, []string{maximizedAxis(r)}, []study.Knee{{Meets: r.MaxLoad}})
 	}
+
 	harder, easier := strongestCases(r.DependsOn, func(d *study.Dependence) float64 { return *cmp.Or(d.GPUs, new(math.Inf(1))) })
 	if harder != nil {
 		needs := "another SLO or GPU, since no fleet that was tried meets it"
@@ -66,21 +67,26 @@ func fleetSensitivityRows(r *study.Recommendation, inDetail bool) (rows []sensit
 		}
 		rows = append(rows, sensitivityRow{"may need", needs + " " + harder.Text})
 	}
+
 	if inDetail && easier != nil && easier.GPUs != nil {
 		rows = append(rows, sensitivityRow{"may save", human.Plural(int(*easier.GPUs), "GPU") + withChanges(easier.Changes) + " would be enough " + easier.Text})
 	}
 	return rows
 }
 
-// loadSensitivityRows returns at most two rows on the assumptions that decide some highest loads. The last axis is the load.
+// loadSensitivityRows returns at most two rows on the assumptions that decide some highest loads. The last axis is the
+// load.
 func loadSensitivityRows(cases []study.Dependence, axes []string, knees []study.Knee) (rows []sensitivityRow) {
 	kneeOf := func(d study.Dependence) int {
 		return slices.IndexFunc(knees, func(k study.Knee) bool { return slices.Equal(k.Labels, d.Labels) })
 	}
 	cases = slices.DeleteFunc(slices.Clone(cases), func(d study.Dependence) bool { return kneeOf(d) < 0 || len(d.Labels) != len(axes)-1 })
+
+	// Rank the cases by the ratio of their series' knee to the load under the case.
 	harder, easier := strongestCases(cases, func(d *study.Dependence) float64 {
 		return *cmp.Or(knees[kneeOf(*d)].Meets, new(math.SmallestNonzeroFloat32)) / *cmp.Or(d.Load, new(0.0))
 	})
+
 	for i, d := range []*study.Dependence{harder, easier} {
 		if d == nil {
 			continue

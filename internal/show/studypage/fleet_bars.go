@@ -42,6 +42,7 @@ func fleetBars(r *study.Recommendation, failed []study.Record) []fleetBar {
 		}
 		bars = append(bars, fleetBar{"Recommended", remark, r.Best, chosenColour})
 	}
+
 	if f := r.Closest; f != nil {
 		why := whyItFails(f, &r.Target)
 		if r.Refuted() {
@@ -51,6 +52,7 @@ func fleetBars(r *study.Recommendation, failed []study.Record) []fleetBar {
 		}
 		bars = append(bars, fleetBar{"Closest", why, f, failingColour})
 	}
+
 	if f := r.Baseline; f != nil {
 		bars = append(bars, fleetBar{"Today", "SLO attainment " + describeVerdict(f, &r.Target), f, todayColour})
 	}
@@ -62,6 +64,7 @@ func fleetBars(r *study.Recommendation, failed []study.Record) []fleetBar {
 	} else if len(failed) > 0 {
 		bars = append(bars, costliestFailure(failed))
 	}
+
 	for _, s := range UsefulSavings(r.CheaperIf) {
 		var titles []string
 		for _, name := range s.Levers {
@@ -69,6 +72,8 @@ func fleetBars(r *study.Recommendation, failed []study.Record) []fleetBar {
 		}
 		bars = append(bars, fleetBar{"With " + page.ListOf(titles), "only if " + conditionsOf(s.Levers), s.Fleet, conditionalColour})
 	}
+
+	// Add the rivals whose fleet has no bar yet.
 	for _, b := range rivalBars(r) {
 		shown := func(other fleetBar) bool {
 			return b.fleet != nil && other.fleet != nil && other.fleet.Digest == b.fleet.Digest
@@ -77,6 +82,7 @@ func fleetBars(r *study.Recommendation, failed []study.Record) []fleetBar {
 			bars = append(bars, b)
 		}
 	}
+
 	slices.SortStableFunc(bars, func(a, b fleetBar) int { return cmp.Compare(a.length(), b.length()) })
 	return bars
 }
@@ -96,6 +102,7 @@ func rivalBars(r *study.Recommendation) (bars []fleetBar) {
 		}
 		bars = append(bars, b)
 	}
+
 	for _, a := range r.Alternatives {
 		wanted := r.Comparisons == nil || a.Asked || a.Border != nil || a.Fleet == betterAtSamePrice(r)
 		if a.Fleet == nil || r.Best == nil {
@@ -104,6 +111,7 @@ func rivalBars(r *study.Recommendation) (bars []fleetBar) {
 		if !wanted && !isCheaper(a.Fleet, r.Best) {
 			continue
 		}
+
 		b := fleetBar{"With " + axisPhrase(a.Axis, alternativeValue(&a)), compareWithBest(a.Fleet, r), a.Fleet, costlierColour}
 		if how, lever := leverChange(&a, r.Best); how != "" {
 			b.name = human.Capital(how) + " " + lever
@@ -126,6 +134,7 @@ func compareWithBest(f *study.Fleet, r *study.Recommendation) string {
 	if r.Best == nil {
 		return "SLO attainment " + describeVerdict(f, &r.Target)
 	}
+
 	price := priceOf(f)
 	bestPrice := priceOf(r.Best)
 	better := betterAtSamePrice(r)
@@ -145,7 +154,7 @@ func compareWithBest(f *study.Fleet, r *study.Recommendation) string {
 	return "meets the SLO on the given traffic, but was not confirmed"
 }
 
-// roundedPercent formats a share, with decimals only below 1 %.
+// roundedPercent formats a fraction, with decimals only below 1 %.
 func roundedPercent(fraction float64) string {
 	if fraction < 0.01 {
 		return human.Percent(fraction)
@@ -193,7 +202,7 @@ func fleetOfRecord(t study.Record) *study.Fleet {
 	return f
 }
 
-// costliestFailure returns the bar of the dearest of some trials that missed the target.
+// costliestFailure returns the bar of the most expensive of some trials that missed the target.
 func costliestFailure(failed []study.Record) fleetBar {
 	bar := func(t study.Record) fleetBar {
 		return fleetBar{"Next cheaper", t["reason"], fleetOfRecord(t), failingColour}
@@ -211,6 +220,7 @@ func costliestFailure(failed []study.Record) fleetBar {
 func fleetsSection(r *study.Recommendation, records []study.Record) g.Node {
 	failed := cheaperFailures(r.Best, records)
 	bars := fleetBars(r, failed)
+
 	longest, note := 0.0, "A bar is the size of a fleet."
 	for _, b := range bars {
 		if b.fleet == nil {
@@ -224,12 +234,14 @@ func fleetsSection(r *study.Recommendation, records []study.Record) g.Node {
 	if len(bars) < 2 || longest == 0 {
 		return nil
 	}
+
 	if len(failed) > 0 {
 		note += " " + human.Plural(len(failed), "cheaper fleet") + " ran and missed the SLO."
 	}
 	if len(failed) > 1 {
 		note += " Not all of them have a bar."
 	}
+
 	title := "What was tried"
 	switch {
 	case r.Best == nil:
@@ -253,6 +265,7 @@ func savingAnswer(best, today *study.Fleet) (headline, inAYear string) {
 		before = today.GPUs
 		after = best.GPUs
 	}
+
 	switch {
 	case today.LogDiffers(): // a saving would rest on the simulation that the log contradicts
 		headline = "Your log contradicts the simulation of today's fleet"

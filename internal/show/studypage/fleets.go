@@ -96,6 +96,8 @@ func describePool(f *study.Fleet, d *metrics.Deployment) string {
 	if slices.ContainsFunc(f.Deployments, func(other metrics.Deployment) bool { return other.GPU != d.GPU }) {
 		text += " on " + d.GPU
 	}
+
+	// A repair without a pool applies to every pool that has no repair of its own for that key.
 	var lowered []string
 	for _, r := range f.Repairs {
 		isForThisPool := func(other study.Repair) bool { return other.Key == r.Key && other.Pool == d.Name }
@@ -158,6 +160,7 @@ func describeSettings(f *study.Fleet) string {
 			routers = append(routers, d.Router)
 		}
 	}
+
 	parts := slices.Compact(rules)
 	if routers != nil {
 		parts = append(parts, "router "+strings.Join(slices.Compact(routers), " + "))
@@ -166,6 +169,7 @@ func describeSettings(f *study.Fleet) string {
 	if text := remainingSettings(f); text != "" {
 		parts = append(parts, text)
 	}
+
 	if slices.ContainsFunc(f.Deployments, func(d metrics.Deployment) bool { return d.CorrectionAssumed }) {
 		parts = append(parts, "times assumed to be off as much as those that you measured")
 	} else if isCorrected(f) {
@@ -202,6 +206,7 @@ func comparisonTable(r *study.Recommendation) (t page.Table) {
 	if len(comparedGPUs(r)) < 2 || !slices.ContainsFunc(comparisons, func(c study.Comparison) bool { return c.Fleet != nil }) {
 		return t
 	}
+
 	kinds := slices.DeleteFunc([]string{study.OnePool, study.SplitPools}, func(kind string) bool {
 		return !slices.ContainsFunc(comparisons, func(c study.Comparison) bool { return c.Pools == kind })
 	})
@@ -209,6 +214,8 @@ func comparisonTable(r *study.Recommendation) (t page.Table) {
 	for _, kind := range kinds {
 		t.Head = append(t.Head, page.Cell{Text: map[string]string{study.OnePool: "aggregated", study.SplitPools: "disaggregated (prefill + decode)"}[kind], Style: page.Words})
 	}
+
+	// Consecutive comparisons of one GPU type fill one row.
 	for i, c := range comparisons {
 		if i == 0 || comparisons[i-1].GPU != c.GPU {
 			t.Add(append(page.Cells(cmp.Or(c.GPU, "cheapest")), slices.Repeat([]page.Cell{{Style: page.Words}}, len(kinds))...)...)
@@ -258,6 +265,7 @@ func addSavings(t *page.Table, r *study.Recommendation, m outputMedium) {
 	if comparesGPUs && len(savings) > 1 {
 		savings = savings[:1]
 	}
+
 	for _, s := range savings {
 		text := formatGPUs(s.Fleet)
 		if comparesGPUs {
@@ -269,6 +277,7 @@ func addSavings(t *page.Table, r *study.Recommendation, m outputMedium) {
 		if r.Best == nil {
 			text = "the SLO is met on " + text
 		}
+
 		label := "with " + tunable.LeverNamed(s.Levers[0]).Title
 		if len(s.Levers) > 1 {
 			label = "optimized"
@@ -298,6 +307,7 @@ func remainingSettings(f *study.Fleet) string {
 	for _, n := range usedLevers(f) {
 		leverKeys = append(leverKeys, n.keys...)
 	}
+
 	for _, m := range f.Settings {
 		name, value := m.Key[strings.LastIndexByte(m.Key, '.')+1:], strings.Trim(string(m.Value), `"`)
 		switch {

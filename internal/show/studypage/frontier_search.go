@@ -25,6 +25,7 @@ func frontierTradeoff(points []study.FrontierPoint) *tradeoff {
 			i = len(t.curves)
 			t.curves = append(t.curves, costCurve{name: p.GPU, colour: 1 + slices.Index(gpus, p.GPU), disaggregated: split})
 		}
+
 		t.curves[i].points = append(t.curves[i].points, operatingPoint{p.Label, p.Layout, p.PerUser, p.PerGPU, page.OrNaN(p.USDPerMillion)})
 		t.hasPrices = t.hasPrices && p.USDPerMillion != nil
 	}
@@ -60,7 +61,7 @@ func frontierHeadline(r *study.Recommendation) string {
 	return text
 }
 
-// frontierUnit says what the figures of a frontier are, and under which load.
+// frontierUnit says what the numbers of a frontier are, and under which load.
 func frontierUnit(points []study.FrontierPoint) string {
 	unit := "Output tokens/s per GPU"
 	if points[0].USDPerMillion != nil {
@@ -115,10 +116,12 @@ func (t *tradeoff) tables(title string, curves, rivals []costCurve) (tables []pa
 		if !slices.ContainsFunc(column, hasValue) {
 			continue
 		}
+
 		width := screen.Columns(c.name)
 		for _, cell := range column {
 			width = max(width, screen.Columns(cell.Text))
 		}
+
 		if tables == nil || usedWidth+gap+width > screenWidth {
 			tables = append(tables, page.Table{Title: title, Head: page.Cells(head)})
 			for _, speed := range t.comparedSpeeds() {
@@ -127,6 +130,7 @@ func (t *tradeoff) tables(title string, curves, rivals []costCurve) (tables []pa
 			title = ""
 			usedWidth = len(head)
 		}
+
 		usedWidth += gap + width
 		table := &tables[len(tables)-1]
 		table.Head = append(table.Head, page.Cell{Text: c.name, Style: page.Words})
@@ -134,6 +138,8 @@ func (t *tradeoff) tables(title string, curves, rivals []costCurve) (tables []pa
 			table.Rows[i] = append(table.Rows[i], cell)
 		}
 	}
+
+	// Drop the speeds at which no column of a table has a value.
 	for i := range tables {
 		tables[i].Rows = slices.DeleteFunc(tables[i].Rows, func(row []page.Cell) bool { return !slices.ContainsFunc(row[1:], hasValue) })
 	}
@@ -157,6 +163,7 @@ func (t *tradeoff) column(c *costCurve, rivals []costCurve) (column []page.Cell)
 		}
 		points = append(points, p)
 	}
+
 	for _, p := range points {
 		cell := page.Cell{Text: human.Missing, Style: page.Words}
 		if p != nil {
@@ -196,6 +203,7 @@ func frontierOpening(r *study.Recommendation) *page.Opening {
 	if len(r.Frontier) == 0 {
 		return o
 	}
+
 	var hardware page.Hardware
 	for _, p := range r.Frontier {
 		hardware.Add(p.Model, p.GPU)

@@ -33,6 +33,7 @@ func describeKnee(k *study.Knee, axis string, hasSLO bool) string {
 	if hasSLO {
 		v = verbs{"meets the SLO", "misses the SLO", "misses it"}
 	}
+
 	switch {
 	case k.WouldNotStart:
 		return "none: the servers " + study.WouldNotStart

@@ -20,6 +20,7 @@ func addGivenLoads(t *page.Table, s *study.Sweep) {
 		if !isGiven(p) || slices.ContainsFunc(s.Points[i+1:], isGiven) { // a longer run comes last, and wins
 			continue
 		}
+
 		verdict := "has no verdict"
 		switch {
 		case p.Meets == nil:
@@ -31,6 +32,7 @@ func addGivenLoads(t *page.Table, s *study.Sweep) {
 		if p.Attainment != nil {
 			verdict += ", with an attainment of " + human.Attainment(*p.Attainment)
 		}
+
 		t.AddText(label, loadOfSeries(s, p.Labels, *p.Load)+" "+verdict)
 		label = ""
 	}
@@ -53,6 +55,7 @@ func addRange(t *page.Table, s *study.Sweep) {
 	if highest == nil {
 		return
 	}
+
 	text := "may be slower" // a rate that is near an overload has no ranges
 	if ranges := page.Ranges(highest.Expected); ranges != "" {
 		text = "may have " + ranges

@@ -40,10 +40,11 @@ func isSamePool(a, b metrics.Deployment) bool {
 }
 
 // searchedKneeTable has a row for each series of a search: the highest load that meets the target, the lowest
-// that misses it, and the figures of the former.
+// that misses it, and the metrics of the former.
 func searchedKneeTable(s *study.Sweep, records []study.Record) page.Table {
 	last := len(s.Axes) - 1
 	axis := s.Axes[last]
+
 	titleEnd := " that meets the SLO:"
 	if !hasSLO(s) {
 		titleEnd = " that is sustainable:"
@@ -55,23 +56,29 @@ func searchedKneeTable(s *study.Sweep, records []study.Record) page.Table {
 	case scaleAxis:
 		t.Title = "The highest multiple of the traffic" + titleEnd
 	}
+
 	var kneeRecords []study.Record
 	for _, k := range s.Knees {
 		kneeRecords = append(kneeRecords, recordAt(s.Axes, records, k.Labels, k.Meets))
 	}
+
+	// Leave out the columns without a value at any knee, and the GPUs if all trials have the same number.
 	columns := slices.DeleteFunc(trialColumns(s, kneeRecords), func(c trialColumn) bool {
 		sameForAll := page.All(records, func(r study.Record) bool { return r[c.key] == records[0][c.key] })
 		return !c.knownIn(kneeRecords) || c.key == "gpus" && sameForAll
 	})
+
 	t.Head = append(axisHeads(s.Axes[:last]), page.Cell{Text: study.ShortAxis(axis)}, page.Cell{Text: "fails at"})
 	for _, c := range columns {
 		t.Head = append(t.Head, page.Cell{Text: c.name})
 	}
+
 	for i, k := range s.Knees {
 		var row []page.Cell
 		for _, label := range k.Labels {
 			row = append(row, page.Cell{Text: label, Style: page.Words})
 		}
+
 		meets, fails := "none", human.Missing
 		if k.Meets != nil {
 			meets = formatLoad(*k.Meets)
@@ -88,6 +95,7 @@ func searchedKneeTable(s *study.Sweep, records []study.Record) page.Table {
 		if k.Meets == nil && k.Fails == nil {
 			meets = human.Missing
 		}
+
 		row = append(row, page.Cell{Text: meets}, page.Cell{Text: fails})
 		for _, c := range columns {
 			row = append(row, c.cell(kneeRecords[i]))

@@ -33,12 +33,15 @@ func usedLevers(f *study.Fleet) (levers []usedLever) {
 		gib, ratio     = tunable.HostGiB, tunable.HostRatio
 		store          = tunable.Store + ".gib_per_gpu"
 	)
+
+	// A value of 0 or null counts as not set.
 	values := map[string]string{}
 	for _, m := range f.Settings {
 		if value := strings.Trim(string(m.Value), `"`); value != "0" && value != "null" {
 			values[m.Key] = value
 		}
 	}
+
 	add := func(has bool, lever tunable.Lever, text string, keys ...string) {
 		if has {
 			levers = append(levers, usedLever{lever.Name, text, keys})

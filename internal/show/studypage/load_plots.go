@@ -36,7 +36,7 @@ func pointOf(load float64, l study.Latency, attainment *float64) loadPoint {
 	return loadPoint{load: load, values: [...]float64{page.OrNaN(l.TTFTMs), page.OrNaN(l.TPOTMs), page.OrNaN(l.E2EMs), page.OrNaN(attainment)}}
 }
 
-// curveOf returns a figure against the load. Of two points at one load it takes the later, which is the longer run.
+// curveOf returns a metric against the load. Of two points at one load it takes the later, which is the longer run.
 func curveOf(points []loadPoint, metric func(loadPoint) float64) (curve [][2]float64) {
 	for _, p := range slices.Backward(points) {
 		if xy := [2]float64{p.load, metric(p)}; !math.IsNaN(xy[0] + xy[1]) {
@@ -63,10 +63,12 @@ func headroomPlots(r *study.Recommendation) []page.Plot {
 	if r.MaxLoad != nil {
 		return nil
 	}
+
 	series := loadSeries{name: "the recommended fleet"}
 	for _, l := range r.Loads {
 		series.points = append(series.points, pointOf(l.Factor, l.Latency, cmp.Or(l.Lowest, l.Attainment)))
 	}
+
 	c := loadChart{x: page.Axis{Label: "multiple of the given load", From: 1}, target: &r.Target, kneeName: "headroom"}
 	if page.OrNaN(r.Headroom) > 1 {
 		series.knee = r.Headroom
@@ -88,6 +90,7 @@ func sweepPlots(sweep *study.Sweep, records []study.Record, expected rangesByDig
 		if len(k.Labels) != len(sweep.Axes)-1 {
 			continue
 		}
+
 		loadAxis := sweep.Axes[len(k.Labels)]
 		c.x.Label = loadAxes[loadAxis]
 		s := loadSeries{name: pointLabel(sweep.Axes[:len(k.Labels)], func(i int) string { return k.Labels[i] })}
@@ -97,6 +100,7 @@ func sweepPlots(sweep *study.Sweep, records []study.Record, expected rangesByDig
 		if page.OrNaN(k.Meets) > highestKnee {
 			highestKnee, c.bandedIndex = *k.Meets, len(c.series)
 		}
+
 		for _, r := range records {
 			if r["status"] == string(study.OK) && isOfSeries(r, sweep.Axes, k.Labels) {
 				values := [...]float64{r.Number(key("ttft")), r.Number(key("tpot")), r.Number(key("e2e_latency")), r.Number(attainmentKey)}
@@ -126,10 +130,13 @@ func (c *loadChart) plots() (plots []page.Plot) {
 		if p.Series == nil || name == "E2E" && bounds[i] == nil {
 			continue
 		}
+
 		isAttainment := p.Key == attainmentPlotKey
 		if !isAttainment {
 			scaleLatencies(&p, bounds[i])
 		}
+
+		// The band spans from the predicted latencies to those on slower servers.
 		s := &c.series[c.bandedIndex]
 		p.Series = c.withBand(p.Series, c.slowerName, curveOf(s.points, metric), extendAboveTop(&p, curveOf(s.slowerPoints, metric)))
 		if from, to := p.Extent(0); bounds[i] != nil && p.Limit == nil {
@@ -138,12 +145,13 @@ func (c *loadChart) plots() (plots []page.Plot) {
 		if low, _ := p.Extent(1); isAttainment {
 			p.Title, p.Y = "requests within the SLO as the load grows", page.Axis{Unit: "share", From: low}
 		}
+
 		plots = append(plots, p)
 	}
 	return plots
 }
 
-// lines returns a figure of each series that has it.
+// lines returns a metric of each series that has it.
 func (c *loadChart) lines(metric func(loadPoint) float64) (lines []page.Series) {
 	for i, s := range c.series {
 		line := page.Series{Name: cmp.Or(s.name, "the fleet"), Colour: i + 1, Line: curveOf(s.points, metric)}
@@ -184,6 +192,7 @@ func (c *loadChart) rangePlot() []page.Plot {
 	if c.series == nil {
 		return nil
 	}
+
 	s := c.series[c.bandedIndex]
 	tpotCurve := func(part func(*metrics.Interval) float64) [][2]float64 {
 		return curveOf(s.points, func(p loadPoint) float64 {
@@ -193,12 +202,14 @@ func (c *loadChart) rangePlot() []page.Plot {
 			return part(p.errorRanges.TPOT)
 		})
 	}
+
 	low := tpotCurve(func(r *metrics.Interval) float64 { return r.Low })
 	high := tpotCurve(func(r *metrics.Interval) float64 { return r.High })
 	band := c.withBand(nil, "real servers, in 8 of 10 cases", low, high)
 	if band == nil {
 		return nil
 	}
+
 	line := page.Series{Name: cmp.Or(s.name, "the fleet"), Colour: c.bandedIndex + 1, Line: tpotCurve(func(r *metrics.Interval) float64 { return r.Predicted })}
 	return []page.Plot{{Key: loadPlotPrefix + "mean-tpot", Title: "mean TPOT and its error range", X: c.x, Y: page.Axis{Unit: "ms"},
 		Help: "No range is known for loads near capacity.", Series: append([]page.Series{line}, band...)}}

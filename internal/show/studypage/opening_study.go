@@ -29,10 +29,12 @@ func recommendationOpening(r *study.Recommendation, records []study.Record) *pag
 	if fleet == nil {
 		return o
 	}
+
 	var trial study.Record
 	if i := slices.IndexFunc(records, func(r study.Record) bool { return r["digest"] == fleet.Digest }); i >= 0 {
 		trial = records[i]
 	}
+
 	hardware := hardwareOfStudy(fleet.Deployments, fleet.System)
 	o.Origin = studyOrigin(false, fleet.System, hardware)
 	o.Title = cmp.Or(hardware.Title(fleet.GPUs), human.Plural(fleet.Instances, "instance"))
@@ -40,6 +42,8 @@ func recommendationOpening(r *study.Recommendation, records []study.Record) *pag
 	if r.Best != nil {
 		o.Lead = "The recommended fleet: " + describeFleet(fleet) + "."
 		o.Answer = recommendedAnswer(r)
+
+		// The title prefers the offered rate to the throughput, where that rate is known.
 		rate := trial.Number(summarykey.RequestThroughput)
 		if l := fleet.Load; l != nil && l.Rate != nil && l.Reached && trial.Number(summarykey.NumRequests) == float64(l.Tasks) { // a short run completes fewer
 			rate = *l.Rate
@@ -53,19 +57,22 @@ func recommendationOpening(r *study.Recommendation, records []study.Record) *pag
 		o.Title = cmp.Or(hardware.Title(math.NaN()), "A fleet") + " with " + page.Requests(n)
 	}
 	o.Answer.Range = human.Join(" ", o.Answer.Range, strings.Join(sensitivitySentences(fleetSensitivityRows(r, true)), " "))
+
 	cost := page.CostTile(page.OrNaN(fleet.USDPerHour), page.OrNaN(fleet.USDPerMillion), fleet.GPUs)
 	if o.Answer.Price != "" && fleet.USDPerMillion != nil { // the answer has the price of an hour
 		cost = page.Tile{Value: page.Dollars(*fleet.USDPerMillion), Name: "per million output tokens"}
 	}
+
 	attainment, scope := fleet.Deciding(&r.Target)
 	o.Tiles = append([]page.Tile{page.AttainmentTile(attainment, fleet.Meets), cost}, trialLatencies(trial, &r.Target)...)
 	o.Tiles[0].Remark = cmp.Or(scope, missedPeak(fleet))
-	if c := r.Confirmation; r.Refuted() { // the figures of the given traffic would flatter the fleet
+	if c := r.Confirmation; r.Refuted() { // the metrics of the given traffic would flatter the fleet
 		o.Tiles = []page.Tile{page.AttainmentTile(cmp.Or(c.Lowest, c.Attainment), false), page.CostTile(page.OrNaN(fleet.USDPerHour), math.NaN(), fleet.GPUs)}
 		o.Tiles[0].Remark = "on the traffic repeated for " + repetitionLength(c)
 	} else if r.Best != nil {
 		o.Tiles[0].Remark = strings.TrimSpace(o.Tiles[0].Remark + repeatedAttainmentNote(r))
 	}
+
 	if r.Baseline != nil {
 		o.Tiles = append(o.Tiles, todayTile(r))
 	}
@@ -87,6 +94,7 @@ func recommendedAnswer(r *study.Recommendation) page.Answer {
 			paragraph = human.Join(" ", paragraph, begin+text+".")
 		}
 	}
+
 	a.Price = page.HourlyPrice(page.OrNaN(f.USDPerHour))
 	if today := r.Baseline; today != nil {
 		if !today.LogDiffers() && !today.Unscaled { // else no saving is claimed
@@ -94,6 +102,7 @@ func recommendedAnswer(r *study.Recommendation) page.Answer {
 		}
 		a.Headline, paragraph = savingAnswer(f, today)
 	}
+
 	if r.MaxLoad != nil {
 		a.Headline = "The most traffic: " + describeMaxLoad(r)
 		paragraph = "" // it would continue the other headline
@@ -102,6 +111,7 @@ func recommendedAnswer(r *study.Recommendation) page.Answer {
 			a.Style = page.Bad
 		}
 	}
+
 	addSentence("The job ", describeJob(f))
 	addSentence("The fleet needs ", describeLevers(f))
 	addSentence("The SLO is ", describeTarget(&r.Target, shownLoad(r)))
@@ -129,6 +139,7 @@ func trialLatencies(trial study.Record, target *study.Target) []page.Tile {
 func sweepOpening(s *study.Sweep, records []study.Record, expected rangesByDigest) *page.Opening {
 	origin := studyOrigin(s.Live, s.System, hardwareOfStudy(s.Deployments, s.System))
 	o := &page.Opening{Origin: origin, Title: sweepTitle(s, records), Findings: s.Findings}
+
 	meeting := slices.DeleteFunc(slices.Clone(records), func(r study.Record) bool { return r["meets"] != "true" })
 	o.Lead = human.Plural(len(records), "trial") + "."
 	if len(records) > 0 && page.All(records, func(r study.Record) bool {
@@ -139,19 +150,24 @@ func sweepOpening(s *study.Sweep, records []study.Record, expected rangesByDiges
 	if s.Target.SLA != nil && !variesSLO(s) {
 		o.Lead += " The SLO is " + describeTarget(&s.Target, s.Load) + "."
 	}
+
 	passing := withoutSuperseded(s, meeting)
 	if len(passing) == 0 {
 		o.Answer = page.Answer{Headline: "No trial meets the SLO", Style: page.Bad}
 		return o
 	}
+
 	o.Answer = page.Answer{Headline: describeMetCount(s, records)}
 	if hasSLO(s) {
 		o.Answer.Style = page.Good
 	}
+
+	// If each trial has its own SLO, the latency tiles show no bounds.
 	target := s.Target
 	if variesSLO(s) {
 		target.SLA = nil
 	}
+
 	best, how := bestTrial(s.Axes, passing)
 	o.Answer.Reasons = []string{fmt.Sprintf("The figures are of %s: %s.", how, cmp.Or(trialLabel(s.Axes, best), "the only trial"))}
 	column := attainmentColumn(&s.Target, []study.Record{best})
@@ -161,6 +177,7 @@ func sweepOpening(s *study.Sweep, records []study.Record, expected rangesByDiges
 			o.Tiles[0].Remark = column.name
 		}
 	}
+
 	perHour := best.Number("usd_per_hour")
 	o.Answer.Price = page.HourlyPrice(perHour)
 	o.Answer.Range = human.Join(" ", page.RangeOf(expected[best["digest"]]), slowerKneeNote(s, best))
@@ -169,7 +186,7 @@ func sweepOpening(s *study.Sweep, records []study.Record, expected rangesByDiges
 	return o
 }
 
-// replaceHeadline gives the opening of a sweep another headline. The figures of its best trial stay only if a
+// replaceHeadline gives the opening of a sweep another headline. The metrics of its best trial stay only if a
 // target has chosen that.
 func replaceHeadline(o *page.Opening, headline string, hasTarget bool) {
 	a := page.Answer{Headline: headline, Reasons: []string{o.Answer.Headline + "."}}
@@ -182,7 +199,8 @@ func replaceHeadline(o *page.Opening, headline string, hasTarget bool) {
 	o.Answer = a
 }
 
-// slowerKneeNote says how much load the fleet of a trial takes on slower servers, or how to find that out. It may be "".
+// slowerKneeNote says how much load the fleet of a trial takes on slower servers, or how to find that out. It may be
+// "".
 func slowerKneeNote(s *study.Sweep, trial study.Record) string {
 	for _, k := range s.Knees {
 		if k.Slower != nil && len(k.Labels) == len(s.Axes)-1 && isOfSeries(trial, s.Axes, k.Labels) {
@@ -201,10 +219,13 @@ func bestTrial(axes []string, meeting []study.Record) (best study.Record, how st
 	if i := slices.IndexFunc(axes, func(axis string) bool { return loadAxes[axis] != "" }); i >= 0 {
 		loadAxis, how = axes[i], " at the highest sustainable load"
 	}
+
 	costKey := "usd_per_hour"
 	if !page.All(meeting, func(r study.Record) bool { return r.Number(costKey) > 0 }) {
 		costKey = "gpus"
 	}
+
+	// The highest load wins, then the lowest cost, then the highest attainment.
 	best = slices.MinFunc(meeting, func(a, b study.Record) int {
 		return cmp.Or(
 			cmp.Compare(b.Number(loadAxis), a.Number(loadAxis)),
@@ -212,6 +233,7 @@ func bestTrial(axes []string, meeting []study.Record) (best study.Record, how st
 			cmp.Compare(b.Number("attainment"), a.Number("attainment")),
 		)
 	})
+
 	switch {
 	case math.IsNaN(best.Number(costKey)):
 		return best, "the trial" + cmp.Or(how, " with the highest SLO attainment")

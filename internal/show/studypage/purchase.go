@@ -27,6 +27,7 @@ func describePurchase(r *study.Recommendation) (label, text string) {
 	if p == nil || slices.ContainsFunc(r.Best.Deployments, onDesktopCards) {
 		return "", ""
 	}
+
 	spare := "a spare instance"
 	if len(r.Best.Deployments) > 1 {
 		spare = "a spare in each pool"
@@ -37,6 +38,7 @@ func describePurchase(r *study.Recommendation) (label, text string) {
 	case p.Whole.Nodes == p.Whole.GPUs: // the GPUs have no link, so they are rented singly
 		return "redundancy", costOfNodes(&p.WithSpare) + " with " + spare
 	}
+
 	text = human.Plural(p.Whole.Nodes, "node")
 	if p.Whole.USDPerHour != nil {
 		text += " (" + human.Plural(p.Whole.GPUs, "GPU") + ")"

@@ -67,7 +67,8 @@ func onRealServers(r *study.Recommendation) string {
 	return text
 }
 
-// describeMargin says how near the best fleet is to failing. It is "" for the most traffic, which has none.
+// describeMargin says how near the best fleet is to failing. It is "" for a search for the highest load, which has
+// none.
 func describeMargin(r *study.Recommendation) string {
 	f := r.OneFewer
 	if f == nil || r.MaxLoad != nil {

@@ -15,6 +15,7 @@ func describeSearch(r *study.Recommendation, m outputMedium) string {
 	s := &r.Search
 	combinations := human.Plural(s.Shapes, "configuration")
 	effort := human.Plural(s.Trials, "trial") + " of " + combinations
+
 	switch c := r.Confirmation; {
 	case s.Shapes == 0:
 		remedy := "name other GPUs, or other layouts" + m.hint(" with --also")
@@ -37,6 +38,8 @@ func describeSearch(r *study.Recommendation, m outputMedium) string {
 // describeUntried names what the search did not try, and what may therefore be cheaper.
 func describeUntried(r *study.Recommendation, m outputMedium) string {
 	var names []string
+
+	// The token budgets get no name of their own: "other engine settings" covers them.
 	vllmBudgetKey, _ := tunable.TokenBudget("vllm")
 	sglangBudgetKey, _ := tunable.TokenBudget("sglang")
 	for _, axis := range r.Search.NotSearched {
@@ -53,6 +56,7 @@ func describeUntried(r *study.Recommendation, m outputMedium) string {
 	if r.Target.SLA.OwnTargets() != nil {
 		names = append(names, "class priorities")
 	}
+
 	text := page.ListOf(append(names, "other engine settings")) + m.hint(" (--also)")
 	if r.Search.Skipped != nil {
 		text += ", " + describeSkipped(r.Search.Skipped) + m.hint(" (--thorough)")
@@ -63,7 +67,7 @@ func describeUntried(r *study.Recommendation, m outputMedium) string {
 	return text
 }
 
-// describeSkipped words the axes and the opt-in optimizations that a brief answer lacks.
+// describeSkipped lists the axes and the opt-in optimizations that a brief answer lacks.
 func describeSkipped(names []string) string {
 	var parts []string
 	for _, name := range names {
@@ -122,6 +126,7 @@ func addExclusions(t *page.Table, s *study.Search) {
 		t.AddText(label, fmt.Sprintf("%s: %s", human.Plural(e.Shapes, "configuration"), e.Reason))
 		label = ""
 	}
+
 	rest := 0
 	for _, e := range s.Excluded[min(maxShown, len(s.Excluded)):] {
 		rest += e.Shapes

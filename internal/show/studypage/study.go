@@ -38,6 +38,7 @@ func OpenStudy(path string) (*Study, error) {
 	if name := filepath.Base(path); name == study.SweepFile || name == study.RecommendationFile {
 		dir = filepath.Dir(path)
 	}
+
 	has := func(name string) bool {
 		_, err := os.Stat(filepath.Join(dir, name))
 		return err == nil
@@ -49,10 +50,12 @@ func OpenStudy(path string) (*Study, error) {
 		}
 		return nil, nil
 	}
+
 	records, err := study.ReadRecords(filepath.Join(dir, study.ResultsFile))
 	if err != nil {
 		return nil, err
 	}
+
 	if recommends {
 		var r study.Recommendation
 		err = study.Read(filepath.Join(dir, study.RecommendationFile), study.RecommendationSchema, &r)
@@ -60,6 +63,8 @@ func OpenStudy(path string) (*Study, error) {
 		r.ApplyVerdict()
 		return newRecommendationStudy(&r, slices.DeleteFunc(records, isLongerRun)), err
 	}
+
+	// The rows stay raw JSON, because only their error ranges are needed.
 	var s struct {
 		study.Sweep
 		Rows json.RawMessage `json:"rows"`
@@ -87,11 +92,13 @@ func newRecommendationStudy(r *study.Recommendation, records []study.Record) *St
 	if len(r.Frontier) > 0 {
 		s.frontierPlots = frontierTradeoff(r.Frontier).plots()
 	}
+
 	if onlyFrontier(r) {
 		s.opening = frontierOpening(r)
 		s.opening.First = s.frontierSection("")
 		return s
 	}
+
 	s.opening = recommendationOpening(r, records)
 	s.opening.First = g.Group{page.Paragraph("note range", onRealServers(r)), launchSection(r), s.frontierSection(frontierHeadline(r) + "."), fleetsSection(r, records)}
 	s.memory = page.MemorySection("", page.MemoryBars("", 1, cmp.Or(r.Best, r.Closest, &study.Fleet{}).Deployments))
@@ -125,6 +132,7 @@ const maxNamedTrials = 12
 func newSweepStudy(sweep *study.Sweep, records []study.Record, expected rangesByDigest) *Study {
 	s := &Study{opening: sweepOpening(sweep, records, expected), tables: sweepTables(sweep, records, true), listsTrials: true}
 	s.memory = page.MemorySection("This is the first trial: "+sweep.System+".", page.MemoryBars("", 1, sweep.Deployments))
+
 	records = withoutSuperseded(sweep, records)
 	if t := sweepTradeoff(sweep.Axes, records); t != nil {
 		s.frontierPlots = t.plots()
@@ -134,10 +142,12 @@ func newSweepStudy(sweep *study.Sweep, records []study.Record, expected rangesBy
 			s.opening.Answer.Price = "" // the headline is about no single fleet
 		}
 	}
+
 	if isSearched(sweep) && kneeHeadline(sweep) != "" {
 		replaceHeadline(s.opening, kneeHeadline(sweep), true)
 		s.opening.Answer.Reasons = append(s.opening.Answer.Reasons, sensitivitySentences(loadSensitivityRows(sweep.DependsOn, sweep.Axes, sweep.Knees))...)
 	}
+
 	if p := costPlot(sweep, records); p.Series != nil {
 		s.plots = append(s.plots, p)
 	}
@@ -145,15 +155,18 @@ func newSweepStudy(sweep *study.Sweep, records []study.Record, expected rangesBy
 	return s
 }
 
-// costPlot shows cost against attainment for the trials that ran whole.
+// costPlot shows cost against attainment for the trials that ran to their end.
 func costPlot(sweep *study.Sweep, records []study.Record) page.Plot {
 	target := &sweep.Target
 	p := page.Plot{Key: "cost", Title: "requests within the SLO, by cost", X: page.Axis{Label: "US$ an hour"}, Y: page.Axis{Unit: "share", From: target.Attain},
 		Help: "A point is a trial that ran to its end.", Empty: "No trial with an SLO ran to its end."}
+
+	// Count GPUs in place of dollars if some trial has no price.
 	costKey := "usd_per_hour"
 	if slices.ContainsFunc(records, func(r study.Record) bool { return r["status"] == string(study.OK) && math.IsNaN(r.Number(costKey)) }) {
 		costKey, p.X = "gpus", page.Axis{Label: "GPUs", Unit: "count"}
 	}
+
 	attainmentKey := attainmentColumn(target, records).key
 	meets, misses := page.Series{Name: "meets the SLO", Colour: 3}, page.Series{Name: "misses the SLO", Colour: 7}
 	for _, r := range records {
@@ -171,6 +184,7 @@ func costPlot(sweep *study.Sweep, records []study.Record) page.Plot {
 		}
 		p.Y.From = min(p.Y.From, m.At[1])
 	}
+
 	p.Series = lists.Filter([]page.Series{misses, meets}, func(s page.Series) bool { return s.Marks != nil })
 	if p.Series == nil {
 		return p
@@ -231,11 +245,14 @@ func (s *Study) WriteHTML(w io.Writer) error {
 		}
 		return page.HTMLTable(t)
 	}
+
 	holdsTrials := func(t page.Table) bool { return s.listsTrials && t.Head != nil }
 	filled := lists.Filter(s.tables, func(t page.Table) bool { return t.Rows != nil })
+
 	trialTables := lists.Filter(filled, holdsTrials)
 	detailTables := slices.DeleteFunc(filled, holdsTrials)
 	plots := s.furtherPlots()
+
 	body := h.Body(s.opening.Render(),
 		h.Main(g.If(len(plots) > 0, page.Section("plots", titleOfPlots(plots), h.Div(h.Class("plots two"), g.Map(plots, plot)))), s.memory,
 			g.If(len(detailTables) > 0, page.Section("details", "In detail", g.Map(detailTables, table))),

@@ -15,7 +15,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
-// SweepScreen returns what the command prints. all adds the trials of a search, and every column.
+// SweepScreen returns what the command prints. inFull adds the trials of a search, and every column.
 func SweepScreen(s *study.Sweep, inFull bool) []page.Table {
 	return sweepTables(s, SweepRecords(s), inFull)
 }
@@ -35,6 +35,7 @@ func sweepTables(s *study.Sweep, records []study.Record, inFull bool) []page.Tab
 		best, _ := bestTrial(nil, meeting)
 		answer.Title += " Ranked by cost and then by attainment, none of those beats " + recordName(s.Axes, best) + "."
 	}
+
 	var trials page.Table
 	onlyAnswer := isSearched(s) && !s.Live && !inFull
 	if !onlyAnswer {
@@ -43,7 +44,8 @@ func sweepTables(s *study.Sweep, records []study.Record, inFull bool) []page.Tab
 	return []page.Table{answer, trials, notRunTable(s.Axes, records), sweepConditions(s, records, onlyAnswer), {Findings: s.Findings}}
 }
 
-// isRedundantColumn reports whether a column follows from the GPUs and the cost of a token, or gives that cost in another unit.
+// isRedundantColumn reports whether a column follows from the GPUs and the cost of a token, or gives that cost in
+// another unit.
 func (t *tradeoff) isRedundantColumn(key string) bool {
 	return key == summarykey.OutputThroughput || key == "usd_per_hour" || t.hasPrices && key == study.PerGPUColumn
 }
@@ -69,6 +71,7 @@ func sweepConditions(s *study.Sweep, records []study.Record, onlyAnswer bool) (t
 	addSlowerKnees(&t, s)
 	addSensitivityRows(&t, loadSensitivityRows(s.DependsOn, s.Axes, s.Knees))
 	addRange(&t, s)
+
 	fleetLabel, loadLabel := "first trial", "its load"
 	if onlyAnswer && hasOneFleet(s) {
 		fleetLabel, loadLabel = "fleet", "load"
@@ -112,7 +115,7 @@ func targetOfSweep(s *study.Sweep) string {
 func (t *tradeoff) sweepHeadline(s *study.Sweep, records []study.Record) string {
 	loadAxis := sweepLoad(s.Axes, records)
 	otherAxes := slices.DeleteFunc(slices.Clone(s.Axes), func(axis string) bool { return axis == loadAxis })
-	loadsBySeries := map[string]string{} // the load of each series that ran
+	loadsBySeries := map[string]string{} // only those that ran
 	for _, r := range records {
 		if r["status"] == string(study.OK) {
 			loadsBySeries[trialLabel(otherAxes, r)] += r[loadAxis] + " "
@@ -127,7 +130,7 @@ func (t *tradeoff) sweepHeadline(s *study.Sweep, records []study.Record) string 
 	return t.headline("Of these trials, a token", t.curves)
 }
 
-// SweepRecords returns the rows of a sweep with the figures that [SweepScreen] shows.
+// SweepRecords returns the rows of a sweep with the metrics that [SweepScreen] shows.
 func SweepRecords(s *study.Sweep) []study.Record {
 	keys := []string{study.LowestColumn, study.ReuseColumn, study.LongerColumn}
 	for _, c := range slices.Concat(trialColumns(s, nil), tokenColumns()) {
@@ -136,7 +139,7 @@ func SweepRecords(s *study.Sweep) []study.Record {
 	return s.Rows.Records(keys...)
 }
 
-// trialColumn is a figure in the table of trials.
+// trialColumn is a metric in the table of trials.
 type trialColumn struct {
 	key, name string
 	format    func(float64) string // gives human.Missing for NaN
@@ -167,6 +170,7 @@ func trialColumns(s *study.Sweep, records []study.Record) []trialColumn {
 		{target.FigureOf("ttft"), percentile + " TTFT", human.Duration}, {target.FigureOf("tpot"), percentile + " TPOT", human.Duration},
 		{summarykey.OutputThroughput, "output tok/s", human.Count},
 	}
+
 	if target.SLA == nil && !s.Job { // no percentile decides, and the order of a queue mostly moves the mean
 		columns = slices.Insert(columns, 3, trialColumn{summarykey.MeanTTFTMs, "mean TTFT", human.Duration})
 	}
@@ -195,7 +199,7 @@ func differInReuse(records []study.Record) bool {
 	return len(hitRates) > 1 && slices.Max(hitRates)-slices.Min(hitRates) >= 0.04
 }
 
-// tokenColumns are the figures by which systems compare across loads.
+// tokenColumns are the metrics by which systems compare across loads.
 func tokenColumns() []trialColumn {
 	return []trialColumn{
 		{study.PerUserColumn, "tok/s per user", human.Number}, {study.PerGPUColumn, "tok/s per GPU", human.Number},
@@ -203,7 +207,7 @@ func tokenColumns() []trialColumn {
 	}
 }
 
-// trialTable has a row for each trial that ran whole. It leaves out the figures that none has, and
+// trialTable has a row for each trial that ran to its end. It leaves out the metrics that none has, and
 // the verdict on batch jobs that have no target and did not fail.
 func trialTable(s *study.Sweep, columns []trialColumn, records []study.Record) (t page.Table) {
 	records = slices.DeleteFunc(slices.Clone(records), func(r study.Record) bool { return r["status"] != string(study.OK) })
@@ -211,6 +215,7 @@ func trialTable(s *study.Sweep, columns []trialColumn, records []study.Record) (
 	if len(records) == 0 {
 		return t
 	}
+
 	t.Head = axisHeads(s.Axes)
 	for _, c := range columns {
 		t.Head = append(t.Head, page.Cell{Text: c.name})
@@ -218,6 +223,7 @@ func trialTable(s *study.Sweep, columns []trialColumn, records []study.Record) (
 	if !s.Job || hasSLO(s) || !page.All(records, meetsSLO) {
 		t.Head = append(t.Head, page.Cell{Text: "meets", Style: page.Words})
 	}
+
 	for _, r := range records {
 		var row []page.Cell
 		for _, axis := range s.Axes {
@@ -226,6 +232,8 @@ func trialTable(s *study.Sweep, columns []trialColumn, records []study.Record) (
 		for _, c := range columns {
 			row = append(row, c.cell(r))
 		}
+
+		// The verdict is cut off if the table has no column for it.
 		t.Add(append(row, verdictCell(r))[:len(t.Head)]...)
 	}
 	return t
@@ -275,6 +283,7 @@ func notRunTable(axes []string, records []study.Record) (t page.Table) {
 			countByReason[r["reason"]]++
 		}
 	}
+
 	for _, r := range examples {
 		name := recordName(axes, r)
 		if n := countByReason[r["reason"]]; n > 1 {

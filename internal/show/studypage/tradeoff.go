@@ -17,7 +17,7 @@ type tradeoff struct {
 	curves       []costCurve
 	missedPoints []operatingPoint // runs that miss their target
 	hasPrices    bool             // every point has a price; else GPUs are counted
-	// modelError is the share by which costs must differ for one curve to lead. It is 0 if none is known.
+	// modelError is the fraction by which costs must differ for one curve to lead. It is 0 if none is known.
 	modelError float64
 }
 
@@ -31,7 +31,7 @@ type costCurve struct {
 
 // operatingPoint is a system under one load.
 type operatingPoint struct {
-	tableLabel, plotLabel          string  // in a table and in a plot
+	tableLabel, plotLabel          string
 	perUser, perGPU, usdPerMillion float64 // tokens per second, and US$ per million or NaN
 }
 
@@ -71,6 +71,7 @@ func (t *tradeoff) comparedSpeeds() []float64 {
 			fastest = max(fastest, p.perUser)
 		}
 	}
+
 	candidates := study.RoundSpeeds(fastest)
 	var distinct []float64
 	for i, speed := range candidates {
@@ -121,6 +122,8 @@ func (t *tradeoff) describeLeaders(curves []costCurve) string {
 		name     string
 		from, to float64
 	}
+
+	// Join consecutive speeds with the same leader into ranges.
 	var ranges []speedRange
 	for _, speed := range t.comparedSpeeds() {
 		leader, _ := t.leaderAt(curves, speed)
@@ -131,14 +134,17 @@ func (t *tradeoff) describeLeaders(curves []costCurve) string {
 		if equal := t.equalAt(curves, speed); len(equal) > 1 {
 			name = page.ListOf(withKeyOnce(equal)) + " equally"
 		}
+
 		if ranges == nil || ranges[len(ranges)-1].name != name {
 			ranges = append(ranges, speedRange{name: name, from: speed})
 		}
 		ranges[len(ranges)-1].to = speed
 	}
+
 	if last := len(ranges) - 1; last >= maxRanges {
 		return fmt.Sprintf("on %s from %s tokens/s per user; below that the lead changes %d times", ranges[last].name, human.Short(ranges[last].from), last-1)
 	}
+
 	var parts []string
 	for i, s := range ranges {
 		from, to := human.Short(s.from), human.Short(s.to)
@@ -169,6 +175,8 @@ func (t *tradeoff) headline(subject string, curves []costCurve) string {
 	case len(curves) > 1:
 		return subject + " needs the least GPU time " + where
 	}
+
+	// A single curve has no rival, so give its cost at its slowest and its fastest speed.
 	speeds := slices.DeleteFunc(t.comparedSpeeds(), func(speed float64) bool { return t.cheapestAt(&curves[0], speed) == nil })
 	slow, fast := speeds[0], speeds[len(speeds)-1]
 	amount := func(speed float64) string { return t.formatPoint(t.cheapestAt(&curves[0], speed)) }
@@ -203,19 +211,22 @@ func (t *tradeoff) plots() (plots []page.Plot) {
 	return append(plots, t.plot("frontier", "output tokens per second per GPU", func(p operatingPoint) float64 { return p.perGPU }))
 }
 
-// plot draws a figure against speed.
+// plot draws a metric against speed.
 func (t *tradeoff) plot(key, title string, metric func(operatingPoint) float64) page.Plot {
 	p := page.Plot{Key: key, Title: title, X: page.Axis{Label: "tokens per second for each user (1000 ÷ mean TPOT)"},
 		Help: "A point is a run. A line joins the runs that no other beats in both speed and cost."}
 	marks := func(points []operatingPoint) (list []page.Mark) {
 		for i, point := range points {
 			list = append(list, page.Mark{At: [2]float64{point.perUser, metric(point)}})
+
+			// Of consecutive points with the same label, only the first shows it.
 			if i == 0 || points[i-1].plotLabel != point.plotLabel {
 				list[i].Name = point.plotLabel
 			}
 		}
 		return list
 	}
+
 	for _, c := range t.curves {
 		s := page.Series{Name: cmp.Or(c.name, "the fleet"), Colour: c.colour, Marks: marks(c.points), Uncertain: c.disaggregated}
 		for _, m := range marks(study.Pareto(c.points, func(p operatingPoint) (speed, cost float64) { return p.perUser, t.cost(p) })) {
@@ -226,6 +237,7 @@ func (t *tradeoff) plot(key, title string, metric func(operatingPoint) float64) 
 		}
 		p.Series = append(p.Series, s)
 	}
+
 	if t.missedPoints != nil {
 		p.Series = append(p.Series, page.Series{Name: "misses the SLO", Marks: marks(t.missedPoints)})
 	}
@@ -255,6 +267,7 @@ func sweepTradeoff(axes []string, records []study.Record) *tradeoff {
 	if loadAxis == "" {
 		return nil
 	}
+
 	otherAxes := slices.DeleteFunc(slices.Clone(axes), func(axis string) bool { return axis == loadAxis })
 	t := &tradeoff{hasPrices: true}
 	for _, r := range records {
@@ -268,10 +281,13 @@ func sweepTradeoff(axes []string, records []study.Record) *tradeoff {
 			continue
 		}
 		p.plotLabel = r[loadAxis]
+
+		// If only the variant or the GPU varies, its value alone names the curve.
 		name := trialLabel(otherAxes, r)
 		if len(otherAxes) == 1 && (namesVariants(otherAxes[0]) || otherAxes[0] == tunable.GPU) {
 			name = r[otherAxes[0]]
 		}
+
 		i := slices.IndexFunc(t.curves, func(c costCurve) bool { return c.name == name })
 		if i < 0 {
 			i = len(t.curves)
@@ -279,6 +295,7 @@ func sweepTradeoff(axes []string, records []study.Record) *tradeoff {
 		}
 		t.curves[i].points = append(t.curves[i].points, p)
 	}
+
 	if t.curves == nil && t.missedPoints == nil {
 		return nil
 	}

@@ -45,10 +45,10 @@ type Exporter struct {
 	done   chan struct{}
 
 	numTasks, numSentTasks int
-	firstErr               error // first error
-	rejectedSpans          int64 // spans of delivered batches
+	firstErr               error
+	rejectedSpans          int64 // within delivered batches
 	rejectReason           string
-	extraWaitNs            atomic.Int64 // ns of Retry-After that Close has not yet allowed for
+	extraWaitNs            atomic.Int64 // time from Retry-After that Close has not yet allowed for
 }
 
 // NewExporter starts an exporter. An endpoint without a path gets /v1/traces. headers is the
@@ -63,9 +63,11 @@ func NewExporter(endpoint, headers string) (*Exporter, error) {
 	if strings.HasSuffix(u.Host, ":") {
 		return nil, usererr.New("the address has no port after its colon").Remedy("Add the port, as in http://localhost:4318")
 	}
+
 	u.Path = cmp.Or(strings.TrimSuffix(u.Path, "/"), "/v1/traces")
 	e := &Exporter{url: u.String(), header: http.Header{"Content-Type": {"application/x-protobuf"}},
 		queue: make(chan *openTask, maxQueuedTasks), done: make(chan struct{})}
+
 	for pair := range strings.FieldsFuncSeq(headers, func(r rune) bool { return r == ',' }) {
 		name, value, ok := strings.Cut(strings.TrimSpace(pair), "=")
 		value, err := url.PathUnescape(value)
@@ -75,8 +77,10 @@ func NewExporter(endpoint, headers string) (*Exporter, error) {
 		}
 		e.header.Set(name, value)
 	}
+
 	// Headers hold secrets, so a redirect is not followed.
 	e.client = http.Client{Timeout: timeout, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+
 	ctx, cancel := context.WithCancel(context.Background())
 	e.cancel = cancel
 	go e.run(ctx)
@@ -96,6 +100,7 @@ func (e *Exporter) Close() (err error) {
 	defer e.cancel()
 	close(e.queue)
 	e.waitForQueue()
+
 	if e.numSentTasks < e.numTasks {
 		err = fmt.Errorf("the spans of %s did not reach the collector: %w", human.Plural(e.numTasks-e.numSentTasks, "task"), cmp.Or(e.firstErr, errors.New("it is too slow")))
 	}
@@ -136,6 +141,7 @@ func (e *Exporter) collectBatch(t *openTask) (batch ptrace.Traces, numTasks int)
 	batch = ptrace.NewTraces()
 	resource := batch.ResourceSpans().AppendEmpty()
 	resource.Resource().Attributes().PutStr("service.name", "reprise")
+
 	spans, due := resource.ScopeSpans().AppendEmpty().Spans(), time.After(batchDelay)
 	for t != nil {
 		t.appendTo(spans)
@@ -156,6 +162,7 @@ func (e *Exporter) post(ctx context.Context, batch ptrace.Traces) error {
 	if err != nil {
 		return err
 	}
+
 	for attempt := 1; ; attempt++ {
 		canRetry, retryAfter, err := e.postOnce(ctx, body)
 		if !canRetry || attempt == maxAttempts {
@@ -164,6 +171,7 @@ func (e *Exporter) post(ctx context.Context, batch ptrace.Traces) error {
 		if retryAfter > maxRetryWait {
 			return fmt.Errorf("%w and asked to wait %.0f s", err, retryAfter.Seconds())
 		}
+
 		e.extraWaitNs.Add(int64(retryAfter))
 		select {
 		case <-time.After(max(retryAfter, time.Duration(attempt)*250*time.Millisecond)):
@@ -181,11 +189,13 @@ func (e *Exporter) postOnce(ctx context.Context, body []byte) (canRetry bool, re
 		return false, 0, err
 	}
 	request.Header = e.header
+
 	response, err := e.client.Do(request)
 	if err != nil {
 		return true, 0, errors.Unwrap(err) // without the URL, which may hold a secret
 	}
 	defer response.Body.Close()
+
 	text, _ := io.ReadAll(io.LimitReader(response.Body, 1<<16))
 	if code := response.StatusCode; code/100 != 2 {
 		return code == 429 || 502 <= code && code <= 504, keepalive.RetryAfter(response.Header, time.Now()), fmt.Errorf("it answered with status %d", code)
@@ -203,6 +213,8 @@ func parsePartialSuccess(response []byte) (spans int64, reason string) {
 		return v.Get("partialSuccess.rejectedSpans").Int() + v.Get("partial_success.rejected_spans").Int(),
 			v.Get("partialSuccess.errorMessage").Str + v.Get("partial_success.error_message").Str
 	}
+
+	// Field 1 of the response is partial_success. Its fields 1 and 2 are rejected_spans and error_message.
 	partial, _ := protowire.ConsumeBytes(protoField(response, 1))
 	n, _ := protowire.ConsumeVarint(protoField(partial, 1))
 	reason, _ = protowire.ConsumeString(protoField(partial, 2))

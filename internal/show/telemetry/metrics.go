@@ -30,6 +30,7 @@ type Metrics struct {
 func NewMetrics() *Metrics {
 	registry := prometheus.NewRegistry()
 	factory := promauto.With(prometheus.WrapRegistererWithPrefix("reprise_replay_", registry))
+
 	counter := func(name, help string, labels ...string) *prometheus.CounterVec {
 		return factory.NewCounterVec(prometheus.CounterOpts{Name: name, Help: help}, append(labels, "target"))
 	}
@@ -37,6 +38,7 @@ func NewMetrics() *Metrics {
 		buckets := prometheus.ExponentialBuckets(0.001, 2, 21)
 		return factory.NewHistogramVec(prometheus.HistogramOpts{Name: name + "_seconds", Help: help, Buckets: buckets}, []string{"target"})
 	}
+
 	return &Metrics{
 		Handler:         promhttp.HandlerFor(registry, promhttp.HandlerOpts{}),
 		repetition:      factory.NewGauge(prometheus.GaugeOpts{Name: "repetition", Help: "Current repetition, from 1."}),
@@ -69,6 +71,7 @@ func (m *Metrics) Call(_ *trace.Task, row *metrics.Row, call *rundir.LiveCall) {
 			h.WithLabelValues(call.Target).Observe(ms / 1000)
 		}
 	}
+
 	reason, _ := metrics.Code(row.Reason)
 	m.openRequests.Dec()
 	m.endedRequests.WithLabelValues(row.Status.String(), reason, call.Target).Inc()
@@ -76,6 +79,8 @@ func (m *Metrics) Call(_ *trace.Task, row *metrics.Row, call *rundir.LiveCall) {
 	if row.Status != metrics.Completed {
 		return
 	}
+
+	// The lookup creates the counter, so a target without unfaithful requests reports 0.
 	if unfaithful := m.unfaithful.WithLabelValues(call.Target); call.Faithful == rundir.Unfaithful {
 		unfaithful.Inc()
 	}

@@ -25,7 +25,7 @@ type Spans struct {
 
 	repetition
 	openTasks        map[*trace.Task]*openTask
-	providerByTarget map[string]string // by target
+	providerByTarget map[string]string
 }
 
 type repetition struct {
@@ -118,6 +118,7 @@ func (t *openTask) appendTo(spans ptrace.SpanSlice) {
 	var traceID pcommon.TraceID
 	var root pcommon.SpanID
 	rand.Read(traceID[:])
+
 	addSpan := func(operation, subject string, startMs, endMs float64) ptrace.Span {
 		var id pcommon.SpanID
 		rand.Read(id[:])
@@ -132,11 +133,14 @@ func (t *openTask) appendTo(spans ptrace.SpanSlice) {
 		span.Attributes().PutStr("gen_ai.operation.name", operation)
 		return span
 	}
+
+	// The task's span has no parent, because root is still zero. It is the parent of all later spans.
 	startMs, endMs := t.timeline.Span()
 	taskSpan := addSpan("invoke_agent", "replay", startMs, endMs)
 	taskSpan.Attributes().PutStr("reprise.task.id", t.timeline.ID)
 	taskSpan.Attributes().PutInt("reprise.repetition", int64(t.number))
 	root = taskSpan.SpanID()
+
 	for _, step := range t.timeline.Steps {
 		switch step.Kind {
 		case trace.Tool:
@@ -163,6 +167,7 @@ func (c *endedCall) annotateSpan(span ptrace.Span, model string) {
 	if ms := c.TTFTMs(); !math.IsNaN(ms) {
 		attrs.PutDouble("gen_ai.response.time_to_first_chunk", ms/1000)
 	}
+
 	if c.Status != metrics.Completed {
 		reason, _ := metrics.Code(c.Reason)
 		attrs.PutStr("error.type", reason)

@@ -23,7 +23,7 @@ const maxFormBytes = 256 << 10
 // domUpdates maps the ids of elements to their new content.
 type domUpdates map[string]g.Node
 
-// updateStream sends the parts that have changed, as a line of JSON.
+// updateStream sends the elements that have changed, as a line of JSON.
 type updateStream struct {
 	w            http.ResponseWriter
 	sentHTMLByID map[string]string
@@ -39,7 +39,9 @@ func (s *updateStream) send(updates domUpdates) {
 			s.sentHTMLByID[id] = html.String()
 		}
 	}
-	if len(changed) > 0 { // if the browser has left, the request's context says so
+
+	// The errors can be ignored: if the browser has left, the request's context says so.
+	if len(changed) > 0 {
 		_ = json.NewEncoder(s.w).Encode(changed)
 		_ = http.NewResponseController(s.w).Flush()
 	}
@@ -61,9 +63,11 @@ func (s *Server) streamingHandler(answer func(context.Context, *checkedForm, fun
 		if !parseForm(w, r) {
 			return
 		}
+
 		w.Header().Set("Content-Type", "application/x-ndjson")
 		out := updateStream{w: w, sentHTMLByID: map[string]string{}}
 		out.send(s.uploadUpdates(formValues(r.PostForm)))
+
 		form, formErr := s.validateForm(r.Context(), formValues(r.PostForm))
 		if formErr == nil && form.needsRebuilding() {
 			formErr = s.rebuildTraffic(r.Context(), form)
@@ -72,6 +76,7 @@ func (s *Server) streamingHandler(answer func(context.Context, *checkedForm, fun
 			out.send(s.formErrorUpdates(formValues(r.PostForm), formErr))
 			return
 		}
+
 		answer(r.Context(), form, out.send)
 	}
 }
@@ -85,9 +90,9 @@ type setupResult struct {
 	knee         *study.Knee
 	deployments  []metrics.Deployment
 	findings     metrics.Findings
-	voidFindings metrics.Findings // those that void the trial at the user's load
-	sweep        *study.Sweep     // once the command has ended well
-	cmdErr       *commandError    // once it has not
+	voidFindings metrics.Findings // the findings that invalidate the trial at the user's load
+	sweep        *study.Sweep     // set once the command has succeeded
+	cmdErr       *commandError    // set once the command has failed
 }
 
 // trialAtUserLoad returns the last trial at the user's load, which is the longest, or nil.
@@ -134,6 +139,7 @@ func (u *setupResult) cost() (usd, size float64) {
 	return costOf(*p.GPUs, p.USDPerHour, p.Job)
 }
 
+// applyEvent records a progress event of the setup's running command.
 func (u *setupResult) applyEvent(e study.Event) {
 	if e.Point != nil && e.Point.Load != nil {
 		u.points = append(u.points, *e.Point)
@@ -148,11 +154,14 @@ func (u *setupResult) applyEvent(e study.Event) {
 	}
 }
 
+// finish records the final result or the error of the setup's command.
 func (u *setupResult) finish(form *checkedForm, sweep *study.Sweep, err error) {
 	if err != nil {
 		u.cmdErr = asCommandError(err)
 		return
 	}
+
+	// The final result replaces all that the progress events have reported.
 	*u = setupResult{letter: u.letter, autoLayout: u.autoLayout, repairs: u.repairs, points: sweep.Points, deployments: sweep.Deployments, sweep: sweep}
 	if p := u.trialAtUserLoad(); p != nil {
 		u.findings = slices.Clone(p.Findings)
@@ -163,13 +172,14 @@ func (u *setupResult) finish(form *checkedForm, sweep *study.Sweep, err error) {
 		}
 		u.voidFindings = u.findings.Of(metrics.Void)
 	}
+
 	if len(sweep.Knees) > 0 {
 		u.knee = &sweep.Knees[0]
 	}
 	u.findings.Join(u.otherFindings(form)...)
 }
 
-// contextTooShort reports whether a setting is a context below the longest request.
+// contextTooShort reports whether a setting limits the context to less than the longest request.
 func (u *setupResult) contextTooShort(key, value string) bool {
 	return contextField.setsKey(key) && value != "" && u.sweep != nil && toNumber(value) < float64(u.sweep.LongestRequest)
 }
@@ -183,10 +193,13 @@ func (s *Server) runSetup(ctx context.Context, form *checkedForm, setup *setupRe
 			update(func() { setup.applyEvent(e) })
 		}
 	})
+
 	largerLayout := result.Layout
 	if cmdErr, ok := errors.AsType[*commandError](err); ok && cmdErr.Shortage != nil {
 		largerLayout = cmdErr.Shortage.Layout
 	}
+
+	// The nil checks end the recursion: the layout grows once at most, and each layout gets one set of repairs.
 	switch {
 	case result.Repairs != nil && setup.repairs == nil:
 		update(func() {
@@ -208,6 +221,8 @@ func (s *Server) streamResults(ctx context.Context, form *checkedForm, send func
 		setups = append(setups, &setupResult{letter: setupLetter})
 	}
 	send(domUpdates{"about": s.renderModelInfo(form), "commands": renderCommands(form, setups), "runs": s.runLinks()})
+
+	// The setups run concurrently, so each change to them is made and rendered under one lock.
 	var mu sync.Mutex
 	show := func(change func() domUpdates) {
 		mu.Lock()
@@ -216,12 +231,15 @@ func (s *Server) streamResults(ctx context.Context, form *checkedForm, send func
 			send(change())
 		}
 	}
+
 	var simulations sync.WaitGroup
 	for _, setup := range setups {
 		simulations.Go(func() {
 			s.runSetup(ctx, form, setup, func(change func()) { show(func() domUpdates { change(); return resultUpdates(form, setups) }) })
 		})
 	}
+
+	// While the simulations run, compare each engine log with its setup.
 	var panel g.Group
 	explainedPaths := map[string]bool{} // a copy of a card has the same logs
 	for _, setupLetter := range form.setupLetters() {
@@ -232,6 +250,8 @@ func (s *Server) streamResults(ctx context.Context, form *checkedForm, send func
 			explainedPaths[log.path] = true
 		}
 	}
+
+	// Compare the benchmarks with the first setup. One that differs because its requests queued is left out of the fit.
 	var fittable []upload
 	var loads []measuredLoad
 	for _, result := range form.filesBySlot[benchmarkFile] {
@@ -246,14 +266,17 @@ func (s *Server) streamResults(ctx context.Context, form *checkedForm, send func
 		}
 	}
 	show(func() domUpdates { return domUpdates{"explained": panel} })
+
 	if fittable != nil && form.filesBySlot[fittedFile] == nil {
 		panel = append(panel, s.offerFit(ctx, form, fittable, loads))
 		show(func() domUpdates { return domUpdates{"explained": panel} })
 	}
+
 	simulations.Wait()
 }
 
-// resultUpdates leaves out what is not known yet, so that the old content stays there, dimmed.
+// resultUpdates renders the results so far. It leaves out what is not known yet, so that the old content stays there,
+// dimmed.
 func resultUpdates(form *checkedForm, setups []*setupResult) domUpdates {
 	updates := domUpdates{}
 	for _, setup := range setups {
@@ -261,6 +284,8 @@ func resultUpdates(form *checkedForm, setups []*setupResult) domUpdates {
 			updates["result-"+setup.letter] = setup.render(form)
 		}
 	}
+
+	// The elements that span all setups wait until each setup has a result.
 	if len(updates) < len(setups) {
 		return updates
 	}

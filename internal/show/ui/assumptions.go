@@ -41,10 +41,12 @@ func (u *setupResult) otherFindings(form *checkedForm) (findings metrics.Finding
 	return findings
 }
 
-// nearestTrialWith returns the trial nearest to the capacity that has a finding of the same kind, and its finding, or nil.
+// nearestTrialWith returns the trial nearest to the capacity that has a finding of the same kind, and its finding, or
+// nil.
 func (u *setupResult) nearestTrialWith(f metrics.Finding) (finding metrics.Finding, nearest *study.Point) {
 	capacity := optional.Or(cmp.Or(u.knee, &study.Knee{}).Meets, 0)
 	distance := func(p *study.Point) float64 { return math.Abs(optional.Or(p.Load, 0) - capacity) }
+
 	for _, p := range u.points {
 		i := slices.IndexFunc(p.Findings, func(other metrics.Finding) bool { return other.Code == f.Code && other.Setting == f.Setting })
 		if i >= 0 && (nearest == nil || distance(&p) < distance(nearest)) {
@@ -60,6 +62,7 @@ func (u *setupResult) scenarios() []study.Dependence {
 	if u.sweep == nil || u.knee == nil || !u.wasSimulated() {
 		return nil
 	}
+
 	scenarios := lists.Filter(u.sweep.DependsOn, func(d study.Dependence) bool { return d.Moves })
 	if k := u.knee.Slower; k != nil && u.knee.Meets != nil && k.Fails != nil {
 		scenarios = append(scenarios, study.Dependence{Condition: "if the servers are " + slowerLabel, Harder: true, Load: k.Meets})
@@ -74,6 +77,7 @@ func (u *setupResult) lowestCapacityText() string {
 	if others == nil {
 		return ""
 	}
+
 	lowest := slices.MinFunc(others, func(a, b study.Dependence) int { return cmp.Compare(load(a), load(b)) })
 	return formatExact(load(lowest)) + " " + lowest.Condition
 }
@@ -90,6 +94,7 @@ func (u *setupResult) renderVerdictCaveat(form *checkedForm) g.Node {
 			conditions = append(conditions, d.Condition)
 		}
 	}
+
 	verb := "meet"
 	if meets {
 		verb = "miss"
@@ -107,31 +112,38 @@ func (u *setupResult) renderCautions(form *checkedForm) g.Node {
 	if u.sweep != nil && u.sweep.NotRead != nil {
 		nodes = append(nodes, hint("These columns of the log were not read: "+strings.Join(u.sweep.NotRead, ", ")+"."))
 	}
+
+	// If the server would not start, renderStartFailure shows the void findings, and those about load mean nothing.
 	shown := u.findings
-	if u.failsToStart() { // its verdict has the voids
+	if u.failsToStart() {
 		shown = lists.Filter(shown, func(f metrics.Finding) bool { return !isAboutLoad(f) && !slices.Contains(u.voidFindings, f) })
 	}
 	return g.Group{nodes, form.renderCautions(u.letter, shown)}
 }
 
-// renderAssumptions is the control behind which a card has its scenarios and its notes.
+// renderAssumptions returns the collapsed section with a card's scenarios and notes.
 func (u *setupResult) renderAssumptions(form *checkedForm) g.Node {
 	if !u.wasSimulated() {
 		return nil
 	}
+
 	var nodes g.Group
 	for _, d := range u.scenarios() {
 		nodes = append(nodes, h.P(g.Textf("The capacity is %s %s. ", form.loadText(optional.Or(d.Load, 0)), d.Condition), form.settingsButton(u.letter, d.Settings)))
 	}
+
+	// For an overloaded setup, the hint "near capacity" would contradict the verdict.
 	p := u.trialAtUserLoad()
-	isOverloaded := !u.meetsSLO() && p.Expected != nil && p.Expected.NearCapacity // "near capacity" would contradict the verdict
+	isOverloaded := !u.meetsSLO() && p.Expected != nil && p.Expected.NearCapacity
 	nodes = append(nodes, g.If(!isOverloaded && !form.isBatch(), hint(page.RangeOf(p.Expected))))
+
 	for _, f := range u.findings.Of(metrics.Note) {
 		nodes = append(nodes, form.renderFinding(u.letter, "hint", f))
 		if canFit := u.letter == allSetupLetters[0] && form.filesBySlot[fittedFile] == nil && form.filesBySlot[benchmarkFile] == nil; canFit && f.Code == "unmeasured" {
 			nodes = append(nodes, h.P(pickFileButton("Add a benchmark of your server")))
 		}
 	}
+
 	if form.rebuiltTraffic != nil && form.rebuiltTraffic.sourceSetup != "" {
 		nodes = append(nodes, hint("The traffic is rebuilt from the server’s counters, assuming that setup "+strings.ToUpper(form.rebuiltTraffic.sourceSetup)+" is that server."))
 	}

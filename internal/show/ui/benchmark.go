@@ -30,12 +30,14 @@ type measuredLoad struct {
 	Traffic    map[string]json.RawMessage
 }
 
+// metricComparison holds a measured metric beside its expected value and usual range.
 type metricComparison struct {
 	Measured, Expected, Low, High float64
 	Position                      string
 }
 
-// trafficValues returns the values that give the form the traffic of a benchmark. Its load stays if the benchmark states none.
+// trafficValues returns the values that give the form the traffic of a benchmark. Its load stays if the benchmark
+// states none.
 func (l measuredLoad) trafficValues(loadKind string) formValues {
 	v := formValues{loadKindField.name: {loadKind}}
 	for _, kind := range []string{byRate, byConcurrency, byBatch} {
@@ -45,13 +47,14 @@ func (l measuredLoad) trafficValues(loadKind string) formValues {
 			v.set(v.loadField(), string(load))
 		}
 	}
+
 	for _, f := range withoutFields(append(v.requestFields(), burstsField), pauseField) {
 		v.set(f, gjson.ParseBytes(l.Traffic[f.configKey]).String())
 	}
 	return v
 }
 
-// renderLoadTable shows the figures of a load, and offers its traffic unless a log is the traffic.
+// renderLoadTable shows the metrics of a load, and offers its traffic unless a log is the traffic.
 func (q *checkedForm) renderLoadTable(l measuredLoad) g.Node {
 	t := page.Table{Head: page.Cells("", "measured", "expected", "usual range", "")}
 	add := func(name string, e *metricComparison, format func(float64) string) {
@@ -59,6 +62,7 @@ func (q *checkedForm) renderLoadTable(l measuredLoad) g.Node {
 			t.Add(page.Cells(name, format(e.Measured), format(e.Expected), format(e.Low)+" to "+format(e.High), e.Position)...)
 		}
 	}
+
 	add("TTFT", l.TTFT, human.Duration)
 	add("TPOT", l.TPOT, human.Duration)
 	add("E2E", l.E2E, human.Duration)
@@ -66,7 +70,7 @@ func (q *checkedForm) renderLoadTable(l measuredLoad) g.Node {
 	return g.Group{page.HTMLTable(t), g.If(l.Traffic != nil && !q.hasLog(), h.P(setFieldsButton("Use its traffic", url.Values(l.trafficValues(q.loadKind())))))}
 }
 
-// explanation is what explain says of a file.
+// explanation is what "reprise explain" says of a file.
 type explanation struct {
 	panel        g.Node
 	loads        []measuredLoad
@@ -74,12 +78,13 @@ type explanation struct {
 	hasQueueing  bool // its requests waited longer than any speed explains
 }
 
-// explainFile holds a benchmark's result or an engine's log against a setup.
+// explainFile compares a benchmark's result or an engine's log with a setup.
 func (s *Server) explainFile(ctx context.Context, form *checkedForm, setupLetter string, file upload) (result explanation) {
 	title := "Your benchmark against setup A: " + file.name
 	if file.kind != benchmarkFile {
 		title = "Your server’s log against setup " + strings.ToUpper(setupLetter) + ": " + file.name
 	}
+
 	trafficButton := form.useAsTrafficButton(setupLetter, file)
 	var report struct {
 		Text, Server string
@@ -89,6 +94,7 @@ func (s *Server) explainFile(ctx context.Context, form *checkedForm, setupLetter
 		Findings     metrics.Findings
 		Limits       struct{ Text string }
 	}
+
 	cmd := form.explainCommand(setupLetter, file)
 	if err := s.executor.runJSON(ctx, cmd, &report, nil); err != nil {
 		cmdErr := asCommandError(err)
@@ -98,6 +104,7 @@ func (s *Server) explainFile(ctx context.Context, form *checkedForm, setupLetter
 		}
 		return explanation{panel: banner(title, why, trafficButton, cmd)}
 	}
+
 	status := statusPill(styleBad, "Not as expected")
 	if report.Normal == nil || report.Findings.Of(metrics.Void) != nil {
 		status = statusPill(styleUnknown, "No verdict")
@@ -109,15 +116,20 @@ func (s *Server) explainFile(ctx context.Context, form *checkedForm, setupLetter
 		result.speedDiffers = true
 		result.hasQueueing = slices.ContainsFunc(report.Loads, func(l measuredLoad) bool { return l.Queued })
 	}
+
+	// Without queueing, the text on the server's limits would read as the cause of the difference.
 	if result.speedDiffers && !result.hasQueueing {
-		report.Limits.Text = "" // it would read as the cause of the difference
+		report.Limits.Text = ""
 	}
+
+	// Drop the remedies whose context would be too short for the user's longest request.
 	if report.WouldFit != nil {
 		setup := s.simulateSetup(ctx, form, setupLetter)
 		report.WouldFit = lists.Filter(report.WouldFit, func(r startupRemedy) bool {
 			return !setup.contextTooShort(contextField.configKey, r.valuesByKey()[contextField.configKey])
 		})
 	}
+
 	remedies := h.Div(h.Class("actions"), g.Map(report.WouldFit, func(r startupRemedy) g.Node { return form.settingsButton(setupLetter, r.valuesByKey()) }))
 	content := g.Group{paragraph(human.Join(" ", report.Text, report.Limits.Text)), paragraph(form.comparisonBasis(setupLetter, file, report.Server)),
 		g.Map(report.Loads, form.renderLoadTable), remedies, form.renderCautions(setupLetter, report.Findings)}
@@ -156,7 +168,8 @@ func (q *checkedForm) comparisonBasis(setupLetter string, file upload, server st
 	return text + ". If you measured another model or GPU, change setup A to match. Times are medians, or else means."
 }
 
-// useAsTrafficButton returns the button that makes an engine's log the traffic, with the others beside it, if it counts requests.
+// useAsTrafficButton returns the button that makes an engine's log the traffic, with the others beside it, if it counts
+// requests.
 func (q *checkedForm) useAsTrafficButton(setupLetter string, log upload) g.Node {
 	var ids []string
 	for _, file := range slices.Concat(q.filesBySlot[serverSlot.forSetup(setupLetter).name], q.filesBySlot[benchmarkFile]) {
@@ -164,6 +177,7 @@ func (q *checkedForm) useAsTrafficButton(setupLetter string, log upload) g.Node 
 			ids = append(ids, filepath.Base(file.path))
 		}
 	}
+
 	text := "Use its traffic"
 	if len(ids) > 1 {
 		text = "Use the traffic of " + human.Plural(len(ids), "log")

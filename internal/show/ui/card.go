@@ -39,12 +39,12 @@ func (u *setupResult) cannotSimulateLoad() bool {
 	return p != nil && p.Status == study.Refused && u.knee != nil && u.knee.Meets != nil
 }
 
-// render is the part of a card below its controls.
+// render returns the part of a card below its controls.
 func (u *setupResult) render(form *checkedForm) g.Node {
 	return g.Group{u.renderOutcome(form), u.renderCautions(form), u.renderMemory(form), u.renderAssumptions(form)}
 }
 
-// renderOutcome is the verdict with its figures, or the reason why there is none.
+// renderOutcome shows the verdict with its metrics, or the reason why there is none.
 func (u *setupResult) renderOutcome(form *checkedForm) g.Node {
 	trial := u.trialAtUserLoad()
 	switch {
@@ -66,12 +66,14 @@ func (u *setupResult) renderOutcome(form *checkedForm) g.Node {
 	case form.isBatch() && trial.Job != nil:
 		return u.renderBatch(form, trial)
 	}
+
 	style, text := styleBad, "Misses the SLO"
 	if u.lacksVerdict() || form.isContradicted(u.letter) {
 		style, text = styleUnknown, "No verdict"
 	} else if u.meetsSLO() {
 		style, text = styleGood, "Meets the SLO"
 	}
+
 	return g.Group{
 		renderVerdict(style, text, h.Span(g.Text(trial.Percentile+":")),
 			renderLatency(trial, "TTFT", trial.TTFTMs, form.get(ttftField)), renderLatency(trial, "TPOT", trial.TPOTMs, form.get(tpotField))),
@@ -87,12 +89,13 @@ func (u *setupResult) renderOutcome(form *checkedForm) g.Node {
 	}
 }
 
-// renderThroughput gives the rate and the price of output tokens at the user's load, and at the capacity. A load that misses the
-// SLO has no price.
+// renderThroughput gives the rate and the price of output tokens at the user's load, and at the capacity. A load that
+// misses the SLO has no price.
 func (u *setupResult) renderThroughput(atUserLoad study.Point, missesSLO bool) g.Node {
 	line := func(where string, p *study.Point) g.Node {
 		return h.P(h.Span(g.Text(where+": ")), g.Text(human.Join(" at ", throughputText(p), tokenPriceText(p))))
 	}
+
 	if missesSLO {
 		atUserLoad.USDPerMillion = nil
 	}
@@ -129,6 +132,7 @@ func (u *setupResult) renderBatch(form *checkedForm, p *study.Point) g.Node {
 	} else if u.meetsSLO() {
 		mark = renderVerdict(styleGood, "Can "+form.goalText())
 	}
+
 	end := study.EndRange(p.Job.EndMs, p.Expected)
 	hours := human.Short(p.Job.GPUHours)
 	price := tile("cost", "Cost", hours, "GPU-hours", "no price entered")
@@ -136,6 +140,7 @@ func (u *setupResult) renderBatch(form *checkedForm, p *study.Point) g.Node {
 		price = tile("cost", "Cost", page.Dollars(*p.Job.USD), "in all", tokenPriceText(p)+" output tokens")
 	}
 	duration := tile("duration", "Duration", human.Duration(p.Job.EndMs), "on "+formatExact(*p.GPUs)+" "+page.Plural(*p.GPUs, "GPU"), throughputText(p))
+
 	return g.Group{mark, h.Div(h.Class("figures"), duration, price), h.Div(h.Class("actions"), u.moreGPUsButton()),
 		g.If(end != "", hint("On real servers, expect it to end after "+end+"."))}
 }
@@ -164,12 +169,14 @@ func (u *setupResult) renderStartFailure(form *checkedForm) g.Node {
 	} else if len(u.deployments) == 1 && u.deployments[0].ContextThatFits > 0 {
 		offer = g.Group{offer, hint("A context that fits would be shorter than your longest requests.")}
 	}
+
 	if context := form.get(contextField.forSetup(u.letter)); u.findings.Has("beyond_context") && context != "" {
 		offer = g.Group{offer, setFieldsButton("The server scales RoPE to this context", url.Values{ropeField.forSetup(u.letter).name: {context}})}
 	}
+
 	reasons := g.Map(u.voidFindings, func(f metrics.Finding) g.Node {
 		if offer != nil && contextField.setsKey(f.Advice.Key) && f.Advice.Value == "" {
-			f.Advice.Key = "" // the offer has a value
+			f.Advice.Key = "" // the offer already has a button with a value
 		}
 		return form.renderFinding(u.letter, "problem", f)
 	})
@@ -215,11 +222,12 @@ func costTile(p *study.Point) g.Node {
 	return tile("cost", "Cost", page.Dollars(*p.USDPerHour), "an hour", "for "+formatExact(*p.GPUs)+" "+page.Plural(*p.GPUs, "GPU"))
 }
 
-// renderMemory draws the memory of each pool, and tells the script what the empty fields stand for.
+// renderMemory shows the memory of each pool, and tells the script what the empty fields stand for.
 func (u *setupResult) renderMemory(form *checkedForm) (nodes g.Group) {
 	if u.autoLayout != nil {
 		nodes = append(nodes, hint(u.autoLayout.Layout+" is the smallest layout that holds your requests."))
 	}
+
 	for _, d := range u.deployments {
 		if form.describesServer(u.letter) || form.hasCorrection() || len(u.deployments) > 1 {
 			nodes = append(nodes, hint("Simulated as "+human.Join(" ", d.Name, fmt.Sprintf("%d × %s, %s, %s.", d.Instances, d.Model, d.Layout, d.Rules))))
@@ -235,6 +243,8 @@ func (u *setupResult) renderMemory(form *checkedForm) (nodes g.Group) {
 			nodes = append(nodes, memory.Bar())
 		}
 	}
+
+	// The script shows the values in use in the card's empty fields, which can describe only a single pool.
 	if len(u.deployments) != 1 {
 		return nodes
 	}
@@ -246,6 +256,7 @@ func (u *setupResult) renderMemory(form *checkedForm) (nodes g.Group) {
 	if d.MemoryShare > 0 {
 		used.Set(memoryField.name, formatExact(d.MemoryShare))
 	}
+
 	for name, n := range map[string]int{
 		tpField.name: d.TensorParallel, instancesField.name: d.Instances,
 		dpField.name: d.DataParallel, epField.name: d.ExpertParallel, ppField.name: d.PipelineParallel,
@@ -277,6 +288,8 @@ func (u *setupResult) renderShortage(form *checkedForm, shortage *study.Shortage
 	}
 	for _, change := range shortage.Starts {
 		f, ok := setupField(change.Key)
+
+		// Skip a change that has no field, and a TP size if a whole layout is offered already.
 		if !ok || (f.name == tpField.name && shortage.Layout != nil) {
 			continue
 		}
@@ -284,6 +297,7 @@ func (u *setupResult) renderShortage(form *checkedForm, shortage *study.Shortage
 		text := map[string]string{tpField.name: "Use " + human.Plural(change.GPUs, "GPU"), weightsField.name: "Use " + value + " weights"}[f.name]
 		offers = append(offers, setFieldsButton(cmp.Or(text, "Set “"+f.label+"” to "+value), url.Values{f.forSetup(u.letter).name: {value}}))
 	}
+
 	memory := page.MemoryOf(&shortage.Memory)
 	memory.Excess = shortage.Excess
 	return g.Group{

@@ -17,7 +17,7 @@ import (
 // catalogue holds what "reprise catalog" lists.
 type catalogue struct {
 	models       []catalogueModel
-	optionsByKey map[string][]menuOption // by the keys of the fields whose options are listed there
+	optionsByKey map[string][]menuOption // by configuration key, for the fields whose options the catalogue lists
 }
 
 type catalogueModel struct {
@@ -34,20 +34,24 @@ func (c *catalogue) load(ctx context.Context, p *executor) error {
 		Name, Key string
 		Rules     []string
 	}
+
 	list := func(what string, v any) error {
 		return p.runJSON(ctx, command{args: []string{"catalog", what}}, v, nil)
 	}
 	err := errors.Join(list("models", &c.models), list("gpus", &gpus), list("engines", &engines), list("routers", &routers))
+
 	c.optionsByKey = map[string][]menuOption{}
 	for _, gpu := range gpus {
 		o := menuOption{value: gpu.Name, text: strings.ToUpper(gpu.Name), group: gpu.Generation}
 		c.optionsByKey[gpuField.configKey] = append(c.optionsByKey[gpuField.configKey], o)
 	}
+
 	for _, engine := range engines {
 		c.optionsByKey[engineField.configKey] = append(c.optionsByKey[engineField.configKey], menuOption{value: engine.Name, text: engine.Name})
 		versions := slices.DeleteFunc(engine.Rules, func(rules string) bool { return !strings.HasPrefix(rules, engine.Name) })
 		c.optionsByKey[versionField.configKey] = append(c.optionsByKey[versionField.configKey], plainOptions(versions...)...)
 	}
+
 	for _, router := range routers {
 		if router.Key == routerField.configKey {
 			c.optionsByKey[routerField.configKey] = append(c.optionsByKey[routerField.configKey], menuOption{value: router.Name, text: router.Name})

@@ -14,16 +14,16 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
-// The axes end at multiples: those of latency of the SLO, that of attainment of the misses which the SLO allows, and that
-// of the load of the highest capacity. They go on to take in the user's load only up to a larger multiple, because the
-// curves would otherwise shrink to a line. If even the best run misses the SLO, that multiple is of its value.
+// Each axis ends at a "beyond" multiple of a reference: the SLO for latency, the misses that the SLO allows for
+// attainment, and the highest capacity for load. It extends to include the user's load only up to the "farthest"
+// multiple, because the curves would otherwise shrink to a line. If even the best run misses the SLO, that run's value
+// is the reference of the "farthest" multiple.
 const (
 	beyondSLO, farthestLatency   = 1.5, 3
 	beyondMisses, farthestMisses = 4, 10
 	beyondCapacity, farthestLoad = 1.3, 8
 )
 
-// loadAxisMax returns the end of the axis of the load.
 func loadAxisMax(setups []*setupResult, load float64) (end float64) {
 	for _, setup := range setups {
 		if setup.knee != nil && setup.knee.Meets != nil {
@@ -36,6 +36,7 @@ func loadAxisMax(setups []*setupResult, load float64) (end float64) {
 			}
 		}
 	}
+
 	if end == 0 || load <= farthestLoad*end {
 		end = max(end, 1.1*load)
 	}
@@ -55,6 +56,7 @@ func renderCharts(form *checkedForm, setups []*setupResult) g.Node {
 	if len(c.setups) == 0 || form.isBatch() {
 		return nil
 	}
+
 	c.loadAxis = page.Axis{Label: form.loadUnit(), Max: loadAxisMax(c.setups, form.userLoad())}
 	if form.loadKind() == byConcurrency || form.loadKind() == byUsers {
 		c.loadAxis.Unit = "count"
@@ -62,10 +64,12 @@ func renderCharts(form *checkedForm, setups []*setupResult) g.Node {
 	if form.userLoad() > c.loadAxis.Max {
 		c.loadAxis.Label += "; your load of " + formatExact(form.userLoad()) + " lies far to the right"
 	}
+
 	note := "The curves even out the noise between runs."
 	if form.get(ttftField) != "" && form.get(tpotField) != "" {
 		note = "A request must meet both times, so the capacity can end while TTFT and TPOT are each below their line. " + note
 	}
+
 	legend := func(sample g.Node, text string) g.Node { return h.Span(h.Class("key"), sample, g.Text(text)) }
 	return h.Section(h.Class("panel"),
 		page.Toolbar(legend(setupChip(c.setups[0].letter), "capacity: the highest load that meets the SLO"), legend(h.I(h.Class("dot")), "at your load"),
@@ -79,7 +83,7 @@ func renderChart(p page.Plot, slo string, notes ...g.Node) g.Node {
 	return page.HTMLPlot(p, 440, 190, page.Paragraph("axis", p.X.Label), page.Paragraph("target", slo), g.Group(notes))
 }
 
-// plotAgainstLoad returns the plot of a measure, without its y axis, and the values at the user's load.
+// plotAgainstLoad returns the plot of a metric, without its y axis, and the values at the user's load.
 func (c loadCharts) plotAgainstLoad(key, title string, metric trialMetric) (p page.Plot, atLoad []float64) {
 	p = page.Plot{Key: key, Title: title, Empty: "No request has this figure.", X: c.loadAxis, Here: &page.Rule{Label: "your load", At: c.userLoad()}}
 	for _, slower := range []bool{true, false} {
@@ -89,6 +93,7 @@ func (c loadCharts) plotAgainstLoad(key, title string, metric trialMetric) (p pa
 			}
 		}
 	}
+
 	for _, setup := range c.setups {
 		if value := metric.valueAt(*setup.trialAtUserLoad()); value != nil {
 			atLoad = append(atLoad, *value)
@@ -101,11 +106,14 @@ func (c loadCharts) attainmentChart() g.Node {
 	const margin = 0.04 // of the axis, so that a line along 100 % stays whole
 	plot, atLoad := c.plotAgainstLoad("attainment", "Requests within the SLO", attainmentMetric)
 	target := toNumber(c.get(attainField)) / 100
+
 	var notes g.Group
 	for _, setup := range c.setups {
 		if setup.sweep != nil { // a configuration may set what the field cannot hold
 			target = cmp.Or(setup.sweep.Target.Attain, target)
 		}
+
+		// A trial can reach the target and still fail because it is overloaded, which the curve cannot show.
 		points, knee := setup.trialsByLoad(false)
 		if slices.ContainsFunc(points, func(p study.Point) bool {
 			return isAtLoad(p, knee.Fails) && p.Overloaded && optional.Or(p.Attainment, 0) >= target
@@ -113,6 +121,8 @@ func (c loadCharts) attainmentChart() g.Node {
 			notes = append(notes, hint("Beyond its capacity, setup "+strings.ToUpper(setup.letter)+" is overloaded: its queue keeps growing, so it misses the SLO even above the line."))
 		}
 	}
+
+	// Zoom the y axis in on the range just below 100 %.
 	allowedMisses := max(1-target, 0.001)
 	misses := 1 - slices.Min(append(atLoad, 1))
 	_, best := plot.Extent(1)
@@ -126,7 +136,10 @@ func (c loadCharts) latencyChart(title string, metric trialMetric, limitField fo
 	plot, atLoad := c.plotAgainstLoad(limitField.name, title+", "+c.setups[0].trialAtUserLoad().Percentile, metric)
 	plot.Y.Unit = "ms"
 	limitMs := toNumber(c.get(limitField))
-	if limitMs == 0 { // far beyond the capacity, a latency would dwarf those that matter
+
+	// Without a limit, scale the axis to the marked trials: a latency far beyond the capacity would dwarf those that
+	// matter.
+	if limitMs == 0 {
 		for _, s := range plot.Series {
 			for _, mark := range s.Marks {
 				plot.Y.Max = max(plot.Y.Max, beyondSLO*mark.At[1])
@@ -134,6 +147,7 @@ func (c loadCharts) latencyChart(title string, metric trialMetric, limitField fo
 		}
 		return renderChart(plot, "")
 	}
+
 	best, _ := plot.Extent(1)
 	plot.Y.Max = min(max(beyondSLO*limitMs, 1.1*slices.Max(append(atLoad, 0))), farthestLatency*max(limitMs, best))
 	plot.Limit = &page.Rule{At: limitMs}
@@ -145,6 +159,7 @@ func (c loadCharts) costChart() g.Node {
 		Key: "cost", Title: "Cost of a million output tokens", Y: page.Axis{Unit: page.USD, Log: true},
 		X: page.Axis{Label: "tokens/s per user, at the loads that meet the SLO"},
 	}
+
 	var missing []string
 	for _, setup := range c.setups {
 		name := "Setup " + strings.ToUpper(setup.letter)
@@ -156,6 +171,7 @@ func (c loadCharts) costChart() g.Node {
 			missing = append(missing, name+" has no curve, because this chart shows only loads that meet the SLO.")
 		}
 	}
+
 	plot.Empty = strings.Join(missing, " ")
 	plot.X.From, _ = plot.Extent(0)
 	return renderChart(plot, "", hint(plot.Empty))

@@ -16,7 +16,7 @@ import (
 // slowdownPercent is the error of the model that the second curve assumes.
 const slowdownPercent = "25"
 
-// argsFor spells the fields that have a value.
+// argsFor returns the command-line arguments for the fields that have a value.
 func (v formValues) argsFor(fields ...formField) (args []string) {
 	for _, f := range fields {
 		value := v.get(f)
@@ -40,7 +40,8 @@ func (c command) withFiles(flag string, files ...upload) command {
 	return c
 }
 
-// serverCommand returns a command with the launch line or the files of a setup, and then as [checkedForm.withSetup] does.
+// serverCommand returns a command with the launch line or the files of a setup, and all that [checkedForm.withSetup]
+// adds.
 func (q *checkedForm) serverCommand(name, setupLetter string, fields ...formField) command {
 	c := command{args: []string{name}, launchLine: q.launchLine(setupLetter)}
 	for _, file := range serverDescriptions(q.filesBySlot[serverSlot.forSetup(setupLetter).name]) {
@@ -51,6 +52,8 @@ func (q *checkedForm) serverCommand(name, setupLetter string, fields ...formFiel
 			c = c.withFiles("--deployment=", file)
 		}
 	}
+
+	// "-" makes the program read the launch line from standard input.
 	if c.launchLine != "" {
 		c = c.withArgs(launchLineField.formatArg("-"))
 	}
@@ -64,12 +67,14 @@ func (q *checkedForm) withSetup(cmd command, setupLetter string, fields []formFi
 	} else if q.usesFormModel(setupLetter) {
 		cmd = cmd.withFiles("--model=", q.filesBySlot[modelFile]...)
 	}
+
 	for _, file := range q.filesBySlot[settingsSlot.forSetup(setupLetter).name] {
 		cmd.files = append(slices.Clip(cmd.files), file)
 		for _, setting := range file.settings {
 			if q.needsRebuilding() && keys.Within(setting.Key, "trace") { // see [checkedForm.withRebuildArgs]
 				continue
 			}
+
 			// A field overrides the file, unless it is empty, or cannot be empty and still has its first value.
 			f, hasField := q.fieldOf(setupLetter, setting.Key)
 			isUntouched := q.get(f) == "" || f.required && q.get(f) == f.example
@@ -78,7 +83,9 @@ func (q *checkedForm) withSetup(cmd command, setupLetter string, fields []formFi
 			}
 		}
 	}
+
 	for _, f := range fields {
+		// SGLang's token budget has another key, chunked_prefill_size.
 		if f.name == tokenBudgetField.name && q.engineBySetup[setupLetter] == "sglang" {
 			f.configKey = f.altConfigKey
 		}
@@ -105,9 +112,11 @@ func (q *checkedForm) withTraffic(c command, setupLetter string) command {
 		}
 		return c.withArgs(q.argsFor(q.loadField())...)
 	}
+
 	if q.loadKind() == byRate && q.get(burstsField) != "" {
 		c = c.withArgs("--arrival=gamma").withArgs(q.argsFor(burstsField)...)
 	}
+
 	var bounds []string
 	for _, f := range []formField{ttftField, tpotField} {
 		if ms := q.get(f); ms != "" {
@@ -117,8 +126,8 @@ func (q *checkedForm) withTraffic(c command, setupLetter string) command {
 	return c.withArgs("--slo=" + strings.Join(bounds, ",")).withArgs(q.argsFor(attainField)...)
 }
 
-// sweepCommand returns the command for all figures of a setup: the user's load, the highest one, and both on slower servers.
-// A batch has only one run.
+// sweepCommand returns the command for all metrics of a setup: the user's load, the highest one, and both on slower
+// servers. A batch has only one run.
 func (q *checkedForm) sweepCommand(setup *setupResult) command {
 	c := q.serverCommand("sweep", setup.letter, setupFields...)
 	for _, f := range layoutFields {
@@ -129,6 +138,7 @@ func (q *checkedForm) sweepCommand(setup *setupResult) command {
 	for _, r := range setup.repairs {
 		c = c.withArgs("--set=" + r.Key + "=" + strconv.Itoa(r.Value))
 	}
+
 	c = q.withTraffic(c, setup.letter)
 	if q.isBatch() {
 		return c.withArgs("--vary=arrival=burst")
@@ -145,23 +155,28 @@ func (q *checkedForm) recommendCommand(setupLetter string, fixedFields []formFie
 	return c.withArgs("--" + q.loadKind() + "=" + q.get(q.loadField()))
 }
 
-// explainCommand returns the command that holds a benchmark or an engine's log against a setup.
+// explainCommand returns the command that compares a benchmark or an engine's log with a setup.
 func (q *checkedForm) explainCommand(setupLetter string, file upload) command {
 	fields := withoutFields(setupFields, priceField)
-	if file.kind == engineLog { // it knows its server, so the other fields are changes to try
+
+	// An engine's log describes its own server, so the setup's other fields are only changes to try.
+	if file.kind == engineLog {
 		fields = []formField{gpuField, workloadField}
 	}
+
 	c := q.serverCommand("explain", setupLetter, fields...)
 	if file.kind == engineLog && filesOfKind(c.files, engineLog) != nil {
 		c = q.withSetup(command{args: []string{"explain"}}, setupLetter, fields)
 	}
+
 	if q.hasCorrection() && filesOfKind(c.files, deploymentFile) == nil {
 		c = c.withArgs(q.argsFromCorrection(setupLetter)...)
 	}
 	return c.withFiles("", file)
 }
 
-// argsFromCorrection spells the empty fields for which a correction stands, because explain takes none.
+// argsFromCorrection returns arguments that fill empty fields from the uploaded correction, because "reprise explain"
+// takes no correction.
 func (q *checkedForm) argsFromCorrection(setupLetter string) (args []string) {
 	correction := q.filesBySlot[fittedFile][0]
 	add := func(applies bool, f formField, value string) {
@@ -169,6 +184,7 @@ func (q *checkedForm) argsFromCorrection(setupLetter string) (args []string) {
 			args = append(args, f.formatArg(value))
 		}
 	}
+
 	add(true, gpuField.forSetup(setupLetter), correction.fittedGPU)
 	add(!q.describesServer(setupLetter) && q.filesBySlot[modelFile] == nil, modelField, correction.fittedModel)
 	add(!q.describesServer(setupLetter), tpField.forSetup(setupLetter), strconv.Itoa(max(1, correction.fittedServer.TensorParallel)))
@@ -176,12 +192,13 @@ func (q *checkedForm) argsFromCorrection(setupLetter string) (args []string) {
 	return args
 }
 
-// readablePaths returns all that a command with uploads may read: those, the user's catalogue, and what a launch line
-// names that the user has typed. It returns nil for a command without uploads.
+// readablePaths returns all that a command with uploads may read: the uploads, the user's catalogue, and the paths in a
+// launch line that the user has typed. It returns nil for a command without uploads.
 func (c command) readablePaths() (paths []string) {
 	if c.files == nil {
 		return nil
 	}
+
 	paths = []string{predict.ModelsFile(), c.outPath}
 	for _, file := range c.files {
 		paths = append(paths, file.path)
@@ -189,6 +206,8 @@ func (c command) readablePaths() (paths []string) {
 	if c.launchLine == "" || filesOfKind(c.files, scriptFile) != nil {
 		return paths
 	}
+
+	// Parse the launch line to learn which files and models it names.
 	fleet, err := fleetcmd.ParseFleet(c.launchLine, func(path string) ([]byte, error) {
 		paths = append(paths, path)
 		return readFileHead(path)
@@ -196,6 +215,7 @@ func (c command) readablePaths() (paths []string) {
 	if err != nil { // the command will say so
 		return paths
 	}
+
 	for _, pool := range fleet.Pools {
 		model := pool.Command().Model()
 		paths = append(paths, model)

@@ -11,7 +11,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/study"
 )
 
-// trialMetric is a figure of a trial that more load makes worse.
+// trialMetric is a metric of a trial that more load makes worse.
 type trialMetric struct {
 	valueAt   func(study.Point) *float64
 	worseSign float64 // 1 if it rises with the load, and −1 if it falls
@@ -26,12 +26,13 @@ var (
 // colourIndex returns the setup's place among the colours of runs.
 func (u *setupResult) colourIndex() int { return slices.Index(allSetupLetters, u.letter) + 1 }
 
-// trialsByLoad returns the trials by rising load, and their knee, which may be empty. Of two trials at one load it takes the
-// later, which is the longer run.
+// trialsByLoad returns the trials by rising load, and their knee, which may be empty. Of two trials at one load it
+// takes the later, which is the longer run.
 func (u *setupResult) trialsByLoad(slower bool) ([]study.Point, *study.Knee) {
 	points := lists.Filter(u.points, func(p study.Point) bool { return p.Slower == slower && p.Load != nil })
 	slices.Reverse(points)
 	slices.SortStableFunc(points, func(a, b study.Point) int { return cmp.Compare(*a.Load, *b.Load) })
+
 	knee := cmp.Or(u.knee, &study.Knee{})
 	if slower {
 		knee = cmp.Or(knee.Slower, &study.Knee{})
@@ -57,16 +58,19 @@ func (u *setupResult) marks(p study.Point, xy [2]float64, knee *study.Knee, load
 	return []page.Mark{mark}
 }
 
-// curve returns a measure against the load. It passes through the trials that the setup's verdict and capacity rest on.
+// curve returns a metric against the load. It passes through the trials that the setup's verdict and capacity rest on.
 func (u *setupResult) curve(metric trialMetric, slower bool, load float64) page.Series {
 	const pinnedWeight = 1e9
 	series := page.Series{Colour: u.colourIndex(), Run: u.colourIndex(), Uncertain: slower}
 	points, knee := u.trialsByLoad(slower)
+
 	var weights []float64
 	for _, p := range lists.Filter(points, metric.isKnown) {
 		xy := [2]float64{*p.Load, *metric.valueAt(p)}
 		series.Line = append(series.Line, xy)
 		series.Marks = append(series.Marks, u.marks(p, xy, knee, load)...)
+
+		// A huge weight keeps makeMonotonic from moving the trial.
 		weight := 1.0
 		endsCapacity := metric.worseSign == attainmentMetric.worseSign && isAtLoad(p, knee.Fails)
 		if isAtLoad(p, knee.Meets) || isAtLoad(p, &load) || endsCapacity {
@@ -74,12 +78,14 @@ func (u *setupResult) curve(metric trialMetric, slower bool, load float64) page.
 		}
 		weights = append(weights, weight)
 	}
+
 	makeMonotonic(series.Line, weights, metric.worseSign)
 	return series
 }
 
-// makeMonotonic makes a line monotonic in the direction of a sign. Trials at nearby loads have other requests, and so differ
-// by chance: neighbours in the wrong order get their weighted mean (isotonic regression by pooling adjacent violators).
+// makeMonotonic makes a line monotonic in the direction of a sign. Trials at nearby loads have other requests, and so
+// differ by chance: neighbours in the wrong order get their weighted mean (isotonic regression by pooling adjacent
+// violators).
 func makeMonotonic(line [][2]float64, weights []float64, sign float64) {
 	for end := range line {
 		start := end
@@ -95,8 +101,8 @@ func makeMonotonic(line [][2]float64, weights []float64, sign float64) {
 	}
 }
 
-// costCurve returns the price of output tokens against a user's speed, at the loads that meet the SLO. Its line joins the
-// trials than which no other is both faster and cheaper.
+// costCurve returns the price of output tokens against a user's speed, at the loads that meet the SLO. Its line joins
+// the Pareto-optimal trials, which no other beats in both speed and price.
 func (u *setupResult) costCurve(load float64) page.Series {
 	s := page.Series{Colour: u.colourIndex(), Run: u.colourIndex()}
 	points, knee := u.trialsByLoad(false)
@@ -109,6 +115,7 @@ func (u *setupResult) costCurve(load float64) page.Series {
 			s.Marks = append(s.Marks, u.marks(p, xy, knee, load)...)
 		}
 	}
+
 	s.Line = study.Pareto(s.Line, func(xy [2]float64) (speed, cost float64) { return xy[0], xy[1] })
 	return s
 }

@@ -2,7 +2,7 @@
 // takes and what it costs.
 //
 // The form becomes command lines, the program runs itself with them, and their JSON becomes HTML. The
-// package simulates nothing and derives no figure, so the commands that the page shows give its numbers.
+// package simulates nothing and derives no metric, so the commands that the page shows give its numbers.
 //
 // A [Server] answers these requests. Each POST needs the token of the address in the header X-Token.
 //

@@ -12,26 +12,28 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/study"
 )
 
-// fileDrop puts the files of one drop into a form.
+// fileDrop puts the files of one drag and drop into a form.
 type fileDrop struct {
 	formValues
 	server      *Server
 	typedFields []string // the fields that the user has filled, even if with the value of the example
 	setupLetter string   // the setup that takes a server
-	filledSlots []string // the slots that have got a file
+	filledSlots []string
 	remarks     []string
 }
 
-// handleTake answers with the values that a form has with some uploads, and with remarks on those.
+// handleTake applies uploads to a form, and responds with the fields that have changed and with remarks on the uploads.
 func (s *Server) handleTake(w http.ResponseWriter, r *http.Request) {
 	if !parseForm(w, r) {
 		return
 	}
+
 	query := r.URL.Query()
 	d := fileDrop{formValues: maps.Clone(formValues(r.PostForm)), server: s, typedFields: query["typed"], setupLetter: query.Get("card")}
 	if !slices.Contains(allSetupLetters, d.setupLetter) {
 		d.setupLetter = d.freeSetup()
 	}
+
 	// A later kind completes or overrides what an earlier one has put into the fields.
 	for _, kind := range []string{logFile, benchmarkFile, logExcerpt, deploymentFile, engineLog, scriptFile, settingsFile, modelFile, fittedFile} {
 		for _, id := range query["id"] {
@@ -40,6 +42,7 @@ func (s *Server) handleTake(w http.ResponseWriter, r *http.Request) {
 			}
 		}
 	}
+
 	maps.DeleteFunc(d.formValues, func(name string, values []string) bool { return slices.Equal(values, r.PostForm[name]) })
 	w.Header().Set("Content-Type", "application/json")
 	_ = json.NewEncoder(w).Encode(map[string]string{"set": url.Values(d.formValues).Encode(), "remark": strings.Join(d.remarks, "\n")}) // it fails only if the browser has left
@@ -50,16 +53,19 @@ func (d *fileDrop) isMissing(id string) bool {
 	return !ok
 }
 
-// freeSetup returns the setup that waits for a file. Or else it is the first, unless that has a server already.
+// freeSetup returns the setup that waits for a missing file, or else the first setup if it has no server, or else the
+// next card.
 func (d *fileDrop) freeSetup() string {
 	inputs := func(setupLetter string) []string {
 		return slices.Concat(d.uploadIDs(serverSlot.forSetup(setupLetter)), d.uploadIDs(settingsSlot.forSetup(setupLetter)))
 	}
+
 	for _, setupLetter := range d.setupLetters() {
 		if slices.ContainsFunc(inputs(setupLetter), d.isMissing) {
 			return setupLetter
 		}
 	}
+
 	if first := allSetupLetters[0]; d.launchLine(first) == "" && len(inputs(first)) == 0 {
 		return first
 	}
@@ -77,7 +83,8 @@ func (d *fileDrop) clearExamples(fields ...formField) {
 	}
 }
 
-// addToSlot puts an upload into a slot. It reports whether that is news, rather than the return of a missing file.
+// addToSlot puts an upload into a slot. It reports whether the file is new, and neither a duplicate nor the replacement
+// of a missing file.
 func (d *fileDrop) addToSlot(slot uploadSlot, id string, file upload) (isNew bool) {
 	ids := d.uploadIDs(slot)
 	for _, other := range ids {
@@ -86,6 +93,8 @@ func (d *fileDrop) addToSlot(slot uploadSlot, id string, file upload) (isNew boo
 			return false
 		}
 	}
+
+	// In a slot for one file, the upload replaces the file of an earlier drop, but not one of this drop.
 	missingIndex := slices.IndexFunc(ids, d.isMissing)
 	switch {
 	case missingIndex >= 0:
@@ -95,15 +104,18 @@ func (d *fileDrop) addToSlot(slot uploadSlot, id string, file upload) (isNew boo
 	default:
 		ids = append(ids, id)
 	}
+
 	d.filledSlots = append(d.filledSlots, slot.name)
 	d.set(slot.formField, strings.Join(ids, ","))
 	return missingIndex < 0
 }
 
 func (d *fileDrop) applyUpload(id string, file upload) {
+	// An engine's log that counts requests can also be the missing log of the traffic.
 	if file.hasRequests && slices.ContainsFunc(d.uploadIDs(logSlot), d.isMissing) {
 		d.addToSlot(logSlot, id, file)
 	}
+
 	switch file.kind {
 	case logFile:
 		isFirst := !d.hasLog()
@@ -149,6 +161,7 @@ func (d *fileDrop) clearExamplesFor(correction upload) {
 	if userChoseModel && !d.server.catalogue.isSameModel(d.get(modelField), correction.fittedModel) {
 		return
 	}
+
 	d.clearExamples(modelField)
 	for _, setupLetter := range d.setupLetters() {
 		d.clearExamples(tpField.forSetup(setupLetter), instancesField.forSetup(setupLetter))
@@ -165,6 +178,7 @@ func (d *fileDrop) clearSetup(slot uploadSlot) {
 	if hasBegun || slices.ContainsFunc(d.uploadIDs(slot), d.isMissing) {
 		return
 	}
+
 	for _, f := range slices.Concat(setupFields, sourceFields) {
 		if f.name == gpuField.name || f.name == priceField.name {
 			d.clearExamples(f.forSetup(setupLetter))
@@ -175,6 +189,7 @@ func (d *fileDrop) clearSetup(slot uploadSlot) {
 }
 
 func (d *fileDrop) applyConfig(file upload) {
+	// Each further configuration of the same drop gets a setup of its own.
 	if slices.Contains(d.filledSlots, settingsSlot.forSetup(d.setupLetter).name) {
 		d.setupLetter = d.nextLetter()
 	}
@@ -183,13 +198,16 @@ func (d *fileDrop) applyConfig(file upload) {
 		d.remarks = append(d.remarks, file.name+" is not used, because all setups are taken.")
 		return
 	}
+
 	d.clearSetup(slot)
 	d.clearExamples(modelField)
 	d.filledSlots = append(d.filledSlots, slot.name)
+
 	hasTrace := slices.ContainsFunc(file.settings, func(setting study.Member) bool { return setting.Key == "trace.path" })
 	if hasTrace {
 		d.set(loadKindField, byScale)
 	}
+
 	if unused := d.server.importConfig(d.formValues, d.setupLetter, file); unused != nil {
 		d.remarks = append(d.remarks, "The page writes no files, so it does not use "+strings.Join(unused, ", ")+" of "+file.name+".")
 	}

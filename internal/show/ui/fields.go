@@ -18,12 +18,12 @@ type formField struct {
 	example         string // the value with which the page opens
 	required        bool   // it cannot be empty; other fields then leave the choice to the program
 	options         []menuOption
-	allowsAnyNumber bool           // any number is allowed besides the options
+	allowsAnyNumber bool           // a value need not be one of the options
 	pattern         *regexp.Regexp // of a typed value; nil for a number
 
-	configKey    string // the configuration key that it sets, if any
+	configKey    string // the key that it sets, if any
 	flag         string // the flag that gives it; "" for --set
-	flagSuffix   string // follows the value there
+	flagSuffix   string // follows the flag's value
 	inGiB        bool   // the key takes bytes
 	altConfigKey string // a second key that it stands for
 	columnRole   string // what the chosen column of a log holds
@@ -158,7 +158,7 @@ func (f formField) forSetup(letter string) formField {
 	return f
 }
 
-// formatArg spells a value as one word, so that it cannot become a flag of its own.
+// formatArg joins the field's flag and a value in one argument, so that the value cannot become a flag of its own.
 func (f formField) formatArg(value string) string {
 	if f.inGiB {
 		value = strconv.FormatFloat(toNumber(value)*(1<<30), 'f', 0, 64)

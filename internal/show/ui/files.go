@@ -20,10 +20,10 @@ import (
 
 const (
 	maxUploadBytes      = 64 << 20
-	maxTotalUploadBytes = 256 << 20 // of all uploads, each of which counts as at least minUploadBytes
+	maxTotalUploadBytes = 256 << 20 // each upload counts as at least minUploadBytes
 	minUploadBytes      = 1 << 20
 	maxSearches         = 8
-	maxTotalLineBytes   = 16 << 20 // likewise, of all launch lines
+	maxTotalLineBytes   = 16 << 20 // each launch line counts as at least minLineBytes
 	minLineBytes        = 1 << 10
 )
 
@@ -35,14 +35,14 @@ type upload struct {
 
 	numTasks, numCalls     int               // of a log
 	lacksTimes             bool              // a log has no known times
-	columns, missingRoles  []string          // a log's columns if some are not recognized, and what those must hold
+	columns, missingRoles  []string          // a log's columns if some are not recognized, and the roles for which none was found
 	hasLabels              bool              // a log is an answer of Prometheus
 	hasRequests            bool              // an engine's log can be the traffic
 	fittedModel, fittedGPU string            // of a correction
 	fittedServer           timing.Deployment // likewise
-	hasConfigWarning       bool              // its fit has doubted the description of that server
+	hasConfigWarning       bool              // its fit has warned that the description of that server may be wrong
 	missesTTFT             bool              // its fit has not reproduced what was measured
-	fitCommand             *command          // which has written it, unless the user has uploaded it
+	fitCommand             *command          // the command that wrote it; nil if the user has uploaded it
 	script                 string
 	settings               study.Object
 }
@@ -51,6 +51,7 @@ type upload struct {
 func (s *Server) handleUpload(w http.ResponseWriter, r *http.Request) {
 	s.uploadMu.Lock()
 	defer s.uploadMu.Unlock()
+
 	id := rand.Text()
 	file := upload{name: path.Base(r.URL.Query().Get("name")), path: filepath.Join(s.tempDir, id)}
 	text, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxUploadBytes))
@@ -58,6 +59,7 @@ func (s *Server) handleUpload(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, fmt.Sprintf("%s is larger than %d MiB. Compress it, cut it with reprise trace slice, or use the command line.", file.name, maxUploadBytes>>20), http.StatusRequestEntityTooLarge)
 		return
 	}
+
 	if err == nil {
 		err = os.WriteFile(file.path, text, 0o600)
 	}
@@ -70,6 +72,7 @@ func (s *Server) handleUpload(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusUnprocessableEntity)
 		return
 	}
+
 	s.uploads.put(id, file, max(len(text), minUploadBytes))
 	w.Header().Set("Content-Type", "application/json")
 	_ = json.NewEncoder(w).Encode(map[string]string{"kind": file.kind, "id": id}) // it fails only if the browser has left
@@ -78,7 +81,7 @@ func (s *Server) handleUpload(w http.ResponseWriter, r *http.Request) {
 // linkedRun is a folder that the command line has named.
 type linkedRun struct{ id, name, path string }
 
-// addRun refuses a path that has no report.
+// addRun adds a folder to those that the page links. It returns an error if the folder has no report.
 func (s *Server) addRun(ctx context.Context, name string) error {
 	path, err := filepath.Abs(name) // so that it cannot be a flag
 	if err == nil {
@@ -98,12 +101,14 @@ func (s *Server) handleReport(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "This report is no longer here.", http.StatusNotFound)
 		return
 	}
+
 	file := filepath.Join(s.tempDir, rand.Text()+".html")
 	defer os.Remove(file)
 	if _, err := s.executor.runCommand(r.Context(), command{args: []string{"report", folder, "--html=" + file}}, nil); err != nil {
 		http.Error(w, err.Error(), http.StatusUnprocessableEntity)
 		return
 	}
+
 	w.Header().Set("Content-Security-Policy", reportPolicy)
 	http.ServeFile(w, r, file)
 }

@@ -35,8 +35,8 @@ func (q *checkedForm) withFit(c command, setupLetter string) command {
 	return c
 }
 
-// fitScope returns the fields that say which setups take a new fit. One whose description is in doubt may reflect a
-// fault of one machine, so it is not carried to other GPUs.
+// fitScope returns the fields that say which setups take a new fit. A fit with a warning about its server's description
+// may reflect a fault of one machine, so it is not carried to other GPUs.
 func (v formValues) fitScope(fitted upload) formValues {
 	scope := formValues{}
 	for _, setupLetter := range v.setupLetters() {
@@ -55,6 +55,8 @@ func (s *Server) offerFit(ctx context.Context, form *checkedForm, benchmarks []u
 	const title = "The predictions below do not use your measurement yet"
 	setupLetter := allSetupLetters[0]
 	c := form.serverCommand("fit", setupLetter, withoutFields(setupFields, priceField)...).withFiles("", benchmarks...)
+
+	// The id derives from the command, so that the same fit is found among the uploads and does not run again.
 	id := fmt.Sprintf("%.16x", sha256.Sum256([]byte(c.cacheKey())))
 	file, isCached := s.uploads.get(id)
 	if !isCached {
@@ -65,6 +67,7 @@ func (s *Server) offerFit(ctx context.Context, form *checkedForm, benchmarks []u
 		}
 		s.uploads.put(id, file, minUploadBytes)
 	}
+
 	changes := form.fitScope(file)
 	changes.set(fittedSlot.formField, id)
 	text := "If setup A is the server that you measured, Reprise can fit its speed to the benchmark."
@@ -74,8 +77,8 @@ func (s *Server) offerFit(ctx context.Context, form *checkedForm, benchmarks []u
 	return banner(title, paragraph(text), setFieldsButton("Use the measured speed", url.Values(changes), h.Class("primary")), *file.fitCommand)
 }
 
-// completeTraffic adds to set what a benchmark knows of the fields that the user has left open, and returns their labels.
-// Only a benchmark with the user's mean lengths, within a tenth, says something of the user's traffic.
+// completeTraffic adds to changes what a benchmark knows of the fields that the user has left open, and returns their
+// labels. Only a benchmark with the user's mean lengths, within a tenth, says something of the user's traffic.
 func (q *checkedForm) completeTraffic(changes formValues, loads []measuredLoad) (labels []string) {
 	for _, l := range loads {
 		measured := l.trafficValues(q.loadKind())
@@ -83,6 +86,7 @@ func (q *checkedForm) completeTraffic(changes formValues, loads []measuredLoad) 
 		if !isNear(inputField) || !isNear(outputField) {
 			continue
 		}
+
 		for _, f := range []formField{spreadField, burstsField, prefixField, contentField} {
 			isOpen := q.get(f) == "" && (f.name != prefixField.name || q.get(cachedField) == "")
 			if isOpen && containsField(q.trafficFields(), f) && measured.get(f) != "" {
@@ -95,7 +99,7 @@ func (q *checkedForm) completeTraffic(changes formValues, loads []measuredLoad) 
 	return labels
 }
 
-// runFit runs that command, and returns its correction as if it had been uploaded.
+// runFit runs a "reprise fit" command, and returns its correction as if it had been uploaded.
 func (s *Server) runFit(ctx context.Context, c command) (upload, error) {
 	file := upload{name: fittedName, path: filepath.Join(s.tempDir, rand.Text()), fitCommand: new(c.withArgs("--out=" + fittedName))}
 	c.outPath = file.path
@@ -103,8 +107,10 @@ func (s *Server) runFit(ctx context.Context, c command) (upload, error) {
 		os.Remove(file.path)
 		return file, err
 	}
+
+	// The correction's findings name the benchmarks, so replace their temporary paths by the user's file names.
 	text, err := os.ReadFile(file.path)
-	if err == nil { // its findings name the benchmarks
+	if err == nil {
 		text = command{files: filesOfKind(c.files, benchmarkFile)}.restoreFileNames(text)
 		err = cmp.Or(os.WriteFile(file.path, text, 0o600), s.identifyUpload(ctx, &file))
 	}

@@ -33,6 +33,7 @@ func paragraph(text string) g.Node { return g.If(text != "", h.P(g.Text(text))) 
 func (s *Server) streamFleetSearch(ctx context.Context, form *checkedForm, send func(domUpdates)) {
 	send(domUpdates{"fleet": banner("Searching for the cheapest fleet…", h.P(h.ID("trials"), g.Text("Waiting for the results of the setups")),
 		g.Group{h.Progress(h.Aria("label", "Searching")), button("Stop", h.ID("stop"))})})
+
 	var cards []*setupResult
 	for _, setupLetter := range form.setupLetters() {
 		cards = append(cards, s.simulateSetup(ctx, form, setupLetter))
@@ -40,10 +41,13 @@ func (s *Server) streamFleetSearch(ctx context.Context, form *checkedForm, send 
 	if ctx.Err() != nil {
 		return
 	}
+
 	if f, why := form.missingSearchField(cards); why != "" {
 		send(domUpdates{"fleet": banner("The search needs one more value", paragraph(why), goToButton(f))})
 		return
 	}
+
+	// The searches run one after another, so that the best fleet so far can rule out those that cannot beat it.
 	outcome := searchOutcome{checkedForm: form, cards: cards}
 	for _, search := range form.planSearches(cards) {
 		bestSize, bestCost := "", math.Inf(1)
@@ -55,6 +59,7 @@ func (s *Server) streamFleetSearch(ctx context.Context, form *checkedForm, send 
 			outcome.skippedSetups = page.AppendNew(outcome.skippedSetups, strings.ToUpper(search.setupLetter))
 			continue
 		}
+
 		outcome.searches = append(outcome.searches, search)
 		progress := searchProgress{setupLetter: search.setupLetter, priorBestSize: bestSize, priorBestCost: bestCost}
 		s.runSearch(ctx, search, func(e study.Event) { send(domUpdates{"trials": progress.applyEvent(e)}) })
@@ -62,6 +67,7 @@ func (s *Server) streamFleetSearch(ctx context.Context, form *checkedForm, send 
 			outcome.winners = append(outcome.winners, s.confirmWinner(ctx, search))
 		}
 	}
+
 	send(domUpdates{"fleet": s.renderCheapest(&outcome)})
 }
 
@@ -74,6 +80,7 @@ func (q *checkedForm) missingSearchField(cards []*setupResult) (f formField, why
 	if q.isBatch() && q.get(deadlineField) == "" {
 		return deadlineField, "Any fleet ends a batch at some time, so give a deadline."
 	}
+
 	for _, other := range q.filledOtherGPUs() {
 		if q.get(other.gpu) == "" {
 			return other.gpu, "A price has no GPU type."
@@ -81,6 +88,8 @@ func (q *checkedForm) missingSearchField(cards []*setupResult) (f formField, why
 			return other.price, strings.ToUpper(q.get(other.gpu)) + " has no price to compare."
 		}
 	}
+
+	// The setups may go without prices only if there is a single GPU type and none of them gives it a price.
 	prices := q.pricesByGPU(cards)
 	for _, setup := range cards {
 		if setup.gpu(q) == "" {
@@ -122,6 +131,7 @@ func (o *searchOutcome) scopeText() string {
 	for _, gpu := range slices.Sorted(maps.Keys(prices)) {
 		offers = append(offers, human.Join(" at $", strings.ToUpper(gpu), prices[gpu]))
 	}
+
 	text := "The search covers " + page.ListOf(offers) + ". It keeps each setup’s model, engine, version, number formats and limits, and chooses the layout, replicas, router and token budget."
 	for _, setup := range o.cards {
 		if o.hasDeploymentFile(setup.letter) {
@@ -177,6 +187,7 @@ func (s *Server) renderCheapest(outcome *searchOutcome) g.Node {
 	if outcome.rebuiltTraffic != nil {
 		commands = append(commands, outcome.rebuiltTraffic.command)
 	}
+
 	var reports g.Group
 	for _, search := range outcome.searches {
 		commands = append(commands, search.command())
@@ -189,10 +200,13 @@ func (s *Server) renderCheapest(outcome *searchOutcome) g.Node {
 	if outcome.filledOtherGPUs() == nil {
 		reports = append(reports, button("Add other GPU types", h.Data("lead", otherGPUs[0].gpu.name)))
 	}
+
 	best := outcome.best()
 	if best == nil {
 		return banner("No fleet was found to "+outcome.goalText(), g.Group{outcome.renderFailures(), s.renderSavings(outcome, math.Inf(1)), hint(outcome.scopeText())}, reports, commands...)
 	}
+
+	// Say so if one of the user's setups is the best fleet already, or costs as much.
 	var content, actions g.Group
 	sameCardIndex := slices.IndexFunc(outcome.cards, func(setup *setupResult) bool { return setup.meetsSLO() && isSameFleet(setup, best) })
 	if sameCardIndex >= 0 {
@@ -200,6 +214,7 @@ func (s *Server) renderCheapest(outcome *searchOutcome) g.Node {
 	} else if bestCard, _ := bestSetup(outcome.cards); bestCard != nil && bestCard.meetsSLO() && cmp.Or(bestCard.cost()) == cmp.Or(best.cost()) {
 		content = g.Group{paragraph("Setup " + strings.ToUpper(bestCard.letter) + " costs the same, with other settings.")}
 	}
+
 	if i := slices.IndexFunc(outcome.winners, func(w *searchWinner) bool { return w.setupResult == best }); i >= 0 {
 		w := outcome.winners[i]
 		content = append(content, paragraph(outcome.namedFields(w.search.setupLetter).rewordForPage(w.description(), advice.Advice{})),
@@ -209,6 +224,7 @@ func (s *Server) renderCheapest(outcome *searchOutcome) g.Node {
 			commands = append(commands, w.form.sweepCommand(w.setupResult))
 		}
 	}
+
 	content = append(content, s.renderSavings(outcome, cmp.Or(best.cost())), outcome.renderFailures(), hint(outcome.scopeText()))
 	return banner("The cheapest fleet found has "+best.sizeText(), content, g.Group{actions, reports}, commands...)
 }
@@ -230,6 +246,7 @@ func (o *searchOutcome) renderFailures() (nodes g.Group) {
 			nodes = append(nodes, paragraph(fmt.Sprintf("%s found no fleet of up to %d GPUs.", subject, rec.Search.MaxGPUs)), why, o.renderCautions(search.setupLetter, rec.Findings))
 		}
 	}
+
 	for _, w := range o.winners {
 		if !w.meetsSLO() {
 			nodes = append(nodes, paragraph("A search found "+w.search.recommendation.Best.System+", but a simulation of that setup does not confirm that it can "+o.goalText()+"."), o.renderCautions(w.search.setupLetter, w.voidFindings))
@@ -248,9 +265,11 @@ func (w *searchWinner) description() string {
 	if w.knee != nil && w.knee.Meets != nil {
 		detail += " It can take " + w.form.loadText(*w.knee.Meets) + "."
 	}
+
 	if slower := rec.Sensitivity.Slower; slower != nil {
 		detail += " Servers that are " + slowerLabel + " need " + fleetSizeText(slower) + slowerFleetChanges(rec) + "."
 	}
+
 	for _, d := range rec.DependsOn {
 		if d.Moves && d.Harder && d.GPUs != nil {
 			detail += " It may take " + human.Plural(int(*d.GPUs), "GPU") + " " + d.Condition + "."
@@ -270,6 +289,7 @@ func (s *Server) renderSavings(outcome *searchOutcome, answerCost float64) (node
 			if cmp.Or(costOf(f.GPUs, f.USDPerHour, f.Job)) >= answerCost {
 				continue
 			}
+
 			var titles, conditions []string
 			for _, name := range saving.Levers {
 				titles = append(titles, tunable.LeverNamed(name).Title)
@@ -287,6 +307,7 @@ func (s *Server) renderOtherRouter(outcome *searchOutcome, search *fleetSearch, 
 	if !search.hasWinner() {
 		return nil
 	}
+
 	cost := func(f *study.Fleet) float64 { return cmp.Or(costOf(f.GPUs, f.USDPerHour, f.Job)) }
 	minCost := min(answerCost, cost(search.recommendation.Best))
 	for _, other := range search.recommendation.Alternatives {

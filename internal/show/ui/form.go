@@ -11,13 +11,13 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
-// formRenderer draws the controls with the values of a URL.
+// formRenderer renders the controls with the values of a URL.
 type formRenderer struct {
 	formValues
 	catalogue *catalogue
 }
 
-// renderPage is the form, and empty places for the results. Anyone on this machine can fetch it, so it
+// renderPage returns the form, and empty places for the results. Anyone on this machine can fetch it, so it
 // holds neither the token nor an id.
 func (s *Server) renderPage(v formValues) g.Node {
 	f := formRenderer{v, &s.catalogue}
@@ -104,7 +104,7 @@ func (f formRenderer) setupCard(setupLetter string) g.Node {
 		h.Div(h.ID("result-"+setupLetter), h.Class("result")))
 }
 
-// gpuPicker draws a field for any name of a GPU, and beside it the list of all.
+// gpuPicker renders a field for any name of a GPU, and beside it the list of all.
 func (f formRenderer) gpuPicker(setupLetter string) g.Node {
 	field := gpuField.forSetup(setupLetter)
 	return g.Group{
@@ -117,32 +117,38 @@ func (f formRenderer) fieldGrid(fields []formField, setupLetter string) g.Node {
 	return h.Div(h.Class("fields"), g.Map(fields, func(field formField) g.Node { return f.control(field, setupLetter) }))
 }
 
-// control draws a field, which belongs to a setup unless setupLetter is "".
+// control renders a field, which belongs to a setup unless setupLetter is "".
 func (f formRenderer) control(field formField, setupLetter string) g.Node {
 	options := f.catalogue.optionsFor(field)
 	isTrafficField := setupLetter == "" && field.configKey != gpuField.configKey && field.configKey != priceField.configKey
 	if setupLetter != "" {
 		field = field.forSetup(setupLetter)
 	}
+
 	value := f.get(field)
 	attrs := g.Group{h.Name(field.name), g.If(field.example != "", h.Data("example", field.example)), g.If(field.columnRole != "", h.ID(field.name))}
 	placeholder := cmp.Or(map[string]string{"%": "0"}[field.flagSuffix], "none")
 	input := h.Input(attrs, h.Value(value), g.If(field.pattern == nil, g.Attr("inputmode", "decimal")), g.If(!field.required, h.Placeholder(placeholder)))
 	if options != nil {
-		if setupLetter != "" && options[0].value == "" { // the script labels it with the value in use, which the menu also offers
+		// The script labels the empty option with the value in use. The menu offers that value too, so a group tells
+		// the two apart.
+		if setupLetter != "" && options[0].value == "" {
 			options[0].group = "If not set"
 		}
 		input = h.Select(attrs, renderOptions(options, value))
 	}
+
 	return h.Label(g.If(isTrafficField, f.visibilityAttrs(field)), g.If(field.help != "", h.Title(field.help)), h.Span(g.Text(field.label)),
 		h.Div(h.Class("unit"), input, g.If(field.unit != "", h.I(g.Text(field.unit)))))
 }
 
-// renderOptions draws options in their groups. An unknown value stays, so that it is refused and not replaced.
+// renderOptions renders a menu's options in their groups. An unknown value stays, so that it is rejected and not
+// replaced.
 func renderOptions(options []menuOption, value string) (nodes g.Group) {
 	if !slices.ContainsFunc(options, func(o menuOption) bool { return o.value == value }) {
 		options = slices.Concat(options, plainOptions(value))
 	}
+
 	var groups []string
 	itemsByGroup := map[string]g.Group{}
 	for _, o := range options {
@@ -152,6 +158,7 @@ func renderOptions(options []menuOption, value string) (nodes g.Group) {
 		item := h.Option(h.Value(o.value), g.If(o.value == value, h.Selected()), g.Text(cmp.Or(o.text, "default")))
 		itemsByGroup[o.group] = append(itemsByGroup[o.group], item)
 	}
+
 	for _, name := range groups {
 		if name == "" {
 			nodes = append(nodes, itemsByGroup[name])
@@ -162,7 +169,8 @@ func renderOptions(options []menuOption, value string) (nodes g.Group) {
 	return nodes
 }
 
-// render holds the ids of a slot, which the script takes from the address, and has room for the names of its files.
+// render returns the hidden input for the slot's ids, which the script takes from the address, and a place for the
+// names of its files.
 func (s uploadSlot) render() g.Node {
 	return g.Group{h.Input(h.Type("hidden"), h.Name(s.name)), h.Div(h.Class("files"), h.ID("file-"+s.name))}
 }

@@ -18,11 +18,14 @@ import (
 // formErrorUpdates answers a form that gives no command. The old results stay dimmed, unless an input is missing.
 func (s *Server) formErrorUpdates(v formValues, cmdErr *commandError) domUpdates {
 	updates := domUpdates{"headline": headlineText(cmp.Or(cmdErr.title, "Check your entry"), cmdErr.Message, invalidFieldMarker(cmdErr.field)), "about": nil}
+
+	// Only the error of a missing input has a title.
 	if cmdErr.title != "" {
 		for _, id := range []string{"result-a", "result-b", "result-c", "explained", "charts", "commands"} {
 			updates[id] = nil
 		}
 	}
+
 	if cmdErr.field == modelField.name {
 		suggestions := g.Map(s.catalogue.modelsLike(v.get(modelField)), func(name string) g.Node {
 			return setFieldsButton(name, url.Values{modelField.name: {name}})
@@ -45,6 +48,7 @@ func bestSetup(setups []*setupResult) (best *setupResult, byPrice bool) {
 	if len(meeting) == 0 {
 		return append(setups, nil)[0], false
 	}
+
 	byPrice = !slices.ContainsFunc(meeting, func(setup *setupResult) bool { return setup.trialAtUserLoad().USDPerHour == nil })
 	cost := func(setup *setupResult) float64 {
 		usd, size := setup.cost()
@@ -53,6 +57,7 @@ func bestSetup(setups []*setupResult) (best *setupResult, byPrice bool) {
 		}
 		return size
 	}
+
 	best = meeting[0]
 	for _, setup := range meeting {
 		if cost(setup) < cost(best) {
@@ -62,18 +67,20 @@ func bestSetup(setups []*setupResult) (best *setupResult, byPrice bool) {
 	return best, byPrice
 }
 
-// renderHeadline is the answer in one sentence, and what it rests on.
+// renderHeadline gives the answer in one sentence, and what it rests on.
 func renderHeadline(form *checkedForm, setups []*setupResult) g.Node {
 	setup, byPrice := bestSetup(setups)
 	if setup == nil {
 		return renderFailureHeadline(form, setups)
 	}
+
 	if form.isContradicted(setups[0].letter) {
 		if form.usesFit(setups[0].letter) {
 			return headlineText("The fit does not reproduce your benchmark", "Speed alone does not explain its TTFT. Setup A says which settings to check.")
 		}
 		return headlineText("Your benchmark contradicts the prediction for setup A", "The panel below says how. Give setup A the settings of the server that you measured, or remove the benchmark.")
 	}
+
 	trial := setup.trialAtUserLoad()
 	fleet := fmt.Sprintf("Setup %s (%s × %s)", strings.ToUpper(setup.letter), formatExact(*trial.GPUs), strings.ToUpper(setup.gpu(form)))
 	load := form.loadText(form.userLoad())
@@ -82,6 +89,7 @@ func renderHeadline(form *checkedForm, setups []*setupResult) g.Node {
 	if fitted := form.filesBySlot[fittedFile]; form.usesFit(setup.letter) && !setup.findings.Has("fit_not_applied") {
 		basis = "Simulated for " + model + " with " + fitted[0].name + ", the speed that you measured."
 	}
+
 	switch {
 	case setup.meetsSLO():
 	case setup.lacksVerdict():
@@ -97,6 +105,7 @@ func renderHeadline(form *checkedForm, setups []*setupResult) g.Node {
 	default:
 		return headlineText(fleet+" misses the SLO at "+load, basis)
 	}
+
 	title := fleet + " can serve " + load + priceText(trial.USDPerHour, trial.Job)
 	if len(setups) > 1 {
 		advantage := map[bool]string{true: "is the cheapest", false: "needs the least GPU time"}[byPrice]
@@ -118,7 +127,8 @@ func priceText(usdPerHour *float64, job *study.Job) string {
 	return ""
 }
 
-// modelDisplayName returns the user's name for the model of a setup. The program gives all models of one shape the same.
+// modelDisplayName returns the user's name for the model of a setup. The program gives all models of one shape the
+// same.
 func (q *checkedForm) modelDisplayName(setupLetter, simulated string) string {
 	if q.usesFormModel(setupLetter) {
 		return cmp.Or(q.modelName, simulated)
@@ -126,6 +136,7 @@ func (q *checkedForm) modelDisplayName(setupLetter, simulated string) string {
 	return simulated
 }
 
+// renderFailureHeadline returns the headline for a form none of whose setups could be simulated.
 func renderFailureHeadline(form *checkedForm, setups []*setupResult) g.Node {
 	setup := setups[0]
 	cmdErr := setup.cmdErr

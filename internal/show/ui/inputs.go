@@ -55,7 +55,7 @@ func (v formValues) describesServer(setupLetter string) bool {
 	return v.launchLine(setupLetter) != "" || len(v.uploadIDs(serverSlot.forSetup(setupLetter))) > 0
 }
 
-// missingInputError returns the refusal of a form that lacks an input.
+// missingInputError returns the error of a form that lacks an input.
 func missingInputError(field, format string, args ...any) *commandError {
 	cmdErr := fieldError(field, format, args...)
 	cmdErr.title = "An input is missing"
@@ -72,11 +72,13 @@ func (s *Server) resolveFiles(form *checkedForm) *commandError {
 			}
 			form.filesBySlot[slot.name] = append(form.filesBySlot[slot.name], file)
 		}
+
 		files := serverDescriptions(form.filesBySlot[slot.name])
 		if len(files) > 1 && (slot.holdsOneFile || filesOfKind(files, scriptFile) != nil) {
 			return fieldError("", "%s and %s cannot be used together. Remove one.", files[0].name, files[1].name)
 		}
 	}
+
 	for _, setupLetter := range form.setupLetters() {
 		if form.lacksLaunchLine(setupLetter) {
 			return missingInputError(launchLineField.forSetup(setupLetter).name, "This link needs the launch line of setup %s, which is not here. Paste it again, or remove it.", strings.ToUpper(setupLetter))
@@ -92,8 +94,8 @@ func (v formValues) lacksLaunchLine(setupLetter string) bool {
 	return v.get(lineIDField.forSetup(setupLetter)) != "" && v.launchLine(setupLetter) == ""
 }
 
-// serverDescriptions returns those of a setup's files that describe its server. An engine's log does so only if it is the
-// first of several logs, or alone.
+// serverDescriptions returns those of a setup's files that describe its server. An engine's log does so only if it is
+// the first of several logs, or alone.
 func serverDescriptions(files []upload) []upload {
 	if others := lists.Filter(files, func(file upload) bool { return file.kind != engineLog }); others != nil {
 		return others
@@ -105,7 +107,7 @@ func filesOfKind(files []upload, kind string) []upload {
 	return lists.Filter(files, func(file upload) bool { return file.kind == kind })
 }
 
-// uploadUpdates draws the uploads of a form, and the lists of the columns that its logs have.
+// uploadUpdates renders the uploads of a form, and the lists of the columns that its logs have.
 func (s *Server) uploadUpdates(v formValues) domUpdates {
 	updates := domUpdates{}
 	var columns []string
@@ -118,9 +120,12 @@ func (s *Server) uploadUpdates(v formValues) domUpdates {
 		}
 		updates["file-"+slot.name] = chips
 	}
+
+	// A launch line that the address names but the form lacks is shown like a missing file.
 	for _, setupLetter := range lists.Filter(v.setupLetters(), v.lacksLaunchLine) {
 		updates["file-"+serverSlot.forSetup(setupLetter).name] = fileChip(launchLineField.label, "", url.Values{lineIDField.forSetup(setupLetter).name: {""}})
 	}
+
 	for _, f := range columnFields {
 		updates[f.name] = renderOptions(slices.Concat(f.options, plainOptions(columns...)), v.get(f))
 	}
@@ -139,6 +144,8 @@ func (v formValues) removalChanges(slot uploadSlot, id string) url.Values {
 	if slot.name != logSlot.name || len(remainingIDs) > 0 {
 		return changes
 	}
+
+	// The last log is gone, so reset the fields that depend on a log.
 	for _, f := range logFields {
 		changes.Set(f.name, "")
 	}
@@ -154,7 +161,8 @@ func fileChip(label, name string, remove url.Values) g.Node {
 		setFieldsButton("×", remove, h.Aria("label", "Remove "+cmp.Or(name, label))))
 }
 
-// handleSaveLine stores a launch line under an id that the browser has drawn, so that the address can name it at once.
+// handleSaveLine stores a launch line under an id that the browser has generated, so that the address can name it at
+// once.
 func (s *Server) handleSaveLine(w http.ResponseWriter, r *http.Request) {
 	id := r.PathValue("id")
 	text, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxFormBytes))

@@ -92,10 +92,12 @@ func readFileHead(path string) ([]byte, error) {
 		return nil, err
 	}
 	defer file.Close()
+
 	r, err := textfile.NewReader(file)
 	if err != nil {
 		return nil, err
 	}
+
 	text, err := io.ReadAll(io.LimitReader(r, maxDescriptionBytes))
 	return textfile.Clean(text), err
 }
@@ -106,6 +108,7 @@ func (s *Server) identifyUpload(ctx context.Context, file *upload) (err error) {
 	if why := whyUnusable(text); why != "" {
 		return fmt.Errorf("%s is not used, because %s", file.name, why)
 	}
+
 	file.kind = detectConfigKind(text)
 	switch file.kind {
 	case fittedFile:
@@ -122,6 +125,7 @@ func (s *Server) identifyUpload(ctx context.Context, file *upload) (err error) {
 	return err
 }
 
+// identifyByProgram finds the kind of an upload by trying the program's readers on it.
 func (s *Server) identifyByProgram(ctx context.Context, file *upload, text []byte) error {
 	c := command{files: []upload{*file}}
 	var log struct {
@@ -130,6 +134,8 @@ func (s *Server) identifyByProgram(ctx context.Context, file *upload, text []byt
 		Untimed      int `json:"untimed_tasks"`
 	}
 	err := s.executor.runJSON(ctx, c.withArgs("trace", "validate", file.path), &log, nil)
+
+	// A file that is no trace, or a trace only when rebuilt from a server's counters, may be an engine's log.
 	lacksRequestRows := err != nil || log.Format == frommetrics.Format
 	switch kind := enginelog.KindOf(file.path); {
 	case lacksRequestRows && kind == enginelog.Alone:
@@ -158,6 +164,7 @@ func (s *Server) identifyByProgram(ctx context.Context, file *upload, text []byt
 		file.kind = scriptFile
 		file.script = string(text)
 	default:
+		// What remains is usable only as a table whose columns the user can assign.
 		file.kind = logFile
 		file.columns, file.missingRoles = unknownColumns(file.path)
 		file.lacksTimes = slices.Contains(file.missingRoles, timeColumn)

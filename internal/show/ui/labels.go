@@ -44,7 +44,8 @@ func (fields fieldsByName) keepOnlyFlags() {
 	maps.DeleteFunc(fields, func(name string, _ formField) bool { return !strings.HasPrefix(name, "--") })
 }
 
-// rewordForPage returns a finding or an error without its advice for the command line, and with labels for its settings.
+// rewordForPage returns a finding or an error without its advice for the command line, and with labels for its
+// settings.
 func (fields fieldsByName) rewordForPage(message string, a advice.Advice) string {
 	return settingName.ReplaceAllStringFunc(a.RemoveFrom(message), fields.label)
 }

@@ -13,25 +13,28 @@ var (
 	withUnitPattern      = regexp.MustCompile(`^\$?(.*?)\p{Z}*([a-zA-Z%$×]*)$`)
 
 	factorBySuffix = map[string]float64{"k": 1e3, "K": 1e3, "M": 1e6}
-	// The lengths of time, in ms.
-	msByUnit = map[string]float64{"ms": 1, "s": 1e3, "sec": 1e3, "m": 60e3, "min": 60e3, "h": 3600e3, "d": 86400e3}
+	msByUnit       = map[string]float64{"ms": 1, "s": 1e3, "sec": 1e3, "m": 60e3, "min": 60e3, "h": 3600e3, "d": 86400e3}
 )
 
-// normalizeNumber returns a text such as 8k, 1,500 or 2s as a number in the field's unit. A decimal comma is refused.
+// normalizeNumber returns a text such as 8k, 1,500 or 2s as a number in the field's unit. A decimal comma is rejected.
 func (f formField) normalizeNumber(text string) (plain string, ok bool) {
 	m := withUnitPattern.FindStringSubmatch(text)
 	if m == nil {
 		return "", false
 	}
+
 	plain, unit := m[1], m[2]
 	if groupedDigitsPattern.MatchString(plain) {
 		plain = separatorPattern.ReplaceAllString(plain, "")
 	}
+
 	isFactor := f.configKey == scaleField.configKey && (unit == "x" || unit == "X" || unit == "×")
 	isPrice := f.configKey == priceField.configKey && unit == "$"
 	if unit == "" || unit == cmp.Or(f.flagSuffix, f.unit) || isFactor || isPrice {
 		return plain, numberPattern.MatchString(plain)
 	}
+
+	// An unknown unit leaves the factor at 0, which makes the text invalid.
 	factor := factorBySuffix[unit]
 	if fieldUnitMs, isTime := msByUnit[f.unit]; isTime {
 		factor = msByUnit[unit] / fieldUnitMs

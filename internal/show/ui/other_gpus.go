@@ -27,7 +27,8 @@ func (v formValues) filledOtherGPUs() []otherGPU {
 	return lists.Filter(otherGPUs, func(other otherGPU) bool { return v.get(other.gpu) != "" || v.get(other.price) != "" })
 }
 
-// onGPU returns the form with a setup moved to another GPU type, to which a correction in doubt is not carried.
+// onGPU returns the form with a setup moved to another GPU type, to which a correction with a warning about its server
+// is not carried.
 func (q *checkedForm) onGPU(setupLetter, gpu string) *checkedForm {
 	moved := q.withoutSearchPools(setupLetter)
 	moved.set(gpuField.forSetup(setupLetter), gpu)
@@ -37,7 +38,7 @@ func (q *checkedForm) onGPU(setupLetter, gpu string) *checkedForm {
 	return moved
 }
 
-// otherGPUsSection draws those fields. The style sheet shows the filled rows, and the one that follows.
+// otherGPUsSection renders the fields of otherGPUs. The style sheet shows the filled rows, and the one that follows.
 func (f formRenderer) otherGPUsSection() g.Node {
 	return section("Search for the cheapest fleet",
 		hint("It tries the GPU types of your setups. Add others with what you would pay for them."),

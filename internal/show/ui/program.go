@@ -46,11 +46,13 @@ func childRunner(path, dir string) Runner {
 			return err
 		}
 		defer os.RemoveAll(temporary)
+
 		cmd := exec.CommandContext(ctx, path, args...)
 		cmd.Env = append(cmd.Environ(), "TMPDIR="+temporary)
 		if paths, _ := ctx.Value(readableKey{}).([]string); paths != nil {
 			cmd.Env = append(cmd.Env, input.Confine(append(paths, temporary)...))
 		}
+
 		cmd.Stdin = stdin
 		cmd.Stdout = stdout
 		cmd.Stderr = stderr
@@ -63,7 +65,7 @@ type command struct {
 	args       []string // as the page shows them
 	launchLine string   // a launch line, which may hold secrets and so goes to standard input
 	files      []upload // the uploads that it uses
-	outPath    string   // the folder that it writes, if any
+	outPath    string   // the file or folder that it writes, if any
 }
 
 func (c command) cacheKey() string { return fmt.Sprintf("%q %q", c.args, c.launchLine) }
@@ -80,6 +82,7 @@ func (c command) restoreFileNames(text []byte) []byte {
 		quoted, _ := json.Marshal(s) // a string cannot fail
 		return quoted[1 : len(quoted)-1]
 	}
+
 	for _, file := range c.files {
 		if file.path != "" {
 			text = bytes.ReplaceAll(text, unquoted(file.path), unquoted(file.name))
@@ -92,18 +95,17 @@ func (c command) restoreFileNames(text []byte) []byte {
 // commandError is the error of a command that gave no result, or of a form that gave no command.
 type commandError struct {
 	study.Failure
-	field string // the field at fault, if the page itself has refused it
+	field string // the field at fault, if the page itself has rejected it
 	title string // of the headline, if the entry is not wrong
 }
 
 func (e *commandError) Error() string { return e.Message }
 
-// fieldError returns the refusal of a field.
+// fieldError returns an error about a field, or about no single field if field is "".
 func fieldError(field, format string, args ...any) *commandError {
 	return &commandError{Failure: study.Failure{Message: fmt.Sprintf(format, args...)}, field: field}
 }
 
-// asCommandError returns any error as a refusal.
 func asCommandError(err error) *commandError {
 	if cmdErr, ok := errors.AsType[*commandError](err); ok {
 		return cmdErr
@@ -111,7 +113,7 @@ func asCommandError(err error) *commandError {
 	return fieldError("", "%v", err)
 }
 
-// executor runs commands, a few at a time. The same command gives the same bytes, so it keeps answers.
+// executor runs commands, a few at a time. The same command gives the same bytes, so it caches their output.
 type executor struct {
 	run         Runner
 	childSlots  chan struct{}
@@ -123,12 +125,14 @@ func newExecutor(run Runner) *executor {
 	return &executor{run: run, childSlots: make(chan struct{}, maxChildren), timeout: maxChildTime, outputCache: newLRUCache[[]byte](maxCacheBytes, nil)}
 }
 
-// runJSON decodes the JSON of a command into v. If the command runs, and each is not nil, each gets its events.
+// runJSON decodes the JSON output of a command into v. Unless the output is cached, onEvent gets the command's events.
+// It may be nil.
 func (e *executor) runJSON(ctx context.Context, c command, v any, onEvent func(study.Event)) error {
 	c = c.withArgs("--json")
 	if onEvent != nil {
 		c = c.withArgs("--progress=json", "--quiet")
 	}
+
 	key := c.cacheKey()
 	text, isCached := e.outputCache.get(key)
 	if !isCached {
@@ -150,13 +154,17 @@ func (e *executor) runCommand(ctx context.Context, cmd command, onEvent func(stu
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
+
 	timeoutErr := fieldError("", "This was stopped after %g minutes. The command line has no such limit.", e.timeout.Minutes())
 	ctx, cancel := context.WithTimeoutCause(ctx, e.timeout, timeoutErr)
 	defer cancel()
+
 	var stdout bytes.Buffer
 	stderr := stderrSplitter{command: cmd, onEvent: onEvent}
 	err := e.run(context.WithValue(ctx, readableKey{}, cmd.readablePaths()), cmd.args, strings.NewReader(cmd.launchLine), &stdout, &stderr)
 	text := cmd.restoreFileNames(stdout.Bytes())
+
+	// A search that finds no fleet has a nonzero exit code, but its JSON is still a result.
 	exitErr, _ := errors.AsType[*exec.ExitError](err)
 	foundNoFleet := exitErr != nil && exitErr.ExitCode() == noFleetCode && json.Valid(text)
 	switch {
@@ -186,6 +194,7 @@ func (s *stderrSplitter) Write(p []byte) (int, error) {
 			return len(p), nil
 		}
 		s.partialLine = rest
+
 		line = s.command.restoreFileNames(line)
 		var event study.Event
 		if s.onEvent != nil && json.Unmarshal(line, &event) == nil {

@@ -13,7 +13,7 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// formValues are those of a form or a URL.
+// formValues holds the values of a form or of a URL's query.
 type formValues url.Values
 
 // get returns the value of a field, or that of the example if the field is missing.
@@ -26,14 +26,14 @@ func (v formValues) get(f formField) string {
 
 func (v formValues) set(f formField, value string) { v[f.name] = []string{value} }
 
-// setupLetters returns those of the setups. Without any, there is the first.
+// setupLetters returns the letters of the form's setups, which always include the first.
 func (v formValues) setupLetters() []string {
 	return slices.DeleteFunc(slices.Clone(allSetupLetters), func(setupLetter string) bool {
 		return setupLetter != allSetupLetters[0] && v[gpuField.forSetup(setupLetter).name] == nil
 	})
 }
 
-// nextLetter returns that of a free card, or else of the last.
+// nextLetter returns the letter of a free card, or else of the last.
 func (v formValues) nextLetter() string {
 	free := lists.Filter(allSetupLetters, func(setupLetter string) bool { return !slices.Contains(v.setupLetters(), setupLetter) })
 	return append(free, allSetupLetters[len(allSetupLetters)-1])[0]
@@ -50,7 +50,7 @@ func (v formValues) usesFormModel(setupLetter string) bool {
 
 func (v formValues) hasLog() bool { return len(v.uploadIDs(logSlot)) > 0 }
 
-// loadKind returns the kind of load.
+// loadKind returns how the load is counted, such as byRate.
 func (v formValues) loadKind() string {
 	if v[loadKindField.name] == nil && v.hasLog() {
 		return byScale
@@ -81,6 +81,7 @@ func (v formValues) requestFields() []formField {
 	if v.hasLog() || v.loadKind() == byScale {
 		return logFields
 	}
+
 	fields := []formField{inputField, outputField, spreadField, prefixField, contentField}
 	if !v.isBatch() { // which has no conversations
 		fields = append(fields, cachedField)
@@ -122,13 +123,13 @@ func (v formValues) fieldOf(setupLetter, key string) (f formField, ok bool) {
 	return f, false
 }
 
-// checkedForm is a form whose values have the right shape. It spells command lines, and the program judges them.
+// checkedForm is a form whose values have the right shape. It builds command lines, and the program validates them.
 type checkedForm struct {
 	formValues
-	modelName      string              // as the catalogue names it; "" if other inputs name all models
-	filesBySlot    map[string][]upload // by their slots
-	engineBySetup  map[string]string   // by the letters of the setups that have a token budget
-	rebuiltTraffic *rebuiltTraffic     // nil unless the logs hold only what servers have counted
+	modelName      string // as the catalogue names it; "" if other inputs name all models
+	filesBySlot    map[string][]upload
+	engineBySetup  map[string]string // it decides the key of the token budget
+	rebuiltTraffic *rebuiltTraffic   // nil unless the logs hold only what servers have counted
 
 	benchmarkDiffers bool // a benchmark lies outside the range of the first setup
 }
@@ -142,6 +143,7 @@ func (s *Server) validateForm(ctx context.Context, v formValues) (*checkedForm, 
 			return nil, cmdErr
 		}
 	}
+
 	for _, setupLetter := range form.setupLetters() {
 		mayNameGPU := form.hasCorrection() && form.usesFit(setupLetter) || form.hasDeploymentFile(setupLetter)
 		if form.get(gpuField.forSetup(setupLetter)) == "" && !mayNameGPU {
@@ -157,8 +159,8 @@ func (q *checkedForm) hasCorrection() bool {
 	return slices.ContainsFunc(q.filesBySlot[fittedFile], func(file upload) bool { return file.fittedModel != "" })
 }
 
-// leavesLayoutOpen reports whether nothing says on how many GPUs a setup runs. A server that was measured, or whose KV cache
-// size is given, has a layout of its own.
+// leavesLayoutOpen reports whether nothing says on how many GPUs a setup runs. A server that was measured, or whose KV
+// cache size is given, has a layout of its own.
 func (q *checkedForm) leavesLayoutOpen(setupLetter string) bool {
 	isExplicit := q.get(tpField.forSetup(setupLetter)) != "" || q.describesServer(setupLetter) || q.filesBySlot[settingsSlot.forSetup(setupLetter).name] != nil
 	isMeasured := setupLetter == allSetupLetters[0] && (q.filesBySlot[benchmarkFile] != nil || q.needsRebuilding())
@@ -166,19 +168,23 @@ func (q *checkedForm) leavesLayoutOpen(setupLetter string) bool {
 	return !isExplicit && !isMeasured && !isTiedToLayout
 }
 
-// validateFields gives each field its plain value.
+// validateFields checks each field, and replaces its value by the plain form.
 func (s *Server) validateFields(form *checkedForm) *commandError {
+	// Each known field is deleted from this copy, so that only unknown ones remain.
 	unknownFields := maps.Clone(form.formValues)
 	for _, slot := range form.uploadSlots() {
 		delete(unknownFields, slot.name)
 	}
+
 	for _, setupLetter := range form.setupLetters() {
 		for _, f := range sourceFields {
 			delete(unknownFields, f.forSetup(setupLetter).name)
 		}
+
 		hasServer := form.hasCorrection() || form.filesBySlot[serverSlot.forSetup(setupLetter).name] != nil
 		for _, f := range form.fieldsOf(setupLetter) {
 			delete(unknownFields, f.name)
+
 			// A field that is missing must not fall back on its example if a file describes the same thing.
 			_, isSetupField := setupField(f.configKey)
 			isCorrectedModel := f.name == modelField.name && form.hasCorrection()
@@ -188,6 +194,7 @@ func (s *Server) validateFields(form *checkedForm) *commandError {
 			if f.columnRole != "" {
 				f.options = form.columnOptions()
 			}
+
 			value, cmdErr := s.validateField(f, form.get(f))
 			if cmdErr != nil {
 				return cmdErr
@@ -195,6 +202,7 @@ func (s *Server) validateFields(form *checkedForm) *commandError {
 			form.set(f, value)
 		}
 	}
+
 	for _, other := range otherGPUs {
 		for _, f := range []formField{other.gpu, other.price} {
 			delete(unknownFields, f.name)
@@ -205,6 +213,7 @@ func (s *Server) validateFields(form *checkedForm) *commandError {
 			form.set(f, value)
 		}
 	}
+
 	if len(unknownFields) > 0 {
 		return fieldError("", "This question has no field %q.", slices.Sorted(maps.Keys(unknownFields))[0])
 	}
@@ -219,7 +228,7 @@ func (q *checkedForm) columnOptions() []menuOption {
 	return options
 }
 
-// validateField returns the plain form of a value, and refuses one that is not of the field's kind.
+// validateField returns the plain form of a value, and rejects one that is not of the field's kind.
 func (s *Server) validateField(f formField, value string) (string, *commandError) {
 	options := s.catalogue.optionsFor(f)
 	switch {
@@ -261,6 +270,7 @@ func (q *checkedForm) checkTraffic() *commandError {
 			}
 		}
 	}
+
 	switch {
 	case q.loadKind() == byScale && !q.hasLog():
 		return missingInputError(loadKindField.name, "The load is counted in multiples of a log. Drop that log, or count the load in another way.")
@@ -301,6 +311,7 @@ func (s *Server) resolveModel(form *checkedForm) *commandError {
 	if comesFromFile || !slices.ContainsFunc(form.setupLetters(), form.usesFormModel) {
 		return nil
 	}
+
 	if text == "" {
 		return missingInputError(modelField.name, "Which model do you serve?")
 	}
@@ -317,12 +328,14 @@ func (s *Server) resolveEngine(ctx context.Context, form *checkedForm, setupLett
 	versionEngine, _, _ := strings.Cut(form.get(versionField.forSetup(setupLetter)), "-")
 	form.engineBySetup[setupLetter] = cmp.Or(form.get(engineField.forSetup(setupLetter)), versionEngine)
 	form.set(engineField.forSetup(setupLetter), form.engineBySetup[setupLetter])
+
 	if form.engineBySetup[setupLetter] != "" || form.get(tokenBudgetField.forSetup(setupLetter)) == "" {
 		return
 	}
 	if mayNameEngine := form.describesServer(setupLetter) || form.hasCorrection(); !mayNameEngine {
 		return
 	}
+
 	var run struct{ Deployments []metrics.Deployment }
 	c := form.withFit(form.serverCommand("simulate", setupLetter, withoutFields(setupFields, tokenBudgetField)...), setupLetter)
 	_ = s.executor.runJSON(ctx, c.withArgs("--input=16", "--output=1", "--limit=1", "--arrival=burst"), &run, nil) // the card will show the error

@@ -21,18 +21,20 @@ const (
 type rebuiltTraffic struct {
 	command     command
 	file        upload
-	sourceSetup string // the setup that has checked it, if any
+	sourceSetup string // the letter of the setup that it was checked against, if any
 }
 
 func (q *checkedForm) needsRebuilding() bool {
 	return slices.ContainsFunc(q.filesBySlot[logFile], func(file upload) bool { return file.hasLabels || file.hasRequests })
 }
 
+// needsMatch reports whether the command failed only because the user must choose a service in matchField.
 func (e *commandError) needsMatch() bool {
 	return len(e.Problems) == 1 && matchField.setsKey(e.Problems[0].Advice.Key)
 }
 
-// trafficSource returns the setup that stands for the servers which counted the traffic, and the fields that describe those.
+// trafficSource returns the setup that stands for the servers which counted the traffic, and the fields that describe
+// those.
 func (q *checkedForm) trafficSource() (setupLetter string, fields []formField) {
 	isTraffic := func(id string) bool { return slices.Contains(q.uploadIDs(logSlot), id) }
 	for _, setupLetter := range q.setupLetters() {
@@ -43,7 +45,8 @@ func (q *checkedForm) trafficSource() (setupLetter string, fields []formField) {
 	return allSetupLetters[0], withoutFields(setupFields, priceField, instancesField)
 }
 
-// withRebuildArgs adds the logs to a simulation, with all that says how to read them. The limit does not cut the kept file.
+// withRebuildArgs adds the logs to a simulation, with all that says how to read them. The limit does not cut the file
+// of rebuilt traffic.
 func (q *checkedForm) withRebuildArgs(c command) command {
 	for _, setupLetter := range q.setupLetters() {
 		for _, file := range q.filesBySlot[settingsSlot.forSetup(setupLetter).name] {
@@ -57,7 +60,8 @@ func (q *checkedForm) withRebuildArgs(c command) command {
 	return q.withRequests(c).withArgs("--limit=1")
 }
 
-// rebuildTraffic gives a form its traffic. If today's server cannot run, its card says why, and the traffic is unchecked.
+// rebuildTraffic gives a form its traffic. If the setup that counted it cannot run, its card says why, and the traffic
+// is unchecked.
 func (s *Server) rebuildTraffic(ctx context.Context, form *checkedForm) *commandError {
 	setupLetter, fields := form.trafficSource()
 	traffic, err := s.runRebuild(ctx, form.withRebuildArgs(form.withFit(form.serverCommand("simulate", setupLetter, fields...), setupLetter)))
@@ -69,6 +73,7 @@ func (s *Server) rebuildTraffic(ctx context.Context, form *checkedForm) *command
 		form.rebuiltTraffic = &traffic
 		return nil
 	}
+
 	cmdErr := asCommandError(err)
 	if cmdErr.needsMatch() {
 		return missingInputError(matchField.name, "%s", form.errorText(setupLetter, cmdErr))
@@ -76,15 +81,18 @@ func (s *Server) rebuildTraffic(ctx context.Context, form *checkedForm) *command
 	return fieldError("", "%s", form.errorText(setupLetter, cmdErr))
 }
 
+// runRebuild runs a command that rebuilds traffic, unless its result is cached. Only the traffic's file is kept.
 func (s *Server) runRebuild(ctx context.Context, c command) (rebuiltTraffic, error) {
 	traffic, isCached := s.rebuilds.get(c.cacheKey())
 	if isCached {
 		return traffic, nil
 	}
+
 	traffic.command = c.withArgs("--out=" + rebuiltFolder)
 	traffic.file = upload{name: rebuiltFolder + "/" + tasks.RebuiltFile, path: filepath.Join(s.tempDir, rand.Text())}
 	c.outPath = filepath.Join(s.tempDir, rand.Text())
 	defer os.RemoveAll(c.outPath)
+
 	_, err := s.executor.runCommand(ctx, c.withArgs("--out="+c.outPath, "--json"), nil)
 	if err == nil {
 		err = os.Rename(filepath.Join(c.outPath, tasks.RebuiltFile), traffic.file.path)

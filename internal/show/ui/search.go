@@ -20,13 +20,14 @@ import (
 )
 
 var (
-	// fixedSearchFields are those of a setup that the search for a fleet keeps. It chooses the others.
+	// fixedSearchFields are the fields of a setup that the search for a fleet keeps. It chooses the others.
 	fixedSearchFields = []formField{engineField, versionField, weightsField, cacheDtypeField, contextField, ropeField, seqsField, memoryField, workloadField}
 	// fixedCacheFields are kept too if the size of the cache is given, because that holds for one layout on one GPU.
 	fixedCacheFields = []formField{tpField, dpField, epField, ppField, cacheSizeField}
 )
 
-// fleetSearch is a run of "recommend" with the settings of a setup, on the GPUs of all setups that have those.
+// fleetSearch is a run of "recommend" with the settings of a setup, on the GPUs of all setups that share these
+// settings.
 type fleetSearch struct {
 	form        *checkedForm
 	setupLetter string
@@ -35,7 +36,7 @@ type fleetSearch struct {
 	gpus        []string
 	pricesByGPU map[string]string // the lowest that a setup gives each GPU, or ""
 
-	reportID       string // of its report
+	reportID       string
 	recommendation study.Recommendation
 	err            error
 }
@@ -54,13 +55,14 @@ func (s *fleetSearch) command() command {
 	return c
 }
 
-// costsMoreThan reports whether a single GPU of any of its types exceeds an hourly price. A dear GPU may still end
-// a batch for less.
+// costsMoreThan reports whether a single GPU of any of its types exceeds an hourly price. An expensive GPU may still
+// end a batch for less.
 func (s *fleetSearch) costsMoreThan(usd float64) bool {
 	return !s.form.isBatch() && !slices.ContainsFunc(s.gpus, func(gpu string) bool { return toNumber(s.pricesByGPU[gpu]) <= usd })
 }
 
-// pricesByGPU returns the GPUs of the setups and the other ones, each with the lowest price that the form gives it, or with "".
+// pricesByGPU returns the GPUs of the setups and the other ones, each with the lowest price that the form gives it, or
+// with "".
 func (q *checkedForm) pricesByGPU(setups []*setupResult) map[string]string {
 	prices := map[string]string{}
 	offer := func(gpu, price string) {
@@ -68,6 +70,7 @@ func (q *checkedForm) pricesByGPU(setups []*setupResult) map[string]string {
 			prices[gpu] = price
 		}
 	}
+
 	for _, setup := range setups {
 		offer(setup.gpu(q), q.get(priceField.forSetup(setup.letter)))
 	}
@@ -82,6 +85,7 @@ func (q *checkedForm) withoutSearchPools(setupLetter string) *checkedForm {
 	clone := *q
 	clone.formValues = maps.Clone(q.formValues)
 	clone.filesBySlot = maps.Clone(q.filesBySlot)
+
 	name := settingsSlot.forSetup(setupLetter).name
 	for _, file := range filesOfKind(q.filesBySlot[name], fleetSettings) {
 		file.settings = lists.Filter(file.settings, func(setting study.Member) bool {
@@ -97,8 +101,8 @@ func (q *checkedForm) hasDeploymentFile(setupLetter string) bool {
 	return filesOfKind(q.filesBySlot[serverSlot.forSetup(setupLetter).name], deploymentFile) != nil
 }
 
-// planSearches returns one search for each setup's own settings, so that the order of the cards decides nothing. Each also
-// has the other GPU types.
+// planSearches returns one search for each setup's own settings, so that the order of the cards decides nothing. Each
+// also has the other GPU types.
 func (q *checkedForm) planSearches(setups []*setupResult) (searches []*fleetSearch) {
 	for _, setup := range setups {
 		setupLetter := setup.letter
@@ -107,6 +111,8 @@ func (q *checkedForm) planSearches(setups []*setupResult) (searches []*fleetSear
 			if q.hasDeploymentFile(setupLetter) { // or the router of the files would stay
 				fixedFields = append(slices.Clip(fixedFields), routerField)
 			}
+
+			// Searches that differ only in their GPU are merged into one.
 			base := searchForm.recommendCommand(setupLetter, fixedFields).withArgs(args...)
 			i := slices.IndexFunc(searches, func(other *fleetSearch) bool { return other.baseCommand.cacheKey() == base.cacheKey() })
 			if i < 0 {
@@ -115,6 +121,9 @@ func (q *checkedForm) planSearches(setups []*setupResult) (searches []*fleetSear
 				searches[i].gpus = append(searches[i].gpus, gpu)
 			}
 		}
+
+		// A KV cache size holds for only one layout. If the user gave one, that layout gets its own search, and the
+		// other TP sizes get a second search without the size.
 		if q.get(cacheSizeField.forSetup(setupLetter)) == "" || len(setup.deployments) == 0 {
 			add(baseForm, setup.gpu(q), fixedSearchFields)
 		} else {
@@ -124,6 +133,7 @@ func (q *checkedForm) planSearches(setups []*setupResult) (searches []*fleetSear
 			otherTPs := lists.Filter([]string{"1", "2", "4", "8"}, func(other string) bool { return other != tp })
 			add(baseForm, setup.gpu(q), fixedSearchFields, "--vary=tp="+strings.Join(otherTPs, ","))
 		}
+
 		for _, other := range q.filledOtherGPUs() {
 			add(q.onGPU(setupLetter, q.get(other.gpu)), q.get(other.gpu), fixedSearchFields)
 		}
@@ -152,6 +162,8 @@ func (s *fleetSearch) hasWinner() bool {
 func (s *Server) cardValues(search *fleetSearch, fleet *study.Fleet) formValues {
 	form := search.form
 	setupLetter := form.nextLetter()
+
+	// Start from an empty card, and copy what the search has kept of its setup.
 	card := formValues{}
 	for _, f := range setupFields {
 		card.set(f.forSetup(setupLetter), "")
@@ -161,6 +173,7 @@ func (s *Server) cardValues(search *fleetSearch, fleet *study.Fleet) formValues 
 	}
 	delete(card, launchLineField.forSetup(setupLetter).name) // the browser has it under its id
 	card.set(gpuField.forSetup(setupLetter), search.gpus[0])
+
 	var settings study.Object
 	for _, file := range form.filesBySlot[settingsSlot.forSetup(search.setupLetter).name] {
 		settings = append(settings, file.settings...)
@@ -169,6 +182,7 @@ func (s *Server) cardValues(search *fleetSearch, fleet *study.Fleet) formValues 
 	for _, repair := range fleet.Repairs {
 		settings.Add(tunable.In(human.Join(".", "cluster", repair.Pool), repair.Key), repair.Value)
 	}
+
 	s.applySettings(card, setupLetter, upload{kind: fleetSettings, name: fleet.System, settings: settings})
 	card.set(priceField.forSetup(setupLetter), search.pricesByGPU[card.get(gpuField.forSetup(setupLetter))])
 	return card
@@ -179,13 +193,14 @@ type searchWinner struct {
 	*setupResult
 	search     *fleetSearch
 	cardValues formValues
-	form       *checkedForm // with that card
+	form       *checkedForm // the form with cardValues filled in
 }
 
 // confirmWinner runs the card of a search's best fleet.
 func (s *Server) confirmWinner(ctx context.Context, search *fleetSearch) *searchWinner {
 	setupLetter := search.form.nextLetter()
 	w := &searchWinner{search: search, cardValues: s.cardValues(search, search.recommendation.Best)}
+
 	v := maps.Clone(search.form.formValues)
 	maps.Copy(v, w.cardValues)
 	v.set(launchLineField.forSetup(setupLetter), search.form.launchLine(search.setupLetter))
@@ -194,13 +209,15 @@ func (s *Server) confirmWinner(ctx context.Context, search *fleetSearch) *search
 		w.setupResult = &setupResult{letter: setupLetter, cmdErr: formErr}
 		return w
 	}
+
 	form.rebuiltTraffic = search.form.rebuiltTraffic
 	w.form = form
 	w.setupResult = s.simulateSetup(ctx, form, setupLetter)
 	return w
 }
 
-// simulateSetup returns the result of a card. Its commands are those of [Server.streamResults], so they share the cache.
+// simulateSetup returns the result of a card. Its commands are those of [Server.streamResults], so they share the
+// cache.
 func (s *Server) simulateSetup(ctx context.Context, form *checkedForm, setupLetter string) *setupResult {
 	setup := &setupResult{letter: setupLetter}
 	s.runSetup(ctx, form, setup, func(change func()) { change() })

@@ -38,7 +38,7 @@ type Options struct {
 	Run     Runner   // takes the place of Program, if not nil
 }
 
-// Server serves the page on the loopback interface. The browser knows files only by ids that it drew.
+// Server serves the page on the loopback interface. The browser knows files only by random ids.
 type Server struct {
 	listener    net.Listener
 	host, token string
@@ -47,7 +47,7 @@ type Server struct {
 	catalogue   catalogue
 	linkedRuns  []linkedRun
 
-	uploadMu    sync.Mutex // held while a file arrives, so that only one is beyond the shelf
+	uploadMu    sync.Mutex // held while a file arrives, so that at most one exceeds the capacity of uploads
 	uploads     *lruCache[upload]
 	launchLines *lruCache[[]byte]
 	rebuilds    *lruCache[rebuiltTraffic]
@@ -64,6 +64,7 @@ func Listen(ctx context.Context, o Options) (*Server, error) {
 	if err != nil {
 		return nil, usererr.Of(err).OfFlag("--port").Remedy("To take any free port, use --port 0.")
 	}
+
 	s := &Server{
 		listener:    listener,
 		host:        strings.TrimSuffix(listener.Addr().String(), ":80"), // browsers leave that port out
@@ -73,6 +74,7 @@ func Listen(ctx context.Context, o Options) (*Server, error) {
 		rebuilds:    newLRUCache(maxRebuilds, func(t rebuiltTraffic) { os.Remove(t.file.path) }),
 		searchDirs:  newLRUCache(maxSearches, func(dir string) { os.RemoveAll(dir) }),
 	}
+
 	if err := s.prepare(ctx, o); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
@@ -84,10 +86,12 @@ func (s *Server) prepare(ctx context.Context, o Options) (err error) {
 	if err != nil {
 		return err
 	}
+
 	if o.Run == nil {
 		o.Run = childRunner(o.Program, s.tempDir)
 	}
 	s.executor = newExecutor(o.Run)
+
 	for _, path := range o.Runs {
 		if err := s.addRun(ctx, path); err != nil {
 			return err
@@ -111,8 +115,11 @@ func (s *Server) Serve(ctx context.Context) error {
 	if ctx.Err() == nil {
 		return err
 	}
+
 	s.uploadMu.Lock() // nothing may be written after this
 	defer s.uploadMu.Unlock()
+
+	// Taking every slot waits for the running children, and lets no new one start.
 	for range maxChildren {
 		s.executor.childSlots <- struct{}{}
 	}
@@ -146,7 +153,7 @@ func (s *Server) routes() http.Handler {
 	return mux
 }
 
-// guard refuses other hosts, as after DNS rebinding, other origins, and work without the token. The
+// guard rejects other hosts, as after DNS rebinding, other origins, and work without the token. The
 // token is in no cookie, because a cookie goes to every port of a host.
 func (s *Server) guard(next http.Handler) http.Handler {
 	next = http.NewCrossOriginProtection().Handler(next)
@@ -155,6 +162,7 @@ func (s *Server) guard(next http.Handler) http.Handler {
 		w.Header().Set("X-Content-Type-Options", "nosniff")
 		w.Header().Set("Referrer-Policy", "same-origin")
 		w.Header().Set("Cache-Control", "no-store")
+
 		hasToken := subtle.ConstantTimeCompare([]byte(r.Header.Get("X-Token")), []byte(s.token)) == 1
 		switch {
 		case r.Host != s.host:

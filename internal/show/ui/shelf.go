@@ -5,13 +5,13 @@ import (
 	"sync"
 )
 
-// lruCache holds values up to a total size. Those that were used longest ago make room for new ones.
+// lruCache holds values up to a total size. The least recently used ones make room for new ones.
 type lruCache[V any] struct {
 	capacity int
 	onEvict  func(V) // frees a value that leaves; may be nil
 
 	mu    sync.Mutex
-	items []lruEntry[V] // the last used last
+	items []lruEntry[V] // from least to most recently used
 	size  int
 }
 
@@ -28,10 +28,12 @@ func newLRUCache[V any](capacity int, drop func(V)) *lruCache[V] {
 func (c *lruCache[V]) get(key string) (value V, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	i := slices.IndexFunc(c.items, func(item lruEntry[V]) bool { return item.key == key })
 	if i < 0 {
 		return value, false
 	}
+
 	item := c.items[i]
 	c.items = append(slices.Delete(c.items, i, i+1), item)
 	return item.value, true
@@ -40,8 +42,10 @@ func (c *lruCache[V]) get(key string) (value V, ok bool) {
 func (c *lruCache[V]) put(key string, value V, size int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	c.items = append(c.items, lruEntry[V]{key, value, size})
 	c.size += size
+
 	for c.size > c.capacity {
 		oldest := c.items[0]
 		c.items = slices.Delete(c.items, 0, 1)

@@ -28,6 +28,7 @@ func (p *searchProgress) applyEvent(e study.Event) g.Node {
 	case study.EventAnswer:
 		p.confirmedFleet = e.Fleet
 	}
+
 	trials := human.Counted(e.Trials, "simulation") + " for setup " + strings.ToUpper(p.setupLetter)
 	f := cmp.Or(p.confirmedFleet, p.bestFleet)
 	switch {

@@ -26,7 +26,6 @@ func toNumber(text string) float64 {
 	return n
 }
 
-// loadUnit returns that of the load.
 func (q *checkedForm) loadUnit() string {
 	things := "requests"
 	if slices.ContainsFunc(q.filesBySlot[logFile], func(file upload) bool { return file.numCalls > file.numTasks }) {
@@ -63,7 +62,7 @@ func (q *checkedForm) loadText(load float64) string {
 	return formatExact(load) + "\u00a0" + q.loadUnitFor(load)
 }
 
-// formatExact writes a load or a count in full: rounding could lift a capacity above what was found.
+// formatExact formats a load or a count in full: rounding could lift a capacity above what was found.
 func formatExact(v float64) string {
 	_, decimals, _ := strings.Cut(strconv.FormatFloat(v, 'f', -1, 64), ".")
 	return human.Fixed(v, min(len(decimals), 6))
@@ -132,12 +131,16 @@ func (c command) displayArgs() []string {
 		if !isFlag || !strings.HasPrefix(arg, "--") {
 			flag, value = "", arg
 		}
+
 		for _, file := range c.files {
 			if value == file.path && value != "" {
 				value = file.name
 			}
 		}
+
 		value = shell.Quote(value)
+
+		// The program got the launch line on standard input. Show the line itself only if its secrets can be removed.
 		if flag == "--"+launchLineField.flag {
 			value = "- < launch-line.txt"
 			if line, ok := servercmd.WithoutSecrets(c.launchLine); ok {
@@ -184,12 +187,14 @@ func (s *Server) renderModelInfo(form *checkedForm) g.Node {
 			about += ", takes images"
 		}
 	}
+
 	if form.modelName != "" && form.modelName != form.get(modelField) {
 		about = human.Join(": ", "Read as "+form.modelName, about)
 	}
 	if form.hasCorrection() && form.get(modelField) == "" && form.filesBySlot[modelFile] == nil {
 		about = "The fit was measured with " + form.filesBySlot[fittedFile][0].fittedModel + "."
 	}
+
 	nodes := g.Group{hint(about)}
 	for _, setupLetter := range form.setupLetters() {
 		if !form.usesFormModel(setupLetter) {

@@ -48,7 +48,8 @@ func (w namedWorkload) exampleValues() url.Values {
 	return url.Values{loadKindField.name: {loadKind}, loadField.name: {w.load}, ttftField.name: {w.ttftMs}}
 }
 
-// workloadMenu draws their menu. It is no field: the script chooses the entry that the fields match, and shows its source.
+// workloadMenu renders the menu of namedWorkloads. It is no field: the script chooses the entry that the fields match,
+// and shows its source.
 func (f formRenderer) workloadMenu() g.Node {
 	options := g.Map(namedWorkloads, func(w namedWorkload) g.Node {
 		return h.Option(h.Value(w.fieldValues().Encode()), h.Data("examples", w.exampleValues().Encode()),

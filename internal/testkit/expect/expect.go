@@ -1,4 +1,4 @@
-// Package expect compares the values of table tests. Each function names the case by what.
+// Package expect compares the values of table tests. Each function names the case by its argument what.
 package expect
 
 import (
@@ -49,6 +49,7 @@ func Says(t testing.TB, what, got any, want string) {
 	if got != nil {
 		text = fmt.Sprint(got)
 	}
+
 	lacks := func(part string) bool { return !strings.Contains(text, part) }
 	if slices.ContainsFunc(strings.Split(want, "*"), lacks) || want == "" && text != "" {
 		t.Errorf("%+v: %q, want %q", what, text, want)

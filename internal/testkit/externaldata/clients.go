@@ -18,11 +18,14 @@ func Virtualenv(t testing.TB, name string, packages ...string) string {
 	if clients == "" {
 		t.Skipf("set %s to a folder for %s, or run make clients", ClientsVariable, name)
 	}
+
+	// The marker file is written last, so it proves a complete installation.
 	venv := filepath.Join(clients, name)
 	markerPath := filepath.Join(venv, "installed")
 	if _, err := os.Stat(markerPath); err == nil {
 		return venv
 	}
+
 	if _, err := exec.LookPath("python3.11"); err != nil {
 		t.Skipf("there is no python3.11 to install %s with", name)
 	}
@@ -31,6 +34,7 @@ func Virtualenv(t testing.TB, name string, packages ...string) string {
 		os.RemoveAll(venv)
 		t.Skipf("%s cannot be installed: %v: %s", name, err, text)
 	}
+
 	if err := os.WriteFile(markerPath, nil, 0o666); err != nil {
 		t.Fatal(err)
 	}

@@ -13,7 +13,7 @@ import (
 const (
 	DataVariable    = "REPRISE_DATA"    // samples of public traces, measurements and model configurations
 	OracleVariable  = "REPRISE_ORACLE"  // cases that other simulators and schedulers have decided
-	TracesVariable  = "REPRISE_TRACES"  // whole public traces, with their figures in expected.json
+	TracesVariable  = "REPRISE_TRACES"  // whole public traces, with their statistics in expected.json
 	PlannerVariable = "REPRISE_PLANNER" // recorded decisions of NVIDIA Dynamo's Planner
 
 	MeasurementsVariable = "REPRISE_MEASUREMENTS" // published serving runs that are not bundled
@@ -39,6 +39,7 @@ func Data(t testing.TB, name string) string {
 	if dir == "" {
 		t.Skipf("needs %s: set %s to the folder that holds it", name, DataVariable)
 	}
+
 	path := filepath.Join(dir, filepath.FromSlash(name))
 	if _, err := os.Stat(path); err != nil {
 		t.Fatalf("%s: %v", DataVariable, err)
@@ -46,7 +47,7 @@ func Data(t testing.TB, name string) string {
 	return path
 }
 
-// ServerLogs returns the folder of real servers' logs and metrics pages, with their figures in expected.json. It
+// ServerLogs returns the folder of real servers' logs and metrics pages, with their values in expected.json. It
 // skips the test if there is none.
 func ServerLogs(t testing.TB) string {
 	t.Helper()

@@ -37,7 +37,7 @@ type Request struct {
 	Fate                    string  // "finished", "cancelled", "gave_up" before the first token, or "open"
 }
 
-// All returns the recorded scenarios, or the new draws in the folder that REPRISE_LOGGERS names.
+// All returns the recorded scenarios, or newly generated ones in the folder that REPRISE_LOGGERS names.
 func All(t testing.TB) (scenarios []Scenario) {
 	t.Helper()
 	root := cmp.Or(externaldata.Folder("REPRISE_LOGGERS"), filepath.Join(externaldata.ModuleRoot(), "testdata", "loggers"))
@@ -48,6 +48,7 @@ func All(t testing.TB) (scenarios []Scenario) {
 		}
 		var byName map[string]Scenario
 		expect.NoError(t, cmp.Or(err, json.Unmarshal(text, &byName)))
+
 		for _, name := range slices.Sorted(maps.Keys(byName)) {
 			stem := filepath.Join(root, engine, name)
 			s := byName[name]
@@ -61,6 +62,7 @@ func All(t testing.TB) (scenarios []Scenario) {
 			}
 		}
 	}
+
 	if scenarios == nil {
 		t.Fatalf("%s has no scenarios", root)
 	}
@@ -72,12 +74,14 @@ func (s *Scenario) readRequests(t testing.TB, path string) {
 	expect.NoError(t, err)
 	rows, err := csv.NewReader(bytes.NewReader(text)).ReadAll()
 	expect.NoError(t, err)
+
 	for _, row := range rows[1:] {
 		number := func(column string) float64 {
 			n, err := strconv.ParseFloat(row[slices.Index(rows[0], column)], 64)
 			expect.NoError(t, err)
 			return n
 		}
+
 		r := Request{
 			Seconds: number("timestamp_s"), Prompt: number("prompt_tokens"), Output: number("completion_tokens"),
 			Hits: number("gpu_hits"), Fate: row[slices.Index(rows[0], "fate")],

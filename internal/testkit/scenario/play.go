@@ -20,13 +20,14 @@ type Checked interface {
 	Check() error
 }
 
-// Play runs each file that matches pattern as a subtest, on a fresh state from begin. It fails if
+// Play runs each file that matches pattern as a subtest, on a fresh state from newState. It fails if
 // no file matches. The flag -rewrite updates the expected outputs.
 func Play[S any](t *testing.T, pattern string, language Language[S], newState func() S) {
 	paths, err := filepath.Glob(pattern)
 	if err != nil || len(paths) == 0 {
 		t.Fatalf("no scenarios match %s: %v", pattern, err)
 	}
+
 	for _, path := range paths {
 		t.Run(filepath.Base(path), func(t *testing.T) {
 			state := newState()
@@ -35,6 +36,7 @@ func Play[S any](t *testing.T, pattern string, language Language[S], newState fu
 				if !known {
 					td.Fatalf(t, "unknown command %q", td.Cmd)
 				}
+
 				output := run(state, t, td)
 				if c, ok := any(state).(Checked); ok {
 					if err := c.Check(); err != nil {

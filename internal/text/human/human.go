@@ -20,11 +20,14 @@ func Fixed(v float64, decimals int) string {
 	case math.IsInf(v, 0):
 		return "∞"
 	}
+
 	text := strconv.FormatFloat(math.Abs(v), 'f', decimals, 64)
 	integer, _, _ := strings.Cut(text, ".")
 	for i := len(integer) - 3; i > 0; i -= 3 {
 		text = text[:i] + "," + text[i:]
 	}
+
+	// A negative number that rounds to zero gets no minus.
 	if v < 0 && strings.Trim(text, "0.") != "" {
 		return "−" + text
 	}

@@ -5,20 +5,21 @@ import (
 	"strings"
 )
 
-// redactedText stands for a part of a URL that may be a key.
+// redactedText stands for a part of a URL that may be a secret.
 const redactedText = "***"
 
 var leadingScheme = regexp.MustCompile(`^[a-zA-Z][a-zA-Z0-9+.-]*://`)
 
 // URL returns a URL for a message, with its user part and its query hidden. The text need not be a
-// valid URL: a mistyped one holds the same key.
+// valid URL: a mistyped one holds the same secret.
 func URL(text string) string {
 	scheme := leadingScheme.FindString(text)
 	rest := text[len(scheme):]
 	userEnd, queryStart := strings.LastIndexByte(rest, '@'), strings.IndexAny(rest, "?#")
-	if queryStart >= 0 && queryStart < userEnd { // either may be part of the key
+	if queryStart >= 0 && queryStart < userEnd { // either may be part of the secret
 		return scheme + redactedText
 	}
+
 	if queryStart >= 0 {
 		rest = rest[:queryStart+1] + redactedText
 	}

@@ -12,6 +12,7 @@ import (
 // Wrap breaks a text into lines of at most width columns: between words, but not between a number
 // and its unit or its statistic. A word that is too long keeps a line of its own.
 func Wrap(s string, width int) (lines []string) {
+	// Group the words into pieces that must stay on one line.
 	var pieces []string
 	previous := ""
 	for word := range strings.FieldsSeq(s) {
@@ -25,6 +26,7 @@ func Wrap(s string, width int) (lines []string) {
 		}
 		previous = word
 	}
+
 	for _, piece := range pieces {
 		if n := len(lines) - 1; n >= 0 && text.StringWidthWithoutEscSequences(lines[n]+" "+piece) <= width {
 			lines[n] += " " + piece

@@ -39,7 +39,7 @@ func InFile(file string, err error) error {
 // lineAfterPath matches the rest of FILE:LINE after the path of the file or of its folder.
 var lineAfterPath = regexp.MustCompile(`^([/\\][^:]+)?:\d+:`)
 
-// beginsWithLine reports whether an editor finds a place at the start of an error, in the file or folder at path.
+// beginsWithLine reports whether an editor finds a location at the start of an error, in the file or folder at path.
 func beginsWithLine(err error, path string) bool {
 	return slices.ContainsFunc([]string{path, filepath.Clean(path)}, func(spelling string) bool {
 		rest, beginsWithPath := strings.CutPrefix(err.Error(), spelling)

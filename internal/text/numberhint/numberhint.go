@@ -22,8 +22,8 @@ var timeUnitByEnding = map[string]time.Duration{"us": time.Microsecond, "ms": ti
 // secondsByRateUnit holds the period of each unit of a rate.
 var secondsByRateUnit = map[string]float64{"/s": 1, "/sec": 1, "req/s": 1, "rps": 1, "qps": 1, "/min": 60, "rpm": 60, "/h": 3600}
 
-// Add gives a refusal the plain number that was probably meant. A unit is converted only if name, which is that of the key
-// or the flag, tells what to convert it to.
+// Add adds a remedy to an error message, with the plain number that was probably meant. A unit is converted only if
+// name, which is that of the key or the flag, tells what to convert it to.
 func Add(message *usererr.Error, name, value string) *usererr.Error {
 	switch {
 	case groupedDigits.MatchString(value):

@@ -1,4 +1,4 @@
-// Package reasontext words the reasons for which requests are not served. Findings and reports use these words, and
+// Package reasontext describes the reasons for which requests are not served. Findings and reports use these words, and
 // tables for programs keep the codes of package metrics.
 package reasontext
 
@@ -36,7 +36,7 @@ var textByCode = map[string]string{
 	"client_limit":       "the client's limit on files or ports",
 }
 
-// Of words the code of a reason.
+// Of returns the text for the code of a reason.
 func Of(code string) string {
 	return cmp.Or(textByCode[code], strings.ReplaceAll(code, "_", " "))
 }

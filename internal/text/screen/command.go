@@ -18,6 +18,7 @@ func Command(command string, width int) (lines []string) {
 			pieces[len(pieces)-1] += " " + word
 		}
 	}
+
 	for _, piece := range pieces {
 		switch last := len(lines) - 1; {
 		case last < 0:

@@ -17,7 +17,7 @@ func Columns(s string) int { return text.StringWidthWithoutEscSequences(s) }
 // tableLayout lays out a table's cells on a screen. Cells are never broken, except for long names and a last
 // column of words.
 type tableLayout struct {
-	headerRows, rows   [][]Cell // heads has a row for each line of the head
+	headerRows, rows   [][]Cell // headerRows has a row for each line of the header
 	width, gap         int
 	colour, isNumbered bool
 	abbreviations      *strings.Replacer
@@ -29,7 +29,7 @@ const minGap = 2
 // minProseWidth is the narrowest column in which words are wrapped. With less room, they go below their row.
 const minProseWidth = 24
 
-// minRemarkWidth is the room for a last column without a head. It holds a verdict such as "slower".
+// minRemarkWidth is the room for a last column without a header. It holds a verdict such as "slower".
 const minRemarkWidth = 6
 
 // longNameWidth is the width from which the names of rows may be broken.
@@ -43,6 +43,7 @@ func newTableLayout(t *Table, width int) *tableLayout {
 		}
 		return row
 	}
+
 	layout := &tableLayout{width: width, gap: max(t.Gap, minGap), colour: t.Colour, isNumbered: t.Numbered, abbreviations: t.Short}
 	if t.Head != nil {
 		layout.headerRows = [][]Cell{printable(t.Head)}
@@ -71,8 +72,8 @@ func columnWidth(rows [][]Cell, column int) (width int) {
 	return width
 }
 
-// isProse reports whether a column is the last one and holds words. A short one with a head, such as
-// a yes or no, stays in its row like a figure.
+// isProse reports whether a column is the last one and holds words. A short one with a header, such as
+// a yes or no, stays in its row like a number.
 func (l *tableLayout) isProse(column int) bool {
 	if column == 0 || column < l.numColumns()-1 {
 		return false
@@ -81,7 +82,7 @@ func (l *tableLayout) isProse(column int) bool {
 	return !isShort && slices.ContainsFunc(l.allRows(), func(row []Cell) bool { return column < len(row) && row[column].Style != "" })
 }
 
-// totalWidth returns the width of the whole table, if a last column of words gets at most prose.
+// totalWidth returns the width of the whole table, if a last column of words gets at most maxProseWidth.
 func (l *tableLayout) totalWidth(gap, maxProseWidth int) int {
 	total := -gap
 	for i := range l.numColumns() {
@@ -103,6 +104,7 @@ func (l *tableLayout) shrinkToFit() {
 		}
 	}
 	breakNames := func() { l.breakNames(l.totalWidth(l.gap, maxProseWidth) - l.width) }
+
 	for _, step := range []func(){func() { l.gap = minGap }, l.wrapHeader, l.abbreviateNames, shortenRemarks, l.squeezeGap, breakNames} {
 		if l.totalWidth(l.gap, maxProseWidth) <= l.width {
 			return
@@ -123,6 +125,7 @@ func (l *tableLayout) breakNames(excess int) {
 	if l.headerRows == nil {
 		return
 	}
+
 	room := max(min(longNameWidth, l.width/2), columnWidth(l.rows, 0)-excess, 2)
 	var rows [][]Cell
 	for _, row := range l.rows {
@@ -130,6 +133,7 @@ func (l *tableLayout) breakNames(excess int) {
 		if len(row) == 0 || Columns(strings.TrimSpace(row[0].Text)) <= room {
 			continue
 		}
+
 		lines := hardWrap(row[0].Text, room)
 		row[0].Text = lines[0]
 		for _, line := range lines[1:] {
@@ -155,11 +159,12 @@ func hardWrap(s string, width int) (lines []string) {
 	return lines
 }
 
-// wrapHeader breaks the heads that are wider than their figures, and aligns them at the bottom.
+// wrapHeader breaks the headers that are wider than the cells below them, and aligns them at the bottom.
 func (l *tableLayout) wrapHeader() {
 	if l.headerRows == nil {
 		return
 	}
+
 	header := l.headerRows[0]
 	l.headerRows = nil
 	for i, c := range header {
@@ -187,6 +192,8 @@ func (l *tableLayout) splitColumns() [][]int {
 	if len(fewest) == 1 {
 		return fewest
 	}
+
+	// The smallest width that needs no further part spreads the columns most evenly.
 	return l.packColumns(sort.Search(l.width, func(width int) bool { return len(l.packColumns(width)) <= len(fewest) }))
 }
 
@@ -198,6 +205,8 @@ func (l *tableLayout) nameColumns() (columns []int, width int) {
 	if l.headerRows != nil {
 		header = l.headerRows[len(l.headerRows)-1]
 	}
+
+	// A column of words joins the names only if the widest later column, apart from prose, still fits beside them.
 	for i := 1; i < len(header)-1 && header[i].Style != ""; i++ {
 		newWidth := width + l.gap + columnWidth(l.allRows(), i)
 		widestOther := 0
@@ -209,12 +218,13 @@ func (l *tableLayout) nameColumns() (columns []int, width int) {
 		if newWidth+l.gap+widestOther > l.width {
 			break
 		}
+
 		columns, width = append(columns, i), newWidth
 	}
 	return columns, width
 }
 
-// packColumns fills parts of a width with columns. Each part begins with the names of the rows.
+// packColumns distributes the columns over parts of the given width. Each part begins with the names of the rows.
 func (l *tableLayout) packColumns(width int) [][]int {
 	names, namesWidth := l.nameColumns()
 	parts, used := [][]int{slices.Clone(names)}, namesWidth
@@ -229,12 +239,13 @@ func (l *tableLayout) packColumns(width int) [][]int {
 	return parts
 }
 
-// renderColumns prints some of the columns.
+// renderColumns returns the lines for some of the columns.
 func (l *tableLayout) renderColumns(columns []int) (lines []string) {
 	widths, endsInProse := make([]int, len(columns)), l.isProse(columns[len(columns)-1])
 	for k, i := range columns {
 		widths[k] = columnWidth(l.allRows(), i)
 	}
+
 	for rowIndex, row := range l.allRows() {
 		var line string
 		var below []string
@@ -247,6 +258,7 @@ func (l *tableLayout) renderColumns(columns []int) (lines []string) {
 				line += l.pad(row[i], widths[k], i == 0 && !l.isNumbered) + strings.Repeat(" ", l.gap)
 			}
 		}
+
 		line = strings.TrimRight(line, " ")
 		if line != "" || rowIndex >= len(l.headerRows) {
 			lines = append(lines, line)
@@ -262,11 +274,14 @@ func (l *tableLayout) addProse(line string, c Cell) (string, []string) {
 	if indent+Columns(c.Text) <= l.width {
 		return line + l.applyColour(c.Text, c.Style), nil
 	}
+
+	// Wrap the text within its column if there is room for every word, and otherwise put it below the row.
 	room := l.width - indent
 	fitsBeside := room >= minProseWidth && !slices.ContainsFunc(human.Wrap(c.Text, room), func(part string) bool { return Columns(part) > room })
 	if !fitsBeside {
 		indent = 2
 	}
+
 	var below []string
 	for i, part := range human.Wrap(c.Text, l.width-indent) {
 		if i == 0 && fitsBeside {

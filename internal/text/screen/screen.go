@@ -11,7 +11,7 @@ import (
 	"golang.org/x/term"
 )
 
-// Standard is the width of text that needs one where there is no terminal.
+// DefaultWidth is the width to use where one is needed and there is no terminal.
 const Standard = 80
 
 // Width returns that of a [Writer], else COLUMNS (POSIX.1, section 8.3), else the width of the

@@ -14,9 +14,9 @@ type Table struct {
 	Head []Cell
 	Rows [][]Cell // nil separates groups of rows
 
-	Numbered bool              // the first column holds figures, and is aligned right
+	Numbered bool              // the first column holds numbers, and is aligned right
 	Gap      int               // between columns, while there is room; at least 2
-	Short    *strings.Replacer // shortens the names of rows if there is not
+	Short    *strings.Replacer // shortens the names of rows if room is short
 	Colour   bool              // for Good and Bad
 }
 
@@ -33,7 +33,7 @@ const (
 	Bad   = "bad"
 )
 
-// NewTable returns a table with these heads. A head that begins with < is that of a column of words.
+// NewTable returns a table with these headers. A header that begins with < is that of a column of words.
 func NewTable(headers ...string) *Table {
 	t := new(Table)
 	for _, header := range headers {
@@ -46,7 +46,7 @@ func NewTable(headers ...string) *Table {
 	return t
 }
 
-// Add adds a row whose cells have the styles of their heads.
+// Add adds a row whose cells have the styles of their headers.
 func (t *Table) Add(values ...any) {
 	row := make([]Cell, len(values))
 	for i, v := range values {
@@ -78,6 +78,7 @@ func (t *Table) Lines(width int) (lines []string) {
 	if layout.numColumns() == 0 {
 		return nil
 	}
+
 	layout.shrinkToFit()
 	for i, columns := range layout.splitColumns() {
 		if i > 0 {

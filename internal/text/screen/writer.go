@@ -17,7 +17,7 @@ type Writer struct {
 // Fit returns a Writer as wide as the screen behind w.
 func Fit(w io.Writer) Writer { return Writer{w, Width(w)} }
 
-// Within returns most, or the width of a narrower [Writer]. It reads no environment, so that the
+// Within returns maxWidth, or the width of a narrower [Writer]. It reads no environment, so that the
 // library prints the same text everywhere.
 func Within(w io.Writer, maxWidth int) int {
 	if fitted, ok := w.(Writer); ok && fitted.Width > 0 {
@@ -35,6 +35,7 @@ func (w Writer) Write(text []byte) (int, error) {
 			lines[i] = indent + strings.Join(human.Wrap(line, w.Width-len(indent)-2), "\n  "+indent)
 		}
 	}
+
 	if _, err := io.WriteString(w.Out, strings.Join(lines, "\n")); err != nil {
 		return 0, err
 	}

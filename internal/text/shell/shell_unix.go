@@ -52,12 +52,15 @@ func startWatchdog(group int) (stop func()) {
 	if err != nil {
 		return func() {}
 	}
+
+	// The read blocks until the pipe reaches EOF. "kill 0" then signals the watchdog's whole process group.
 	cmd := exec.Command("sh", "-c", "read -r _; kill -KILL 0")
 	cmd.Stdin = pipe.reader
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pgid: group}
 	if cmd.Start() != nil {
 		return func() {}
 	}
+
 	return func() {
 		_ = cmd.Process.Kill() // it may have been killed with the group
 		_ = cmd.Wait()

@@ -45,6 +45,7 @@ func prefixDistance(word, name string) int {
 // editDistance returns how many letters have to be inserted, deleted, replaced or swapped
 // with a neighbour to turn a into b (optimal string alignment).
 func editDistance(a, b string) int {
+	// rows[i][j] is the distance between a[:i] and b[:j].
 	rows := make([][]int, len(a)+1)
 	for i := range rows {
 		rows[i] = make([]int, len(b)+1)
@@ -53,6 +54,7 @@ func editDistance(a, b string) int {
 	for j := range rows[0] {
 		rows[0][j] = j
 	}
+
 	for i := 1; i <= len(a); i++ {
 		for j := 1; j <= len(b); j++ {
 			replace := rows[i-1][j-1]
@@ -76,6 +78,7 @@ func NearestByBeginning(word string, names []string) []string {
 	for _, name := range sorted {
 		beginnings = append(beginnings, beginning(name))
 	}
+
 	beginnings = Nearest(word, beginnings)
 	slices.SortStableFunc(sorted, func(a, b string) int {
 		return slices.Index(beginnings, beginning(a)) - slices.Index(beginnings, beginning(b))

@@ -135,7 +135,7 @@ func (t Table) Of(name string) (ourNames []string) {
 
 var separatorRemover = strings.NewReplacer("-", "", "_", "")
 
-// Misspelt is [spelling.Meant] for slips of the hand. A name that lacks several of the typed letters is another word,
+// Misspelt is [spelling.Meant] for typing errors. A name that lacks several of the typed letters is another word,
 // as block-size is beside batch-size.
 func Misspelt(typed string, names []string) string {
 	isOtherWord := func(name string) bool {

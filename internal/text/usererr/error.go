@@ -1,10 +1,10 @@
-// Package usererr words the errors that users read. An error has a statement, which says what is wrong in one
+// Package usererr builds the errors that users read. An error has a statement, which says what is wrong in one
 // sentence, and remedies, which say what to do on indented lines of their own:
 //
 //	--rate cannot be used with --users, because both set the load.
 //	  Remove one of them.
 //
-// [Missing], [Needs], [Conflict], [Invalid] and [Unknown] word the common kinds of mistakes, and [New] takes a free
+// [Missing], [Needs], [Conflict], [Invalid] and [Unknown] describe the common kinds of mistakes, and [New] takes a free
 // sentence. A message mentions a setting by its [Key], and the front end that knows how the user gave that setting
 // supplies its [Name].
 package usererr
@@ -26,7 +26,7 @@ type Error struct {
 	statement   lazyPhrase
 	remedies    []remedy
 	place       string // stands before the statement, such as FILE:LINE:COLUMN
-	flagAtFault string // at fault
+	flagAtFault string
 	cause       error
 	// expectation describes what would have been right. A free sentence has none.
 	expectation lazyPhrase
@@ -82,7 +82,8 @@ func (e *Error) At(place string) *Error {
 	return &changed
 }
 
-// OfFlag tells programs which flag is at fault. The kinds do that themselves if their subject is a flag.
+// OfFlag tells programs which flag is at fault. Constructors such as [Invalid] do that themselves if their subject is a
+// flag.
 func (e *Error) OfFlag(flag string) *Error {
 	changed := *e
 	changed.flagAtFault = flag

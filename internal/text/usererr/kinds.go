@@ -10,7 +10,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/spelling"
 )
 
-// Each kind has a subject. It is a string such as "--rate" or "the column ttft_ms", a [Key], a [Sibling], or [Words].
+// Each kind of error in this file has a subject. It is a string such as "--rate" or "the column ttft_ms", a [Key], a
+// [Sibling], or [Words].
 
 // Missing says "no SUBJECT was given".
 func Missing(subject any) *Error {
@@ -64,7 +65,8 @@ func Unknown(subject any, noun, name string, knownNames []string) *Error {
 	return e.Remedy("Use one of the %d known names, such as %s.", len(knownNames), nearest)
 }
 
-// suggestName returns the only name whose first word was typed, however short that is, or else a name of similar spelling.
+// suggestName returns the only name whose first word was typed, however short that is, or else a name of similar
+// spelling.
 func suggestName(typed string, knownNames []string) string {
 	var completions []string
 	for _, name := range knownNames {

@@ -101,7 +101,7 @@ func (p lazyPhrase) String() string { return p.render(nameScope{}, withoutPlaces
 // String gives the setting its path as its name.
 func (a Assignment) String() string { return lazyPhrase{"%s", []any{a}}.String() }
 
-// Words returns a part of a message that may mention settings, such as the subject of a kind. As the value of
+// Words returns a part of a message that may mention settings, such as the subject of an error. As the value of
 // [Invalid], it is a description that gets no quotes: "a list", for example.
 func Words(format string, args ...any) fmt.Stringer {
 	if false {

@@ -11,17 +11,17 @@ import (
 	"github.com/reprise-sim/reprise/token"
 )
 
-// How far drawn calls may be from the stated means.
+// How far the means of the sampled calls may be from the requested ones.
 const (
 	meanTolerance   = 0.01
 	cachedTolerance = 0.01
 )
 
-// sampledCall is a drawn call. The fit turns the first three fields into the last three.
+// sampledCall is one generated call. The fit turns the first three fields into the last three.
 type sampledCall struct {
-	followUpDraw                  float32 // uniform: below the probability of a successor, the call is one
+	followUpDraw                  float32 // uniform; the call continues a conversation if this is below the probability of a successor
 	relativeAdded, relativeOutput float32 // lognormal with a mean of 1
-	pauseMs                       float32 // after it
+	pauseMs                       float32 // after the call
 
 	inputTokens, outputTokens int32
 	prevPromptTokens          int32 // tokens of the previous prompt; −1 for the first call of a conversation
@@ -31,13 +31,14 @@ type sampledCall struct {
 type callSample struct {
 	*Traffic
 	calls            []sampledCall
-	numConversations int // conversations
-	// systemBlocks, if set, holds the whole blocks of the system prompt, which the prompts then do not repeat in memory.
+	numConversations int
+	// systemBlocks, if set, holds the whole blocks of the system prompt, which the prompts then do not repeat in
+	// memory.
 	systemBlocks *token.Seq
 }
 
-// drawSample returns so many calls with the means of t. If the context is too short for an open spread, it lowers
-// that spread in t.
+// drawSample returns numCalls calls with the means of t. If the context is too short for a spread that the user has not
+// chosen, it lowers t.Spread.
 func (t *Traffic) drawSample(numCalls int, seed uint64) (*callSample, error) {
 	s, err := t.cachedSample(numCalls, seed)
 	for _, spread := range []float64{0.5, 0.25, 0} {
@@ -69,6 +70,7 @@ func (t *Traffic) drawOnce(numCalls int, seed uint64, prefix string) (*callSampl
 	inputRand := stream("input")
 	outputRand := stream("output")
 	pauseRand := stream("pause")
+
 	length := arrival.NewLogNormal(1, t.Spread)
 	s := &callSample{Traffic: t, calls: make([]sampledCall, numCalls)}
 	for i := range s.calls {
@@ -95,7 +97,7 @@ const maxFitSteps = 60
 // hasConverged reports whether a fit can stop at a relative error.
 func hasConverged(err float64) bool { return math.Abs(err) < 0.001 }
 
-// fitOutputs scales the answers until they have their mean.
+// fitOutputs scales the output lengths until they have the requested mean.
 func (s *callSample) fitOutputs() error {
 	_, maxOutput := s.maxLengths()
 	scale := s.Output
@@ -110,34 +112,39 @@ func (s *callSample) fitOutputs() error {
 		ratio = s.Output * float64(len(s.calls)) / float64(sum)
 		scale *= ratio
 	}
+
 	if s.Spread > 0 && math.Abs(ratio-1) > meanTolerance {
 		return s.unreachableMeanError("output", s.Output)
 	}
 	return nil
 }
 
-// scaledLength returns a scaled draw as a length from 1 to most.
+// scaledLength returns a scaled draw as a length from 1 to maxLength.
 func scaledLength(scale float64, draw float32, maxLength int) int {
 	return int(max(1, min(math.Round(scale*float64(draw)), float64(maxLength))))
 }
 
 // fitPrompts finds the probability of a successor and the tokens that a call adds, with which the
-// prompts have their mean and their cached share.
+// prompts have their mean and their cached fraction.
 func (s *callSample) fitPrompts() error {
 	wantedMean := s.Input - float64(s.SystemPrompt)
 	wantedRepeated := s.repeatedFraction()
-	endProbability := 1 - wantedRepeated // the probability that a conversation ends
+	endProbability := 1 - wantedRepeated // of a conversation
 	scale := wantedMean * endProbability
+
 	var mean, repeated float64
 	for range maxFitSteps {
 		mean, repeated = s.formConversations(1-endProbability, scale)
 		if hasConverged(wantedMean/mean-1) && hasConverged((1-wantedRepeated)/(1-repeated)-1) {
 			break
 		}
+
+		// A ratio above 1 means that the prompts have too few new tokens, so conversations must end more often.
 		newTokenRatio := (1 - wantedRepeated) / (1 - repeated)
 		endProbability = min(1, endProbability*newTokenRatio)
 		scale *= wantedMean / mean * min(1, newTokenRatio)
 	}
+
 	hasMean := s.Spread == 0 || math.Abs(wantedMean-mean) <= meanTolerance*s.Input
 	hasCachedFraction := math.Abs(wantedRepeated-repeated)*(wantedMean+float64(s.ImageTokens)) <= cachedTolerance*s.Prompt()
 	switch {
@@ -166,9 +173,9 @@ func (s *callSample) unreachableMeanError(key string, mean float64) error {
 	return invalid.Setting(key, mean, message)
 }
 
-// formConversations forms the conversations. It returns the mean of the text behind the system prompt, and the
-// share of that and the images that repeats the previous prompt. A prompt that would pass the limit replaces
-// the end of the previous one.
+// formConversations links the calls and sets their prompt lengths. It returns the mean length of the text after the
+// system prompt, and the fraction of that text and the images that repeats the previous prompt. A prompt that would
+// pass the limit replaces the end of the previous one.
 func (s *callSample) formConversations(successorProbability, scale float64) (mean, repeatedFraction float64) {
 	maxPrompt, _ := s.maxLengths()
 	blockSize, system := s.blockSize(), s.SystemPrompt
@@ -176,11 +183,13 @@ func (s *callSample) formConversations(successorProbability, scale float64) (mea
 	if s.Spread == 0 {
 		maxTurns *= 2
 	}
+
 	var totalTokens, repeatedTokens, turn, prompt int
 	s.numConversations = 0
 	for i := range s.calls {
 		c := &s.calls[i]
 		added := scaledLength(scale, c.relativeAdded, maxPrompt-system)
+
 		isFirstTurn := i == 0 || turn == maxTurns || float64(c.followUpDraw) >= successorProbability
 		if isFirstTurn {
 			s.numConversations++
@@ -190,10 +199,13 @@ func (s *callSample) formConversations(successorProbability, scale float64) (mea
 		if s.Spread == 0 {
 			added = max(1, maxPrompt-prompt)
 		}
+
+		// The call repeats the full blocks of the previous prompt that leave room for its new tokens.
 		keptTokens := (min(prompt, maxPrompt-added) + s.ImageTokens) / blockSize * blockSize
 		prompt = min(prompt+added, maxPrompt)
 		turn++
 		totalTokens += prompt - system
+
 		c.inputTokens = int32(prompt + s.ImageTokens)
 		c.prevPromptTokens = -1
 		if !isFirstTurn {
@@ -201,5 +213,6 @@ func (s *callSample) formConversations(successorProbability, scale float64) (mea
 			repeatedTokens += max(0, keptTokens-system)
 		}
 	}
+
 	return float64(totalTokens) / float64(len(s.calls)), float64(repeatedTokens) / float64(totalTokens+s.ImageTokens*len(s.calls))
 }

@@ -8,17 +8,18 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// Draws keeps the traffic that the runs of one study have drawn last, because it does not depend on their fleets. A run
-// gets the same calls with it as without. Goroutines may share it, and a nil Draws keeps nothing.
+// DrawCache holds the traffic that the runs of one study have drawn last, which does not depend on their fleets. A run
+// gets the same calls with or without the cache. Goroutines may share it, and a nil DrawCache stores nothing.
 type Draws struct {
 	// MostBytes, unless it is 0, limits [Draws.Bytes]. The latest draw stays even so, since its run holds it anyway.
 	MostBytes float64
 
 	mu      sync.Mutex
-	entries []cachedDraw // the one that was used last comes last
+	entries []cachedDraw // least recently used first
 }
 
-// maxCachedDraws is enough for the samples and the traces of four closed loops: the given one, its longer run and two opposites.
+// maxCachedDraws is enough for the samples and the traces of four closed loops: the user's, its longer run and two
+// sensitivity cases.
 const maxCachedDraws = 8
 
 type cachedDraw struct {
@@ -36,8 +37,8 @@ type drawKey struct {
 	isLoop, hasUsers bool
 }
 
-// sampleKey returns the key of a sample. It holds the whole traffic but for what a run notes there, so a new setting
-// counts by itself.
+// sampleKey returns the key of a sample. It holds all of t except what a run notes there, so a new setting becomes part
+// of the key automatically.
 func sampleKey(t Traffic, numCalls int, seed uint64) drawKey {
 	t.TurnS = 0
 	t.MayRunBriefly = false
@@ -47,7 +48,7 @@ func sampleKey(t Traffic, numCalls int, seed uint64) drawKey {
 	return drawKey{traffic: t, numCalls: numCalls, seed: seed}
 }
 
-// Bytes returns the most memory that the kept draws may take.
+// Bytes returns an upper bound on the memory of the cached draws.
 func (d *Draws) Bytes() float64 {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -61,19 +62,22 @@ func (d *Draws) bytesLocked() (sum float64) {
 	return sum
 }
 
-// getOrAdd returns the value that is kept under the key of a draw, which is its own if there was none. It drops the draws
-// that have been unused for longest, until the rest fit.
+// getOrAdd returns the value that is cached under draw's key, and adds draw if there is none. It evicts the least
+// recently used draws until the rest fit.
 func (d *Draws) getOrAdd(draw cachedDraw) any {
 	if d == nil {
 		return draw.value
 	}
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	if i := slices.IndexFunc(d.entries, func(entry cachedDraw) bool { return entry.key == draw.key }); i >= 0 {
 		draw = d.entries[i]
 		d.entries = slices.Delete(d.entries, i, i+1)
 	}
 	d.entries = append(d.entries, draw)
+
 	isTooLarge := func() bool { return d.MostBytes > 0 && d.bytesLocked() > d.MostBytes }
 	for len(d.entries) > maxCachedDraws || len(d.entries) > 1 && isTooLarge() {
 		d.entries = slices.Delete(d.entries, 0, 1)
@@ -81,7 +85,7 @@ func (d *Draws) getOrAdd(draw cachedDraw) any {
 	return draw.value
 }
 
-// memoize returns the result of draw, which is called only if d does not keep its key.
+// memoize returns the result of draw, which is called only if d has no entry for key.
 func memoize[T any](d *Draws, key drawKey, bytes float64, draw func() (T, error)) (T, error) {
 	return d.getOrAdd(cachedDraw{key, bytes, sync.OnceValues(draw)}).(func() (T, error))()
 }
@@ -94,8 +98,8 @@ func (t *Traffic) cachedSample(numCalls int, seed uint64) (*callSample, error) {
 	return &callSample{Traffic: t, calls: s.calls, numConversations: s.numConversations}, err
 }
 
-// closedLoopTrace returns the trace that the slots or the users of a closed loop repeat. It is [transform.Pooled], so the runs that
-// share it also share its sessions, its prefix tree and the copies of its first rounds.
+// closedLoopTrace returns the trace that the slots or the users of a closed loop repeat. It is [transform.Pooled], so
+// the runs that share it also share its sessions, its prefix tree and the copies of its first rounds.
 func (t *Traffic) closedLoopTrace(numCalls int, seed uint64, hasUsers bool) (trace.Trace, error) {
 	s, err := t.drawSample(numCalls, seed)
 	if err != nil {
@@ -105,6 +109,7 @@ func (t *Traffic) closedLoopTrace(numCalls int, seed uint64, hasUsers bool) (tra
 	if t.Draws == nil {
 		return lazy, nil
 	}
+
 	key := sampleKey(*t, numCalls, seed)
 	key.isLoop = true
 	key.hasUsers = hasUsers
@@ -115,12 +120,13 @@ func (t *Traffic) closedLoopTrace(numCalls int, seed uint64, hasUsers bool) (tra
 	})
 }
 
-// loopBytes returns the most memory that the trace of a closed loop takes.
+// loopBytes returns an upper bound on the memory that the trace of a closed loop takes.
 func (s *callSample) loopBytes() float64 {
 	const (
 		nodeBytes    = 2 * 600 // in its sessions and in their pool
 		blockIDBytes = 8
 	)
+
 	var newTokens float64
 	for _, c := range s.calls {
 		newTokens += float64(int(c.inputTokens) - max(s.SystemPrompt, int(c.prevPromptTokens)))

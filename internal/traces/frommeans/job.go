@@ -15,8 +15,9 @@ import (
 // IsJob reports whether the traffic is a batch job, whose requests are all there from the start.
 func IsJob(a *workload.Settings) bool { return a.Process == "burst" }
 
-// HasStatedLengths reports whether the lengths are equal unless the user gives a spread. That is so in a batch job and in
-// a closed loop that a number of requests ends, as vllm bench serve has it with --num-prompts and --max-concurrency.
+// DefaultsToFixedLengths reports whether the lengths are equal unless the user gives a spread. That is so in a batch
+// job and in a closed loop that a number of requests ends, as vllm bench serve has it with --num-prompts and
+// --max-concurrency.
 func HasStatedLengths(a *workload.Settings, w metrics.Window, limits workload.Limits) bool {
 	return IsJob(a) || isCountedLoop(a, w, limits)
 }
@@ -35,7 +36,7 @@ func isCountedLoop(a *workload.Settings, w metrics.Window, limits workload.Limit
 // HasClients reports whether a number of clients sets the load, each of which sends its requests back to back.
 func HasClients(a *workload.Settings) bool { return withoutPauses(a) && a.Rate == nil }
 
-// checkJob refuses a batch job whose size is not given by the limit on requests alone.
+// checkJob rejects a batch job whose size is not given by the limit on requests alone.
 func checkJob(a *workload.Settings, limits workload.Limits) error {
 	var problems setting.Problems
 	calls := *cmp.Or(limits.Requests, new(0))
@@ -67,12 +68,13 @@ func (t *Traffic) Job(numCalls int, seed uint64) (trace.Trace, error) {
 	defer func() { t.jobCalls = 0 }()
 
 	s, err := t.cachedSample(numCalls, seed)
-	if err != nil { // a few whole numbers cannot have every mean
+	if err != nil { // a few integer lengths cannot have every mean
 		s, err = t.drawSample(t.sampleSize(float64(numCalls)), seed)
 	}
 	if err != nil {
 		return nil, invalid.In("trace", err)
 	}
+
 	s.truncate(numCalls)
 	return s.toTrace(callTiming{}), nil
 }

@@ -16,14 +16,15 @@ import (
 	"github.com/reprise-sim/reprise/workload"
 )
 
-// A run warms up for some mean conversations, and then measures the longer of a time and some calls.
+// A run warms up for a multiple of a mean conversation's duration. Its window then has both a minimum duration and a
+// minimum number of calls.
 const (
 	warmUpConversations = 3
 	usualWindowS        = 300
 	minCalls            = 3000
 )
 
-// minWindowS returns the shortest window for so many calls per second.
+// minWindowS returns the shortest window for a rate in calls per second.
 func (t *Traffic) minWindowS(a *workload.Settings, rate float64) float64 {
 	if !t.MayRunBriefly {
 		return usualWindowS
@@ -49,13 +50,13 @@ func (t *Traffic) SuitsBriefRun(a *workload.Settings) bool {
 	return t.ampleWindowS(a, rate) < usualWindowS
 }
 
-// A closed loop is measured for at least so many simulated turns of each slot, and so many calls at that pace.
+// A closed loop is measured for at least minTurns simulated turns of each slot, and minSlowCalls calls at that pace.
 const (
 	minTurns     = 8
 	minSlowCalls = minCalls / 2
 )
 
-// LeastClosedCalls returns the fewest calls for which a closed loop is measured.
+// MinClosedLoopCalls returns the fewest calls for which a closed loop is measured.
 func LeastClosedCalls(slots float64) int { return int(max(minTurns*slots, minSlowCalls)) }
 
 // usersWarmUpS is the warm-up that a population chooses for itself, which is one idle cap.
@@ -64,7 +65,7 @@ const usersWarmUpS = 300
 // maxCalls limits a run, whose calls are all drawn before it starts.
 const maxCalls = 5_000_000
 
-// checkRunSize refuses a rate whose run has too many requests, or lasts too long.
+// checkRunSize rejects a rate whose run has too many requests, or lasts too long.
 func checkRunSize(rate, endS float64) *usererr.Error {
 	switch calls := rate * endS; {
 	case calls > maxCalls:
@@ -79,7 +80,7 @@ func checkRunSize(rate, endS float64) *usererr.Error {
 	return nil
 }
 
-// CheckLoad refuses arrival settings that do not say how much of the traffic there is.
+// CheckLoad rejects arrival settings that do not say how much of the traffic there is.
 func CheckLoad(a *workload.Settings, limits workload.Limits) error {
 	var problems setting.Problems
 	process := a.DrawnArrivals()
@@ -113,30 +114,34 @@ func (t *Traffic) Sample(seed uint64) (trace.Trace, error) {
 	return s.toTrace(callTiming{hasPauses: true}), nil
 }
 
-// sampleSize returns at least so many calls, and as many as a fit needs.
+// sampleSize raises a number of calls to the minimum that a fit needs.
 func (t *Traffic) sampleSize(calls float64) int {
 	const minConversations = 300
 	return int(math.Ceil(max(calls, minCalls, minConversations*t.meanTurns())))
 }
 
-// Load returns the trace of a run with the valid arrival settings a. It changes a and w into those that
-// play and measure this trace; what the user has set of the window stays. With whole, no conversation
-// is cut short at the end. An open spread of t may be lowered.
+// Load returns the trace of a run with the valid arrival settings a. It changes a and w into those that play and
+// measure this trace; what the user has set of the window stays. With keepAllTurns, no conversation is cut short at the
+// end. An open spread of t may be lowered.
 func (t *Traffic) Load(a *workload.Settings, w *metrics.Window, seed uint64, keepAllTurns bool) (trace.Trace, error) {
 	scale := *cmp.Or(a.Scale, new(1.0))
 	if a.Rate != nil {
 		return t.loadAtRate(*a.Rate*scale, a, w, seed, keepAllTurns)
 	}
+
+	// Without a rate, the load is a closed loop. turnS is a rough estimate of a turn, whereas t.TurnS is simulated.
 	slots := float64(scale * float64(*cmp.Or(a.Users, a.Concurrency, a.MaxInFlight)))
 	turnS := t.callS()
 	if a.Users != nil {
 		turnS += t.PauseS
 	}
+
 	minWindowS := t.minWindowS(a, slots/cmp.Or(t.TurnS, turnS))
 	windowS := math.Ceil(max(minWindowS, minCalls*turnS/slots, t.TurnS*max(minTurns, minSlowCalls/slots)))
 	if slots == 1 && t.TurnS > 0 { // nothing queues, so more calls would only repeat the same times
 		windowS = math.Ceil(max(minWindowS, t.TurnS*minSlowCalls))
 	}
+
 	profile := *cmp.Or(a.Profile, &workload.Profile{})
 	switch {
 	case profile.DurationS != nil:
@@ -152,6 +157,7 @@ func (t *Traffic) Load(a *workload.Settings, w *metrics.Window, seed uint64, kee
 	}
 	a.Profile = &profile
 	t.isStaggered = t.RampMs(a, w) > 0
+
 	const maxLoopCalls = 50_000 // they stay in memory
 	loopTrace, err := t.closedLoopTrace(t.sampleSize(min(2*slots*t.meanTurns(), maxLoopCalls)), seed, a.Users != nil)
 	return loopTrace, invalid.In("trace", err)
@@ -171,7 +177,7 @@ func (t *Traffic) RampMs(a *workload.Settings, w *metrics.Window) float64 {
 	return 1000 * min(t.callS(), *a.Profile.DurationS/10)
 }
 
-// fillWindow gives a window what it lacks of a warm-up and a length, and returns when it ends.
+// fillWindow sets the warm-up and the length of w if they are unset, and returns when the window ends.
 func fillWindow(w *metrics.Window, conversationS, windowS float64) (endS float64) {
 	warmUpS := math.Ceil(warmUpConversations * conversationS)
 	w.WarmUp = cmp.Or(w.WarmUp, &metrics.WarmUp{Seconds: &warmUpS})
@@ -179,18 +185,21 @@ func fillWindow(w *metrics.Window, conversationS, windowS float64) (endS float64
 	return *cmp.Or(w.WarmUp.Seconds, &warmUpS) + *w.Seconds
 }
 
-// loadAtRate is [Traffic.Load] for so many calls per second.
+// loadAtRate is [Traffic.Load] for a rate in calls per second.
 func (t *Traffic) loadAtRate(rate float64, a *workload.Settings, w *metrics.Window, seed uint64, keepAllTurns bool) (trace.Trace, error) {
 	timing := callTiming{hasPauses: !withoutPauses(a), untilMs: math.Inf(1)}
 	endS := t.fillWindowAtRate(w, a, rate)
 	if message := checkRunSize(rate, endS); message != nil {
 		return nil, invalid.Setting("arrival.rate", *a.Rate, message)
 	}
+
 	s, err := t.drawSample(t.sampleSize(rate*endS), seed)
 	if err != nil {
 		return nil, invalid.In("trace", err)
 	}
 	s.truncate(int(math.Ceil(rate * endS)))
+
+	// The arrival process starts conversations, so its rate is not that of the calls.
 	process := a.DrawnArrivals()
 	process.Rate = new(float64(s.numConversations) / endS)
 	a.Scale = new(1.0)
@@ -198,6 +207,7 @@ func (t *Traffic) loadAtRate(rate float64, a *workload.Settings, w *metrics.Wind
 	if err != nil {
 		return nil, invalid.In("arrival", err)
 	}
+
 	if !keepAllTurns {
 		timing.untilMs = 1000 * endS
 	}
@@ -205,6 +215,8 @@ func (t *Traffic) loadAtRate(rate float64, a *workload.Settings, w *metrics.Wind
 		a.Rate = process.Rate
 		return s.toTrace(timing), nil
 	}
+
+	// The trace now holds the start times, so the driver must not draw arrivals again.
 	a.Process = ""
 	a.Rate = nil
 	a.CV = nil
@@ -212,13 +224,13 @@ func (t *Traffic) loadAtRate(rate float64, a *workload.Settings, w *metrics.Wind
 	return s.toTrace(timing), nil
 }
 
-// fillWindowAtRate is [fillWindow] for so many calls per second.
+// fillWindowAtRate is [fillWindow] for a rate in calls per second.
 func (t *Traffic) fillWindowAtRate(w *metrics.Window, a *workload.Settings, rate float64) (endS float64) {
 	return fillWindow(w, t.warmUpConversationS(a, rate), math.Ceil(max(t.minWindowS(a, rate), minCalls/rate)))
 }
 
 // warmUpConversationS returns the time of a conversation from which the warm-up at a rate follows. That warm-up takes at
-// least a fifth of the least window, which lets the batches of short calls fill.
+// least a fifth of the shortest window, which lets the batches of short calls fill.
 func (t *Traffic) warmUpConversationS(a *workload.Settings, rate float64) float64 {
 	minWarmUpS := t.minWindowS(a, rate) / 5
 	return max(minWarmUpS/warmUpConversations, t.conversationS(a))
@@ -239,6 +251,7 @@ func (t *Traffic) WarmUpWithin(a *workload.Settings, w metrics.Window, limits wo
 	if a.Rate == nil || limits.Requests == nil {
 		return nil
 	}
+
 	rate := *a.Rate * *cmp.Or(a.Scale, new(1.0))
 	endsWithinLimit := rate*t.fillWindowAtRate(&w, a, rate) <= float64(*limits.Requests)
 	if endsWithinLimit || rate*warmUpConversations*t.warmUpConversationS(a, rate) <= float64(*limits.Requests)/4 {
@@ -258,23 +271,27 @@ func (s *callSample) truncate(numCalls int) {
 }
 
 // drawStartTimes draws the arrivals of the conversations. It stretches those of the warm-up and those of the
-// window, so that each has the stated mean rate of calls even with bursts.
+// window, so that each has the requested mean rate of calls even with bursts.
 func (s *callSample) drawStartTimes(settings *arrival.ProcessSettings, warmUpS, endS float64, seed uint64) ([]float64, error) {
 	process, err := arrival.NewProcess(*settings)
 	if err != nil {
 		return nil, err
 	}
+
 	times := arrival.NewTimes(process, arrival.NewRand(seed, "assumed.arrival"))
 	startsMs := make([]float64, s.numConversations+1) // the last one ends the window
 	for i := range startsMs {
 		startsMs[i] = times.Next()
 	}
+
+	// Count the conversations that supply the warm-up's part of the calls.
 	numInWarmUp := 0
 	for _, c := range s.calls[:int(float64(len(s.calls))*warmUpS/endS)] {
 		if c.prevPromptTokens < 0 {
 			numInWarmUp++
 		}
 	}
+
 	drawnMs := slices.Clone(startsMs)
 	stretch := func(from, to int, fromS, toS float64) {
 		for i := from; i < to; i++ {
@@ -300,9 +317,11 @@ func (t *Traffic) Describe(requested *workload.Settings, summary *metrics.Summar
 		load.Assumed.InputRange = t.promptRange
 		load.Assumed.OutputRange = t.outputRange
 	}
+
 	if load.WindowS != nil { // else only the repeats tell a run of fixed duration from a job
 		load.Repeats = nil
 	}
+
 	if requested.Users != nil {
 		load.Assumed.PauseS = t.PauseS
 	}
@@ -314,10 +333,12 @@ func (t *Traffic) Describe(requested *workload.Settings, summary *metrics.Summar
 	if p := requested.DrawnArrivals(); p != nil {
 		load.Assumed.Bursts = hasBursts(p)
 	}
+
 	if requested.Rate != nil {
 		load.Scale = *cmp.Or(requested.Scale, new(1.0))
 		load.Rate = new(*requested.Rate * load.Scale)
 	}
+
 	summary.Findings.Join(t.Finding(requested, summary.FirstReuse))
 	if t.Spread == DefaultSpread && missesSLOInTail(summary) && !summary.Findings.Of(metrics.Caution).Has("images") {
 		summary.Findings.Add("long_prompts", "The assumed prompts have up to %s tokens, and the longest may cause these misses. %s", human.Count(float64(t.promptRange[1])), SpreadAdvice)
@@ -332,11 +353,14 @@ func ExplainShortfall(s *metrics.Summary) {
 	if load.Reached || load.Level == 0 || load.Rate == nil {
 		return
 	}
+
 	var slowFindings metrics.Findings
 	slowFindings.Add("load_not_reached", "Requests take longer than the warm-up on this fleet, so the load had built up to only %.0f %% when it was measured: %s.", 100*load.Level,
 		advice.On("metrics.warm_up.seconds", "raise metrics.warm_up.seconds"))
+
 	// Either cause replaces the driver's, which blames the trace.
 	s.Findings = slices.DeleteFunc(s.Findings, func(f metrics.Finding) bool { return f.Code == slowFindings[0].Code })
+
 	mostlyWaits := 2*s.Latencies.TTFT.Mean > s.Latencies.E2E.Mean
 	if mostlyWaits && s.Strain() != metrics.KeptUp {
 		load.Reached = true

@@ -23,7 +23,7 @@ type callTiming struct {
 	untilMs float64
 }
 
-// conversations yields the number and the calls of each conversation.
+// conversations yields the index and the calls of each conversation.
 func (s *callSample) conversations(timing *callTiming) iter.Seq2[int, []sampledCall] {
 	return func(yield func(int, []sampledCall) bool) {
 		rest := s.calls
@@ -32,6 +32,7 @@ func (s *callSample) conversations(timing *callTiming) iter.Seq2[int, []sampledC
 			for turns < len(rest) && rest[turns].prevPromptTokens >= 0 {
 				turns++
 			}
+
 			if !yield(n, timing.sentCalls(n, rest[:turns])) {
 				return
 			}
@@ -45,6 +46,7 @@ func (t *callTiming) sentCalls(n int, calls []sampledCall) []sampledCall {
 	if t.startsMs == nil || !t.hasPauses {
 		return calls
 	}
+
 	atMs := t.startsMs[n]
 	for i := range calls {
 		atMs += float64(calls[i].pauseMs)
@@ -65,6 +67,7 @@ func (s *callSample) toTrace(timing callTiming) trace.Trace {
 		Format: Format, Depth: trace.Blocks, BlockSize: s.blockSize(), IDs: trace.IDsGlobal,
 		Source: trace.Origin{Format: Format, Digest: fmt.Sprintf("sha256:%x", digest)},
 	}}
+
 	report := &derived.Counts
 	s.promptRange = [2]int{math.MaxInt, 0}
 	s.outputRange = s.promptRange
@@ -78,6 +81,7 @@ func (s *callSample) toTrace(timing callTiming) trace.Trace {
 			widenRange(&s.outputRange, calls[i].outputTokens)
 		}
 	}
+
 	report.Rows = report.Calls
 	report.ImageCalls = report.Calls * min(1, s.Images)
 	report.Independent = report.Calls == report.Tasks && !timing.hasFinalPause
@@ -87,6 +91,7 @@ func (s *callSample) toTrace(timing callTiming) trace.Trace {
 	} else {
 		report.LastMs = timing.startsMs[report.Tasks-1]
 	}
+
 	derived.Open = func() (trace.Source, error) {
 		src := &sampleSource{callSample: s, timing: &timing, nextBlockID: uint64(s.SystemPrompt/s.blockSize()) + 1}
 		src.next, src.stop = iter.Pull2(s.conversations(&timing))
@@ -105,7 +110,7 @@ type sampleSource struct {
 	timing      *callTiming
 	next        func() (int, []sampledCall, bool)
 	stop        func()
-	nextBlockID uint64 // the next block id
+	nextBlockID uint64
 }
 
 func (s *sampleSource) Close() error {
@@ -118,10 +123,12 @@ func (s *sampleSource) Next() (*trace.Task, error) {
 	if !ok {
 		return nil, io.EOF
 	}
+
 	task := &trace.Task{ID: "t" + strconv.Itoa(n), ReleaseMs: math.NaN(), Nodes: make([]trace.Node, 0, len(calls)+1)}
 	if s.timing.startsMs != nil {
 		task.ReleaseMs = s.timing.startsMs[n]
 	}
+
 	for turn, c := range calls {
 		node := trace.Node{
 			ID: task.ID + "/" + strconv.Itoa(turn), Session: task.ID, Kind: trace.LLM, Turn: int32(turn),
@@ -130,6 +137,7 @@ func (s *sampleSource) Next() (*trace.Task, error) {
 		if s.Images > 0 {
 			node.Details = &trace.Details{Images: int32(s.Images), ImageTokens: int32(s.ImageTokens)}
 		}
+
 		if turn == 0 {
 			node.Input = s.firstPrompt(int(c.inputTokens))
 		} else {
@@ -139,6 +147,7 @@ func (s *sampleSource) Next() (*trace.Task, error) {
 		}
 		task.Nodes = append(task.Nodes, node)
 	}
+
 	if last := len(calls) - 1; s.timing.hasFinalPause {
 		task.Nodes = append(task.Nodes, trace.Node{
 			ID: task.ID + "/pause", Session: task.ID, Kind: trace.Think, DurationMs: s.pauseMs(calls[last]), Extends: -1,
@@ -163,7 +172,8 @@ func (s *sampleSource) firstPrompt(tokens int) *token.Seq {
 	return s.newTokens(tokens, s.SystemPrompt/s.blockSize())
 }
 
-// newTokens returns so many tokens. They start with some blocks of the system prompt, and the rest is new.
+// newTokens returns a sequence that starts with numSystemBlocks blocks of the system prompt. Its other blocks get new
+// ids.
 func (s *sampleSource) newTokens(numTokens, numSystemBlocks int) *token.Seq {
 	size := s.blockSize()
 	ids := make([]uint64, (numTokens+size-1)/size)

@@ -2,7 +2,7 @@
 //
 // Lengths are lognormal. Prompts share tokens as conversations do: a call may have a successor, which
 // repeats its prompt and adds to it. The probability of that and the scales of the lengths are fitted
-// to the drawn calls, so that these have the stated means although they are cut at a limit.
+// to the drawn calls, so that these have the requested means although they are cut at a limit.
 package frommeans
 
 import (
@@ -48,7 +48,7 @@ const (
 type Traffic struct {
 	Input  float64 // tokens of a whole prompt, without its images
 	Output float64 // tokens of an answer
-	Cached float64 // share of the prompts' tokens that an earlier prompt had
+	Cached float64 // fraction of the prompts' tokens that an earlier prompt had
 	Spread float64 // coefficient of variation of the lengths
 	PauseS float64 // between the calls of a conversation
 
@@ -57,7 +57,7 @@ type Traffic struct {
 	Images, ImageTokens int
 
 	SystemPrompt int // tokens with which all prompts start; they count towards Cached
-	Context      int // most tokens of a prompt and its answer; 0: no limit
+	Context      int // maximum tokens of a prompt and its answer; 0: no limit
 
 	// OpenSpread says that nobody chose Spread, so a draw lowers it if the context leaves it no room.
 	OpenSpread bool
@@ -69,7 +69,7 @@ type Traffic struct {
 	// Draws, if set, has the calls that other runs of a study have drawn.
 	Draws *Draws
 
-	promptRange, outputRange [2]int // the least and the most tokens of the last trace
+	promptRange, outputRange [2]int // the minimum and maximum lengths in the last trace
 	isStaggered              bool   // the slots of the last load open one after another
 	jobCalls                 int    // the size of the job that is being drawn, or 0
 }
@@ -93,7 +93,7 @@ func (t *Traffic) Validate() error {
 	return t.checkLengthsAgree()
 }
 
-// checkCachedFraction refuses a share out of range, and recognizes a percentage without its sign.
+// checkCachedFraction rejects a value out of range, and recognizes a percentage without its sign.
 func (t *Traffic) checkCachedFraction() error {
 	if t.Cached >= 0 && t.Cached <= maxCached {
 		return nil
@@ -113,7 +113,7 @@ func (t *Traffic) checkCachedFraction() error {
 	return invalid.Setting("cached", t.Cached, message)
 }
 
-// checkLengthsAgree refuses lengths that contradict each other, the cached share or the context length.
+// checkLengthsAgree rejects lengths that contradict each other, the cached fraction or the context length.
 func (t *Traffic) checkLengthsAgree() error {
 	system := float64(t.SystemPrompt)
 	context := cmp.Or(t.Context, maxTokens)
@@ -179,7 +179,7 @@ func longestLength(mean, factor float64, shortest int) int {
 	return int(factor * mean)
 }
 
-// repeatedFraction returns the share of the tokens behind the system prompt that conversations repeat.
+// repeatedFraction returns the fraction of the tokens behind the system prompt that conversations repeat.
 func (t *Traffic) repeatedFraction() float64 {
 	system := float64(t.SystemPrompt)
 	tokens := float64(t.Cached*t.Prompt()) - system
@@ -196,7 +196,7 @@ func (t *Traffic) meanTurns() float64 { return 1 / (1 - t.repeatedFraction()) }
 // answer and 10,000 of a prompt in a second.
 func (t *Traffic) callS() float64 { return t.Output/40 + t.Prompt()/10_000 }
 
-// Finding states the assumptions of a run in which the fleet reused a share of the prompts' tokens.
+// Finding states the assumptions of a run in which the fleet reused a fraction of the prompts' tokens.
 func (t *Traffic) Finding(a *workload.Settings, reused float64) metrics.Finding {
 	lengths := "Lengths vary as much as their mean"
 	if t.Spread == 0 {
@@ -207,6 +207,7 @@ func (t *Traffic) Finding(a *workload.Settings, reused float64) metrics.Finding 
 	if t.Spread > 0 {
 		lengths += fmt.Sprintf(", with prompts of %s to %s tokens", human.Count(float64(t.promptRange[0])), human.Count(float64(t.promptRange[1])))
 	}
+
 	pause := fmt.Sprintf(" of %s s before", human.Short(t.PauseS))
 	process := a.DrawnArrivals()
 	ending := ""
@@ -232,6 +233,7 @@ func (t *Traffic) Finding(a *workload.Settings, reused float64) metrics.Finding 
 	if withoutPauses(a) {
 		pause = ""
 	}
+
 	var sources []string
 	system := float64(t.SystemPrompt) / t.Prompt()
 	if system > 0 {
@@ -240,6 +242,7 @@ func (t *Traffic) Finding(a *workload.Settings, reused float64) metrics.Finding 
 	if t.repeatedFraction() > 0 {
 		sources = append(sources, fmt.Sprintf("%.0f %% of the tokens repeat a conversation's turn%s", 100*(t.Cached-system), pause))
 	}
+
 	sharing := "No prompts share tokens."
 	if sources != nil {
 		sharing = strings.Join(sources, ", and ")
@@ -248,6 +251,7 @@ func (t *Traffic) Finding(a *workload.Settings, reused float64) metrics.Finding 
 		}
 		sharing += "."
 	}
+
 	return metrics.Finding{Code: "assumed_traffic", Text: fmt.Sprintf(
 		"The traffic is assumed. %s. %s A fleet that is sized from means can be too small or too large, and with bursts far too small.%s",
 		lengths, sharing, ending), Advice: bursts}

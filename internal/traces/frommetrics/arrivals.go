@@ -31,7 +31,7 @@ type rateCurve struct {
 	weights  []float64
 }
 
-// weightsDuring returns the seconds of a span, at least one.
+// weightsDuring returns the weights of the seconds of a span, at least one.
 func (r rateCurve) weightsDuring(s Span) []float64 {
 	first := (s.FromMs - r.originMs) / 1000
 	return r.weights[first:max(first+1, (s.ToMs-r.originMs)/1000)]
@@ -44,6 +44,8 @@ func rateBySecond(servers []Server, counts [][]int, period Span) rateCurve {
 	flatCurve := func() rateCurve {
 		return rateCurve{period.FromMs, slices.Repeat([]float64{minWeight}, int(period.Ms()/1000)+1)}
 	}
+
+	// Each round spreads every step's arrivals over its seconds, in proportion to the current estimate.
 	current := flatCurve()
 	for range rounds {
 		next := flatCurve()
@@ -72,26 +74,31 @@ func (r rateCurve) drawArrivals(steps []Step, counts []int, random *arrival.Rand
 			total += w
 			cumulative = append(cumulative, total)
 		}
+
 		for range counts[i] {
 			second, _ := slices.BinarySearch(cumulative, total*random.Float64())
 			fraction := (float64(second) + random.Float64()) / float64(len(cumulative))
 			timesMs = append(timesMs, s.FromMs+int64(fraction*float64(s.Ms())))
 		}
 	}
+
 	slices.Sort(timesMs)
 	return timesMs
 }
 
-// moveArrivalsToGateway turns the arrivals at the servers into those at their gateway. While its queue grows, that many more arrive.
-// While it shrinks, that many of the servers' arrivals are not new. The requests keep their order.
+// moveArrivalsToGateway turns the arrivals at the servers into those at their gateway. While its queue grows, that many
+// more arrive. While it shrinks, that many of the servers' arrivals are not new. The requests keep their order.
 func (t *Traffic) moveArrivalsToGateway(gateway []Step, random *arrival.Rand) error {
 	if len(gateway) == 0 {
 		return nil
 	}
+
 	var timesMs []int64
 	for _, r := range t.requests {
 		timesMs = append(timesMs, r.arrivalMs)
 	}
+
+	// Add the arrivals by which the gateway's queue has grown.
 	for _, s := range gateway {
 		if len(timesMs)+s.Growth > MaxRequests {
 			return ErrTooMany
@@ -101,6 +108,8 @@ func (t *Traffic) moveArrivalsToGateway(gateway []Step, random *arrival.Rand) er
 		}
 	}
 	slices.Sort(timesMs)
+
+	// Where the queue has shrunk, mark that many random arrivals as having come from the queue.
 	wasQueued := make([]bool, len(timesMs))
 	for _, s := range gateway {
 		first, _ := slices.BinarySearch(timesMs, s.FromMs)
@@ -113,6 +122,7 @@ func (t *Traffic) moveArrivalsToGateway(gateway []Step, random *arrival.Rand) er
 			}
 		}
 	}
+
 	newMs := timesMs[:0]
 	for i, atMs := range timesMs {
 		if !wasQueued[i] {
@@ -122,6 +132,7 @@ func (t *Traffic) moveArrivalsToGateway(gateway []Step, random *arrival.Rand) er
 	if len(newMs) == 0 {
 		return errNoArrival
 	}
+
 	served := t.requests
 	t.requests = nil
 	t.addRequests(newMs, served, random)

@@ -42,10 +42,14 @@ func (t *Traffic) measureTimes(servers []Server, originMs int64, outputTokens fl
 			waitedMs[max(0, min((s.ToMs-originMs)/minuteMs, minutes-1))] += float64(int64(s.Waiting) * ms)
 		}
 	}
+
 	for _, r := range t.requests {
 		numArrivals[r.arrivalMs/minuteMs]++
 	}
+
 	t.TokenMs = min(ranMs/max(1, outputTokens), minuteMs)
+
+	// The mean wait of a minute also covers the minutes before and after it.
 	for m := range minutes {
 		from := max(0, m-1)
 		to := min(m+2, minutes)
@@ -56,18 +60,20 @@ func (t *Traffic) measureTimes(servers []Server, originMs int64, outputTokens fl
 // Simulator runs a trace on the observed servers. It shows each request to row, and may stop once that returns false.
 type Simulator func(t trace.Trace, row func(*metrics.Row) bool) error
 
-// maxPrefixesPerServer is the most shared prefixes that are tried for each server.
+// maxPrefixesPerServer limits the shared prefixes that [Traffic.Check] tries.
 const maxPrefixesPerServer = 16
 
 // Check gives the traffic its verdict. It tries conversations and then ever fewer shared prefixes, which need ever less
 // cache. It takes the first guess that does not overload the observed servers and, if there is one, keeps their hits.
 func (t *Traffic) Check(simulate Simulator) error {
+	// A guess is a number of shared prefixes, and 0 stands for conversations.
 	guesses := slices.Compact([]int{0, maxPrefixesPerServer * t.Servers, maxPrefixesPerServer / 4 * t.Servers, t.Servers, 1})
 	verdict := Refuted
 	if t.HitRate() < lowHitRate {
 		guesses = guesses[:1]
 		verdict = Slower
 	}
+
 	chosen := 0
 	for _, prefixes := range guesses {
 		t.Prefixes = prefixes
@@ -77,6 +83,7 @@ func (t *Traffic) Check(simulate Simulator) error {
 			t.Verdict = Unchecked
 			return err
 		}
+
 		fits := !overloaded && t.keepsHits(hitRate)
 		if fits || !overloaded && verdict != Holds {
 			chosen = prefixes
@@ -86,21 +93,22 @@ func (t *Traffic) Check(simulate Simulator) error {
 			break
 		}
 	}
+
 	t.Prefixes = chosen
 	t.Verdict = verdict
 	return nil
 }
 
-// keepsHits judges a simulated hit rate. Conversations stand until they lose most hits, since they are the guess that
-// needs the larger fleet.
+// keepsHits reports whether a simulated hit rate is high enough. Conversations stand until they lose most hits, since
+// they are the guess that needs the larger fleet.
 func (t *Traffic) keepsHits(simulated float64) bool {
 	const maxLost = 0.1 // of the prompts' tokens
 	lost := t.HitRate() - simulated
 	return lost <= maxLost || t.Prefixes == 0 && lost <= simulated
 }
 
-// simulateGuess simulates a guess. It overloads the servers if many requests wait for long at times when the real ones had no
-// lasting queue. Near its capacity a queue multiplies any error of the speed, so the two limits are far apart.
+// simulateGuess simulates a guess. It overloads the servers if many requests wait for long at times when the real ones
+// had no lasting queue. Near its capacity a queue multiplies any error of the speed, so the two limits are far apart.
 func (t *Traffic) simulateGuess(simulate Simulator) (overloaded bool, hitRate float64, err error) {
 	const lastingQueueMs, oneIn = 1000, 20
 	longWaitsLeft := len(t.requests) / oneIn
@@ -108,6 +116,7 @@ func (t *Traffic) simulateGuess(simulate Simulator) (overloaded bool, hitRate fl
 	err = simulate(t.buildTrace(), func(r *metrics.Row) bool {
 		hits += int64(r.CachedTokens)
 		prompts += int64(r.InputTokens)
+
 		realWaitMs := t.WaitsMs[min(int(r.ArrivalMs/minuteMs), len(t.WaitsMs)-1)]
 		if realWaitMs < lastingQueueMs && r.AdmitMs-r.ArrivalMs > longWaitMs {
 			longWaitsLeft--

@@ -43,12 +43,13 @@ func (t *Traffic) Write(w io.Writer) error {
 	return b.Flush()
 }
 
-// Keep adds a trace to the folder of its run if it is rebuilt, because its source will change. draft may be nil.
+// SaveWithRun adds a trace to the folder of its run if it is rebuilt, because its source will change. draft may be nil.
 func Keep(t trace.Trace, draft *rundir.Draft) error {
 	rebuilt, ok := t.(*Trace)
 	if !ok || draft == nil {
 		return nil
 	}
+
 	f, err := draft.File(tasks.RebuiltFile)
 	if err != nil {
 		return err
@@ -64,6 +65,7 @@ func Read(r io.Reader) (*Traffic, error) {
 	if err := decoder.Decode(&header); err != nil || !header.isValid() {
 		return nil, usererr.New("line 1 is not the header of %s, version 1", schema).Remedy(restoreFile)
 	}
+
 	var lastMs int64
 	for i := range header.Rows {
 		var row []int64
@@ -75,6 +77,7 @@ func Read(r io.Reader) (*Traffic, error) {
 		lastMs = row[0]
 		t.requests = append(t.requests, request{row[0], int32(row[1]), int32(row[2]), int32(row[3])})
 	}
+
 	if _, err := decoder.Token(); err != io.EOF {
 		return nil, usererr.New("line %d follows the last of the file's %d requests", header.Rows+2, header.Rows).Remedy(restoreFile)
 	}

@@ -23,7 +23,7 @@ const (
 	maxTokens = 1 << 24 // of one prompt or output
 )
 
-// ErrTooMany refuses more than [MaxRequests].
+// ErrTooMany is the error for more than [MaxRequests].
 var ErrTooMany = usererr.New("the period has more than the %s requests that can be rebuilt", human.Count(MaxRequests)).
 	Advise("trace.period", "Choose a shorter --period, such as the busiest hours.")
 
@@ -83,8 +83,8 @@ type request struct {
 	inputTokens, outputTokens, hitTokens int32
 }
 
-// From rebuilds the requests of the servers. No drawn request exceeds a context above 0, unless the counts say so.
-// gateway has the steps of any queues before the servers, with only their waiting requests and their growth.
+// Rebuild reconstructs the requests of the servers. No drawn request exceeds a context above 0, unless the counts say
+// so. gateway has the steps of any queues before the servers, with only their waiting requests and their growth.
 func From(servers []Server, context int, gateway ...Step) (*Traffic, error) {
 	totals := Total(servers)
 	withGateway := append(slices.Clip(servers), Server{Steps: gateway})
@@ -95,6 +95,7 @@ func From(servers []Server, context int, gateway ...Step) (*Traffic, error) {
 		return nil, usererr.New("the samples span over %d days, which is the limit", MaxDays).
 			Advise("trace.period", "Choose a shorter period, such as --period 7d.")
 	}
+
 	counts, numArrivals := arrivalCounts(servers)
 	if max(numArrivals, totals.Finished) > MaxRequests {
 		return nil, ErrTooMany
@@ -102,8 +103,12 @@ func From(servers []Server, context int, gateway ...Step) (*Traffic, error) {
 	if numArrivals == 0 {
 		return nil, errNoArrival
 	}
+
 	t := &Traffic{StepMs: UsualStepMs(servers), Queried: totals.Queried > 0, requests: make([]request, 0, numArrivals)}
 	t.Servers, t.Ranks = peakFleetSize(servers)
+
+	// Draw each server's lengths and arrival times. A server that has finished no request gets the fleet's mean
+	// lengths.
 	rate := rateBySecond(servers, counts, totals.Span)
 	random := arrival.NewRand(0, "rebuilt")
 	for i := range servers {
@@ -114,10 +119,12 @@ func From(servers []Server, context int, gateway ...Step) (*Traffic, error) {
 		}
 		t.addRequests(rate.drawArrivals(servers[i].Steps, counts[i], random), finished, random)
 	}
+
 	slices.SortStableFunc(t.requests, func(a, b request) int { return cmp.Compare(a.arrivalMs, b.arrivalMs) })
 	if err := t.moveArrivalsToGateway(gateway, random); err != nil {
 		return nil, err
 	}
+
 	originMs := t.requests[0].arrivalMs
 	for i := range t.requests {
 		t.requests[i].arrivalMs -= originMs
@@ -126,8 +133,8 @@ func From(servers []Server, context int, gateway ...Step) (*Traffic, error) {
 	return t, nil
 }
 
-// addRequests gives the lengths of a server's finished requests to its arrivals, in order. A surplus of lengths belongs to
-// requests from before the first sample. Requests that are open at the last one resemble the latest.
+// addRequests gives the lengths of a server's finished requests to its arrivals, in order. A surplus of lengths belongs
+// to requests from before the first sample. Requests that are open at the last one resemble the latest.
 func (t *Traffic) addRequests(timesMs []int64, finished []request, random *arrival.Rand) {
 	const numRecent = 1000
 	finished = finished[max(0, len(finished)-len(timesMs)):]
@@ -167,6 +174,7 @@ func UsualStepMs(servers []Server) int64 {
 			durationsMs = append(durationsMs, s.Ms())
 		}
 	}
+
 	if durationsMs == nil {
 		return 0
 	}
@@ -186,7 +194,10 @@ func peakFleetSize(fleet []Server) (maxServers, maxRanks int) {
 			changes = append(changes, change{span.FromMs, 1, s.Ranks}, change{span.ToMs, -1, -s.Ranks})
 		}
 	}
+
+	// At equal times, servers stop before others start.
 	slices.SortFunc(changes, func(a, b change) int { return cmp.Or(cmp.Compare(a.atMs, b.atMs), a.servers-b.servers) })
+
 	var servers, ranks int
 	for _, c := range changes {
 		servers += c.servers

@@ -49,17 +49,20 @@ func finishedRequests(steps []Step, context int, random *arrival.Rand) (requests
 		if s.Finished == 0 {
 			continue
 		}
+
 		s.Prompts.Sum = promptsLeft
 		s.Outputs.Sum = outputsLeft
 		outputs := s.Outputs.sample(s.Finished, context, func(int) int { return context - int(s.Prompts.mean(s.Finished)) }, random)
 		prompts := s.Prompts.sample(s.Finished, context, func(i int) int { return context - int(outputs[i]) }, random)
 		outputs = fitOutputs(prompts, outputs, context)
+
 		for i := range prompts {
 			requests = append(requests, request{inputTokens: prompts[i], outputTokens: outputs[i]})
 			promptsLeft -= float64(prompts[i])
 			outputsLeft -= float64(outputs[i])
 		}
 	}
+
 	distributeHits(steps, requests)
 	return requests
 }
@@ -74,6 +77,7 @@ func (l Lengths) shuffledBuckets(n int, random *arrival.Rand) (buckets []Bucket)
 			buckets[last], buckets[other] = buckets[other], buckets[last]
 		}
 	}
+
 	if len(buckets) != n {
 		return nil
 	}
@@ -101,18 +105,23 @@ func (l Lengths) sample(n, context int, room func(i int) int, random *arrival.Ra
 		highs[i] = max(lows[i], min(b.UpTo, l.Sum))
 		contextLimits[i] = max(lows[i], min(highs[i], float64(context-1)))
 		roomLimits[i] = max(lows[i], min(highs[i], float64(room(i))))
+
+		// Within a bucket, lengths are log-uniform.
 		if buckets != nil {
 			drawn[i] = lows[i] * portablemath.Exp(float64(random.Float64()*portablemath.Ln(roomLimits[i]/lows[i])))
 		} else {
 			drawn[i] = unitLength.Draw(random)
 		}
 	}
+
 	if buckets == nil {
 		scale := l.Sum / lists.Sum(drawn)
 		for i := range drawn {
 			drawn[i] = max(1, min(drawn[i]*scale, roomLimits[i]))
 		}
 	}
+
+	// Reach the sum by moving down to the lower bounds, or up to ever looser limits.
 	for _, ends := range [][]float64{lows, roomLimits, contextLimits, highs} {
 		moveTowards(drawn, ends, l.Sum)
 	}
@@ -125,6 +134,7 @@ func fitOutputs(prompts, outputs []int32, context int) []int32 {
 	if int(max(slices.Max(prompts), slices.Max(outputs))) >= context {
 		return outputs
 	}
+
 	lengths := make([]float64, len(outputs))
 	rooms := make([]float64, len(outputs))
 	for i := range outputs {
@@ -141,12 +151,14 @@ func (server Server) fittedSteps() []Step {
 	if server.Context == 0 {
 		return server.Steps
 	}
+
 	steps := slices.Clone(server.Steps)
 	var sums, rooms []float64
 	for _, s := range steps {
 		sums = append(sums, s.Prompts.Sum)
 		rooms = append(rooms, max(float64(s.Finished), float64(s.Finished*server.Context)-s.Outputs.Sum))
 	}
+
 	spillExcess(sums, rooms)
 	for i := range steps {
 		steps[i].Prompts.Sum = sums[i]
@@ -154,19 +166,21 @@ func (server Server) fittedSteps() []Step {
 	return steps
 }
 
-// spillExcess gives what exceeds its limit to the other values. It keeps the sum, so it does nothing if they lack the room.
+// spillExcess gives what exceeds its limit to the other values. It keeps the sum, so it does nothing if they lack the
+// room.
 func spillExcess(values, limits []float64) {
 	total := lists.Sum(values)
 	if total > lists.Sum(limits) {
 		return
 	}
+
 	for i := range values {
 		values[i] = min(values[i], limits[i])
 	}
 	moveTowards(values, limits, total)
 }
 
-// moveTowards moves all values by one share of the way to their ends, as far as that brings their sum to the total.
+// moveTowards moves all values by the same fraction of the way to their ends, as far as that brings their sum to total.
 func moveTowards(values, ends []float64, total float64) {
 	distance := lists.Sum(ends) - lists.Sum(values)
 	if distance == 0 {
@@ -178,7 +192,7 @@ func moveTowards(values, ends []float64, total float64) {
 	}
 }
 
-// roundKeepingSum keeps the sum.
+// roundKeepingSum carries each rounding error over to the next length.
 func roundKeepingSum(lengths []float64) []int32 {
 	rounded := make([]int32, len(lengths))
 	carry := 0.0
@@ -190,8 +204,8 @@ func roundKeepingSum(lengths []float64) []int32 {
 	return rounded
 }
 
-// distributeHits gives each request the hit rate of the step in which the cache was asked for its tokens. That is found by
-// the running totals, because vLLM counts hits when it admits a request, and lengths when it ends.
+// distributeHits gives each request the hit rate of the step in which the cache was asked for its tokens. That is found
+// by the running totals, because vLLM counts hits when it admits a request, and lengths when it ends.
 func distributeHits(steps []Step, requests []request) {
 	queried := []float64{0}
 	hits := []float64{0}
@@ -205,6 +219,7 @@ func distributeHits(steps []Step, requests []request) {
 	if hits[last] == 0 {
 		return
 	}
+
 	var totalTokens, tokensSoFar, assignedHits float64
 	for _, r := range requests {
 		totalTokens += float64(r.inputTokens)
@@ -213,6 +228,8 @@ func distributeHits(steps []Step, requests []request) {
 	for i := range requests {
 		r := &requests[i]
 		tokensSoFar += float64(r.inputTokens)
+
+		// Interpolate the running total of the hits at the end of this prompt.
 		position := min(tokensSoFar*scale, queried[last])
 		step, _ := slices.BinarySearch(queried[1:], position)
 		fraction := (position - queried[step]) / (queried[step+1] - queried[step])

@@ -23,7 +23,8 @@ type latestTurn struct {
 
 func (t latestTurn) Before(other latestTurn) bool { return t.endMs < other.endMs }
 
-// pausedConversations holds the conversations that can be continued, by the length of their prompt and then the latest first.
+// pausedConversations holds the conversations that can be continued, by the length of their prompt and then the latest
+// first.
 type pausedConversations []latestTurn
 
 // maxPauseMs is the time after which a conversation is over.
@@ -43,6 +44,7 @@ func (p *pausedConversations) takeNearest(r request) (latestTurn, bool) {
 		if shorterIsNearer {
 			i = turns.searchByLength(turns[i-1].inputTokens)
 		}
+
 		nearest := turns[i]
 		*p = slices.Delete(turns, i, i+1)
 		if r.arrivalMs-nearest.endMs < maxPauseMs {
@@ -59,6 +61,7 @@ func (t *Traffic) conversationLinks(blockSize int32) []prefixLink {
 	var running minheap.Of[latestTurn]
 	var idle pausedConversations
 	var owed int64
+
 	for i, r := range t.requests {
 		for len(running) > 0 && running[0].endMs < r.arrivalMs {
 			ended := running.Pop()
@@ -67,7 +70,10 @@ func (t *Traffic) conversationLinks(blockSize int32) []prefixLink {
 		if i%sweepEvery == 0 {
 			idle = slices.DeleteFunc(idle, func(old latestTurn) bool { return r.arrivalMs-old.endMs >= maxPauseMs })
 		}
+
 		running.Push(latestTurn{int32(i), r.inputTokens, r.arrivalMs + int64(t.TokenMs*float64(r.outputTokens))})
+
+		// The requests so far are owed the hit tokens that no link has supplied yet.
 		owed += int64(r.hitTokens)
 		if owed <= 0 {
 			continue
@@ -94,7 +100,7 @@ func (t *Traffic) sharedPrefixLinks(blockSize int32) []prefixLink {
 	return links
 }
 
-// HitRate returns the share of the prompts' tokens that the servers found in a cache.
+// HitRate returns the fraction of the prompts' tokens that the servers found in a cache.
 func (t *Traffic) HitRate() float64 {
 	var hits, prompts int64
 	for _, r := range t.requests {
@@ -110,6 +116,7 @@ func (t *Traffic) maximizeHits() {
 	const maxRepeated = 0.9 // of a prompt
 	ranks := max(t.Servers, t.Ranks)
 	hitRate := max(t.HitRate(), min(maxRepeated, t.HitRate()*float64(ranks)))
+
 	t.requests = slices.Clone(t.requests)
 	for i := range t.requests {
 		t.requests[i].hitTokens = int32(hitRate * float64(t.requests[i].inputTokens))

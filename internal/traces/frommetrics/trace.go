@@ -29,14 +29,14 @@ type Trace struct {
 func (t *Traffic) Trace(name string) *Trace {
 	result := t.buildTrace()
 	sum := sha256.New()
-	_ = t.Write(sum) // a hash takes all
+	_ = t.Write(sum) // writing to a hash cannot fail
 	result.Counts.Files = []trace.File{{Path: name, Digest: fmt.Sprintf("sha256:%x", sum.Sum(nil))}}
 	result.describe()
 	return result
 }
 
 // InMemory is [trace.InMemory] for any trace. It leaves a rebuilt one as it is, which reads no file and can then
-// still be checked and kept.
+// still be checked and saved.
 func InMemory(t trace.Trace) (trace.Trace, error) {
 	if t.Header().Format == Format {
 		return t, nil
@@ -58,11 +58,14 @@ func (t *Traffic) buildTrace() *Trace {
 	if t.HitRate() == 0 {
 		return result
 	}
+
+	// Longer prompts get larger blocks, which need few ids and lose under 2 % to rounding.
 	blockSize := int32(16)
-	for blockSize < 512 && int64(blockSize)*128 < result.Counts.InputTokens/int64(n) { // few ids, and under 2 % lost to rounding
+	for blockSize < 512 && int64(blockSize)*128 < result.Counts.InputTokens/int64(n) {
 		blockSize *= 2
 	}
 	result.Head = trace.Header{Format: Format, Depth: trace.Blocks, BlockSize: int(blockSize), IDs: trace.IDsGlobal, IDsCover: trace.CoverStarted}
+
 	if t.Prefixes > 0 {
 		result.links = t.sharedPrefixLinks(blockSize)
 	} else {
@@ -78,6 +81,7 @@ func (t *Trace) openSource() (trace.Source, error) {
 		if i == len(t.requests) {
 			return nil, io.EOF
 		}
+
 		r := t.requests[i]
 		call := trace.Node{ID: "r" + strconv.Itoa(i), Kind: trace.LLM, NoPriority: true, InputTokens: r.inputTokens, OutputTokens: r.outputTokens, Extends: -1}
 		if t.links != nil {
@@ -101,6 +105,8 @@ type blockIDAllocator struct {
 func (b *blockIDAllocator) assignIDs(request int) []uint64 {
 	size := b.Head.BlockSize
 	ids := make([]uint64, (int(b.requests[request].inputTokens)+size-1)/size)
+
+	// The first blocks come from a shared prefix, or from the conversation's previous prompt.
 	link := b.links[request]
 	if b.Prefixes > 0 {
 		for i := range ids[:link.numBlocks] {
@@ -110,10 +116,12 @@ func (b *blockIDAllocator) assignIDs(request int) []uint64 {
 		copy(ids, b.idsByRequest[link.sourceIndex][:link.numBlocks])
 		delete(b.idsByRequest, link.sourceIndex)
 	}
+
 	for i := int(link.numBlocks); i < len(ids); i++ {
 		ids[i] = b.nextID
 		b.nextID++
 	}
+
 	if link.isContinued {
 		b.idsByRequest[int32(request)] = ids
 	}
@@ -126,6 +134,7 @@ func (t *Trace) describe() {
 	report.Filled = true
 	report.Summary = fmt.Sprintf("rebuilt from the %s of %s, in steps of %s", t.Source, human.Plural(t.Servers, "server"), human.Bound(float64(t.StepMs)))
 	report.Assumptions = []trace.Assumption{{Name: tasks.WholeSteps, Opposite: t.sensitivityCase((*Traffic).compressArrivals)}}
+
 	switch {
 	case t.links == nil:
 		report.Summary += "; no prompts share a prefix"
@@ -137,12 +146,14 @@ func (t *Trace) describe() {
 	default:
 		report.Summary += "; conversations are assumed"
 	}
+
 	if t.links != nil && t.Router != "" {
 		report.Summary += "; today's router is taken to be " + t.Router
 	}
 	if t.links != nil && t.IgnoresPrefixes {
 		report.Assumptions = append(report.Assumptions, trace.Assumption{Name: tasks.TodaysHits, Opposite: t.sensitivityCase((*Traffic).maximizeHits)})
 	}
+
 	report.AddNote(trace.Note{Text: report.Summary, Minor: true})
 	report.Notes = append(report.Notes, t.Notes...)
 	if t.HitRate() >= lowHitRate && lists.Sum(t.WaitsMs) > longWaitMs*float64(len(t.WaitsMs)) {
@@ -156,6 +167,7 @@ func (t *Trace) describeVerdict() {
 	report := &t.Counts
 	overload := t.Fleet + " where the real servers had no persistent queue"
 	hits := human.Percent(t.HitRate()) + " of cache hits"
+
 	switch {
 	case t.Verdict == Refuted:
 		report.AddNote(trace.Note{Code: tasks.Refuted, Text: fmt.Sprintf(
@@ -180,7 +192,7 @@ func (t *Trace) describeVerdict() {
 	}
 }
 
-// repeatedFraction returns the share of the prompts' tokens that have a link.
+// repeatedFraction returns the fraction of the prompts' tokens that have a link.
 func (t *Trace) repeatedFraction() float64 {
 	blocks := 0
 	for _, l := range t.links {

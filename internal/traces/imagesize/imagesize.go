@@ -11,10 +11,10 @@ import (
 // Size is a number of tokens, or else of pixels.
 type Size struct{ Tokens, Width, Height int }
 
-// Want describes the valid sizes.
+// ValidSizes describes what [Parse] accepts.
 const Want = "pixels such as 1280x720 (sides of 16 to 16,384, in a ratio of at most 200) or from 1 to 131,072 tokens"
 
-// Limits of a size. The processors of Qwen and GLM refuse longer shapes.
+// Limits of a size. The processors of Qwen and GLM reject larger aspect ratios.
 const (
 	minSide        = 16
 	LongestSide    = 16384
@@ -40,6 +40,7 @@ func Parse(text string) (Size, bool) {
 		tokens, err := strconv.Atoi(text)
 		return Size{Tokens: tokens}, err == nil && tokens >= 1 && tokens <= MostTokens
 	}
+
 	width, _ := strconv.Atoi(sides[1])
 	height, _ := strconv.Atoi(sides[2])
 	short, long := min(width, height), max(width, height)

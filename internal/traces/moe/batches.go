@@ -18,7 +18,7 @@ type Batch struct {
 	Uniform Touch  `json:"uniform"`
 }
 
-// Touch is the expert load of a layer, averaged over passes and layers.
+// LayerLoad is the expert load of a layer, averaged over passes and layers.
 type Touch struct {
 	Distinct float64 `json:"distinct_experts"`
 	Busiest  float64 `json:"busiest_rank"` // assignments, relative to the mean rank
@@ -40,9 +40,11 @@ func (r *Recording) Batches(ranks int) (batches []Batch, err error) {
 			return nil, err
 		}
 	}
+
 	for _, phase := range []string{"prefill", "decode"} {
 		for size := 1; size <= min(len(r.calls), 128); size *= 2 {
 			b := Batch{Phase: phase, Calls: size}
+			// Use at most maxSampledPasses calls, in full groups only.
 			for group := range slices.Chunk(r.calls[:min(len(r.calls), maxSampledPasses)/size*size], size) {
 				if err := sampler.addGroup(&b, group); err != nil {
 					return nil, err
@@ -70,6 +72,7 @@ func (s *batchSampler) addGroup(b *Batch, group []*recordedCall) error {
 			steps = min(steps, c.OutputTokens-1)
 		}
 	}
+
 	for step := range steps {
 		s.Reset()
 		for _, c := range group {
@@ -84,6 +87,7 @@ func (s *batchSampler) addGroup(b *Batch, group []*recordedCall) error {
 		if s.Prefill+s.Decode == 0 {
 			continue
 		}
+
 		b.Passes++
 		b.IDs.addToMean(Touched(s.placements[0], 0, 0, s.Counts), b.Passes)
 		for i, t := range []*Touch{&b.Profile, &b.Lengths, &b.Uniform} {
@@ -99,7 +103,7 @@ func (t *Touch) addToMean(value Touch, n int) {
 	t.Busiest += (value.Busiest - t.Busiest) / float64(n)
 }
 
-// Touched returns the load of one pass. See [work.Placement.Loads] for the arguments.
+// PassLoad returns the load of one pass. See [work.Placement.Loads] for the arguments.
 func Touched(p *work.Placement, prefill, decode int64, counts []int32) (mean Touch) {
 	layers := 0
 	p.Loads(prefill, decode, counts, func(ranks []work.Load) {

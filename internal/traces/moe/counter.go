@@ -21,7 +21,7 @@ type Counter struct {
 
 type cachedTable struct {
 	*experts.Table
-	lastUsedPass int // last use
+	lastUsedPass int
 }
 
 // Counter returns an empty counter.
@@ -45,6 +45,7 @@ func (c *Counter) Add(id string, first, n int32) error {
 	if call == nil {
 		call = recording.callsByID[tasks.Copied(id)]
 	}
+
 	for position := first; position < first+n; position++ {
 		row, err := c.idsAt(call, position)
 		switch {
@@ -57,6 +58,7 @@ func (c *Counter) Add(id string, first, n int32) error {
 		default:
 			c.Decode++
 		}
+
 		for layer, storedLayer := range recording.moeLayers {
 			counts := c.Counts[layer*recording.Experts:][:recording.Experts]
 			for _, id := range row[storedLayer*recording.TopK:][:recording.TopK] {
@@ -87,6 +89,8 @@ func (c *Counter) idsAt(call *recordedCall, position int32) ([]uint16, error) {
 				return t.Row(i), nil
 			}
 		}
+
+		// Only the first Keep positions are shared with the extended call.
 		if position >= call.Keep {
 			break
 		}

@@ -41,10 +41,12 @@ func Open(t trace.Trace) (*Recording, error) {
 	if file == nil {
 		return nil, err
 	}
+
 	r := &Recording{file: file, callsByID: map[string]*recordedCall{}}
 	if err := trace.Each(t, r.addTask); err != nil || r.Known == 0 {
 		return nil, errors.Join(err, r.Close())
 	}
+
 	for l := range r.numStoredLayers {
 		if n := max(len(r.counts[0][l]), len(r.counts[1][l])); n > 1 { // vLLM reports zeros for a dense layer
 			r.moeLayers, r.Experts = append(r.moeLayers, l), max(r.Experts, n)
@@ -63,11 +65,14 @@ func (r *Recording) addTask(t *trace.Task) error {
 		if n.Kind != trace.LLM {
 			continue
 		}
+
 		c := &recordedCall{Node: trace.Node{ID: n.ID, InputTokens: n.InputTokens, OutputTokens: n.OutputTokens, Keep: n.Keep}}
 		if n.Extends >= 0 {
 			c.extends = r.callsByID[t.Nodes[n.Extends].ID]
 		}
 		r.calls, r.callsByID[n.ID] = append(r.calls, c), c
+
+		// Every new position counts as a hole until addCall finds its ids.
 		r.Holes += int64(max(0, experts.Positions(n)-int(n.Keep)))
 		if n.Details == nil || n.Details.Experts == nil {
 			continue
@@ -86,6 +91,7 @@ func (r *Recording) addCall(c *recordedCall) error {
 	if err != nil {
 		return err
 	}
+
 	if r.numStoredLayers == 0 {
 		r.numStoredLayers, r.TopK = table.Layers, table.TopK
 		r.counts = [2][][]float64{make([][]float64, r.numStoredLayers), make([][]float64, r.numStoredLayers)}
@@ -99,6 +105,7 @@ func (r *Recording) addCall(c *recordedCall) error {
 			c.ID, table.Layers, table.TopK, r.numStoredLayers, r.TopK).
 			Remedy("Use a recording of a single model.")
 	}
+
 	for i := range table.Rows {
 		position, row := c.Details.Experts.From+int32(i), table.Row(i)
 		if position < c.Keep || row[0] == experts.Hole {
@@ -106,6 +113,8 @@ func (r *Recording) addCall(c *recordedCall) error {
 		}
 		r.Known++
 		r.Holes--
+
+		// Phase 0 is the prefill, and phase 1 the decode.
 		layers := r.counts[0]
 		if position >= c.InputTokens {
 			layers = r.counts[1]
@@ -120,7 +129,7 @@ func (r *Recording) addCall(c *recordedCall) error {
 	return nil
 }
 
-// padWithZeros pads counts with zeros to at least n entries.
+// padWithZeros extends counts to at least n entries.
 func padWithZeros(counts []float64, n int) []float64 {
 	if len(counts) >= n {
 		return counts

@@ -38,11 +38,13 @@ func OpenRoutes(recording, t trace.Trace) (*Routes, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	r.file, err = experts.Beside(recording.Report().Files)
 	if r.file == nil {
 		noIDs := usererr.New("the recording has no expert ids").Remedy("Use a recording of a server that reports them.")
 		return nil, cmp.Or[error](err, noIDs)
 	}
+
 	if err := r.checkCoverage(t); err != nil {
 		return nil, errors.Join(err, r.file.Close())
 	}
@@ -61,6 +63,7 @@ func (r *Routes) checkCoverage(t trace.Trace) error {
 		}
 		return nil
 	})
+
 	if err == nil && numMissing > 0 {
 		return usererr.New("the recording has no experts for the tokens of %s (first: %s)", human.Plural(numMissing, "call"), firstMissingID).
 			Remedy("Record a whole replay of this trace with --tokens exact, and use that recording.")
@@ -101,11 +104,13 @@ func (s *routedSink) Write(t *trace.Task) error {
 		if n.Kind != trace.LLM {
 			continue
 		}
+
 		source := s.routes.callsByTokens[tokenKey(n)]
 		fullTable, err := s.routes.file.Whole(source.task, source.nodeIndex)
 		if err != nil {
 			return err
 		}
+
 		from := 0
 		if n.Extends >= 0 {
 			from = min(int(n.Keep), experts.Positions(&t.Nodes[n.Extends]), fullTable.Rows)
@@ -114,6 +119,7 @@ func (s *routedSink) Write(t *trace.Task) error {
 		if err := s.writer.Add(n.ID, newRows); err != nil {
 			return err
 		}
+
 		n.Details = cmp.Or(n.Details, &trace.Details{})
 		n.Details.Experts = &trace.Experts{Key: n.ID, From: int32(from), Holes: newRows.Holes(int32(from))}
 	}

@@ -6,7 +6,7 @@ import "fmt"
 type changeSummary struct {
 	toolsAsText, reasoningAsText bool
 	systemMoved, systemAsUser    bool  // what was done with later system messages
-	fillerTokens                 int64 // tokens of made-up reasoning
+	fillerTokens                 int64 // of made-up reasoning
 	rewrittenTokens              int64 // tokens of earlier contexts that later prompts do not keep
 	lostInput, lostOutput        int64 // by how many tokens calls are shorter than recorded
 }
@@ -22,7 +22,7 @@ func (c *changeSummary) add(other changeSummary) {
 	c.lostOutput += other.lostOutput
 }
 
-// notableLoss is the share of the recorded tokens from which a loss is told. Tokenizers differ by less.
+// notableLoss is the fraction of the recorded tokens from which a loss is reported. Tokenizers differ by less.
 const notableLoss = 0.1
 
 // notes says what was added to keep the work, and what was lost all the same.
@@ -34,6 +34,7 @@ func (a *Account) notes() (notes []string) {
 		}
 	}
 	percent := func(part, total int64) float64 { return 100 * float64(part) / float64(max(1, total)) }
+
 	add(c.toolsAsText, "the chat template does not write tool definitions: they are written as <tools> text")
 	add(c.reasoningAsText, "the chat template does not write reasoning: it is written as <think> text")
 	add(c.systemAsUser, "the chat template does not write later system messages in their place: they are written as user messages")
@@ -41,6 +42,7 @@ func (a *Account) notes() (notes []string) {
 	add(c.fillerTokens > 0, "%.0f %% of the output tokens are made-up words, in place of reasoning that the server hid", percent(c.fillerTokens, a.TargetOutput))
 	add(a.Rewritten > 0, "%d of %d later calls lose the end of their earlier context (%.1f %% of all prompt tokens): the template or the agent rewrites it",
 		a.Rewritten, a.Later, percent(c.rewrittenTokens, a.TargetInput))
+
 	lostInput, lostOutput := percent(c.lostInput, a.SourceInput), percent(c.lostOutput, a.SourceOutput)
 	add(lostInput >= 100*notableLoss, "prompts lose %.0f %% of their recorded tokens, not counting those that grow: this tokenizer needs fewer, or the server added text, as for its own tools", lostInput)
 	add(lostOutput >= 100*notableLoss, "outputs lose %.0f %% of their recorded tokens, not counting those that grow: this tokenizer needs fewer, or the trace lacks their text, as for hidden reasoning without a count", lostOutput)

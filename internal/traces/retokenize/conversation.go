@@ -26,7 +26,7 @@ type conversation struct {
 	Reply    json.RawMessage   `json:"reply"`
 	Hidden   int32             `json:"hidden_reasoning"` // tokens of the reply's reasoning, which lacks their text
 
-	// chat and functions are the whole conversation and its tools in OpenAI's chat API.
+	// chat and chatTools are the whole conversation and its tools in OpenAI's chat API.
 	chat            []json.RawMessage
 	chatTools       json.RawMessage
 	filledReasoning *filledReasoning // the reasoning that was made up for its answers
@@ -45,6 +45,7 @@ func readConversation(n *trace.Node, earlier map[string]*conversation, systemFir
 			return nil, usererr.New("messages is neither a list nor an object as reprise record writes it")
 		}
 	}
+
 	if err := c.extend(earlier[c.Extends]); err != nil {
 		return nil, err
 	}
@@ -52,9 +53,12 @@ func readConversation(n *trace.Node, earlier map[string]*conversation, systemFir
 		return nil, usererr.New("the call has no messages").
 			Remedy("Use a trace with text: a chat log, a trajectory or a recording without --redact.")
 	}
+
 	if err := c.translate(systemFirst); err != nil || c.Previous == "" {
 		return c, err
 	}
+
+	// The server prepended the previous call's conversation and reply, so do the same here.
 	previous := earlier[c.Previous]
 	if previous == nil || previous.Reply == nil {
 		return nil, usererr.Invalid("messages.previous", c.Previous, "an earlier call of the task with text")
@@ -81,7 +85,7 @@ func numLeadingSystem(chat []json.RawMessage) int {
 	return 0
 }
 
-// extend prepends the kept messages of from, and inherits its system prompt and tools.
+// extend prepends the kept messages of parent, and inherits its system prompt and tools.
 func (c *conversation) extend(parent *conversation) error {
 	switch {
 	case c.Extends == "":
@@ -91,6 +95,7 @@ func (c *conversation) extend(parent *conversation) error {
 	case c.Keep < 0 || c.Keep > len(parent.Messages):
 		return usererr.Invalid("messages.keep", c.Keep, fmt.Sprintf("from 0 to %d, the number of messages in call %s", len(parent.Messages), c.Extends))
 	}
+
 	c.Messages = slices.Concat(parent.Messages[:c.Keep], c.Messages)
 	c.filledReasoning = parent.filledReasoning
 	if c.System == nil {
@@ -102,7 +107,7 @@ func (c *conversation) extend(parent *conversation) error {
 	return nil
 }
 
-// translate fills in chat and functions.
+// translate fills in chat and chatTools.
 func (c *conversation) translate(systemFirst bool) (err error) {
 	messages, systemField := slices.Concat(c.System, c.Messages), json.RawMessage("null")
 	if c.API != "messages" && c.API != "responses" {
@@ -112,9 +117,12 @@ func (c *conversation) translate(systemFirst bool) (err error) {
 		}
 		return nil
 	}
-	if len(c.System) > 0 && !gjson.ParseBytes(messages[0]).IsObject() { // a separate field in the request
+
+	// A system prompt that is not a message object was a separate field in the request.
+	if len(c.System) > 0 && !gjson.ParseBytes(messages[0]).IsObject() {
 		systemField, messages = messages[0], messages[1:]
 	}
+
 	var chat *translate.Chat
 	if c.API == "messages" {
 		var request translate.Messages
@@ -132,6 +140,7 @@ func (c *conversation) translate(systemFirst bool) (err error) {
 	if err != nil {
 		return err
 	}
+
 	if len(c.Tools) > 0 {
 		c.chatTools = chat.Tools
 	}
@@ -161,7 +170,7 @@ func withoutRedactedThinking(messages json.RawMessage) json.RawMessage {
 	return bytes.ReplaceAll(messages, []byte(`"redacted_thinking"`), []byte(`"thinking"`))
 }
 
-// convertTools converts the definitions that a hosted API takes, but a local server would refuse.
+// convertTools converts the definitions that a hosted API takes, but a local server would reject.
 func convertTools(tools []json.RawMessage, convert func(json.RawMessage) json.RawMessage) []json.RawMessage {
 	converted := make([]json.RawMessage, len(tools))
 	for i, tool := range tools {
@@ -193,6 +202,7 @@ func withField(object json.RawMessage, name string, v any) json.RawMessage {
 	if json.Unmarshal(object, &members) != nil || members == nil {
 		return object
 	}
+
 	members[name], _ = json.Marshal(v) // callers pass strings and empty values
 	text, _ := json.Marshal(members)   // it was read from JSON
 	return text

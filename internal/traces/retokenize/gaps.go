@@ -17,12 +17,12 @@ type templateGaps struct {
 	laterSystem, laterDeveloper messageHandling // treatment of such a message after the first user message
 }
 
-// messageHandling is what a template does with a later message of instructions.
+// messageHandling is what a template does with a later system or developer message.
 type messageHandling uint8
 
 const (
-	keptInPlace  messageHandling = iota
-	movedToFront                 // to the front
+	keptInPlace messageHandling = iota
+	movedToFront
 	droppedByTemplate
 	rejectedByTemplate
 )
@@ -34,6 +34,7 @@ func probeTemplate(t *tokenize.Transcript) (g templateGaps) {
 	g.dropsTools = err != nil || !strings.Contains(text, "probe")
 	text, err = t.Output([]byte(`{"role":"assistant","reasoning":"probe","content":"answer"}`), nil)
 	g.dropsReasoning = err != nil || !strings.Contains(text, "probe")
+
 	handlingOf := func(role string) messageHandling {
 		text, err := t.Prompt([]byte(`[{"role":"system","content":"t"},`+user+`,{"role":"`+role+`","content":"probe"},`+user+"]"), nil)
 		switch offset := strings.Index(text, "probe"); {
@@ -78,13 +79,17 @@ func (c *taskConverter) arrangePrompt(conv *conversation) (chat []json.RawMessag
 			chat[i] = withThinkTags(chat[i])
 		}
 	}
+
 	chat = c.placeInstructions(chat)
 	if c.templateGaps.laterSystem == rejectedByTemplate && conv.API == "messages" && slices.ContainsFunc(conv.Messages, isInstruction) {
 		c.stats.changes.systemMoved = true
 	}
+
 	if !c.templateGaps.dropsTools || conv.chatTools == nil {
 		return chat, conv.chatTools, nil
 	}
+
+	// The template would drop the tools, so they go into the system message as text.
 	text, err := tokenize.ToolsText(conv.chatTools)
 	if err != nil {
 		return nil, nil, err
@@ -108,10 +113,13 @@ func (c *taskConverter) placeInstructions(chat []json.RawMessage) []json.RawMess
 	if numLeading < 0 || !slices.ContainsFunc(chat[numLeading:], isInstruction) {
 		return chat
 	}
+
 	hasDeveloper := slices.ContainsFunc(chat, func(m json.RawMessage) bool { return roleOf(m) == "developer" })
 	if c.templateGaps.laterSystem == keptInPlace && (!hasDeveloper || c.templateGaps.laterDeveloper == keptInPlace) {
 		return chat
 	}
+
+	// Join the leading instructions into one system message, and give each later one a form that the template writes.
 	var front []string
 	var rest []json.RawMessage
 	for i, m := range chat {
@@ -130,6 +138,7 @@ func (c *taskConverter) placeInstructions(chat []json.RawMessage) []json.RawMess
 			c.stats.changes.systemAsUser = true
 		}
 	}
+
 	if front == nil {
 		return rest
 	}

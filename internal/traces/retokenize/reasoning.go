@@ -41,6 +41,8 @@ func (c *taskConverter) renderOutput(id string, conv *conversation) (string, err
 	if conv.Hidden <= 0 {
 		return c.renderReply(conv.Reply, conv.chatTools)
 	}
+
+	// Measure how many tokens the start of the reasoning adds to the reply. Filler words supply the rest.
 	summary, _ := reasoningOf(conv.Reply)
 	start := cmp.Or(summary, "So")
 	var sizes [2]int // without reasoning, and with its start
@@ -55,6 +57,7 @@ func (c *taskConverter) renderOutput(id string, conv *conversation) (string, err
 		}
 		sizes[i] = len(ids)
 	}
+
 	missingTokens := max(0, min(int(conv.Hidden), cmp.Or(c.Context, maxHiddenTokens), maxHiddenTokens)-(sizes[1]-sizes[0]))
 	fullReasoning := start + c.fillerText(token.Identity(c.task.ID+" "+id), missingTokens)
 	c.stats.changes.fillerTokens += int64(missingTokens)
@@ -71,10 +74,12 @@ func (c *taskConverter) renderReply(reply, tools json.RawMessage) (string, error
 	if c.templateGaps.dropsTools {
 		tools = nil
 	}
+
 	reasoning, _ := reasoningOf(reply)
 	if !c.templateGaps.dropsReasoning || reasoning == "" {
 		return c.transcript.Output(reply, tools)
 	}
+
 	c.stats.changes.reasoningAsText = true
 	text, err := c.transcript.Output(withThinkTags(reply), tools)
 	if !strings.Contains(text, reasoning) { // DeepSeek-R1's template cuts it out
@@ -86,13 +91,15 @@ func (c *taskConverter) renderReply(reply, tools json.RawMessage) (string, error
 var fillerWords = strings.Fields(`a I the of to and in is it that for on with as this we then so if not but or be can will should need
 	first next now check look find read write call test case file line code value result step way part each all one two more other`)
 
-// fillerText returns words of so many tokens. Tokenizers split text at spaces, so the tokens of words add up.
+// fillerText returns random words with the given number of tokens. Tokenizers split text at spaces, so the tokens of
+// words add up.
 func (c *taskConverter) fillerText(seed uint64, tokens int) string {
 	sizes := make([]int, len(fillerWords))
 	for i, word := range fillerWords {
 		ids, _ := c.model.EncodeContinuation(" " + word) // a word that fails is taken as one token
 		sizes[i] = max(1, len(ids))
 	}
+
 	var text strings.Builder
 	for random := rand.NewPCG(seed, 0); tokens >= sizes[0]; {
 		i := int(random.Uint64() % uint64(len(fillerWords)))
@@ -102,6 +109,7 @@ func (c *taskConverter) fillerText(seed uint64, tokens int) string {
 		text.WriteString(" " + fillerWords[i])
 		tokens -= sizes[i]
 	}
+
 	if tokens > 0 {
 		text.WriteString(".")
 	}
@@ -135,12 +143,14 @@ func (f *filledReasoning) restore(chat []json.RawMessage) {
 	if f == nil {
 		return
 	}
+
 	var answers []int
 	for i, m := range chat {
 		if roleOf(m) == "assistant" {
 			answers = append(answers, i)
 		}
 	}
+
 	for ; f != nil; f = f.earlier {
 		if f.answerIndex >= len(answers) {
 			continue

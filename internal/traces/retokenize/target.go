@@ -25,7 +25,7 @@ import (
 type Target struct {
 	Name    string // for the header of the trace; may be empty
 	Context int    // maximum tokens of prompt plus output; 0: no limit
-	Reject  bool   // skip tasks with a refused call instead of failing
+	Reject  bool   // skip tasks with a rejected call instead of failing
 
 	model        *tokenize.Model
 	transcript   *tokenize.Transcript
@@ -47,6 +47,7 @@ func Open(dir, template string, day time.Time) (*Target, error) {
 			return nil, usererr.New("the template %s is empty", template).Remedy("Name a file that holds a Jinja chat template.")
 		}
 	}
+
 	if filepath.Base(dir) == "tokenizer.json" {
 		dir = filepath.Dir(dir)
 	}
@@ -58,6 +59,7 @@ func Open(dir, template string, day time.Time) (*Target, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	context := cmp.Or(readContextLength(dir, "config.json", "max_position_embeddings", "text_config.max_position_embeddings", "n_positions"),
 		readContextLength(dir, "tokenizer_config.json", "model_max_length"))
 	transcript := model.Transcript(day)
@@ -85,7 +87,7 @@ func readContextLength(dir, file string, keys ...string) int {
 	return 0
 }
 
-// Day returns the first of texts that parses as YYYY-MM-DD. It falls back to a fixed date, which keeps
+// TemplateDate returns the first of texts that parses as YYYY-MM-DD. It falls back to a fixed date, which keeps
 // runs reproducible.
 func Day(texts ...string) time.Time {
 	for _, text := range texts {

@@ -18,7 +18,7 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// Reasons for refusing a call.
+// Reasons for rejecting a call.
 const (
 	NoText      = "no_text"      // the trace lacks its messages
 	Template    = "template"     // the chat template cannot render them
@@ -26,7 +26,7 @@ const (
 	EmptyOutput = "empty_output" // it has neither a response nor an output length
 )
 
-// Refusal describes a call that cannot be converted.
+// RejectedCall describes a call that cannot be converted.
 type Refusal struct {
 	Call   string `json:"call"`
 	Line   int32  `json:"line"`
@@ -36,7 +36,7 @@ type Refusal struct {
 	message *usererr.Error // what Detail says on one line
 }
 
-// Account holds a task's token counts before and after conversion.
+// TaskStats holds a task's token counts before and after conversion.
 type Account struct {
 	Task         string `json:"task,omitempty"`
 	Calls        int    `json:"calls"`
@@ -60,16 +60,17 @@ type taskConverter struct {
 	task              *trace.Task
 	stats             Account
 	conversationsByID map[string]*conversation
-	nodeIndexByID     map[string]int32 // node index of each converted call
+	nodeIndexByID     map[string]int32 // of the calls converted so far
 	memo              tokenize.Memo
 }
 
-// Task returns a retokenized copy of source, or nil if the account has refusals.
+// Task returns a retokenized copy of source, or nil if any of its calls is rejected.
 func (t *Target) Task(source *trace.Task) (*trace.Task, Account) {
 	c := &taskConverter{
 		Target: t, task: source.Clone(), stats: Account{Task: source.ID},
 		conversationsByID: map[string]*conversation{}, nodeIndexByID: map[string]int32{}, memo: tokenize.Memo{},
 	}
+
 	stats := &c.stats
 	for i := range c.task.Nodes {
 		n := &c.task.Nodes[i]
@@ -77,6 +78,7 @@ func (t *Target) Task(source *trace.Task) (*trace.Task, Account) {
 		if n.Kind != trace.LLM {
 			continue
 		}
+
 		stats.Calls++
 		stats.SourceInput += int64(n.InputTokens)
 		stats.SourceOutput += int64(n.OutputTokens)
@@ -85,6 +87,7 @@ func (t *Target) Task(source *trace.Task) (*trace.Task, Account) {
 			stats.Refused = append(stats.Refused, Refusal{Call: n.ID, Line: n.Line, Reason: reason, Detail: message.OneLine(), message: message})
 		}
 	}
+
 	if stats.Refused != nil {
 		return nil, *stats
 	}
@@ -109,6 +112,7 @@ func (c *taskConverter) convertCall(i int32) (reason string, err error) {
 		return NoText, err
 	}
 	c.conversationsByID[n.ID] = conv
+
 	recordedInput, recordedOutput := n.InputTokens, n.OutputTokens
 	if err := cmp.Or(c.setInput(n, conv), c.setOutput(n, conv)); errors.Is(err, tokenize.ErrNoTemplate) {
 		return Template, usererr.New("the model has no chat template").
@@ -116,12 +120,14 @@ func (c *taskConverter) convertCall(i int32) (reason string, err error) {
 	} else if err != nil {
 		return Template, usererr.New("the chat template cannot render the call (%w)", err)
 	}
+
 	c.nodeIndexByID[n.ID] = i
 	dropSourceDetails(n.Details, n.OutputTokens)
 	c.stats.TargetInput += int64(n.InputTokens)
 	c.stats.TargetOutput += int64(n.OutputTokens)
 	c.stats.changes.lostInput += int64(max(0, recordedInput-n.InputTokens))
 	c.stats.changes.lostOutput += int64(max(0, recordedOutput-n.OutputTokens))
+
 	if n.OutputTokens == 0 {
 		return EmptyOutput, usererr.New("the call has neither an output nor its length")
 	}
@@ -138,32 +144,39 @@ func (c *taskConverter) setInput(n *trace.Node, conv *conversation) error {
 	if err != nil {
 		return err
 	}
+
 	parentID := cmp.Or(outputOf, conv.Previous, conv.Extends)
 	if parentID == "" && n.Extends >= 0 {
 		parentID = c.task.Nodes[n.Extends].ID
 	}
+
 	n.Extends = -1
 	n.Keep = 0
 	n.Input = token.IDs(ids)
 	if parentIndex, ok := c.nodeIndexByID[parentID]; ok {
 		parent := &c.task.Nodes[parentIndex]
 		context := tasks.Context(parent, parent.InputTokens+parent.OutputTokens)
+
+		// After an output that is known only by its length, ids already lacks the parent's context.
 		keep := context.Len()
 		if outputOf == "" {
 			keep = commonPrefixLen(context, ids)
 			ids = ids[keep:]
 		}
+
 		c.stats.Later++
 		if keep < context.Len() {
 			c.stats.Rewritten++
 			c.stats.changes.rewrittenTokens += int64(context.Len() - keep)
 		}
+
 		n.Extends = parentIndex
 		n.Keep = int32(keep)
 		n.Input = context.Extend(keep, token.IDs(slices.Clone(ids)))
 	} else if outputOf != "" {
 		return usererr.Invalid("output_of", outputOf, "an earlier call of the task")
 	}
+
 	n.InputTokens = int32(n.Input.Len())
 	return nil
 }
@@ -178,6 +191,7 @@ func (c *taskConverter) tokenizePrompt(conv *conversation) (ids []uint32, output
 		ids, err = c.model.Encode(conv.Prompt, true)
 		return ids, "", err
 	}
+
 	chat, functions, err := c.arrangePrompt(conv)
 	if err != nil {
 		return nil, "", err
@@ -187,6 +201,7 @@ func (c *taskConverter) tokenizePrompt(conv *conversation) (ids []uint32, output
 			chat[i], outputOf = []byte(`{"role":"assistant","content":"`+outputPlaceholder+`"}`), callID
 		}
 	}
+
 	text, err := c.transcript.Prompt(jsonArray(chat), functions)
 	if err != nil {
 		return nil, "", err
@@ -196,6 +211,7 @@ func (c *taskConverter) tokenizePrompt(conv *conversation) (ids []uint32, output
 	} else {
 		outputOf = ""
 	}
+
 	ids, err = c.model.EncodeAgain(text, c.memo)
 	return ids, outputOf, err
 }
@@ -207,6 +223,7 @@ func (c *taskConverter) setOutput(n *trace.Node, conv *conversation) (err error)
 	if reply.Type == gjson.Null {
 		return nil
 	}
+
 	c.stats.hasToolCalls = c.stats.hasToolCalls || reply.Get("tool_calls.0").Exists()
 	text := reply.Get("content").Str
 	if conv.Prompt == "" {
@@ -218,6 +235,7 @@ func (c *taskConverter) setOutput(n *trace.Node, conv *conversation) (err error)
 			text = strings.TrimSuffix(text, c.endOfTurn)
 		}
 	}
+
 	ids, err := c.model.EncodeContinuation(text)
 	n.Output, n.OutputTokens = token.IDs(ids), int32(len(ids))
 	return err
@@ -254,6 +272,8 @@ func dropSourceDetails(d *trace.Details, outputTokens int32) {
 		d.Recorded.CacheMiss = false
 		d.Recorded.AllOutputTokens = 0
 	}
+
+	// Drop the sampling settings that name token ids, and raise the limits to fit the new output.
 	var fields []string
 	for key, v := range gjson.ParseBytes(d.Sampling).ForEach {
 		switch key.Str {
@@ -264,6 +284,7 @@ func dropSourceDetails(d *trace.Details, outputTokens int32) {
 			fields = append(fields, key.Raw+":"+v.Raw)
 		}
 	}
+
 	d.Sampling = nil
 	if fields != nil {
 		d.Sampling = json.RawMessage("{" + strings.Join(fields, ",") + "}")

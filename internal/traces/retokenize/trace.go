@@ -17,7 +17,7 @@ import (
 // is converted again on each pass.
 var maxCachedBytes = 128 << 20
 
-// Result is a trace in the target's tokens, with its accounts.
+// Result is a trace in the target's tokens, with the token counts of each task.
 type Result struct {
 	Accounts []Account `json:"tasks"`
 	Total    Account   `json:"total"` // over the kept tasks
@@ -30,7 +30,7 @@ type Result struct {
 	messageBytes int
 }
 
-// Trace converts a trace. It returns an error that lists the refused calls, unless target.Reject is
+// Trace converts a trace. It returns an error that lists the rejected calls, unless target.Reject is
 // set and at least one task remains.
 func Trace(source trace.Trace, target *Target) (*Result, error) {
 	r := &Result{source: source, target: target, report: *source.Report()}
@@ -38,6 +38,7 @@ func Trace(source trace.Trace, target *Target) (*Result, error) {
 	r.report.Untimed = 0
 	r.report.FirstMs = 0
 	r.report.LastMs = 0
+
 	err := trace.Each(source, func(t *trace.Task) error {
 		r.addTask(target.Task(t))
 		return nil
@@ -48,6 +49,7 @@ func Trace(source trace.Trace, target *Target) (*Result, error) {
 	if r.LeftOut > 0 && (!target.Reject || r.report.Tasks == 0) {
 		return nil, r.rejectedCallsError()
 	}
+
 	r.report.Calls = r.Total.Calls
 	r.report.InputTokens = r.Total.TargetInput
 	r.report.OutputTokens = r.Total.TargetOutput
@@ -66,6 +68,7 @@ func SharingNote(source trace.Trace) string {
 	if h.Source.Format != "record" || h.Depth == trace.Tokens || source.Report().Tasks < 2 {
 		return ""
 	}
+
 	sharing := "its tasks share no prefix"
 	if h.Depth == trace.Blocks {
 		sharing = "what its tasks share is estimated from the beginnings of their prompts and from cached tokens"
@@ -76,13 +79,14 @@ func SharingNote(source trace.Trace) string {
 	return "the recording has no token ids, so " + sharing + "; --tokenizer finds what their texts share"
 }
 
-// addTask counts a converted task, which is nil if it was refused.
+// addTask counts a converted task, which is nil if it was rejected.
 func (r *Result) addTask(t *trace.Task, stats Account) {
 	r.Accounts = append(r.Accounts, stats)
 	if t == nil {
 		r.LeftOut++
 		return
 	}
+
 	sum := &r.Total
 	sum.Calls = sum.Calls + stats.Calls
 	sum.Later = sum.Later + stats.Later
@@ -91,6 +95,7 @@ func (r *Result) addTask(t *trace.Task, stats Account) {
 	sum.TargetInput, sum.TargetOutput = sum.TargetInput+stats.TargetInput, sum.TargetOutput+stats.TargetOutput
 	sum.hasToolCalls = sum.hasToolCalls || stats.hasToolCalls
 	sum.changes.add(stats.changes)
+
 	if math.IsNaN(t.ReleaseMs) {
 		r.report.Untimed++
 	} else {
@@ -100,6 +105,8 @@ func (r *Result) addTask(t *trace.Task, stats Account) {
 		}
 	}
 	r.report.Tasks++
+
+	// Cache the tasks only as long as all of them fit.
 	for i := range t.Nodes {
 		if d := t.Nodes[i].Details; d != nil {
 			r.messageBytes += len(d.Messages)
@@ -111,7 +118,7 @@ func (r *Result) addTask(t *trace.Task, stats Account) {
 	}
 }
 
-// rejectedCallsError names every call that exceeds the context, and the first 20 other refused ones.
+// rejectedCallsError names every call that exceeds the context, and the first 20 other rejected ones.
 func (r *Result) rejectedCallsError() error {
 	const maxShown = 20
 	locationPrefix := "line "
@@ -193,6 +200,7 @@ func (r *Result) Tasks() (trace.Source, error) {
 			return t.Clone(), nil
 		}), nil
 	}
+
 	source, err := r.source.Tasks()
 	return tasks.Map(source, func(t *trace.Task) bool {
 		converted, _ := r.target.Task(t)

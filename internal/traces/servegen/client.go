@@ -31,7 +31,7 @@ const (
 type client struct {
 	windows         []rateWindow
 	lengths         []lengthDistributions // windows with data, sorted by time
-	hasAudioOrVideo bool                  // some requests have audio or video
+	hasAudioOrVideo bool
 }
 
 type rateWindow struct {
@@ -48,18 +48,20 @@ type lengthDistributions struct {
 	images, imageTokens *arrival.Empirical
 }
 
-// readClient reads both files of a client and writes their text to sum.
+// readClient reads both files of a client and writes their text to hash.
 func readClient(path string, hash io.Writer) (*client, error) {
 	name, ok := strings.CutSuffix(path, "trace.csv")
 	if !ok {
 		return nil, usererr.New("%s is not named like a file of ServeGen", path).
 			Remedy("Name a file NAME-trace.csv that has NAME-dataset.json beside it.")
 	}
+
 	rates, errRates := textfile.ReadFile(path)
 	dataset, errDataset := textfile.ReadFile(name + "dataset.json")
 	if err := cmp.Or(errRates, errDataset); err != nil {
 		return nil, err
 	}
+
 	fmt.Fprintf(hash, "%s%s", rates, dataset)
 	c := &client{}
 	return c, errors.Join(c.readWindows(path, rates), c.readLengths(name+"dataset.json", dataset))
@@ -83,6 +85,7 @@ func (c *client) readWindows(path string, text []byte) error {
 			refusal.Faults = append(refusal.Faults, f)
 		}
 	}
+
 	if refusal.Faults != nil {
 		return &refusal
 	}
@@ -96,6 +99,7 @@ func (c *client) addWindow(h *table.Header, record []byte) (fault *trace.Fault) 
 	} else if cellsErr != nil {
 		return &trace.Fault{Value: string(record), Want: "start, rate, CV, distribution, shape and scale, with commas between them"}
 	}
+
 	parseNumber := func(i int, field string, low, high float64) float64 {
 		v, err := strconv.ParseFloat(h.Plain(cells[i]), 64)
 		if fault == nil && (err != nil || !(v >= low && v <= high)) {
@@ -103,6 +107,8 @@ func (c *client) addWindow(h *table.Header, record []byte) (fault *trace.Fault) 
 		}
 		return v
 	}
+
+	// Windows must be in order and must not overlap.
 	earliestS := 0.0
 	if n := len(c.windows); n > 0 {
 		earliestS = c.windows[n-1].startS + windowSeconds
@@ -115,6 +121,7 @@ func (c *client) addWindow(h *table.Header, record []byte) (fault *trace.Fault) 
 	default:
 		return &trace.Fault{Field: "distribution", Value: cells[3], Want: "Gamma, Weibull or empty"}
 	}
+
 	if fault == nil {
 		c.windows = append(c.windows, w)
 	}
@@ -126,6 +133,7 @@ func (c *client) readLengths(path string, text []byte) error {
 	if err := jsonfield.UnmarshalText(textfile.JSON(text), &windows); err != nil {
 		return usererr.New("%s does not map the starts of windows to distributions, because %w", path, err)
 	}
+
 	for _, start := range slices.Sorted(maps.Keys(windows)) {
 		w := windows[start]
 		input, errInput := parseDistribution(cmp.Or(w["input_tokens"], w["text_tokens"]))
@@ -138,6 +146,7 @@ func (c *client) readLengths(path string, text []byte) error {
 			}
 			return fmt.Errorf("%s: window %d: %w", path, start, err)
 		}
+
 		c.hasAudioOrVideo = c.hasAudioOrVideo || positiveValuePattern.MatchString(w["audio_count"]+w["video_count"])
 		if input != nil && output != nil {
 			c.lengths = append(c.lengths, lengthDistributions{float64(start), input, output, images, imageTokens})

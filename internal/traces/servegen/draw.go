@@ -25,11 +25,13 @@ func New(paths []string, seed uint64) (trace.Trace, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		numWindows, numRequests := len(c.windows), 0
 		c.windows = slices.DeleteFunc(c.windows, func(w rateWindow) bool { return w.numRequests() == 0 || c.lengths == nil })
 		for _, w := range c.windows {
 			numRequests += w.numRequests()
 		}
+
 		note := fmt.Sprintf("%s: %d requests in %d windows of %d s, %d of them quiet", path, numRequests, numWindows, windowSeconds, numWindows-len(c.windows))
 		if c.hasAudioOrVideo {
 			note += "; prompts have their text and images only, no audio or video"
@@ -38,11 +40,13 @@ func New(paths []string, seed uint64) (trace.Trace, error) {
 		totalRequests = totalRequests + numRequests
 		derived.Counts.Notes = append(derived.Counts.Notes, note)
 	}
+
 	if totalRequests == 0 {
 		return nil, usererr.New("there are %w", trace.ErrNoRequests).
 			Because("no window has both a rate and lengths").
 			At(strings.Join(paths, ", "))
 	}
+
 	fmt.Fprint(hash, seed)
 	derived.Head = trace.Header{Format: "servegen", Source: trace.Origin{Format: "servegen", Digest: fmt.Sprintf("sha256:%x", hash.Sum(nil))}}
 	derived.Open = func() (trace.Source, error) {
@@ -72,6 +76,7 @@ func (c *client) source(name string, random *arrival.Rand) trace.Source {
 			}
 			arrivalsMs, windows = windows[0].drawArrivals(random), windows[1:]
 		}
+
 		count++
 		n := trace.Node{ID: fmt.Sprintf("%s:%d", name, count), Extends: -1,
 			InputTokens: arrival.Tokens(lengths[0].input.Draw(random)), OutputTokens: arrival.Tokens(lengths[0].output.Draw(random))}
@@ -87,10 +92,12 @@ func (l *lengthDistributions) addImages(n *trace.Node, r *arrival.Rand) {
 	if l.images == nil || l.imageTokens == nil {
 		return
 	}
+
 	images, tokens := int32(min(l.images.Draw(r), imagesize.MostImages)), 0.0
 	for range images {
 		tokens += l.imageTokens.Draw(r)
 	}
+
 	if tokens >= 1 {
 		text := n.InputTokens
 		n.InputTokens = arrival.Tokens(float64(text) + tokens)
@@ -105,11 +112,13 @@ func (w rateWindow) drawArrivals(r *arrival.Rand) []float64 {
 	if w.isWeibull {
 		gap = r.Weibull
 	}
+
 	times, total := make([]float64, w.numRequests()+1), 0.0
 	for i := range times {
 		total += min(max(gap(w.shape), 1e-200), 1e200)
 		times[i] = total
 	}
+
 	for i, t := range times {
 		times[i] = arrival.Micros(1000 * (w.startS + float64(t/total*windowSeconds)))
 	}

@@ -30,7 +30,7 @@ const (
 	SessionsOnly = "sessions_only"
 )
 
-// Opposite returns a log under the opposite of an assumption, or t if its reader did not make that one.
+// WithOppositeAssumption returns a log under the opposite of an assumption, or t if its reader did not make that one.
 func Opposite(t trace.Trace, assumption string) (trace.Trace, error) {
 	for _, a := range t.Report().Assumptions {
 		if a.Name == assumption && a.Opposite != nil {

@@ -7,15 +7,15 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// Blocks cuts the prompts of a task into blocks, one word each (see [token.Seq.Words]). A
+// Blocks cuts the prompts of a task into blocks, one hash each (see [token.Seq.Words]). A
 // prompt that extends another costs only its new tokens.
 type Blocks struct {
 	Size int
 	// WithOutput appends the output of a call to its prompt, if its token ids are known.
 	WithOutput bool
 
-	hashesByNode [][]uint64 // by node, while a later node extends it
-	lastChild    []int
+	hashesByNode [][]uint64 // kept while a later node extends the node
+	lastChild    []int      // by node: the last node that extends it, or 0
 	scratch      []uint64
 }
 
@@ -30,15 +30,18 @@ func (b *Blocks) Of(t *trace.Task) iter.Seq2[int, []uint64] {
 				b.lastChild[n.Extends] = i
 			}
 		}
+
 		for i := range t.Nodes {
 			n := &t.Nodes[i]
 			if n.Kind != trace.LLM {
 				continue
 			}
+
 			s := n.Input
 			if b.WithOutput && s != nil && n.Output != nil && n.Output.Leaf().Tokens != nil {
 				s = s.Extend(s.Len(), n.Output)
 			}
+
 			hashes := b.appendMissing(b.inheritedBlocks(t, i), s)
 			b.scratch = hashes
 			if b.lastChild[i] > 0 {
@@ -63,8 +66,11 @@ func (b *Blocks) inheritedBlocks(t *trace.Task, i int) []uint64 {
 	if n.Keep == 0 || n.Input == nil {
 		return b.scratch[:0]
 	}
+
 	hashes := b.hashesByNode[n.Extends]
 	hashes = hashes[:min(len(hashes), int(min(n.Keep, t.Nodes[n.Extends].InputTokens))/b.Size)]
+
+	// Only the last node that extends a prompt may take over its slice. Earlier ones get a copy.
 	if b.lastChild[n.Extends] > i {
 		return append(b.scratch[:0], hashes...)
 	}
@@ -72,11 +78,12 @@ func (b *Blocks) inheritedBlocks(t *trace.Task, i int) []uint64 {
 	return hashes
 }
 
-// appendMissing appends the blocks of s that words does not have yet.
+// appendMissing appends the blocks of s that hashes does not have yet.
 func (b *Blocks) appendMissing(hashes []uint64, s *token.Seq) []uint64 {
 	if s == nil {
 		return hashes
 	}
+
 	start := 0 // first position of the leaf that the known blocks end in
 	for p := s; p != nil; {
 		p, start = p.Parent()
@@ -84,6 +91,7 @@ func (b *Blocks) appendMissing(hashes []uint64, s *token.Seq) []uint64 {
 			break
 		}
 	}
+
 	first := start / b.Size
 	if start == 0 {
 		hashes = s.Words(hashes[:0], b.Size)
@@ -94,6 +102,8 @@ func (b *Blocks) appendMissing(hashes []uint64, s *token.Seq) []uint64 {
 		}
 		hashes = append(hashes, rest.Words(nil, b.Size)[len(hashes)-first:]...)
 	}
+
+	// Append the last, partial block if the trace has an id for it.
 	if l := s.Leaf(); l.BlockSize == b.Size && l.Length%b.Size > 0 && (s.Len()-l.Length)%b.Size == 0 {
 		hashes = token.Blocks(l.BlockIDs[len(l.BlockIDs)-1:], b.Size, b.Size, l.Scope).Words(hashes, b.Size)
 	}

@@ -13,7 +13,7 @@ const (
 	PrimeMark = "~prime" // a call that primes the cache for a snapshot
 )
 
-// Copied returns the name of which a name is a scaled copy, such as NAME for NAME~2, or else the name.
+// TrimCopySuffix returns the name of which a name is a scaled copy, such as NAME for NAME~2, or else the name.
 func Copied(name string) string {
 	if original, ok := strings.CutSuffix(strings.TrimRight(name, "0123456789"), "~"); ok {
 		return strings.TrimRight(original, "~")
@@ -21,13 +21,13 @@ func Copied(name string) string {
 	return name
 }
 
-// Original returns a name without its round suffix.
+// TrimRoundSuffix returns a name without its round suffix.
 func Original(name string) string {
 	original, _, _ := strings.Cut(name, RoundMark)
 	return original
 }
 
-// Doubt completes the reason for which the tasks of a recording are in doubt with its remedy.
+// TaskSplitWarning appends a remedy to the reason why a recording may be split into the wrong tasks.
 func Doubt(why string) string {
 	return why + ", and each counts as a user of its own; if some are parts of one job, record each job through the base URL /s/JOB/v1, or with the header X-Reprise-Task: JOB"
 }

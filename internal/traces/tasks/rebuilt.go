@@ -9,7 +9,7 @@ const (
 	Refuted = "refuted"
 )
 
-// UnknownFormatError refuses files that are no trace. It holds them for another reader, because a pipe cannot be
+// UnknownFormatError reports files that are not traces. It holds them for another reader, because a pipe cannot be
 // opened again.
 type UnknownFormatError struct {
 	Inputs []*trace.Input

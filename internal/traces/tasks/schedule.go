@@ -28,6 +28,7 @@ func ScheduleAt(t *trace.Task, delays bool, tpotMs float64) []Interval {
 		if delays {
 			startMs = n.NotBeforeMs
 		}
+
 		for _, e := range n.After {
 			from := intervals[e.From]
 			ms := from.EndMs
@@ -39,6 +40,7 @@ func ScheduleAt(t *trace.Task, delays bool, tpotMs float64) []Interval {
 			}
 			startMs = max(startMs, ms)
 		}
+
 		ms, known := Duration(n)
 		if !known {
 			ms = float64(tpotMs * float64(n.OutputTokens))

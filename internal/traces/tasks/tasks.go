@@ -22,7 +22,7 @@ func Recorded(n *trace.Node) *trace.Recorded {
 	return n.Details.Recorded
 }
 
-// Move shifts the release and the recorded times of a task.
+// ShiftTimes shifts the release and the recorded times of a task.
 func Move(t *trace.Task, byMs float64) {
 	t.ReleaseMs = Moved(t.ReleaseMs, byMs)
 	for i := range t.Nodes {
@@ -34,7 +34,7 @@ func Move(t *trace.Task, byMs float64) {
 	}
 }
 
-// Unmeasure forgets how long a single request took. Its times hold only under the load that it met.
+// ClearMeasurements forgets how long a single request took. Its times hold only under the load that it met.
 func Unmeasure(t *trace.Task) {
 	if len(t.Nodes) != 1 || t.Nodes[0].Kind != trace.LLM {
 		return
@@ -44,7 +44,7 @@ func Unmeasure(t *trace.Task) {
 	}
 }
 
-// Moved returns a shifted time, rounded to microseconds and at least 0. NaN stays NaN.
+// ShiftedMs returns a shifted time, rounded to microseconds and at least 0. NaN stays NaN.
 func Moved(ms, byMs float64) float64 {
 	if byMs == 0 {
 		return ms
@@ -84,6 +84,8 @@ func SetPrompt(t *trace.Task, n *trace.Node, added []token.Leaf) {
 // Pieces appends the leaves that s consists of after its first skip tokens, in order.
 func Pieces(dst []token.Leaf, s *token.Seq, skip int) []token.Leaf {
 	first := len(dst)
+
+	// A sequence links to its parent, so the leaves are found last to first.
 	for end := s.Len(); s != nil && end > skip; {
 		parent, start := s.Parent()
 		from := max(skip-start, 0)
@@ -101,6 +103,7 @@ func Pieces(dst []token.Leaf, s *token.Seq, skip int) []token.Leaf {
 		}
 		s, end = parent, min(end, start)
 	}
+
 	slices.Reverse(dst[first:])
 	return dst
 }

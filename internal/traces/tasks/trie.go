@@ -25,7 +25,7 @@ type childKey[T any] struct {
 }
 
 // Add inserts a prompt. It visits the matching runs in order, stores the rest of the prompt with the
-// value fresh, and returns the number of matched blocks.
+// value newValue, and returns the number of matched blocks.
 func (t *Trie[T]) Add(hashes []uint64, newValue T, visit func(blocks int, value *T)) (numMatched int) {
 	for parent := &t.root; numMatched < len(hashes); {
 		rest, node := hashes[numMatched:], parent.firstChild
@@ -36,12 +36,16 @@ func (t *Trie[T]) Add(hashes []uint64, newValue T, visit func(blocks int, value 
 			t.attach(parent, &trieNode[T]{hashes: slices.Clone(rest), value: newValue})
 			break
 		}
+
 		n := lists.CommonPrefixLen(node.hashes, rest)
-		if n < len(node.hashes) { // the tail keeps its address, which is the map key of its children
+
+		// Split a node that matches only in part. The tail keeps its address, which is the map key of its children.
+		if n < len(node.hashes) {
 			head := &trieNode[T]{hashes: node.hashes[:n], firstChild: node, value: node.value}
 			t.attach(parent, head)
 			node.hashes, node = node.hashes[n:], head
 		}
+
 		visit(n, &node.value)
 		parent, numMatched = node, numMatched+n
 	}

@@ -11,7 +11,7 @@ import (
 // call of a task also counts the task and its pauses.
 type demandVector [7]float64
 
-// The places in a demand of what belongs to a task.
+// The indexes in a demandVector of the values that belong to a whole task.
 const (
 	taskCountIndex = 5
 	taskPauseIndex = 6
@@ -36,7 +36,7 @@ func (d demandVector) dot(other demandVector) (sum float64) {
 	return sum
 }
 
-// convertToDeviations turns the demands of calls into the shares by which they exceed their means. Those that
+// convertToDeviations turns the demands of calls into the fractions by which they exceed their means. Those that
 // vary most and decide least are scaled down.
 func convertToDeviations(calls []demandVector) {
 	weights := demandVector{1, 1, 1, 0.25, 0.25, taskCountIndex: 0.25, taskPauseIndex: 1}
@@ -44,6 +44,7 @@ func convertToDeviations(calls []demandVector) {
 	for _, d := range calls {
 		total = total.plusScaled(1, d)
 	}
+
 	for k := range calls {
 		for i, value := range calls[k] {
 			if total[i] > 0 {
@@ -60,8 +61,8 @@ type taskBundle struct {
 	deviation        demandVector // summed over all its calls
 }
 
-// balanceBundles orders bundles so that the deviations of any stretch nearly cancel. The result does not depend
-// on the order in which they come.
+// balanceBundles orders bundles so that the deviations of any contiguous range nearly cancel. The result does not
+// depend on the order in which they come.
 func balanceBundles(bundles []*taskBundle) {
 	slices.SortStableFunc(bundles, func(a, b *taskBundle) int {
 		return cmp.Or(cmp.Compare(b.deviation.dot(b.deviation), a.deviation.dot(a.deviation)), slices.Compare(a.deviation[:], b.deviation[:]))
@@ -70,11 +71,12 @@ func balanceBundles(bundles []*taskBundle) {
 }
 
 // balanceHalves deals bundles, the largest deviations first, into two halves with nearly equal sums, and then
-// each half in the same way. spare is as long as all.
+// each half in the same way. scratch is as long as bundles.
 func balanceHalves(bundles, scratch []*taskBundle) {
 	if len(bundles) <= 2 {
 		return
 	}
+
 	var lead demandVector // how far the first half is ahead of the second
 	middle := len(bundles) / 2
 	for i := range middle {
@@ -86,13 +88,14 @@ func balanceHalves(bundles, scratch []*taskBundle) {
 		scratch[i] = first
 		scratch[middle+i] = second
 	}
+
 	copy(bundles, scratch[:2*middle]) // one without a partner stays last
 	balanceHalves(bundles[:middle], scratch)
 	balanceHalves(bundles[middle:], scratch)
 }
 
-// mostTypicalRange returns where the stretch of a length begins whose means are nearest to those of all. before
-// holds the sum of the deviations before each place, and a stretch may run through the end.
+// mostTypicalRange returns the start of the range of a given length whose means are nearest to the overall means.
+// prefixSums holds the sum of the deviations before each position, and a range may wrap around the end.
 func mostTypicalRange(prefixSums []demandVector, length int) (first int) {
 	minError := math.Inf(1)
 	for i, sum := range prefixSums {

@@ -25,8 +25,9 @@ func (p *Pool) groupConversations() (conversations []conversation) {
 	if p.cachedConversations != nil {
 		return p.cachedConversations
 	}
+
 	previous := p.findPredecessors()
-	lastTaskBySession := map[string]int{} // task by session
+	lastTaskBySession := map[string]int{}
 	for i, t := range p.tasks {
 		if session := t.Nodes[0].Session; len(t.Nodes) == 1 && session != "" {
 			lastTask, ok := lastTaskBySession[session]
@@ -35,6 +36,7 @@ func (p *Pool) groupConversations() (conversations []conversation) {
 			}
 			lastTaskBySession[session] = i
 		}
+
 		if previous[i] == i {
 			p.conversationByTask[i], conversations = len(conversations), append(conversations, nil)
 		} else {
@@ -42,6 +44,8 @@ func (p *Pool) groupConversations() (conversations []conversation) {
 		}
 		conversations[p.conversationByTask[i]] = append(conversations[p.conversationByTask[i]], i)
 	}
+
+	// What the tasks of one conversation have in common no longer counts as shared.
 	if len(conversations) < len(p.tasks) {
 		p.findSharedPrefixes()
 		p.vocabularyByConversation = map[int][]uint32{}
@@ -68,12 +72,14 @@ func (p *Pool) findPredecessors() []int {
 	numBlocks := make([]int, len(p.tasks))
 	forks := make([]forkPoint, len(p.tasks))
 	numUnrelated := map[forkPoint]int{} // prompts that leave there and are no longer than the one before
+
 	for i, t := range p.tasks {
 		previous[i] = i
 		n := &t.Nodes[0]
 		if p.blockHasher == nil || len(t.Nodes) > 1 || n.Kind != trace.LLM {
 			continue
 		}
+
 		hashes := p.blockHasher.OfPrompt(n.Input)
 		var deepest users
 		numMatched := trie.Add(hashes, users{i, i, 1}, func(_ int, u *users) {
@@ -84,6 +90,9 @@ func (p *Pool) findPredecessors() []int {
 		if numMatched == 0 {
 			continue
 		}
+
+		// A prompt looks like a next turn if it is longer than the candidate's, and repeats at least half of its
+		// blocks.
 		candidate := &p.tasks[deepest.last].Nodes[0]
 		grows := n.InputTokens > candidate.InputTokens && 2*numMatched >= numBlocks[deepest.last]
 		forks[i] = forkPoint{deepest.first, numMatched}
@@ -94,6 +103,8 @@ func (p *Pool) findPredecessors() []int {
 			previous[i] = deepest.last
 		}
 	}
+
+	// Undo the links at forks that have turned out to be the end of a common prefix.
 	for i, f := range forks {
 		if numUnrelated[f] >= minCommonForks {
 			previous[i] = i

@@ -10,20 +10,20 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// Cycle is an endless repetition of independent calls, in an order in which any stretch stands for all of
+// Cycle is an endless repetition of independent calls, in an order in which any contiguous range stands for all of
 // them. Calls that reuse each other's prompts keep their distances, counted in calls, so a cache of any
 // size has about the hits that it has on the trace. Goroutines may share a Cycle.
 type Cycle struct {
 	header     trace.Header
 	pool       *Pool
-	entries    []cycleEntry   // the turns of one round
-	prefixSums []demandVector // the sum of the deviations before each turn
+	entries    []cycleEntry   // of one round
+	prefixSums []demandVector // the sum of the deviations before each entry
 
 	meanNewTokens float64 // the mean of the tokens that a prompt is the first to have
 	reuseDistance int     // the distance within which nearly all reuse lies
 }
 
-// cycleEntry is a call's place in a round. Its bundle began so many laps earlier.
+// cycleEntry is a call's position in a round. laps says how many rounds earlier its bundle began.
 type cycleEntry struct{ call, position, laps int }
 
 // NewCycle arranges a trace that has calls, all of them independent.
@@ -32,25 +32,32 @@ func NewCycle(t trace.Trace) (*Cycle, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	p.GivePreamblesContent()
 	p.groupConversations()
 	c := &Cycle{header: t.Header(), pool: p}
 	reuses := c.findReuse()
+
 	demands := make([]demandVector, p.Len())
 	for i, task := range p.tasks {
 		n := &task.Nodes[0]
 		newTokens := float64(max(0, int(n.InputTokens)-reuses[i].tokens))
 		demands[i] = demandOf(float64(n.InputTokens), newTokens, float64(n.OutputTokens))
 		c.meanNewTokens += newTokens
-		if p.blockHasher != nil && c.reuseDistance == 0 { // its content decides nothing, and takes time to copy
+
+		// Without any reuse, the content decides nothing and only takes time to copy.
+		if p.blockHasher != nil && c.reuseDistance == 0 {
 			n.Input = nil
 		}
 		p.taskVocabulary(task) // so that copying writes nothing
 	}
 	c.meanNewTokens /= float64(len(demands))
+
 	convertToDeviations(demands)
 	bundles := c.bundleCalls(reuses, demands)
 	balanceBundles(bundles)
+
+	// Lay the bundles out in turn. Each call keeps its distance from its bundle's first, and wraps around the round.
 	for _, b := range bundles {
 		start := len(c.entries)
 		for _, call := range b.taskIndexes {
@@ -59,6 +66,7 @@ func NewCycle(t trace.Trace) (*Cycle, error) {
 		}
 	}
 	slices.SortStableFunc(c.entries, func(a, b cycleEntry) int { return cmp.Compare(a.position, b.position) })
+
 	c.prefixSums = make([]demandVector, len(demands))
 	for i, entry := range c.entries[:len(demands)-1] {
 		c.prefixSums[i+1] = c.prefixSums[i].plusScaled(1, demands[entry.call])
@@ -69,7 +77,7 @@ func NewCycle(t trace.Trace) (*Cycle, error) {
 // promptReuse is the part of a prompt that earlier calls had, and the last of them to have had all of it.
 type promptReuse struct{ tokens, sourceCall int }
 
-// findReuse returns the reuse of each call, and sets the reach.
+// findReuse returns the reuse of each call, and sets c.reuseDistance.
 func (c *Cycle) findReuse() []promptReuse {
 	const coveredFraction = 0.95
 	p := c.pool
@@ -77,6 +85,7 @@ func (c *Cycle) findReuse() []promptReuse {
 	if p.blockHasher == nil {
 		return reuses
 	}
+
 	var lastUsers tasks.Trie[int]
 	hitsByDistance, totalHits := make([]int, p.Len()), 0
 	for i, task := range p.tasks {
@@ -89,6 +98,7 @@ func (c *Cycle) findReuse() []promptReuse {
 			})
 		}
 	}
+
 	for left := int(math.Ceil(coveredFraction * float64(totalHits))); left > 0; left -= hitsByDistance[c.reuseDistance] {
 		c.reuseDistance++
 	}
@@ -113,13 +123,14 @@ func (c *Cycle) bundleCalls(reuses []promptReuse, deviations []demandVector) (bu
 			b.numConversations++
 			byConversation[p.conversationByTask[i]] = b
 		}
+
 		b.taskIndexes = append(b.taskIndexes, i)
 		b.deviation = b.deviation.plusScaled(1, deviations[i])
 	}
 	return bundles
 }
 
-// Len returns the calls of a round.
+// Len returns the number of calls of a round.
 func (c *Cycle) Len() int { return len(c.entries) }
 
 // Warming returns the calls after which an empty cache of so many tokens has the hits that it keeps.
@@ -132,14 +143,18 @@ func (c *Cycle) Warming(tokens float64) int {
 func (c *Cycle) Stretch(slots, warmUp, measured int) trace.Trace {
 	first := mostTypicalRange(c.prefixSums, measured) + c.Len() - warmUp%c.Len()
 	inFlight := c.inFlightCalls(slots, first+warmUp, measured)
+
+	// Each slot and each round has its own copy number, so that no two calls are the same copy.
 	callAt := func(i int) (call, copyNumber int) {
 		if i < slots {
 			return inFlight[i].call, 1 + i
 		}
+
 		position := first + i - slots
 		entry := c.entries[position%c.Len()]
 		return entry.call, slots + 2 + position/c.Len() - entry.laps
 	}
+
 	total := slots + warmUp + measured
 	report := trace.Report{Independent: true, Rows: total, Untimed: total}
 	for i := range total {
@@ -149,12 +164,14 @@ func (c *Cycle) Stretch(slots, warmUp, measured int) trace.Trace {
 	for _, b := range inFlight {
 		report.OutputTokens -= int64(b.generatedTokens)
 	}
+
 	return &tasks.Derived{Head: c.header, Counts: report, Open: func() (trace.Source, error) {
 		next := 0
 		return tasks.Func(func() (*trace.Task, error) {
 			if next == total {
 				return nil, io.EOF
 			}
+
 			call, copyNumber := callAt(next)
 			task := c.pool.copyTask(call, c.pool.copyMark, copyNumber)
 			task.ReleaseMs = math.NaN()
@@ -170,27 +187,31 @@ func (c *Cycle) Stretch(slots, warmUp, measured int) trace.Trace {
 	}}
 }
 
-// inFlightCall is a call that has written a part of its answer.
+// inFlightCall is a call that has generated a part of its output.
 type inFlightCall struct {
 	call            int
 	generatedTokens int32
 }
 
-// inFlightCalls places a slot in each of as many equal parts of a stretch's answers, laid end to end. So a call
-// has the share of the slots that its length gives it in a long run, and calls of one length end in no waves.
+// inFlightCalls lays the outputs of a range of calls end to end, and places one slot in each of equal parts. So a call
+// gets the fraction of the slots that its length gives it in a long run, and calls of equal length do not end in waves.
 func (c *Cycle) inFlightCalls(slots, first, numCalls int) (inFlight []inFlightCall) {
 	outputAt := func(i int) (call int, tokens float64) {
 		call = c.entries[(first+i)%c.Len()].call
 		return call, float64(max(1, c.pool.tasks[call].Nodes[0].OutputTokens))
 	}
-	fraction := func(irrational float64) float64 { // those of successive slots spread evenly between 0 and 1
+
+	// The fractions of successive slots spread evenly between 0 and 1.
+	fraction := func(irrational float64) float64 {
 		return math.Mod(float64(len(inFlight)+1)*irrational, 1)
 	}
+
 	var totalTokens, tokensSoFar float64
 	for i := range numCalls {
 		_, tokens := outputAt(i)
 		totalTokens += tokens
 	}
+
 	for i := range numCalls {
 		call, tokens := outputAt(i)
 		tokensSoFar += tokens

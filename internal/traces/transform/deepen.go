@@ -28,6 +28,7 @@ func Deepen(t trace.Trace, factor float64) (trace.Source, error) {
 	if err := trace.Each(t, func(task *trace.Task) error { return checkDepth(task, factor) }); err != nil {
 		return nil, err
 	}
+
 	src, err := t.Tasks()
 	if err != nil {
 		return nil, err
@@ -41,7 +42,7 @@ func Deepen(t trace.Trace, factor float64) (trace.Source, error) {
 	}), nil
 }
 
-// checkDepth refuses a factor that makes a prompt too long, or a task too large for memory.
+// checkDepth rejects a factor that makes a prompt too long, or a task too large for memory.
 func checkDepth(t *trace.Task, factor float64) error {
 	numIDs := 0
 	for i := range t.Nodes {
@@ -55,6 +56,7 @@ func checkDepth(t *trace.Task, factor float64) error {
 			numIDs += len(l.BlockIDs)
 		}
 	}
+
 	if float64(numIDs)*factor > tasks.MaxBlockIDs {
 		return usererr.New("%.15g times the %d block ids of task %q exceed the limit of %s in a task",
 			factor, numIDs, t.ID, human.Count(tasks.MaxBlockIDs)).
@@ -74,6 +76,7 @@ func (d deepener) deepenNode(n *trace.Node) {
 		n.InputTokens *= d.factor
 		return
 	}
+
 	added := tasks.Pieces(nil, n.Input, int(n.Keep))
 	for k := range added {
 		l := &added[k]
@@ -84,6 +87,7 @@ func (d deepener) deepenNode(n *trace.Node) {
 			fillBlocks(&added[k-1], l)
 		}
 	}
+
 	if n.Keep > 0 {
 		n.Keep = d.mapPosition(n.Extends, n.Keep)
 	}

@@ -40,11 +40,13 @@ func Diff(a, b trace.Trace) (*Difference, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	d := &Difference{Header: headerChanges(a.Header(), b.Header()), OnlyA: []string{}, OnlyB: []string{}, Changed: []Change{}}
 	unmatched := make(map[string]*trace.Task, len(tasksOfA))
 	for _, t := range tasksOfA {
 		unmatched[t.ID] = t
 	}
+
 	hasLocalIDs := func(t trace.Trace) bool { return cmp.Or(t.Header().IDs, trace.IDsGlobal) != trace.IDsGlobal }
 	printerA, printerB := newPrinter(a.Header(), hasLocalIDs(a) || hasLocalIDs(b)), newPrinter(b.Header(), hasLocalIDs(a) || hasLocalIDs(b))
 	err = trace.Each(b, func(t *trace.Task) error {
@@ -57,6 +59,7 @@ func Diff(a, b trace.Trace) (*Difference, error) {
 		d.compareTask(t.ID, printerA.lines(other), printerB.lines(t))
 		return errors.Join(printerA.err, printerB.err)
 	})
+
 	for _, t := range tasksOfA {
 		if unmatched[t.ID] != nil {
 			d.OnlyA = append(d.OnlyA, t.ID)
@@ -98,6 +101,8 @@ func diffJSON(path string, a, b gjson.Result) (changes []Change) {
 		return nil
 	case a.IsObject() && b.IsObject():
 		x, y := a.Map(), b.Map()
+
+		// A key of both objects comes up twice. Deleting it makes the second comparison find nothing.
 		for _, key := range append(a.Get("@keys").Array(), b.Get("@keys").Array()...) {
 			changes = append(changes, diffJSON(strings.TrimPrefix(path+"."+key.Str, "."), x[key.Str], y[key.Str])...)
 			delete(x, key.Str)
@@ -105,12 +110,14 @@ func diffJSON(path string, a, b gjson.Result) (changes []Change) {
 		}
 		return changes
 	case a.IsArray() && b.IsArray():
+		// The added empty elements make a difference in length show as a change.
 		x, y := append(a.Array(), gjson.Result{}), append(b.Array(), gjson.Result{})
 		for i := 0; i < min(len(x), len(y)) && changes == nil; i++ {
 			changes = diffJSON(fmt.Sprintf("%s[%d]", path, i), x[i], y[i])
 		}
 		return changes
 	}
+
 	x, y := []rune(a.Raw), []rune(b.Raw)
 	from := max(0, lists.CommonPrefixLen(x, y)-excerptLength/2)
 	return []Change{{Field: path, A: excerpt(x, from), B: excerpt(y, from)}}
@@ -154,6 +161,7 @@ func (p *taskPrinter) lines(t *trace.Task) []string {
 	if p.err != nil {
 		return nil
 	}
+
 	if numbers := map[uint64]uint64{}; p.renumber {
 		rewriteTask(t, sameName, nil, func(_, _ int, l token.Leaf) token.Leaf {
 			l.Scope, l.BlockIDs = 0, mapIDs(l.BlockIDs, func(_ int, id uint64) uint64 {
@@ -165,6 +173,7 @@ func (p *taskPrinter) lines(t *trace.Task) []string {
 			return l
 		})
 	}
+
 	p.text.Reset()
 	p.err = errors.Join(p.writer.Write(t), p.writer.Close())
 	return strings.Split(p.text.String(), "\n")

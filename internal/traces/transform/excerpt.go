@@ -22,7 +22,7 @@ type Excerpt struct {
 	Bursts Part
 }
 
-// Part is a trace that stands for a share of a log's traffic. The zero Part stands for none.
+// Part is a trace that stands for a fraction of a log's traffic. The zero Part stands for none.
 type Part struct {
 	Trace trace.Trace
 	Share float64
@@ -44,10 +44,11 @@ func NewExcerpt(t trace.Trace, every int, minuteMs float64) (*Excerpt, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	inBurst := cutBursts(tokensByMinute)
 	peakStart, peakFraction := busiestHour(tokensByMinute)
-	var sample, peak, bursts []*trace.Task   // clones, because a reader's task keeps its whole batch in memory
-	firstMinuteBySession := map[uint64]int{} // the first minute of each session
+	var sample, peak, bursts []*trace.Task // clones, because a reader's task keeps its whole batch in memory
+	firstMinuteBySession := map[uint64]int{}
 	err = trace.Each(t, func(task *trace.Task) error {
 		minute := minuteOf(task)
 		if inBurst[minute] {
@@ -57,6 +58,8 @@ func NewExcerpt(t trace.Trace, every int, minuteMs float64) (*Excerpt, error) {
 		if peakStart <= minute && minute < peakStart+minutesPerHour {
 			peak = append(peak, task.Clone())
 		}
+
+		// The calls of a session are sampled together, by the minute in which the session began.
 		if session := task.Nodes[0].Session; session != "" && len(task.Nodes) == 1 {
 			key := token.Identity(session)
 			if first, known := firstMinuteBySession[key]; known {
@@ -70,6 +73,7 @@ func NewExcerpt(t trace.Trace, every int, minuteMs float64) (*Excerpt, error) {
 		}
 		return nil
 	})
+
 	slices.SortStableFunc(sample, tasks.ByRelease)
 	calmFraction := 1 - float64(len(bursts))/float64(report.Tasks)
 	return &Excerpt{Sample: partOf(t, sample, calmFraction), Peak: partOf(t, peak, calmFraction*peakFraction), Bursts: partOf(t, bursts, 1-calmFraction)}, err
@@ -104,13 +108,14 @@ func sumOfFirst(tokens []float64, minutes int) float64 {
 	return lists.Sum(tokens[:min(minutes, len(tokens))])
 }
 
-// busiestHour returns its first minute, and the share of the tokens in hours that are nearly as busy.
+// busiestHour returns its first minute, and the fraction of the tokens in hours that are nearly as busy.
 func busiestHour(tokens []float64) (start int, fraction float64) {
 	const nearlyAsBusy = 0.9
 	hourlyTokens := make([]float64, len(tokens))
 	for i := range tokens {
 		hourlyTokens[i] = sumOfFirst(tokens[i:], minutesPerHour)
 	}
+
 	maxTokens := slices.Max(hourlyTokens)
 	for _, n := range hourlyTokens {
 		if n >= nearlyAsBusy*maxTokens {
@@ -126,6 +131,7 @@ func cutBursts(tokens []float64) []bool {
 	const farAbove = 1.5
 	start, _ := busiestHour(tokens)
 	mean := sumOfFirst(tokens[start:], minutesPerHour) / minutesPerHour
+
 	inBurst := make([]bool, len(tokens))
 	calm := slices.Clone(tokens)
 	for i := range tokens {
@@ -134,6 +140,7 @@ func cutBursts(tokens []float64) []bool {
 			calm[i] = 0
 		}
 	}
+
 	if 2*sumOfFirst(calm, len(calm)) < sumOfFirst(tokens, len(tokens)) {
 		return make([]bool, len(tokens))
 	}

@@ -13,6 +13,7 @@ func Faster(t trace.Trace, factor float64) (trace.Source, error) {
 		return nil, usererr.Needs("--by rate", "a trace whose tasks all have arrival times, and not the same one").
 			Remedy("Use --by copies for this trace.")
 	}
+
 	src, err := t.Tasks()
 	if err != nil {
 		return nil, err

@@ -19,7 +19,7 @@ type mixedTrace struct {
 	tasks.Derived
 	traces       []trace.Trace
 	namePrefixes []string
-	ownerByName  map[uint64]int // by name: the trace that has it, or -1 if several do
+	ownerByName  map[uint64]int // the trace that has the name, or -1 if several do
 	MixOptions
 }
 
@@ -37,6 +37,7 @@ func Mix(traces []trace.Trace, labels []string, o MixOptions) (trace.Trace, erro
 	if err := m.mergeHeaders(labels); err != nil {
 		return nil, err
 	}
+
 	distinct := len(slices.Compact(slices.Sorted(slices.Values(labels)))) == len(labels)
 	for i := range traces {
 		m.namePrefixes = append(m.namePrefixes, labels[i]+":")
@@ -44,6 +45,7 @@ func Mix(traces []trace.Trace, labels []string, o MixOptions) (trace.Trace, erro
 			m.namePrefixes[i] = fmt.Sprintf("file%d:", i+1)
 		}
 	}
+
 	for i, t := range traces {
 		if err := trace.Each(t, func(task *trace.Task) error { m.noteNames(i, task); return nil }); err != nil {
 			return nil, err
@@ -77,7 +79,7 @@ func (m *mixedTrace) mergeHeaders(labels []string) error {
 	hash := sha256.New()
 	*merged = trace.Header{Format: trace.Native, Model: first.Model, Tokenizer: first.Tokenizer, Template: first.Template, TextOnly: first.TextOnly}
 	numWithBlocks := 0
-	var firstWithBlocks *trace.Header // the first with block ids
+	var firstWithBlocks *trace.Header
 	for i, t := range m.traces {
 		other := t.Header()
 		if other.TextOnly != merged.TextOnly {
@@ -87,6 +89,7 @@ func (m *mixedTrace) mergeHeaders(labels []string) error {
 		if other.Tokenizer != first.Tokenizer && other.Depth == trace.Tokens && first.Depth == trace.Tokens {
 			m.Counts.Notes = append(m.Counts.Notes, "the traces name different tokenizers: use trace retokenize before a live replay")
 		}
+
 		fmt.Fprintln(hash, other.Source.Digest)
 		merged.Model = ifSame(merged.Model, other.Model)
 		merged.Tokenizer = ifSame(merged.Tokenizer, other.Tokenizer)
@@ -96,9 +99,12 @@ func (m *mixedTrace) mergeHeaders(labels []string) error {
 		merged.Extended = merged.Extended || other.Extended
 		merged.Incomplete = cmp.Or(merged.Incomplete, other.Incomplete)
 		merged.Doubt = cmp.Or(merged.Doubt, other.Doubt)
+
 		if other.Depth != trace.Blocks {
 			continue
 		}
+
+		// Block ids are comparable between traces only if they are global and stand for the same kind of block.
 		firstWithBlocks, numWithBlocks = cmp.Or(firstWithBlocks, &other), numWithBlocks+1
 		hasLocalIDs := cmp.Or(other.IDs, trace.IDsGlobal) != trace.IDsGlobal
 		hasOtherBlocks := other.BlockSize != firstWithBlocks.BlockSize || other.Tokenizer != firstWithBlocks.Tokenizer ||
@@ -109,6 +115,7 @@ func (m *mixedTrace) mergeHeaders(labels []string) error {
 		}
 		merged.IDs, merged.IDsCover = trace.IDsGlobal, other.IDsCover
 	}
+
 	merged.Source = (trace.Origin{Format: "mix", Digest: fmt.Sprintf("sha256:%x", hash.Sum(nil))})
 	if m.Apart && firstWithBlocks != nil {
 		merged.IDs, merged.IDsCover = trace.IDsFile, trace.CoverStarted
@@ -126,12 +133,13 @@ func ifSame(a, b string) string {
 	return a
 }
 
-// adaptTask rewrites a task of trace i for the mixture.
+// adaptTask rewrites a task of trace i for the mix.
 func (m *mixedTrace) adaptTask(i int, t *trace.Task) {
 	tasks.Unmeasure(t)
 	if m.Aligned {
 		tasks.Move(t, -m.traces[i].Report().FirstMs)
 	}
+
 	for k := range t.Nodes {
 		if d := t.Nodes[k].Details; d != nil && d.Experts != nil {
 			d.Experts = new(*d.Experts)
@@ -141,6 +149,7 @@ func (m *mixedTrace) adaptTask(i int, t *trace.Task) {
 			m.reblock(i, &t.Nodes[k])
 		}
 	}
+
 	rewriteTask(t, func(name string) string {
 		if m.ownerByName[token.Identity(name)] < 0 {
 			return m.namePrefixes[i] + name
@@ -149,12 +158,13 @@ func (m *mixedTrace) adaptTask(i int, t *trace.Task) {
 	}, nil, func(_, _ int, l token.Leaf) token.Leaf { return l })
 }
 
-// reblock splits a call's new tokens into blocks of the mixture's size, with ids unique to trace i.
+// reblock splits a call's new tokens into blocks of the mix's size, with ids unique to trace i.
 func (m *mixedTrace) reblock(i int, n *trace.Node) {
 	pieces := tasks.Pieces(nil, n.Input, int(n.Keep))
 	if len(pieces) == 0 || pieces[0].BlockIDs == nil {
 		return
 	}
+
 	l := pieces[0]
 	size := m.Head.BlockSize
 	newTokens := int(n.InputTokens - n.Keep)
@@ -166,6 +176,7 @@ func (m *mixedTrace) reblock(i int, n *trace.Node) {
 		}
 		ids[k] = tasks.BlockID(scope+uint64(k*size%l.BlockSize), id)
 	}
+
 	n.Input = n.Input.Extend(int(n.Keep), token.Blocks(ids, size, newTokens, token.Identity("mix")))
 	if n.Output != nil && n.Output.Leaf().BlockIDs != nil {
 		n.Output = trace.BlockOutput(tasks.BlockID(scope, n.Output.Leaf().BlockIDs[0]), n.Output.Len(), token.Identity("mix"))

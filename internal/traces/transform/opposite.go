@@ -12,12 +12,13 @@ import (
 )
 
 // MoveLengths returns a trace of single calls without content, with the mean lengths of its prompts and answers
-// moved by so many standard errors. No call grows beyond a context.
+// moved by a number of standard errors. No call grows beyond a context.
 func MoveLengths(t trace.Trace, standardErrors float64, context int) (trace.Trace, error) {
 	allTasks, err := tasks.All(t)
 	if err != nil || len(allTasks) < 2 {
 		return t, err
 	}
+
 	factorOf := func(length func(*trace.Node) int32) float64 {
 		var m metrics.Moments
 		for _, task := range allTasks {
@@ -28,6 +29,7 @@ func MoveLengths(t trace.Trace, standardErrors float64, context int) (trace.Trac
 	}
 	promptFactor := factorOf(func(n *trace.Node) int32 { return n.InputTokens })
 	answerFactor := factorOf(func(n *trace.Node) int32 { return n.OutputTokens })
+
 	for _, task := range allTasks {
 		n := &task.Nodes[0]
 		prompt := float64(promptFactor * float64(n.InputTokens))
@@ -39,16 +41,16 @@ func MoveLengths(t trace.Trace, standardErrors float64, context int) (trace.Trac
 	return trace.Of(t.Header(), allTasks...), nil
 }
 
-// A prompt may continue one that came so much earlier.
+// A prompt may continue one that came between these times earlier.
 const (
 	minTurnMs = 10e3
 	maxTurnMs = 60e3
 )
 
-// continuedBlockSize is the tokens for which one id of a [Continued] trace stands.
+// continuedBlockSize is the tokens for which one id of an [Continued] trace stands.
 const continuedBlockSize = 64
 
-// Continued gives content to a trace of single calls that has only lengths. Each prompt continues the longest
+// AssumeConversations gives content to a trace of single calls that has only lengths. Each prompt continues the longest
 // shorter one of 10 to 60 s before that no other has continued.
 func Continued(t trace.Trace) trace.Trace {
 	head := t.Header()
@@ -66,8 +68,8 @@ func Continued(t trace.Trace) trace.Trace {
 
 // promptLinker holds the prompts that no other has continued.
 type promptLinker struct {
-	tooRecent  []sentPrompt // too recent to be continued, by time
-	candidates []sentPrompt // by length
+	tooRecent  []sentPrompt // sorted by time
+	candidates []sentPrompt // sorted by length
 	lastID     uint64
 }
 
@@ -76,7 +78,7 @@ type sentPrompt struct {
 	atMs float64
 }
 
-// numShorter counts the open prompts below a length.
+// numShorter counts the candidates below a length.
 func (l *promptLinker) numShorter(tokens int) int {
 	return sort.Search(len(l.candidates), func(i int) bool { return l.candidates[i].Len() >= tokens })
 }
@@ -86,6 +88,7 @@ func (l *promptLinker) takePredecessor(tokens int, atMs float64) *token.Seq {
 	for ; len(l.tooRecent) > 0 && l.tooRecent[0].atMs < atMs-minTurnMs; l.tooRecent = l.tooRecent[1:] {
 		l.candidates = slices.Insert(l.candidates, l.numShorter(l.tooRecent[0].Len()+1), l.tooRecent[0])
 	}
+
 	for i := l.numShorter(tokens) - 1; i >= 0; i-- {
 		earlier := l.candidates[i]
 		l.candidates = slices.Delete(l.candidates, i, i+1)
@@ -101,11 +104,13 @@ func (l *promptLinker) fillPrompt(task *trace.Task) bool {
 	earlier := l.takePredecessor(int(n.InputTokens), task.ReleaseMs)
 	kept := earlier.Len() / continuedBlockSize * continuedBlockSize
 	added := int(n.InputTokens) - kept
+
 	ids := make([]uint64, (added+continuedBlockSize-1)/continuedBlockSize)
 	for i := range ids {
 		l.lastID++
 		ids[i] = l.lastID
 	}
+
 	n.Input = earlier.Extend(kept, token.Blocks(ids, continuedBlockSize, added, 0))
 	l.tooRecent = append(l.tooRecent, sentPrompt{n.Input, task.ReleaseMs})
 	return true

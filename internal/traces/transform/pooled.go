@@ -11,14 +11,14 @@ import (
 // pooledTrace is a trace that keeps what runs derive from it.
 type pooledTrace struct {
 	trace.Trace
-	resultsByName sync.Map // a function that returns each, by name
+	resultsByName sync.Map // each value is a function that returns the result
 }
 
 // Pooled returns a trace whose conversations are found only once, however often it is scaled or repeated.
 // Finding them often takes longer than a run.
 func Pooled(t trace.Trace) trace.Trace { return &pooledTrace{Trace: t} }
 
-// Once returns the result of derive, which a [Pooled] trace keeps under a name. Nobody may change that result.
+// Memoize returns the result of derive, which a [Pooled] trace keeps under a name. Nobody may change that result.
 func Once[T any](t trace.Trace, name string, derive func() (T, error)) (T, error) {
 	pooled, ok := t.(*pooledTrace)
 	if !ok {
@@ -59,14 +59,17 @@ const KeptRoundsBytes = 128 << 20
 // LoadForRounds returns the pool for [Pool.Repeated], sorted by compare unless that is nil. The runs of a [Pooled]
 // trace share the unsorted one, with the copies of its first rounds.
 func LoadForRounds(t trace.Trace, compare func(a, b *trace.Task) int) (*Pool, error) {
+	// Sorting changes the pool, so a sorted one must not be shared.
 	if pooled, ok := t.(*pooledTrace); ok && compare != nil {
 		t = pooled.Trace
 	}
+
 	return Once(t, "rounds", func() (*Pool, error) {
 		p, err := Load(t)
 		if err != nil {
 			return nil, err
 		}
+
 		p.GivePreamblesContent()
 		if compare != nil {
 			slices.SortStableFunc(p.tasks, compare)

@@ -15,14 +15,14 @@ import (
 
 // A preamble is the system prompt and the tool definitions with which a prompt begins. Copies keep the part
 // of it that the users of a trace have in common, and all of it if there is only one. A trace has its text, but
-// not its tokens: their number is estimated from the preamble's share of the call's bytes.
+// not its tokens: their number is estimated from the preamble's fraction of the call's bytes.
 type preamble struct {
 	system, tools   string
-	maxByteFraction float64 // the largest that it has of a call's bytes; that call gives the best estimate
+	maxByteFraction float64 // its largest fraction of a call's bytes; that call gives the best estimate
 	estimatedTokens int
 	maxTokens       int // what its shortest prompt leaves for it
 
-	owner       int    // the conversation that has it, or several
+	owner       int    // the conversation that has it, or severalOwners
 	commonBytes int    // its leading bytes that copies keep
 	commonID    uint64 // identifies those common bytes
 }
@@ -30,10 +30,9 @@ type preamble struct {
 // severalOwners stands for more than one conversation.
 const severalOwners = -1
 
-// minTokensAfterPreamble is the least that a prompt has after its preamble: a message, and the template around it.
+// minTokensAfterPreamble allows for a message, and the template around it.
 const minTokensAfterPreamble = 8
 
-// totalTokens returns its tokens.
 func (p *preamble) totalTokens() int { return max(0, min(p.estimatedTokens, p.maxTokens)) }
 
 // commonTokens returns the tokens that copies keep.
@@ -55,6 +54,7 @@ func commonBytes(a, b *preamble) int {
 		x = a.tools
 		y = b.tools
 	}
+
 	for i := 0; i < min(len(x), len(y)) && x[i] == y[i]; i++ {
 		n++
 	}
@@ -72,11 +72,14 @@ func readOpening(n *trace.Node, earlier map[string]callOpening) (o callOpening) 
 	if n.Kind != trace.LLM || n.Details == nil || n.Details.Messages == nil {
 		return o
 	}
+
 	text := gjson.ParseBytes(n.Details.Messages)
 	messages := text
 	if !text.IsArray() {
 		messages = text.Get("messages")
 	}
+
+	// A call inherits the system prompt and the tools of the call that it extends, unless it has its own.
 	o = earlier[text.Get("extends").Str]
 	if system := text.Get("system"); system.Exists() {
 		o.system = listText(system)
@@ -84,6 +87,7 @@ func readOpening(n *trace.Node, earlier map[string]callOpening) (o callOpening) 
 	if tools := text.Get("tools"); tools.Exists() {
 		o.tools = listText(tools)
 	}
+
 	o.totalBytes = 0
 	if text.Get("keep").Int() > 0 || text.Get("previous").Str != "" {
 		return o
@@ -119,7 +123,7 @@ func leadingSystem(messages gjson.Result) (text string) {
 	return text
 }
 
-// preambleSet holds those of a trace by their text.
+// preambleSet holds the preambles of a trace by their system prompt and tools.
 type preambleSet map[[2]string]*preamble
 
 // addTask returns the preamble of each node of a task; nil for one that has none. Their lengths are final when
@@ -133,11 +137,13 @@ func (s preambleSet) addTask(t *trace.Task) []*preamble {
 		if o.system == "" && o.tools == "" {
 			continue
 		}
+
 		if byNode == nil {
 			byNode = make([]*preamble, len(t.Nodes))
 			earlier = map[string]callOpening{}
 		}
 		earlier[n.ID] = o
+
 		key := [2]string{o.system, o.tools}
 		if s[key] == nil {
 			s[key] = &preamble{system: o.system, tools: o.tools, maxTokens: int(n.InputTokens)}
@@ -188,6 +194,8 @@ func (p *Pool) comparePreambles() {
 			}
 		}
 	}
+
+	// Sorting brings the preambles with the longest common beginnings next to each other.
 	slices.SortFunc(distinct, func(a, b *preamble) int {
 		return cmp.Or(strings.Compare(a.system, b.system), strings.Compare(a.tools, b.tools))
 	})
@@ -223,11 +231,13 @@ func (p *Pool) markPreamblesShared() {
 	const closeEnough = 0.9
 	p.comparePreambles()
 	isExact := p.blockHasher != nil && p.blockHasher.WithOutput && !p.hasOneUser()
+
 	for t, byNode := range p.preambles {
 		for node, pre := range byNode {
 			if isExact && !isSynthetic(t.Nodes[node].Input) {
 				continue
 			}
+
 			length := pre.commonTokens()
 			if p.blockHasher != nil {
 				length -= length % p.blockHasher.Size
@@ -289,6 +299,7 @@ func HidesPreambles(t trace.Trace) (bool, error) {
 	if showsSharing || isPlainLengths {
 		return false, nil
 	}
+
 	err := trace.Each(t, func(task *trace.Task) error {
 		if (preambleSet{}).addTask(task) != nil {
 			return errHasPreamble

@@ -21,6 +21,7 @@ func Redact(t trace.Trace, salt string) (trace.Source, error) {
 	if t.Header().TextOnly {
 		return nil, usererr.New("the trace has text but no tokens, so nothing would be left to replay").Remedy(tokenizerRemedy)
 	}
+
 	c := idCipher{key: token.Identity(salt), mapping: map[uint32]uint32{}, isTaken: map[uint32]bool{}}
 	if salt != "" {
 		err := trace.Each(t, func(task *trace.Task) error {
@@ -31,10 +32,12 @@ func Redact(t trace.Trace, salt string) (trace.Source, error) {
 			return nil, err
 		}
 	}
+
 	src, err := t.Tasks()
 	if err != nil {
 		return nil, err
 	}
+
 	var cacheSalts tasks.SaltAliases
 	return tasks.Map(trace.Redact(src), func(task *trace.Task) bool {
 		for i := range task.Nodes {
@@ -54,7 +57,7 @@ func Redact(t trace.Trace, salt string) (trace.Source, error) {
 
 var onlyIDs = regexp.MustCompile(`^(\[[\d\s,]*\]|\{(\s*"\d+"\s*:[-\d.\s]+,?)*\})$`)
 
-// numericSettings keeps the numbers and booleans of a sampling object, and with ids also its lists and
+// numericSettings keeps the numbers and booleans of a sampling object, and with keepIDs also its lists and
 // maps of token ids. A cache salt is replaced by its alias.
 func numericSettings(sampling json.RawMessage, keepIDs bool, cacheSalts *tasks.SaltAliases) json.RawMessage {
 	var fields []string
@@ -65,13 +68,14 @@ func numericSettings(sampling json.RawMessage, keepIDs bool, cacheSalts *tasks.S
 			fields = append(fields, key.Raw+":"+v.Raw)
 		}
 	}
+
 	if fields == nil {
 		return nil
 	}
 	return json.RawMessage("{" + strings.Join(fields, ",") + "}")
 }
 
-// idCipher is a permutation of the token ids up to largest, drawn as ids appear.
+// idCipher is a permutation of the token ids up to maxID, drawn as ids appear.
 type idCipher struct {
 	key     uint64
 	maxID   uint32

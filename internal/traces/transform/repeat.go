@@ -14,11 +14,13 @@ func EndToEnd(t trace.Trace, copies int) (trace.Trace, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	report := *t.Report()
 	untimed, periodMs := report.Untimed, 0.0
 	if timed := len(p.tasks) - untimed; timed > 1 {
 		periodMs = (report.LastMs - report.FirstMs) * float64(timed) / float64(timed-1)
 	}
+
 	total := trace.Report{}
 	for _, task := range p.tasks {
 		addToReport(&total, task, copies)
@@ -31,12 +33,14 @@ func EndToEnd(t trace.Trace, copies int) (trace.Trace, error) {
 	report.ImageCalls = total.ImageCalls
 	report.Untimed *= copies
 	report.LastMs = tasks.Moved(report.LastMs, float64(float64(copies-1)*periodMs))
+
 	open := func() (trace.Source, error) {
 		next := 0
 		return tasks.Func(func() (*trace.Task, error) {
 			if next == report.Tasks {
 				return nil, io.EOF
 			}
+
 			// The tasks without a time come first, in all copies.
 			first := 0
 			numPerCopy := untimed
@@ -47,6 +51,7 @@ func EndToEnd(t trace.Trace, copies int) (trace.Trace, error) {
 				offset = next - report.Untimed
 			}
 			next++
+
 			task := p.copyTask(first+offset%numPerCopy, p.copyMark, offset/numPerCopy+1)
 			tasks.Move(task, float64(float64(offset/numPerCopy)*periodMs))
 			tasks.Unmeasure(task)

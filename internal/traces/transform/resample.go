@@ -35,12 +35,14 @@ func (p *Pool) newTimeline(conversations []conversation, blockMs float64) timeli
 	if n == 0 || timed[0].ReleaseMs == timed[n-1].ReleaseMs {
 		return timeline{numUnplaced: len(conversations)}
 	}
+
 	spanMs := (timed[n-1].ReleaseMs - timed[0].ReleaseMs) * float64(n) / float64(n-1)
 	numBlocks := p.repetitions * max(1, min(20, n/p.repetitions/10))
 	if blockMs > 0 {
 		numBlocks = int(min(maxBlocks, math.Round(spanMs/blockMs)))
 	}
 	numBlocks = max(numBlocks, 1)
+
 	result := timeline{0, timed[0].ReleaseMs, spanMs / float64(numBlocks), make([][]int, numBlocks)}
 	for i, c := range conversations {
 		if c[0] < untimed {
@@ -73,6 +75,7 @@ func (l *timeline) followsCurve() bool {
 	for _, block := range l.blocks {
 		mean += float64(len(block)) / n
 	}
+
 	var variance, covariance, previous float64
 	for _, block := range l.blocks {
 		deviation := float64(len(block)) - mean
@@ -80,6 +83,7 @@ func (l *timeline) followsCurve() bool {
 		covariance += float64(deviation * previous)
 		previous = deviation
 	}
+
 	varies := math.Sqrt(variance/n) > minVariation*mean
 	return n >= minBlocks && varies && covariance > minCorrelation*variance
 }
@@ -107,16 +111,20 @@ func (p *Pool) Resample(seed uint64, blockMs float64) (trace.Source, Resampled) 
 	if blockMs > 0 {
 		times = p.newTimeline(conversations, blockMs)
 	}
+
 	numCopies := make([]int, len(conversations))
 	var planned []plannedCopy
 	addCopy := func(i int, shiftMs float64) {
 		numCopies[i]++
 		planned = p.appendCopies(planned, conversations[i], numCopies[i], times.shiftWithinSpan(p, conversations[i], shiftMs))
 	}
+
 	for range times.numUnplaced {
 		addCopy(int(random.Below(uint64(times.numUnplaced))), 0)
 	}
-	for numBefore := len(planned); len(planned) == numBefore && times.numUnplaced < len(conversations); { // again if only empty blocks were drawn
+
+	// Fill every block, and start over if only empty blocks were drawn.
+	for numBefore := len(planned); len(planned) == numBefore && times.numUnplaced < len(conversations); {
 		for to := range times.blocks {
 			first, last := 0, len(times.blocks)-1
 			if isLocal {

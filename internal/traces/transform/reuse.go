@@ -8,7 +8,7 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// Reuse measures the reusable share of a workload: the blocks of its prompts that an earlier prompt
+// Reuse measures the reusable fraction of a workload: the blocks of its prompts that an earlier prompt
 // had, which is the hit rate of a cache without a limit.
 type Reuse struct {
 	blockHasher        tasks.Blocks
@@ -31,12 +31,12 @@ func (r *Reuse) Add(t *trace.Task) {
 	}
 }
 
-// Share returns the share so far, and false if no prompt had content.
+// Share returns the reusable fraction so far, and false if no prompt had content.
 func (r *Reuse) Share() (float64, bool) {
 	return float64(r.numHits) / float64(r.numBlocks), r.numBlocks > 0
 }
 
-// ReuseOf returns the reusable share of a trace, which is 0 if no prompt has content.
+// ReuseOf returns the reusable fraction of a trace, which is 0 if no prompt has content.
 func ReuseOf(t trace.Trace) (float64, error) {
 	r := NewReuse(t.Header())
 	err := trace.Each(t, func(task *trace.Task) error {
@@ -48,8 +48,8 @@ func ReuseOf(t trace.Trace) (float64, error) {
 
 // CopiedReuse compares the prompt tokens that a cache without a limit would hold for a trace and for its copies.
 type CopiedReuse struct {
-	Recorded, Copied float64 // as shares of all
-	// Explained is the share that copies gain by preambles that several users had. More users would gain it too.
+	Recorded, Copied float64 // as fractions of all prompt tokens
+	// Explained is the fraction that copies gain by preambles that several users had. More users would gain it too.
 	Explained  float64
 	HasOneUser bool
 }
@@ -65,10 +65,13 @@ func compareCopies(t trace.Trace, byConversation bool) (c CopiedReuse, err error
 	if err != nil {
 		return c, err
 	}
+
 	p.GivePreamblesContent()
 	if byConversation {
 		p.groupConversations()
 	}
+
+	// The copies find the cache as the originals have left it.
 	r, promptTokens := NewReuse(t.Header()), float64(max(1, t.Report().InputTokens))
 	for round, hitRate := range []*float64{&c.Recorded, &c.Copied} {
 		r.numHits = 0
@@ -77,6 +80,7 @@ func compareCopies(t trace.Trace, byConversation bool) (c CopiedReuse, err error
 		}
 		*hitRate = min(1, float64(r.numHits*r.blockHasher.Size)/promptTokens)
 	}
+
 	c.HasOneUser = p.hasOneUser()
 	longestByID, explained := map[uint64]int{}, 0
 	for _, byNode := range p.preambles {

@@ -35,6 +35,7 @@ func rewriteTask(t *trace.Task, name func(string) string, sharedStreams map[uint
 			}
 			tasks.SetPrompt(t, n, pieces)
 		}
+
 		if n.Output != nil && hasContent(n.Output.Leaf()) {
 			n.Output = tasks.Seq(content(i, int(n.InputTokens), n.Output.Leaf()))
 		} else {
@@ -51,11 +52,14 @@ func renameNode(n *trace.Node, name func(string) string) {
 	if n.Session != "" {
 		n.Session = name(n.Session)
 	}
+
 	d := n.Details
 	if d == nil || d.Messages == nil {
 		return
 	}
 	references := append(gjson.GetBytes(d.Messages, "messages.#.output_of").Array(), gjson.GetBytes(d.Messages, "extends"))
+
+	// Replace from the back, so that the offsets of the other references stay valid.
 	slices.SortFunc(references, func(a, b gjson.Result) int { return b.Index - a.Index })
 	for _, r := range references {
 		if r.Str != "" && r.Index > 0 && name(r.Str) != r.Str {

@@ -7,7 +7,7 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// Sample returns about so many tasks whose calls and pauses have the means of the whole trace, for users
+// Sample returns about size tasks whose calls and pauses have the means of the whole trace, for users
 // to repeat. Each is followed by a copy, so that further copies keep what it shares with the tasks that
 // are left out. A trace that is no larger than that stays whole.
 func Sample(t trace.Trace, size int) (trace.Trace, error) {
@@ -18,10 +18,12 @@ func Sample(t trace.Trace, size int) (trace.Trace, error) {
 	if err != nil || t.Report().Tasks <= 2*size {
 		return t, err
 	}
+
 	p, err := Load(t)
 	if err != nil {
 		return nil, err
 	}
+
 	p.GivePreamblesContent()
 	var sampled []*trace.Task
 	for _, b := range mostTypicalBundles(taskBundles(p.tasks), size) {
@@ -46,6 +48,8 @@ func taskBundles(allTasks []*trace.Task) (bundles []*taskBundle) {
 			calls[first][taskPauseIndex] = pausesMs(task)
 		}
 	}
+
+	// The deviations are relative to the means of all calls, so they can be summed by task only now.
 	convertToDeviations(calls)
 	for i, task := range allTasks {
 		b, numCalls := &taskBundle{taskIndexes: []int{i}}, task.Calls()
@@ -76,13 +80,14 @@ func pausesMs(task *trace.Task) (sum float64) {
 	return sum
 }
 
-// mostTypicalBundles returns at most so many bundles whose deviations nearly cancel. It takes the best stretch of
+// mostTypicalBundles returns at most size bundles whose deviations nearly cancel. It takes the best range of
 // their balanced order, and exchanges a few of its members where that brings the sum nearer to 0.
 func mostTypicalBundles(bundles []*taskBundle, size int) []*taskBundle {
 	const maxExchanged = 16
 	if len(bundles) <= size {
 		return bundles
 	}
+
 	balanceBundles(bundles)
 	prefixSums := make([]demandVector, len(bundles))
 	for i, b := range bundles[:len(bundles)-1] {
@@ -90,6 +95,7 @@ func mostTypicalBundles(bundles []*taskBundle, size int) []*taskBundle {
 	}
 	first := mostTypicalRange(prefixSums, size)
 	bundles = slices.Concat(bundles[first:], bundles[:first])
+
 	var sum demandVector
 	for _, b := range bundles[:size] {
 		sum = sum.plusScaled(1, b.deviation)

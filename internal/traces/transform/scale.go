@@ -19,7 +19,7 @@ import (
 
 // Scaled is a trace with a multiple of its conversations. It makes each copy when a pass reaches it.
 //
-// Copy k of all conversations is rotated by one offset within each stretch of time, which keeps the
+// Copy k of all conversations is rotated by one offset within each steady period, which keeps the
 // span and the peaks of the load. Offsets depend only on the seed and k, and so does the order in
 // which a fraction takes the conversations. A larger factor therefore holds every smaller one.
 type Scaled struct {
@@ -42,8 +42,8 @@ type FactorError struct {
 
 func (e *FactorError) Error() string { return usererr.Invalid("the factor", e.Factor, e.Want).Error() }
 
-// Scale repeats each conversation factor times. A fraction repeats that share of the conversations,
-// and of their tokens. blockMs is the longest stretch; 0 chooses one.
+// Scale repeats each conversation factor times. A fraction repeats that part of the conversations,
+// and of their tokens. blockMs is the longest steady period; 0 chooses one.
 func (p *Pool) Scale(factor float64, seed uint64, blockMs float64) (*Scaled, error) {
 	if err := p.checkFactor(factor); err != nil {
 		return nil, err
@@ -64,6 +64,8 @@ func (p *Pool) scale(conversations []conversation, factor float64, seed uint64, 
 		pool: p, factor: factor, seed: seed, conversations: conversations, sizeRanks: p.ranksByRepetition(conversations, seed), numUnplaced: l.numUnplaced,
 		periods: l.steadyPeriods(p, conversations), endMs: l.edgeMs(len(l.blocks)),
 	}
+
+	// A factor below 1 must keep at least one conversation.
 	phase := s.phase(0)
 	for c := range conversations {
 		if s.hasCopy(c, 0, phase) {
@@ -73,7 +75,7 @@ func (p *Pool) scale(conversations []conversation, factor float64, seed uint64, 
 	return nil, &FactorError{factor, fmt.Sprintf("large enough to keep one of the %d conversations with this seed", len(conversations))}
 }
 
-// ranksByTokens numbers the conversations by their tokens, from the most.
+// ranksByTokens numbers the conversations by their tokens, largest first.
 func (p *Pool) ranksByTokens(conversations []conversation) []int {
 	tokens, order := make([]int64, len(conversations)), make([]int, len(conversations))
 	for i, c := range conversations {
@@ -84,6 +86,7 @@ func (p *Pool) ranksByTokens(conversations []conversation) []int {
 			}
 		}
 	}
+
 	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(tokens[b], tokens[a]) })
 	rank := make([]int, len(conversations))
 	for r, i := range order {
@@ -92,8 +95,8 @@ func (p *Pool) ranksByTokens(conversations []conversation) []int {
 	return rank
 }
 
-// ranksByRepetition is [Pool.ranksByTokens] within each repetition of the trace. The ranks of the later repetitions begin at
-// random numbers, so a fraction takes its own sample from each, and the same share of each.
+// ranksByRepetition is [Pool.ranksByTokens] within each repetition of the trace. The ranks of the later repetitions
+// begin at random numbers, so a fraction takes its own sample from each, and the same part of each.
 func (p *Pool) ranksByRepetition(conversations []conversation, seed uint64) []int {
 	const maxFirstRank = 1 << 20
 	byRepetition := make([][]conversation, p.repetitions)
@@ -124,7 +127,7 @@ func (s *Scaled) phase(k int) float64 {
 // goldenFraction is the golden ratio less 1. The fractions of any run of its multiples are spread evenly.
 const goldenFraction = 0.6180339887498949
 
-// rotation returns the share of a stretch by which copy k is rotated in it.
+// rotation returns the fraction of a period by which copy k is rotated in it.
 func (s *Scaled) rotation(k, period int) float64 {
 	if s.hasEvenOffsets {
 		_, fraction := math.Modf(float64(goldenFraction * float64(k)))
@@ -149,13 +152,14 @@ type copyCursor struct {
 	turn               int32 // the index of task in its conversation
 }
 
-// visitCopies visits the first task of each copy that starts in a stretch. Stretch −1 stands for the
+// visitCopies visits the first task of each copy that starts in a period. Period −1 stands for the
 // conversations that no rotation moves.
 func (s *Scaled) visitCopies(period int, visit func(copyCursor)) {
 	first, end := 0, s.numUnplaced
 	if period >= 0 {
 		first, end = s.periods[period].first, s.periods[period].end
 	}
+
 	for k := 0; float64(k) < s.factor && first < end; k++ {
 		phase, rotation := s.phase(k), s.rotation(k, period)
 		for c := first; c < end; c++ {
@@ -171,7 +175,7 @@ func (s *Scaled) visitCopies(period int, visit func(copyCursor)) {
 	}
 }
 
-// shiftMs returns how far a rotation moves a conversation. It stays within the part of its stretch from
+// shiftMs returns how far a rotation moves a conversation. It stays within the part of its period from
 // which its later tasks fit the span, or else they would thin out the load.
 func (s *Scaled) shiftMs(period *steadyPeriod, c conversation, rotation float64) float64 {
 	startMs, lastMs := s.pool.spanOf(c)
@@ -182,7 +186,7 @@ func (s *Scaled) shiftMs(period *steadyPeriod, c conversation, rotation float64)
 	return arrival.Micros(period.fromMs + math.Mod(startMs-period.fromMs+float64(rotation*lengthMs), lengthMs) - startMs)
 }
 
-// atTurn returns a copy of a conversation at one of its tasks.
+// atTurn returns the cursor at another task of its conversation.
 func (s *Scaled) atTurn(cursor copyCursor, turn int) copyCursor {
 	task := s.conversations[cursor.conversation][turn]
 	cursor.turn, cursor.task = int32(turn), int32(task)
@@ -198,6 +202,7 @@ func (s *Scaled) Source() trace.Source {
 		if !ok {
 			return nil, io.EOF
 		}
+
 		t := s.pool.copyTask(int(cursor.task), s.pool.copyMark, int(cursor.copyIndex)+1)
 		tasks.Move(t, cursor.shiftMs)
 		tasks.Unmeasure(t)
@@ -205,12 +210,13 @@ func (s *Scaled) Source() trace.Source {
 	})
 }
 
-// inReleaseOrder starts a pass over the places of the tasks. It reports false after the last.
+// inReleaseOrder starts a pass over the cursors of the tasks. It reports false after the last.
 func (s *Scaled) inReleaseOrder() func() (copyCursor, bool) {
 	var queue minheap.Of[copyCursor]
 	s.visitCopies(-1, queue.Push)
-	nextPeriod := 0 // stretch
+	nextPeriod := 0
 	return func() (copyCursor, bool) {
+		// Queue the copies of every period that may start before the head of the queue.
 		const roundingMs = 0.01
 		for nextPeriod < len(s.periods) && (len(queue) == 0 || queue[0].releaseMs >= s.periods[nextPeriod].fromMs-roundingMs) {
 			s.visitCopies(nextPeriod, queue.Push)
@@ -219,6 +225,7 @@ func (s *Scaled) inReleaseOrder() func() (copyCursor, bool) {
 		if len(queue) == 0 {
 			return copyCursor{}, false
 		}
+
 		cursor := queue[0]
 		if turn := int(cursor.turn) + 1; turn < len(s.conversations[cursor.conversation]) {
 			queue[0] = s.atTurn(cursor, turn)
@@ -247,6 +254,7 @@ func (s *Scaled) Report(original *trace.Report) trace.Report {
 	report.LastMs = 0
 	report.Classes = nil
 	report.ImageCalls = 0
+
 	copies := make([]int, len(s.pool.tasks))
 	for period := -1; period < len(s.periods); period++ {
 		s.visitCopies(period, func(cursor copyCursor) {
@@ -261,6 +269,7 @@ func (s *Scaled) Report(original *trace.Report) trace.Report {
 		})
 	}
 	report.FirstMs = min(report.FirstMs, report.LastMs)
+
 	for i, t := range s.pool.tasks {
 		addToReport(&report, t, copies[i])
 	}
@@ -275,12 +284,14 @@ func addToReport(r *trace.Report, t *trace.Task, copies int) {
 		if n.Kind != trace.LLM || copies == 0 {
 			continue
 		}
+
 		r.Calls += copies
 		r.InputTokens += int64(copies) * int64(n.InputTokens)
 		r.OutputTokens += int64(copies) * int64(n.OutputTokens)
 		if n.HasImages() {
 			r.ImageCalls += copies
 		}
+
 		if n.Details == nil || n.Details.Class == "" {
 			continue
 		}

@@ -12,6 +12,7 @@ func JoinSessions(t trace.Trace) (trace.Trace, error) {
 		task   *trace.Task
 		lastMs float64 // release of its latest call
 	}
+
 	var joinedTasks []*trace.Task
 	sessionsByName := map[string]*session{}
 	err := trace.Each(t, func(task *trace.Task) error {
@@ -22,6 +23,7 @@ func JoinSessions(t trace.Trace) (trace.Trace, error) {
 			s.lastMs = task.ReleaseMs
 			return nil
 		}
+
 		if name != "" {
 			task = task.Clone()
 			sessionsByName[name] = &session{task, task.ReleaseMs}
@@ -32,6 +34,7 @@ func JoinSessions(t trace.Trace) (trace.Trace, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	joined := trace.Of(t.Header(), joinedTasks...)
 	report, counted := *t.Report(), joined.Report()
 	report.Tasks = counted.Tasks
@@ -55,6 +58,7 @@ func appendTurn(t *trace.Task, n trace.Node, gapMs float64) {
 	if !(gapMs > 0) { // untimed calls have none
 		gapMs = 0
 	}
+
 	last := int32(len(t.Nodes) - 1)
 	sent := trace.Edge{From: last, Trigger: trace.Dispatch, DelayMs: gapMs, Inferred: true}
 	answered := trace.Edge{From: last, Inferred: true}

@@ -27,11 +27,13 @@ func ShowsConversations(t trace.Trace) (bool, error) {
 		maxCalls       = 20_000
 		standardErrors = 3
 	)
+
 	source, err := t.Tasks()
 	if err != nil {
 		return false, err
 	}
 	defer source.Close()
+
 	var calls []timedCall
 	for len(calls) < maxCalls {
 		task, err := source.Next()
@@ -44,12 +46,15 @@ func ShowsConversations(t trace.Trace) (bool, error) {
 		n := &task.Nodes[0]
 		calls = append(calls, timedCall{task.ReleaseMs, int(n.InputTokens), int(n.InputTokens) + int(n.OutputTokens)})
 	}
+
 	reversed := slices.Clone(calls)
 	slices.Reverse(reversed)
 	for _, withinMs := range []float64{60e3, 600e3} {
 		before := minAddedTokens(calls, withinMs)
 		after := minAddedTokens(reversed, withinMs)
 		slices.Reverse(after)
+
+		// A call votes for conversations if it adds less to an earlier context than to a later one.
 		var lead, variance float64
 		for i, c := range calls {
 			vote := float64(c.prompt * cmp.Compare(after[i], before[i]))
@@ -74,6 +79,7 @@ func minAddedTokens(calls []timedCall, withinMs float64) []int {
 			index := sort.SearchInts(contexts, calls[oldest].context)
 			contexts = slices.Delete(contexts, index, index+1)
 		}
+
 		added[i] = math.MaxInt
 		if fitting := sort.SearchInts(contexts, c.prompt+1); fitting > 0 {
 			added[i] = c.prompt - contexts[fitting-1]

@@ -10,12 +10,13 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// Named keeps the tasks that have one of the ids or contain one of the sessions. It
-// refuses a name that the trace does not have. Without names it keeps all.
+// SelectByName keeps the tasks that have one of the ids or contain one of the sessions. It
+// rejects a name that the trace does not have. Without names it keeps all.
 func Named(t trace.Trace, ids, sessions []string) (trace.Source, error) {
 	if len(ids)+len(sessions) == 0 {
 		return t.Tasks()
 	}
+
 	foundID, foundSession := map[string]bool{}, map[string]bool{}
 	wanted := func(task *trace.Task) (ok bool) {
 		if slices.Contains(ids, task.ID) {
@@ -28,11 +29,14 @@ func Named(t trace.Trace, ids, sessions []string) (trace.Source, error) {
 		}
 		return ok
 	}
+
+	// A first pass only checks that every name occurs.
 	err := trace.Each(t, func(task *trace.Task) error { wanted(task); return nil })
 	err = cmp.Or(err, checkAllFound("task", ids, foundID), checkAllFound("session", sessions, foundSession))
 	if err != nil {
 		return nil, err
 	}
+
 	src, err := t.Tasks()
 	if err != nil {
 		return nil, err
@@ -59,6 +63,7 @@ func (s *firstCallsSource) Next() (*trace.Task, error) {
 	if s.callsLeft <= 0 {
 		return nil, io.EOF
 	}
+
 	t, err := s.Source.Next()
 	if err != nil {
 		return nil, err
@@ -67,6 +72,7 @@ func (s *firstCallsSource) Next() (*trace.Task, error) {
 		s.callsLeft -= calls
 		return t, nil
 	}
+
 	end := 0
 	for ; s.callsLeft > 0; end++ {
 		if t.Nodes[end].Kind == trace.LLM {

@@ -20,6 +20,7 @@ func (r *Report) Evidence() (e Evidence) {
 	if cachedTokens == 0 || r.excludedFromInput(cacheReadCount) || r.excludedFromInput(cacheWriteCount) {
 		return e
 	}
+
 	e.Cached = 1
 	restOfTotal := r.counts[totalCount] - r.counts[inputCount] - r.counts[outputCount]
 	excess := cachedTokens - r.counts[inputCount]

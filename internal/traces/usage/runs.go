@@ -16,6 +16,7 @@ func Runs(iterations gjson.Result) (runs []Run) {
 	if !iterations.IsArray() {
 		return nil
 	}
+
 	for _, entry := range iterations.Array() {
 		var r Report
 		r.Add(entry)
@@ -23,6 +24,7 @@ func Runs(iterations gjson.Result) (runs []Run) {
 			runs = append(runs, Run{t, entry.Get("model").Str, entry.Get("type").Str == "compaction"})
 		}
 	}
+
 	if len(runs) < 2 {
 		return nil
 	}

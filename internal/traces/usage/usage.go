@@ -41,6 +41,7 @@ func (r *Report) Add(object gjson.Result) {
 			}
 		}
 	}
+
 	allCached := part.counts[cacheReadCount]+part.counts[cacheWriteCount] > 0 // an input count of 0 is then real
 	for count, p := range part.reportedBy {
 		acceptsZero := r.reportedBy[count] == nil || count == inputCount && allCached
@@ -56,7 +57,7 @@ type Field struct {
 	provider *provider
 }
 
-// Named returns the field at a path of a usage object. It panics if no provider has that path.
+// FieldAt returns the field at a path of a usage object. It panics if no provider has that path.
 func Named(path string) Field {
 	for i := range providers {
 		if kind := slices.Index(providers[i].paths[:], path); kind >= 0 {
@@ -80,6 +81,7 @@ func (r *Report) Tokens() Tokens {
 	cachedTokens := counts[cacheReadCount] + counts[cacheWriteCount]
 	restOfTotal := func() int64 { return counts[totalCount] - counts[inputCount] - counts[outputCount] }
 	isCacheApart := r.CacheApart || r.excludedFromInput(cacheReadCount) || r.excludedFromInput(cacheWriteCount)
+
 	// An input count that should include the cached tokens evidently does not if it is smaller than they are, or if
 	// they, and not the reasoning tokens, are what the total has left over.
 	inputLacksCache := cachedTokens > counts[inputCount] || restOfTotal() == cachedTokens && restOfTotal() != counts[reasoningCount]
@@ -87,12 +89,15 @@ func (r *Report) Tokens() Tokens {
 	if isCacheApart || corrected {
 		counts[inputCount] += cachedTokens
 	}
+
+	// Likewise, add the reasoning tokens to an output count that lacks them.
 	switch p := r.reportedBy[reasoningCount]; {
 	case p != nil && (p.excludesReasoning || counts[reasoningCount] > counts[outputCount] || restOfTotal() == counts[reasoningCount]):
 		counts[outputCount] += counts[reasoningCount]
 	case p == nil && r.reportedBy[inputCount] == &providers[0] && restOfTotal() > 0: // Gemini's reasoning shows in the total only
 		counts[outputCount] += restOfTotal()
 	}
+
 	countOrUnknown := func(kind int) int32 {
 		// Cached tokens alone do not tell the length of the prompt.
 		if r.reportedBy[kind] == nil && (counts[kind] == 0 || kind == inputCount) {

@@ -22,10 +22,10 @@ func budgetMembers(startTag, endTag string) map[string]any {
 		"reasoning_budget_start_tag": startTag, "reasoning_budget_end_tag": endTag}
 }
 
-// findBudget returns the request members that make the server dictate most of an output, or nil. sampled is the number of
-// first tokens that are still sampled under the grammar, and that form the start tag. For each later token, the grammar
-// checks only the dictated one. Tags are text, so budget looks for the shortest start tag at which the server tokenizes
-// both parts into the recorded tokens.
+// findBudget returns the request members that make the server dictate most of an output, or nil. numSampled is the
+// number of first tokens that are still sampled under the grammar, and that form the start tag. For each later token,
+// the grammar checks only the dictated one. Tags are text, so findBudget looks for the shortest start tag at which the
+// server tokenizes both parts into the recorded tokens.
 func (f *Forcer) findBudget(ctx context.Context, tokens []token) (members map[string]any, numSampled int, err error) {
 	text := textOf(tokens)
 	for n := 1; f.hasBudget && n < len(tokens) && n <= maxStartTag; n++ {
@@ -36,6 +36,7 @@ func (f *Forcer) findBudget(ctx context.Context, tokens []token) (members map[st
 		if mayStartLate {
 			continue
 		}
+
 		startTag, err := f.vocabulary.roundTripText(ctx, head)
 		if err != nil {
 			return nil, 0, err
@@ -67,6 +68,8 @@ func (f *Forcer) probeBudget(ctx context.Context) error {
 	if len(start) == 0 {
 		return errors.New("/tokenize returns no ids")
 	}
+
+	// The bias makes the model begin the start tag. A server that supports budgets then dictates the end tag.
 	f.Trial = slices.Concat(start, rest)
 	request := map[string]any{"prompt": slices.Concat(rest, start), "n_predict": len(f.Trial), "return_tokens": true,
 		"ignore_eos": true, "logit_bias": map[uint32]int{start[0]: baseBias}}
@@ -80,7 +83,10 @@ func (f *Forcer) probeBudget(ctx context.Context) error {
 	if err := f.vocabulary.post(ctx, "/completion", request, &answer); err != nil {
 		return err
 	}
+
 	f.hasBudget = slices.Equal(answer.Tokens, f.Trial)
+
+	// Every listed bias but the request's own belongs to an end token.
 	for _, b := range answer.Settings.Biases {
 		if b.Token != start[0] {
 			f.vocabulary.endTokenIDs = append(f.vocabulary.endTokenIDs, b.Token)

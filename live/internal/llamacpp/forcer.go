@@ -27,7 +27,7 @@ type Forcer struct {
 	mu            sync.Mutex
 	vocabulary    *vocabulary
 	hasBudget     bool                      // the server dictates tokens under a reasoning budget, see [Forcer.findBudget]
-	preparedByIDs map[string]preparedOutput // by the printed ids
+	preparedByIDs map[string]preparedOutput // the key is the ids as text
 }
 
 // preparedOutput holds the members of one output, without braces, or why it has none.
@@ -72,6 +72,7 @@ func (f *Forcer) buildMembers(ctx context.Context, output []uint32) ([]byte, err
 	if err != nil {
 		return nil, err
 	}
+
 	budget, numSampled, err := f.findBudget(ctx, tokens)
 	if err != nil {
 		return nil, err
@@ -81,6 +82,7 @@ func (f *Forcer) buildMembers(ctx context.Context, output []uint32) ([]byte, err
 	if err != nil {
 		return nil, err
 	}
+
 	// A finished grammar allows only end tokens. A server that was started with --ignore-eos would forbid those, so the
 	// request turns that off.
 	request := map[string]any{"grammar": buildGrammar(listed, runs), "logit_bias": bias, "ignore_eos": false}

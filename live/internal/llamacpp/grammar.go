@@ -10,12 +10,13 @@ import (
 // is a character whose bytes are spread over several tokens, because llama.cpp's grammar works on whole characters.
 // Such tokens form a run. There the grammar allows any tokens with the right bytes, and logit biases choose among them.
 
-// grammarTokens returns the tokens that the grammar lists by id. A final end token is left out, because a finished grammar
-// allows only end tokens anyway. Outputs that llama_grammar_apply_impl would never allow are refused.
+// grammarTokens returns the tokens that the grammar lists by id. A final end token is left out, because a finished
+// grammar allows only end tokens anyway. Outputs that llama_grammar_apply_impl would never allow are refused.
 func grammarTokens(tokens []token) ([]token, error) {
 	if n := len(tokens); n > 0 && tokens[n-1].isEnd {
 		tokens = tokens[:n-1]
 	}
+
 	for _, t := range tokens {
 		switch {
 		case t.isEnd:
@@ -24,14 +25,15 @@ func grammarTokens(tokens []token) ([]token, error) {
 			return nil, Refusal(fmt.Sprintf("with the id %d, which is empty or has a NUL", t.id))
 		}
 	}
+
 	if !utf8.ValidString(textOf(tokens)) {
 		return nil, Refusal("with invalid or cut UTF-8")
 	}
 	return tokens, nil
 }
 
-// tokenRun is the tokens [from, to), of which the first completes no character. llama.cpp rejects such a token even if the
-// grammar lists its id. So the grammar also offers text, the characters of the run, as an alternative.
+// tokenRun is the tokens [from, to), of which the first completes no character. llama.cpp rejects such a token even if
+// the grammar lists its id. So the grammar also offers text, the characters of the run, as an alternative.
 type tokenRun struct {
 	from, to int
 	text     string
@@ -104,10 +106,10 @@ func buildGrammar(tokens []token, runs []tokenRun) string {
 // baseBias is larger than any difference between a model's logits, so a token with this bias beats all without it.
 const baseBias = 100
 
-// logitBiases returns the logit biases that decide where the grammar allows several tokens: among the end tokens, and in
-// runs. Every token of the output gets a bias. If several of them fit one place in a run, the longest wins, because its
-// bias grows with its length. An output is refused if the recorded token would not win. Only the tokens before the
-// index sampled matter, since the server dictates the others.
+// logitBiases returns the logit biases that decide where the grammar allows several tokens: among the end tokens, and
+// in runs. Every token of the output gets a bias. If several of them fit one place in a run, the longest wins, because
+// its bias grows with its length. An output is refused if the recorded token would not win. Only the tokens before the
+// index numSampled matter, since the server dictates the others.
 func logitBiases(tokens []token, runs []tokenRun, numSampled int) (map[uint32]int, error) {
 	bias := map[uint32]int{}
 	var distinct []token
@@ -117,6 +119,8 @@ func logitBiases(tokens []token, runs []tokenRun, numSampled int) (map[uint32]in
 		}
 		bias[t.id] = baseBias
 	}
+
+	// A rival is another token of the output whose bytes also fit at this place of the run.
 	for _, r := range runs {
 		remainingText := textOf(tokens[r.from:r.to])
 		for i := r.from; i < min(r.to, numSampled); i++ {

@@ -42,6 +42,7 @@ func (v *vocabulary) lookUpTokens(ctx context.Context, ids []uint32) (tokens []t
 			return nil, Refusal(fmt.Sprintf("with the id %d, which is outside the vocabulary", id))
 		}
 	}
+
 	// Detokenizing all ids and tokenizing that text reveals most pieces in two requests. The loop below asks for each
 	// remaining piece on its own.
 	if slices.ContainsFunc(ids, v.lacksPiece) {
@@ -53,6 +54,7 @@ func (v *vocabulary) lookUpTokens(ctx context.Context, ids []uint32) (tokens []t
 			return nil, err
 		}
 	}
+
 	for _, id := range ids {
 		if v.lacksPiece(id) {
 			piece, err := v.detokenize(ctx, id)
@@ -89,6 +91,7 @@ func (v *vocabulary) tokenize(ctx context.Context, text string) (ids []uint32, e
 		}
 	}
 	err = v.post(ctx, "/tokenize", map[string]any{"content": text, "with_pieces": true}, &answer)
+
 	for _, t := range answer.Tokens {
 		var piece string
 		var bytes []byte
@@ -101,8 +104,8 @@ func (v *vocabulary) tokenize(ctx context.Context, text string) (ids []uint32, e
 	return ids, err
 }
 
-// roundTripText returns a text that the server tokenizes into exactly these tokens, or "". It also tries the text without its
-// leading space, because a SentencePiece vocabulary adds that space itself.
+// roundTripText returns a text that the server tokenizes into exactly these tokens, or "". It also tries the text
+// without its leading space, because a SentencePiece vocabulary adds that space itself.
 func (v *vocabulary) roundTripText(ctx context.Context, tokens []token) (string, error) {
 	fullText := textOf(tokens)
 	for _, text := range slices.Compact([]string{fullText, strings.TrimPrefix(fullText, " ")}) {

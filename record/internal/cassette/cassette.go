@@ -28,8 +28,8 @@ type Answer struct {
 // Cassette holds the calls of a recording, and hands out each response at most once. Take is safe for concurrent use.
 //
 // A call is found by its content, which is all that the model sees, or by its position, which is only how far a
-// conversation has come: see [matchKeys]. A tolerant match needs only the position. Volatile words, such as ids and paths,
-// change from run to run and are not part of the position.
+// conversation has come: see [matchKeys]. A tolerant match needs only the position. Volatile words, such as ids and
+// paths, change from run to run and are not part of the position.
 type Cassette struct {
 	mu    sync.Mutex
 	calls []*recordedCall
@@ -63,15 +63,18 @@ func (c *Cassette) add(call *recordedCall) {
 		c.reportedDiffs = map[[2]uint64]bool{}
 		c.recordedFields = map[string]bool{}
 	}
+
 	for name := range call.fields {
 		c.recordedFields[name] = true
 	}
+
 	c.comparesRest = !c.FromTrace && wire.KeepsForms(call.samplingVersion)
 	c.dropUnrecordedRest(&call.request)
 	keys := call.matchKeys()
 	call.toolIDsDigest = keys.toolIDs
 	call.samplingDigest = keys.sampling
 	call.playedCh = make(chan struct{})
+
 	c.calls = append(c.calls, call)
 	c.byContent[keys.content] = append(c.byContent[keys.content], call)
 	c.byPosition[keys.position] = append(c.byPosition[keys.position], call)
@@ -126,12 +129,15 @@ func (c *Cassette) Take(parsed *wire.Request, session string, tolerant bool, now
 	if parsed.Model == "" { // the recording took the model from the response
 		incoming.fields["model"] = c.calls[0].fields["model"]
 	}
-	// conversationUnknown is set if the request continues a conversation on the server, but the recording does not say which.
+
+	// The request may continue a conversation on the server, while the recording does not say which.
 	conversationUnknown := c.dropUnrecordedState(&incoming) && (parsed.Previous != "" || parsed.Conversation != "")
 	c.dropUnrecordedRest(&incoming)
 	keys := incoming.matchKeys()
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	// Try the calls with the same content, then those that differ only in dates, then any at the same position.
 	samplingDiffers := func(call *recordedCall) bool { return call.samplingVersion > 0 && call.samplingDigest != keys.sampling }
 	sameContent := slices.DeleteFunc(slices.Clone(c.byContent[keys.content]), samplingDiffers)
@@ -149,10 +155,13 @@ func (c *Cassette) Take(parsed *wire.Request, session string, tolerant bool, now
 	if call == nil {
 		call, differences = closestUnplayed(similarCalls, &incoming, keys.toolIDs, session)
 	}
+
+	// If the conversation is unknown, only the session can decide between several similar calls.
 	sameSession := call != nil && session != "" && call.session == session
 	if conversationUnknown && !sameSession && len(similarCalls) > 1 {
 		return nil, fmt.Errorf("the recording does not say which of %d conversations on the server such a request continues: record it again", len(similarCalls))
 	}
+
 	switch {
 	case call != nil && (tolerant || len(differences) == 0): // a match; the other cases explain why there is none
 	case len(sameContent) > 0:
@@ -164,6 +173,7 @@ func (c *Cassette) Take(parsed *wire.Request, session string, tolerant bool, now
 	default:
 		return nil, c.noMatchError(&incoming, dates)
 	}
+
 	close(call.playedCh)
 	match := &Match{Answer: call.response}
 	if tolerant {
@@ -216,9 +226,10 @@ func mismatchRank(differs bool) int {
 // closestUnplayed returns the unplayed call that is most like a request: one with its tool call ids, then one with
 // the fewest differences, then one of its session, then the first.
 func closestUnplayed(calls []*recordedCall, incoming *request, toolIDsDigest uint64, session string) (best *recordedCall, differences []requestDiff) {
-	const maxCompared = 64 // calls to compare
+	const maxCompared = 64
 	var bestScore []int
 	calls = rankUnplayed(calls, toolIDsDigest, session)
+
 	for _, call := range calls[:min(maxCompared, len(calls))] {
 		diffs, diffBytes := incoming.differences(&call.request), 0
 		for _, diff := range diffs {
@@ -236,22 +247,25 @@ func closestUnplayed(calls []*recordedCall, incoming *request, toolIDsDigest uin
 	return best, differences
 }
 
-// completeTolerantMatch completes a tolerant match. It lists the differences not yet reported, puts the request's ids and paths into
-// the response, and names the unplayed calls that ran at the same time.
+// completeTolerantMatch completes a tolerant match. It lists the differences not yet reported, puts the request's ids
+// and paths into the response, and names the unplayed calls that ran at the same time.
 func (c *Cassette) completeTolerantMatch(match *Match, call *recordedCall, differences []requestDiff) {
 	match.Inexact = len(differences) > 0
 	for _, d := range differences {
-		isModelOutput := d.parts[0] != nil && d.parts[0].Role == wire.Assistant // the agent repeats ids that playback replaced
+		// A difference in an assistant message is not reported: the agent repeats the ids that playback has replaced.
+		isModelOutput := d.parts[0] != nil && d.parts[0].Role == wire.Assistant
 		if !isModelOutput && !c.reportedDiffs[d.key()] {
 			c.reportedDiffs[d.key()] = true
 			match.Differences = append(match.Differences, fmt.Sprintf("call %s differs in %s", call.name, d))
 		}
 	}
+
 	var used []nameAlias
 	match.Tape, used = applyAliases(match.Tape, findAliases(differences))
 	for _, a := range used {
 		match.Differences = append(match.Differences, fmt.Sprintf("call %s is answered with %s in place of %s", call.name, a.newName, a.oldName))
 	}
+
 	for _, other := range c.calls {
 		if other.response.StartMs < match.EndMs && other.response.EndMs > match.StartMs && !other.isPlayed() {
 			match.Beside = append(match.Beside, other.playedCh)
@@ -264,9 +278,13 @@ func (c *Cassette) noMatchError(incoming *request, dates dateMatcher) error {
 	var closest *recordedCall
 	var closestDiffs []requestDiff
 	bestScore := math.MinInt
+
 	for _, call := range c.calls {
 		diffs := dates.remainingDifferences(incoming.differences(&call.request))
-		score := -len(diffs) << 32 // fewest differences, then the longest common prefix in the first
+
+		// The call with the fewest differences wins, and then the one with the longest common prefix in its first
+		// difference.
+		score := -len(diffs) << 32
 		if len(diffs) > 0 {
 			score += diffs[0].commonPrefixLen()
 		}
@@ -276,6 +294,7 @@ func (c *Cassette) noMatchError(incoming *request, dates dateMatcher) error {
 			bestScore = score
 		}
 	}
+
 	if closestDiffs == nil {
 		return fmt.Errorf("the recording has this request with another date (call %s), and every response has been played", closest.name)
 	}

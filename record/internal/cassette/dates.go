@@ -21,6 +21,7 @@ var dateLayouts = func() (layouts []string) {
 			}
 		}
 	}
+
 	for _, date := range dates {
 		layouts = append(layouts, date)
 		for _, weekday := range []string{"Monday", "Mon"} {
@@ -34,7 +35,8 @@ var dateLayouts = func() (layouts []string) {
 
 var (
 	ordinalSuffixes = map[int]string{1: "st", 2: "nd", 3: "rd", 21: "st", 22: "nd", 23: "rd", 31: "st"}
-	// dateContinuation matches the rest of a number or a word, or a year. A date that such text follows is only part of a date.
+	// dateContinuation matches the rest of a number or a word, or a year. A date that such text follows is only part of
+	// a date.
 	dateContinuation = regexp.MustCompile(`^([\da-z]|\.?,? \d{4})`)
 )
 
@@ -57,11 +59,13 @@ func datesOf(started time.Time, calls []*recordedCall) recordedDates {
 	if started.IsZero() {
 		return nil
 	}
+
 	days := daysAround(started)
 	for _, call := range calls {
 		days = append(days, daysAround(started.Add(time.Duration(call.response.StartMs*1e6)))...)
 	}
 	slices.SortFunc(days, time.Time.Compare)
+
 	dates := recordedDates{}
 	for _, day := range slices.Compact(days) {
 		for _, layout := range dateLayouts {
@@ -72,7 +76,7 @@ func datesOf(started time.Time, calls []*recordedCall) recordedDates {
 	return dates
 }
 
-// dateAt returns the longest recorded date in a text that covers position at or ends there, and the date's start. It
+// dateAt returns the longest recorded date in a text that covers offset or ends there, and the date's start. It
 // returns "" if there is none.
 func (dates recordedDates) dateAt(text string, offset int) (date string, start int) {
 	const maxDateLen = len("Wednesday, the 22nd of September, 2027")
@@ -117,12 +121,13 @@ func (m dateMatcher) backdate(got, recorded string) string {
 	if !found {
 		return got
 	}
+
 	end := start + len(date)
 	return recorded[:end] + m.backdate(rest, recorded[end:])
 }
 
-// withoutDateChanges removes the changes of date from a difference, and reports whether the two sides still differ. Tool results
-// must be equal, so their dates are not replaced.
+// withoutDateChanges removes the changes of date from a difference, and reports whether the two sides still differ.
+// Tool results must be equal, so their dates are not replaced.
 func (m dateMatcher) withoutDateChanges(d requestDiff) (_ requestDiff, differs bool) {
 	got, recorded := d.parts[0], d.parts[1]
 	switch {
@@ -134,15 +139,19 @@ func (m dateMatcher) withoutDateChanges(d requestDiff) (_ requestDiff, differs b
 	case got.Role == wire.Assistant:
 		return d, got.Rest != recorded.Rest || m.backdate(got.Said(), recorded.Said()) != recorded.Said()
 	}
+
 	texts, recordedTexts := got.texts(), recorded.texts()
 	for i := range min(len(texts), len(recordedTexts)) {
 		if backdated := m.backdate(texts[i], recordedTexts[i]); backdated != texts[i] {
 			d.gotText = strings.Replace(d.gotText, jsonString(texts[i]), jsonString(backdated), 1)
 		}
 	}
+
 	if d.gotText == got.Raw || d.gotText == d.recordedText { // no need to parse it again
 		return d, d.gotText != d.recordedText
 	}
+
+	// The texts may still differ only in what a digest ignores, so the backdated part is hashed again.
 	if parts := wire.Parts(m.api, d.gotText); len(parts) == 1 {
 		d.parts[0] = &messagePart{Part: parts[0]}
 	}

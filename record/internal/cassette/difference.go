@@ -29,12 +29,13 @@ func (r *request) differences(recorded *request) (diffs []requestDiff) {
 			diffs = append(diffs, requestDiff{label: name, gotText: got.text, recordedText: want.text})
 		}
 	}
+
 	return slices.Concat(diffs, conversationDifferences("system message", positionParts(r.system), positionParts(recorded.system)),
 		conversationDifferences("message", positionParts(r.messages), positionParts(recorded.messages)))
 }
 
-// conversationDifferences compares two conversations turn by turn, so that an extra message does not shift the later ones. A
-// turn begins with each assistant message. Tool results must also answer the same tool call (answers).
+// conversationDifferences compares two conversations turn by turn, so that an extra message does not shift the later
+// ones. A turn begins with each assistant message. Tool results must also answer the same tool call (toolCallKey).
 func conversationDifferences(name string, got, recorded []positionedPart) (diffs []requestDiff) {
 	for len(got)+len(recorded) > 0 {
 		var gotPart, recordedPart positionedPart
@@ -46,6 +47,7 @@ func conversationDifferences(name string, got, recorded []positionedPart) (diffs
 		if !isExtra {
 			recordedPart, recorded = recorded[0], recorded[1:]
 		}
+
 		if isExtra || isMissing || !gotPart.equals(recordedPart) {
 			diffs = append(diffs, requestDiff{fmt.Sprint(name, " ", cmp.Or(gotPart.messageNumber, recordedPart.messageNumber)), gotPart.json(), recordedPart.json(), [2]*messagePart{gotPart.messagePart, recordedPart.messagePart}})
 		}
@@ -87,6 +89,7 @@ func (d requestDiff) differingBytes() int {
 		d.gotText = got
 		d.recordedText = recorded
 	}
+
 	got, recorded := d.gotText[d.commonPrefixLen():], d.recordedText[d.commonPrefixLen():]
 	for got != "" && recorded != "" && got[len(got)-1] == recorded[len(recorded)-1] {
 		got = got[:len(got)-1]
@@ -125,6 +128,7 @@ func (d requestDiff) String() string {
 		d.gotText = strconv.Quote(got)
 		d.recordedText = strconv.Quote(recorded)
 	}
+
 	const contextBytes, width = 40, 100
 	from := max(0, d.commonPrefixLen()-contextBytes)
 	excerpt := func(text string) string {

@@ -52,6 +52,8 @@ func Append(dst []byte, c *journal.Call, tape json.RawMessage) []byte {
 			exch.Answer = rebuildTape(c)
 		}
 	}
+
+	// The object is appended without its closing brace, so that the messages and the tape can follow.
 	text, _ := json.Marshal(exch) // all of it was read from JSON
 	dst = append(dst, text[:len(text)-1]...)
 	startMember := func(name string) {
@@ -60,6 +62,7 @@ func Append(dst []byte, c *journal.Call, tape json.RawMessage) []byte {
 		}
 		dst = append(dst, name...)
 	}
+
 	if len(messages) > 0 {
 		startMember(`"messages":[`)
 		for _, m := range messages {
@@ -70,6 +73,7 @@ func Append(dst []byte, c *journal.Call, tape json.RawMessage) []byte {
 		}
 		dst[len(dst)-1] = ']'
 	}
+
 	if tape != nil {
 		startMember(`"answer":`)
 		dst = append(dst, tape...)
@@ -106,6 +110,7 @@ func FromCalls(in io.Reader) (*Cassette, error) {
 	toolsByDigest := map[uint64]fieldValue{}
 	var check checksum.Check
 	var started time.Time
+
 	for decoder, line := json.NewDecoder(in), 1; ; line++ {
 		var text json.RawMessage
 		row, err := new(callLogRow), decoder.Decode(&text)
@@ -116,11 +121,13 @@ func FromCalls(in io.Reader) (*Cassette, error) {
 		if err != nil {
 			return nil, invalid.OnLine(line, err)
 		}
+
 		check.Add(text)
 		check.Rows = cmp.Or(check.Rows, row.Rows)
 		if line == 1 {
 			started, _ = time.Parse(time.RFC3339, row.Started) // zero if unknown
 		}
+
 		exch := row.Exchange
 		if exch == nil {
 			continue
@@ -129,6 +136,7 @@ func FromCalls(in io.Reader) (*Cassette, error) {
 		if row.Status < 200 || row.Status > 999 {
 			return nil, invalid.OnLine(line, usererr.Invalid("status", row.Status, "an HTTP status from 200 to 999"))
 		}
+
 		rows, bySeq[row.Seq] = append(rows, row), row
 		if exch.System.Text != nil {
 			systemByDigest[exch.System.Digest] = parseMessages(row.API, gjson.ParseBytes(exch.System.Text))
@@ -137,6 +145,8 @@ func FromCalls(in io.Reader) (*Cassette, error) {
 			toolsByDigest[exch.Tools.Digest] = toolsValue(string(exch.Tools.Text))
 		}
 	}
+
+	// The calls are built only now, because a row may take its messages, system prompt or tools from another row.
 	c := &Cassette{Altered: check.Problem()}
 	for _, row := range rows {
 		if exch := row.Exchange; row.isPlayable() {
@@ -185,6 +195,7 @@ func FromTrace(t trace.Trace) (*Cassette, error) {
 		}
 		return nil
 	})
+
 	slices.SortStableFunc(calls, func(a, b *recordedCall) int { return cmp.Compare(a.response.StartMs, b.response.StartMs) })
 	started, _ := time.Parse(time.DateOnly, t.Header().Date) // zero if unknown
 	c := &Cassette{FromTrace: true, dates: datesOf(started, calls)}
@@ -194,13 +205,15 @@ func FromTrace(t trace.Trace) (*Cassette, error) {
 	return c, err
 }
 
-// callFromNode converts a node to a call. earlier holds the requests that it may extend.
+// callFromNode converts a node to a call. requestsByNode holds the requests that it may extend.
 func callFromNode(node *trace.Node, model string, requestsByNode map[string]request) *recordedCall {
 	details, text := node.Details, gjson.ParseBytes(node.Details.Messages)
 	api, base := cmp.Or(text.Get("api").Str, string(wire.Chat)), requestsByNode[text.Get("extends").Str]
 	req := newRequest(api, model, text.Get("prompt").Str, details.Sampling, nil)
 	req.samplingVersion = int(text.Get("sampling_version").Int())
 	req.continueFrom(cmp.Or(text.Get("conversation").Str, text.Get("previous").Str))
+
+	// The node inherits the system prompt and the tools of the call that it extends, unless it lists new ones.
 	req.system, req.fields["tools"] = base.system, base.fields["tools"]
 	if list := text.Get("system"); list.Exists() {
 		req.system = parseMessages(api, list)
@@ -209,6 +222,7 @@ func callFromNode(node *trace.Node, model string, requestsByNode map[string]requ
 		req.fields["tools"] = toolsValue(list.Raw)
 	}
 	req.messages = slices.Concat(firstMessages(base.messages, int(text.Get("keep").Int())), parseMessages(api, text.Get("messages")))
+
 	entry := &journal.Call{API: api, Model: model, Response: node.ID, Stream: req.fields["stream"].text == "true", Finish: details.Finish,
 		Input: node.InputTokens, Output: node.OutputTokens, Talk: &journal.Talk{Reply: json.RawMessage(text.Get("reply").Raw)}}
 	if r := details.Recorded; r != nil && r.EndMs >= r.StartMs {

@@ -27,8 +27,8 @@ func Event(name, data []byte) []byte {
 	return append(text, '\n')
 }
 
-// rebuildTape synthesizes a response from a call's text and tool calls, for a call without a tape: a copy of the response
-// as it was sent. A rebuilt stream does not send its text token by token.
+// rebuildTape synthesizes a response from a call's text and tool calls, for a call without a tape: a copy of the
+// response as it was sent. A rebuilt stream does not send its text token by token.
 func rebuildTape(c *journal.Call) *journal.Tape {
 	reply, build := gjson.ParseBytes(c.Talk.Reply), buildCompletion
 	switch wire.API(c.API) {
@@ -37,6 +37,7 @@ func rebuildTape(c *journal.Call) *journal.Tape {
 	case wire.Responses:
 		build = buildResponsesReply
 	}
+
 	body, events := build(c, reply)
 	encode := func(v jsonObject) []byte {
 		text, _ := json.Marshal(v) // all of it was read from JSON
@@ -45,12 +46,15 @@ func rebuildTape(c *journal.Call) *journal.Tape {
 	if !c.Stream {
 		return &journal.Tape{Type: "application/json", Pieces: []journal.Piece{{Ms: c.EndMs, Text: string(encode(body))}}}
 	}
+
 	tape, name := &journal.Tape{Type: "text/event-stream"}, ""
 	for _, e := range events {
 		name, _ = e["type"].(string)
 		tape.Add(c.EndMs, Event([]byte(name), encode(e)))
 	}
-	if name == "" { // only OpenAI's chat and completions have unnamed events, and end so
+
+	// Only OpenAI's chat and completions APIs have unnamed events, and only their streams end with [DONE].
+	if name == "" {
 		tape.Add(c.EndMs, Event(nil, []byte("[DONE]")))
 	}
 	return tape
@@ -63,13 +67,15 @@ func withMembers(o, changes jsonObject) jsonObject {
 	return o
 }
 
-// buildCompletion builds a response of OpenAI's completions or chat API, both whole and as the events of a stream.
+// buildCompletion builds a response of OpenAI's completions or chat API, both as one body and as the events of a
+// stream.
 func buildCompletion(c *journal.Call, reply gjson.Result) (body jsonObject, events []jsonObject) {
 	choice := jsonObject{"index": 0, "finish_reason": cmp.Or(c.Finish, "stop")}
 	body = jsonObject{"id": c.Response, "object": "text_completion", "created": 0, "model": c.Model, "choices": []jsonObject{choice}}
 	if c.Input >= 0 {
 		body["usage"] = jsonObject{"prompt_tokens": c.Input, "completion_tokens": c.Output, "total_tokens": c.Input + c.Output}
 	}
+
 	message, _ := reply.Value().(jsonObject)
 	switch {
 	case wire.API(c.API) != wire.Chat:
@@ -88,17 +94,19 @@ func buildCompletion(c *journal.Call, reply gjson.Result) (body jsonObject, even
 	return body, []jsonObject{body}
 }
 
-// buildAnthropicMessage is like completion for Anthropic's messages API.
+// buildAnthropicMessage is like buildCompletion for Anthropic's messages API.
 func buildAnthropicMessage(c *journal.Call, reply gjson.Result) (body jsonObject, events []jsonObject) {
 	usage, blocks := jsonObject{"input_tokens": c.Input, "output_tokens": c.Output}, []jsonObject{}
 	empty := jsonObject{"id": c.Response, "type": "message", "role": "assistant", "model": c.Model, "content": blocks, "usage": usage}
 	events = []jsonObject{{"type": "message_start", "message": empty}}
+
 	addBlock := func(start, content, delta jsonObject) {
 		i := len(blocks)
 		blocks = append(blocks, withMembers(start, content))
 		events = append(events, jsonObject{"type": "content_block_start", "index": i, "content_block": start},
 			jsonObject{"type": "content_block_delta", "index": i, "delta": delta}, jsonObject{"type": "content_block_stop", "index": i})
 	}
+
 	if text := reply.Get("content").Str; text != "" {
 		addBlock(jsonObject{"type": "text", "text": ""}, jsonObject{"text": text}, jsonObject{"type": "text_delta", "text": text})
 	}
@@ -107,17 +115,19 @@ func buildAnthropicMessage(c *journal.Call, reply gjson.Result) (body jsonObject
 		addBlock(jsonObject{"type": "tool_use", "id": t.Get("id").Str, "name": t.Get("function.name").Str, "input": jsonObject{}},
 			jsonObject{"input": chathistory.JSON(args)}, jsonObject{"type": "input_json_delta", "partial_json": args})
 	}
+
 	events = append(events, jsonObject{"type": "message_delta", "delta": jsonObject{"stop_reason": c.Finish}, "usage": usage}, jsonObject{"type": "message_stop"})
 	return withMembers(empty, jsonObject{"content": blocks, "stop_reason": c.Finish}), events
 }
 
-// buildResponsesReply is like completion for OpenAI's Responses API.
+// buildResponsesReply is like buildCompletion for OpenAI's Responses API.
 func buildResponsesReply(c *journal.Call, reply gjson.Result) (body jsonObject, events []jsonObject) {
 	items := []jsonObject{}
 	empty := jsonObject{"id": c.Response, "object": "response", "created_at": 0, "model": c.Model, "status": "in_progress", "output": items}
 	send := func(kind string, e jsonObject) {
 		events = append(events, withMembers(e, jsonObject{"type": "response." + kind, "sequence_number": len(events)}))
 	}
+
 	send("created", jsonObject{"response": empty})
 	if text := reply.Get("content").Str; text != "" {
 		item := jsonObject{"type": "message", "id": "msg_0", "role": "assistant", "status": "completed", "content": []jsonObject{}}
@@ -129,6 +139,7 @@ func buildResponsesReply(c *journal.Call, reply gjson.Result) (body jsonObject, 
 		send("output_text.delta", withMembers(location, jsonObject{"delta": text, "logprobs": []jsonObject{}}))
 		send("output_item.done", jsonObject{"output_index": 0, "item": items[0]})
 	}
+
 	for _, t := range reply.Get("tool_calls").Array() {
 		item := jsonObject{
 			"type": "function_call", "call_id": t.Get("id").Str,
@@ -138,6 +149,7 @@ func buildResponsesReply(c *journal.Call, reply gjson.Result) (body jsonObject, 
 		send("output_item.done", jsonObject{"output_index": len(items), "item": item})
 		items = append(items, item)
 	}
+
 	usage := jsonObject{"input_tokens": c.Input, "output_tokens": c.Output, "total_tokens": c.Input + c.Output}
 	body = withMembers(empty, jsonObject{"status": "completed", "output": items, "usage": usage})
 	send("completed", jsonObject{"response": body})

@@ -27,8 +27,8 @@ type message []*messagePart
 // messagePart is a message or a tool result.
 type messagePart struct {
 	wire.Part
-	// stableDigest is a digest of the text without the words that change from run to run, such as ids and paths. It covers all
-	// of an assistant message, and the last text of any other message. It is 0 for a tool result.
+	// stableDigest is a digest of the text without the words that change from run to run, such as ids and paths. It
+	// covers all of an assistant message, and the last text of any other message. It is 0 for a tool result.
 	stableDigest uint64
 }
 
@@ -57,11 +57,13 @@ func requestOf(parsed *wire.Request, forTrace bool) request {
 	if forTrace {
 		other = nil
 	}
+
 	r := newRequest(string(parsed.API), parsed.Model, parsed.Prompt, parsed.Sampling, other)
 	r.fields["tools"] = toolsValue(string(parsed.Offered()))
 	if forTrace {
 		r.continueFrom(cmp.Or(parsed.Conversation, parsed.Previous))
 	}
+
 	for _, m := range parsed.System {
 		r.system = append(r.system, newMessage(string(parsed.API), m.Raw))
 	}
@@ -90,7 +92,7 @@ func toolsValue(list string) fieldValue {
 	return newFieldValue(list)
 }
 
-// newMessage splits the JSON of a message into its parts, and gives each its gist.
+// newMessage splits the JSON of a message into its parts, and gives each its stableDigest.
 func newMessage(api, raw string) (m message) {
 	for _, p := range wire.Parts(wire.API(api), raw) {
 		part := &messagePart{Part: p}
@@ -139,10 +141,13 @@ func positionParts(list []message) (parts []positionedPart) {
 			for k, id := range p.Calls() {
 				keyByCallID[id] = uint64(turn)<<32 + uint64(k)
 			}
+
 			positioned := positionedPart{messagePart: p, messageNumber: i + 1, turn: turn}
 			if len(p.Answers) > 0 {
 				positioned.toolCallKey = cmp.Or(keyByCallID[p.Answers[0]], xxh3.HashString(p.Answers[0]))
 			}
+
+			// A tool result moves in front of the adjacent results of later tool calls.
 			index := len(parts)
 			for index > 0 && positioned.toolCallKey != 0 && parts[index-1].toolCallKey > positioned.toolCallKey {
 				index--
@@ -175,12 +180,14 @@ func (r *request) matchKeys() matchKeys {
 			sampling = add(append(sampling, name...), r.fields[name].digest)
 		}
 	}
+
 	for _, name := range positionFields {
 		position = add(position, r.fields[name].digest)
 	}
 	for _, p := range positionParts(r.system) {
 		content = add(content, p.Digest)
 	}
+
 	var task uint64
 	for _, p := range positionParts(r.messages) {
 		content = add(add(add(content, p.Digest), p.Rest), p.toolCallKey)

@@ -39,16 +39,20 @@ func stableDigest(text string) uint64 {
 // nameAlias is an id or a path that has changed since the recording.
 type nameAlias struct{ oldName, newName string }
 
-// volatileNames returns the ids and paths in a text, grouped by the last ordinary word before each, and those words in order.
+// volatileNames returns the ids and paths in a text, grouped by the last ordinary word before each, and those words in
+// order.
 func volatileNames(text string) (namesByWord map[string][]string, words []string) {
 	const minNameLen, minIDLen = 8, 4
 	namesByWord = map[string][]string{}
 	lastWord := ""
+
 	for _, w := range wordPattern.FindAllString(text, -1) {
 		if !isVolatile(w) {
 			lastWord = w
 			continue
 		}
+
+		// A short word or a number counts only as the first name after a label that ends in "id".
 		isNumber := strings.Trim(w, "0123456789.-") == ""
 		followsIDLabel := strings.HasSuffix(strings.ToLower(lastWord), "id") && len(namesByWord[lastWord]) == 0
 		looksLikeName := len(w) >= minNameLen && !isNumber
@@ -63,8 +67,8 @@ func volatileNames(text string) (namesByWord map[string][]string, words []string
 	return namesByWord, words
 }
 
-// findAliases pairs the recorded ids and paths with those that follow the same word in the request, the longest first. A
-// recorded name that the request still has is no alias, because only its place in a list may have changed.
+// findAliases pairs the recorded ids and paths with those that follow the same word in the request, the longest first.
+// A recorded name that the request still has is no alias, because only its place in a list may have changed.
 func findAliases(differences []requestDiff) (aliases []nameAlias) {
 	known := map[string]bool{}
 	for _, d := range differences {
@@ -76,6 +80,8 @@ func findAliases(differences []requestDiff) (aliases []nameAlias) {
 				known[name] = true
 			}
 		}
+
+		// Names are paired by their order, so both texts must have equally many after the word.
 		for _, word := range words {
 			for i, name := range oldNames[word] {
 				if !known[name] && len(newNames[word]) == len(oldNames[word]) {
@@ -85,6 +91,7 @@ func findAliases(differences []requestDiff) (aliases []nameAlias) {
 			}
 		}
 	}
+
 	slices.SortStableFunc(aliases, func(a, b nameAlias) int { return len(b.oldName) - len(a.oldName) })
 	return aliases
 }
@@ -94,8 +101,8 @@ var deltaPaths = []string{
 	"delta.partial_json", "delta.text", "delta", "choices.0.delta.tool_calls.0.function.arguments", "choices.0.delta.content", "choices.0.text",
 }
 
-// responsePiece is a part of a response. For a stream event with a delta, text is the delta, still escaped, and head and tail
-// are the rest of the event.
+// responsePiece is a part of a response. For a stream event with a delta, text is the delta, still escaped, and head
+// and tail are the rest of the event.
 type responsePiece struct {
 	ms               float64
 	head, text, tail string
@@ -117,16 +124,19 @@ func splitPiece(ms float64, data []byte) responsePiece {
 	return responsePiece{ms: ms, text: text}
 }
 
-// applyAliases returns a response in which the recorded names are replaced by the new ones, and the aliases that it used.
-// The model's recorded answer may name a sub-agent or a folder that the agent now knows by another name.
+// applyAliases returns a response in which the recorded names are replaced by the new ones, and the aliases that it
+// used. The model's recorded answer may name a sub-agent or a folder that the agent now knows by another name.
 func applyAliases(tape *journal.Tape, aliases []nameAlias) (*journal.Tape, []nameAlias) {
 	if len(aliases) == 0 {
 		return tape, nil
 	}
+
 	var pieces []responsePiece
 	for ms, data := range tape.All {
 		pieces = append(pieces, splitPiece(ms, data))
 	}
+
+	// A name may be split over several deltas, so all deltas are treated as one text.
 	var deltas []*string
 	r := aliasReplacer{aliases: aliases}
 	for i := range pieces {
@@ -137,6 +147,7 @@ func applyAliases(tape *journal.Tape, aliases []nameAlias) (*journal.Tape, []nam
 		}
 	}
 	r.replace(deltas)
+
 	changed := &journal.Tape{Type: tape.Type, Retry: tape.Retry}
 	for _, p := range pieces {
 		changed.Add(p.ms, []byte(p.head+p.text+p.tail))
@@ -154,11 +165,13 @@ func (r *aliasReplacer) replace(fragments []*string) {
 	for _, f := range fragments {
 		joined.WriteString(*f)
 	}
+
 	text := joined.String()
 	present := slices.DeleteFunc(slices.Clone(r.aliases), func(a nameAlias) bool { return !strings.Contains(text, a.oldName) })
 	if len(present) == 0 {
 		return
 	}
+
 	offset, fragmentEnd := 0, 0
 	for _, f := range fragments {
 		var out strings.Builder
@@ -169,6 +182,7 @@ func (r *aliasReplacer) replace(fragments []*string) {
 				offset++
 				continue
 			}
+
 			out.WriteString(present[i].newName)
 			offset += len(present[i].oldName)
 			if !slices.Contains(r.usedAliases, present[i]) {
@@ -188,6 +202,7 @@ func hasNameAt(text string, offset int, name string) bool {
 		c, lower := text[i], text[i]|0x20
 		return '0' <= c && c <= '9' || 'a' <= lower && lower <= 'z'
 	}
+
 	if !strings.HasPrefix(text[offset:], name) {
 		return false
 	}

@@ -14,7 +14,7 @@ import (
 // entry refers to a call that the journal lacks. It is not safe for concurrent use.
 type HistoryIndex struct {
 	redacted       bool
-	prefixByDigest map[uint64]messagePrefix // by prefix digest
+	prefixByDigest map[uint64]messagePrefix
 	forms          wire.Forms
 	storedItems    wire.StoredItems
 	storedTexts    map[uint64]bool // digests of texts that the journal has
@@ -34,7 +34,7 @@ type messagePrefix struct {
 	numMessages int
 }
 
-// New returns an empty Book. If redacted is set, its entries contain no text.
+// New returns an empty HistoryIndex. If redacted is set, its entries contain no text.
 func New(redacted bool) *HistoryIndex {
 	return &HistoryIndex{
 		redacted: redacted, prefixByDigest: map[uint64]messagePrefix{}, forms: wire.Forms{}, storedTexts: map[uint64]bool{},
@@ -47,6 +47,7 @@ func (h *HistoryIndex) Entry(request *wire.Request, reply *wire.Reply) *journal.
 	if len(request.Messages) == 0 && request.Prompt == "" {
 		return nil
 	}
+
 	request.Link(h.forms, &h.storedItems)
 	h.storedItems.Add(request, reply)
 	prefix := h.longestKnownPrefix(request.Chain)
@@ -55,6 +56,7 @@ func (h *HistoryIndex) Entry(request *wire.Request, reply *wire.Reply) *journal.
 		Chain: request.Chain, Roles: request.Roles(), Next: request.After(reply), Answers: request.Answers(),
 		Base: prefix.seq, Keep: prefix.numMessages, Said: request.Said(maxComparedAnswers), Answer: request.Answer(reply), Copied: isCopiedFromPrompt(request, reply),
 	}
+
 	history.Asked = request.PromptDigest()
 	history.Result = extractResult(request, reply)
 	history.ImageBytes = request.ImageBytes(reply)
@@ -62,14 +64,17 @@ func (h *HistoryIndex) Entry(request *wire.Request, reply *wire.Reply) *journal.
 	history.Ends = history.Ends[prefix.numMessages:]
 	history.Reasoned = reply.Reasoned()
 	history.Stripped = request.Stripped()
+
 	h.addQuotesAndPrompts(request, history)
 	// A request that repeats no known answer may follow a compaction, so look for a summary that a model wrote.
 	if !strings.ContainsRune(history.Roles[:prefix.numMessages], wire.Assistant) {
 		history.Quotes = append(history.Quotes, h.outputs.findSummaries(request, !h.storedTexts[history.System.Digest])...)
 	}
+
 	for i := range prefix.numMessages {
 		history.Answered += len(request.Messages[i].Answers)
 	}
+
 	for i := range reply.Tools {
 		tool := &reply.Tools[i]
 		if tool.Server { // the server runs this tool, so its time is part of the call
@@ -84,6 +89,8 @@ func (h *HistoryIndex) Entry(request *wire.Request, reply *wire.Reply) *journal.
 		}
 		history.Tools = append(history.Tools, call)
 	}
+
+	// The rest is text. A system prompt or a tool list is stored only with the first call that has it.
 	if h.redacted {
 		return history
 	}
@@ -98,8 +105,9 @@ func (h *HistoryIndex) Entry(request *wire.Request, reply *wire.Reply) *journal.
 	return history
 }
 
-// addQuotesAndPrompts notes which earlier responses a request quotes, in its new messages and in all after its last assistant
-// message. It also notes the user texts after that message as Prompts, one of which may be a parent's tool argument.
+// addQuotesAndPrompts notes which earlier responses a request quotes, in its new messages and in all after its last
+// assistant message. It also notes the user texts after that message as Prompts, one of which may be a parent's tool
+// argument.
 func (h *HistoryIndex) addQuotesAndPrompts(request *wire.Request, history *journal.Talk) {
 	firstUnanswered := strings.LastIndexByte(history.Roles, wire.Assistant) + 1
 	for i := min(history.Keep, firstUnanswered); i < len(request.Messages); i++ {
@@ -108,11 +116,13 @@ func (h *HistoryIndex) addQuotesAndPrompts(request *wire.Request, history *journ
 			for _, seq := range fullyQuoted {
 				history.Quotes = append(history.Quotes, journal.Quote{Of: seq, Result: input.Result, Again: i < history.Keep})
 			}
+
 			for _, seq := range h.results.quotedCalls(input) {
 				if !slices.Contains(fullyQuoted, seq) {
 					history.Parts = append(history.Parts, journal.Quote{Of: seq, Result: input.Result, Again: i < history.Keep})
 				}
 			}
+
 			if i >= firstUnanswered && request.Messages[i].Role != wire.System && input.Result == "" {
 				history.Prompts = appendDigest(history.Prompts, request, input.Text)
 			}
@@ -132,12 +142,15 @@ func appendDigest(digests []uint64, request *wire.Request, text string) []uint64
 // Learn adds the conversation of a call whose entry has been written.
 func (h *HistoryIndex) Learn(seq int64, history *journal.Talk, reply *wire.Reply) {
 	h.storedTexts[history.System.Digest], h.storedTexts[history.Offered.Digest] = true, true
+
+	// The walk stops at the first known prefix, because all shorter ones are then known too.
 	for i := len(history.Chain) - 1; i >= 0; i-- {
 		if _, ok := h.prefixByDigest[history.Chain[i]]; ok {
 			break
 		}
 		h.prefixByDigest[history.Chain[i]] = messagePrefix{seq, i + 1}
 	}
+
 	h.outputs.add(outputText{seq, wire.Visible(reply.Text()), len(reply.Tools) == 0}, history.Copied)
 	h.results.add(outputText{seq, history.Result, true}, false)
 }

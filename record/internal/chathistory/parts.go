@@ -18,7 +18,7 @@ var resultPattern = regexp.MustCompile(`(?is)[(=:]\s*(?:"""(.+?)"""|'''(.+?)'''|
 // longest argument of the response's only tool call, or else the last match of resultPattern in its text. A part is
 // skipped if it is short, or if the system prompt or the first message contains it already.
 func extractResult(request *wire.Request, reply *wire.Reply) string {
-	const maxTailBytes = 1 << 14 // bytes at the end of the text
+	const maxTailBytes = 1 << 14
 	var candidates []string
 	text := wire.Visible(reply.Text())
 	for _, m := range resultPattern.FindAllStringSubmatch(text[max(0, len(text)-maxTailBytes):], -1) {
@@ -27,6 +27,7 @@ func extractResult(request *wire.Request, reply *wire.Reply) string {
 	if len(reply.Tools) == 1 {
 		candidates = append(candidates, slices.MaxFunc(append(reply.Tools[0].Words(), ""), func(x, y string) int { return len(x) - len(y) }))
 	}
+
 	for _, part := range slices.Backward(candidates) {
 		part = strings.TrimSpace(part)
 		if len(part) >= minPhraseLen && !containsText(slices.Concat(request.System, request.Messages[:min(1, len(request.Messages))]), part) {

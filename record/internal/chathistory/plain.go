@@ -14,6 +14,7 @@ func normalizeText(text string) string {
 	var out strings.Builder
 	out.Grow(len(text))
 	afterSpace := false
+
 	for text = html.UnescapeString(text); text != ""; {
 		n := normalizedPrefixLen(text)
 		piece := text[:n]
@@ -26,6 +27,7 @@ func normalizeText(text string) string {
 			piece = " "
 			text = text[1:]
 		}
+
 		if piece != "" && !(afterSpace && piece == " ") {
 			out.WriteString(piece)
 			afterSpace = piece == " "
@@ -34,8 +36,8 @@ func normalizeText(text string) string {
 	return out.String()
 }
 
-// normalizedPrefixLen returns the length of the prefix that plain can copy as it is: words without escapes, separated by single
-// spaces.
+// normalizedPrefixLen returns the length of the prefix that normalizeText can copy as it is: words without escapes,
+// separated by single spaces.
 func normalizedPrefixLen(text string) (n int) {
 	for i := 0; i < len(text) && text[i] >= ' ' && text[i] != '\\'; i++ {
 		if text[i] != ' ' {
@@ -52,6 +54,7 @@ func unescape(text string) (resolved, rest string) {
 	if text != "" && strings.IndexByte("nrt", text[0]) >= 0 {
 		return " ", text[1:]
 	}
+
 	r, rest := parseCodeUnit(text)
 	if r < 0 {
 		return "", text

@@ -26,11 +26,11 @@ const (
 // message that equals a response, and a few as text, for a message that contains one.
 type outputIndex struct {
 	seqByDigest   map[uint64]int64 // the latest call with a response, by text digest
-	digestOrder   []uint64         // keys of exact, oldest first
+	digestOrder   []uint64         // keys of seqByDigest, oldest first
 	recentOutputs []outputText     // oldest first; no two have the same text
 }
 
-// outputText is a response in its [normalizeText] form.
+// outputText is the text of a call's response. In recentOutputs, it has been through [normalizeText].
 type outputText struct {
 	seq     int64
 	text    string
@@ -46,6 +46,7 @@ func (s *outputIndex) add(output outputText, isCopied bool) {
 	if len(text) < minExactLen {
 		return
 	}
+
 	digest := xxh3.HashString(text)
 	if _, known := s.seqByDigest[digest]; !known {
 		s.digestOrder = append(s.digestOrder, digest)
@@ -55,6 +56,7 @@ func (s *outputIndex) add(output outputText, isCopied bool) {
 		delete(s.seqByDigest, s.digestOrder[0])
 		s.digestOrder = s.digestOrder[1:]
 	}
+
 	if isCopied || len(text) > maxSubstringLen {
 		return
 	}
@@ -65,8 +67,8 @@ func (s *outputIndex) add(output outputText, isCopied bool) {
 	}
 }
 
-// quotedCalls returns the call whose response equals a text, or else the calls whose responses the text contains. A tool
-// result is searched for substrings only if some recent response could be a sub-agent's report.
+// quotedCalls returns the call whose response equals a text, or else the calls whose responses the text contains. A
+// tool result is searched for substrings only if some recent response could be a sub-agent's report.
 func (s *outputIndex) quotedCalls(input wire.Heard) []int64 {
 	if seq, known := s.seqByDigest[xxh3.HashString(wire.Visible(input.Text))]; known {
 		return []int64{seq}
@@ -86,12 +88,14 @@ func (s *outputIndex) findSummaries(request *wire.Request, newSystem bool) (quot
 			calls = append(calls, s.quotedCalls(input)...)
 		}
 	}
+
 	if i := strings.IndexByte(request.Roles(), wire.Assistant); i >= 0 {
 		text := wire.Visible(request.Messages[i].Text())
 		if _, known := s.seqByDigest[xxh3.HashString(text)]; !known {
 			calls = append(calls, s.findSubstrings(text)...)
 		}
 	}
+
 	for _, seq := range calls {
 		quotes = append(quotes, journal.Quote{Of: seq})
 	}
@@ -114,23 +118,27 @@ func containsText(messages []wire.Message, text string) bool {
 	})
 }
 
-// findSubstrings returns one call for each occurrence of a recent response in text. It scans text once: a bitmap of hashes of
-// the responses' first 16 bytes rules out nearly every position.
+// findSubstrings returns one call for each occurrence of a recent response in text. It scans text once: a bitmap of
+// hashes of the responses' first 16 bytes rules out nearly every position.
 func (s *outputIndex) findSubstrings(text string) (calls []int64) {
 	if len(s.recentOutputs) == 0 || len(text) < minPhraseLen {
 		return nil
 	}
+
 	var headBitmap [1 << 10]uint64
 	for _, output := range s.recentOutputs {
 		h := headHash(output.text)
 		headBitmap[h/64] |= 1 << (h % 64)
 	}
+
 	text = normalizeText(text)
 	for offset := 0; offset+minPhraseLen <= len(text) && len(calls) < maxSubstrings; offset++ {
 		h := headHash(text[offset:])
 		if headBitmap[h/64]&(1<<(h%64)) == 0 {
 			continue
 		}
+
+		// The longest response that starts here counts, and the scan goes on after its end.
 		longest := outputText{}
 		for _, output := range s.recentOutputs {
 			if len(output.text) > len(longest.text) && hasOutputAt(text, offset, output.text) {
@@ -152,11 +160,12 @@ func headHash(text string) uint16 {
 	return uint16((binary.LittleEndian.Uint64(head)*golden + binary.LittleEndian.Uint64(head[8:])) * golden >> 48)
 }
 
-// hasOutputAt reports whether text has answer at a position. A short answer must match at word boundaries.
+// hasOutputAt reports whether text has output at an offset. A short output must match at word boundaries.
 func hasOutputAt(text string, offset int, output string) bool {
 	inWord := func(r rune, _ int) bool { // some scripts have no spaces between words
 		return unicode.In(r, unicode.Letter, unicode.Digit) && !unicode.In(r, unicode.Han, unicode.Hiragana, unicode.Katakana, unicode.Thai)
 	}
+
 	rest, found := strings.CutPrefix(text[offset:], output)
 	if !found || len(output) >= minSubstringLen {
 		return found

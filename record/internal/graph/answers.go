@@ -6,25 +6,28 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/lists"
 )
 
-// matchConversation finds the call whose conversation a request continues, among the calls that fits accepts, or returns nil.
-// Sliding windows, edits and compaction change the start of a conversation, but the model's responses are repeated
+// matchConversation finds the call whose conversation a request continues, among the calls that pass accept, or returns
+// nil. Sliding windows, edits and compaction change the start of a conversation, but the model's responses are repeated
 // verbatim. So the call that wrote the last assistant message wins over the call with the longest prefix of messages.
 func (x *callIndex) matchConversation(node *pendingNode, accept func(*pendingNode) bool) (*pendingNode, string) {
 	talk := node.call.Talk
 	byPrefix, evidence := x.matchMessagePrefix(talk.Chain, talk.Roles, accept)
 	lastAssistant := strings.LastIndexByte(talk.Roles, 'a')
+
 	// The prefix match is certain if it reaches up to and including the request's last assistant message.
 	if byPrefix != nil && lastAssistant >= 0 && lastAssistant < len(talk.Chain) && byPrefix.call.Talk.Next == talk.Chain[lastAssistant] {
 		return byPrefix, evidence
 	}
-	// Said has the digests of the last assistant messages. The client may have written the newest ones itself, so go
-	// back until some call has produced one.
+
+	// talk.Said has the digests of the last assistant messages. The client may have written the newest ones itself, so
+	// go back until some call has produced one.
 	for answers := talk.Said; len(answers) > 0; answers = answers[:len(answers)-1] {
 		var author *pendingNode
 		author, node.hasAmbiguousMatch = x.findAuthor(answers, accept)
 		if author == nil {
 			continue
 		}
+
 		// An author that had to be sought further back loses to a prefix match with a more recent call.
 		prefixIsNewer := byPrefix != nil && len(answers) < len(talk.Said) && byPrefix.startMs > author.startMs
 		if node.hasAmbiguousMatch || author == byPrefix || prefixIsNewer {
@@ -54,7 +57,8 @@ func (x *callIndex) findAuthor(answers []uint64, accept func(*pendingNode) bool)
 	return best, tied
 }
 
-// historyMatchScore returns the length of the common suffix. Equal lists get one more, so that they win over a mere suffix.
+// historyMatchScore returns the length of the common suffix. Equal lists get one more, so that they win over a mere
+// suffix.
 func historyMatchScore(a, b []uint64) (n int) {
 	for n < min(len(a), len(b)) && a[len(a)-1-n] == b[len(b)-1-n] {
 		n++

@@ -11,14 +11,14 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// journalReader reads the tokens and the text of items from the journal. They are not kept in memory while the graph is
+// journalReader reads the tokens and the text of nodes from the journal. They are not kept in memory while the graph is
 // built.
 type journalReader struct {
 	loader              *journal.Loader
 	callsBySeq          map[int64]*pendingNode
 	holderByDigest      map[uint64]*journal.Call   // the call that stores a system prompt or tool list, by digest
 	textCache           map[uint64]json.RawMessage // a small cache of those texts
-	inputBuf, outputBuf []uint32                   // buffers
+	inputBuf, outputBuf []uint32
 }
 
 func newJournalReader(j *journal.Journal) *journalReader {
@@ -33,8 +33,11 @@ func newJournalReader(j *journal.Journal) *journalReader {
 func (t *Task) Fill(i int, n *trace.Node) (err error) {
 	reader := t.reader
 	pending := t.pendingNodes[i]
+
+	// The copy still shares its Details with the task's node, which must stay unchanged.
 	details := *n.Details
 	n.Details = &details
+
 	switch {
 	case pending.call != nil:
 		err = reader.fillCall(n, pending)
@@ -66,6 +69,7 @@ func (r *journalReader) fillCall(n *trace.Node, pending *pendingNode) (err error
 		r.loader.Output(r.outputBuf, pending.tokenIDs, 0)
 		n.Output = token.IDs(r.outputBuf)
 	}
+
 	call := r.loader.Text(pending.call)
 	n.Details.Sampling = call.Sampling
 	priority := gjson.GetBytes(call.Sampling, "priority")
@@ -75,13 +79,15 @@ func (r *journalReader) fillCall(n *trace.Node, pending *pendingNode) (err error
 	return err
 }
 
-// toolArgsAndResult returns the arguments and the result of a tool call. The journal stores each message only once, so a result
-// that is not among the request's new messages is sought in earlier ones: first in those after the asker's request.
+// toolArgsAndResult returns the arguments and the result of a tool call. The journal stores each message only once, so
+// a result that is not among the request's new messages is sought in earlier ones: first in those after the asker's
+// request.
 func (r *journalReader) toolArgsAndResult(u *toolUse) (args, result json.RawMessage) {
 	tools := r.loader.Text(u.asker.call).Talk.Tools
 	if u.index >= len(tools) { // the loader has failed
 		return nil, nil
 	}
+
 	tool, resultCall := tools[u.index], r.loader.Text(u.resultCall.call)
 	result = findToolResult(resultCall.Talk.Messages, tool.ID)
 	for _, from := range []int{u.asker.call.Talk.Len(), 0} {
@@ -92,8 +98,8 @@ func (r *journalReader) toolArgsAndResult(u *toolUse) (args, result json.RawMess
 	return tool.Args, result
 }
 
-// indexSharedTexts notes that a call's line in the journal has the text of its system prompt or tool list. Later calls with the
-// same text store only its digest.
+// indexSharedTexts notes that a call's line in the journal has the text of its system prompt or tool list. Later calls
+// with the same text store only its digest.
 func (r *journalReader) indexSharedTexts(call *journal.Call) {
 	for _, s := range []journal.Shared{call.Talk.System, call.Talk.Offered} {
 		if s.Text != nil {
@@ -109,11 +115,13 @@ func (r *journalReader) sharedText(digest uint64) json.RawMessage {
 	if text != nil || holder == nil {
 		return text
 	}
+
 	t := r.loader.Text(holder).Talk
 	text = t.Offered.Text
 	if t.System.Digest == digest && t.System.Text != nil {
 		text = t.System.Text
 	}
+
 	if len(r.textCache) == maxCachedTexts {
 		clear(r.textCache)
 	}

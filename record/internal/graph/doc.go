@@ -7,20 +7,19 @@
 //
 // # Terms
 //
-//	item      a node of the future trace: a model call, a tool run or think time
-//	family    a session with its sub-agents; it becomes one task
+//	node      a part of the future trace: a model call, a tool run or think time
+//	tree      a session with its sub-agents; it becomes one task
 //	input     a call whose output a request holds
 //	loose end a call that is nobody's input
 //	cause     a call for which another one waited, whether it is an input or not
 //	asker     the call on whose behalf a sub-agent or a tool runs
 //	preamble  the model, system prompt and tool definitions of a request
-//	opening   a prompt that extends no earlier call
 //	mark      an event that the agent reports itself, such as the start of a tool run
-//	placed    said of an item once its family and its inputs are known
-//	open      said of an item for which nothing waits yet
-//	talk      a call's conversation in the journal; its Roles have a letter for each message: s, u, a or t (tool)
+//	placed    said of a node once its tree and its inputs are known
+//	unawaited said of a node for which nothing waits yet
+//	Talk      a call's conversation in the journal; its Roles have a letter for each message: s, u, a or t (tool)
 //
-// Throughout, the variable "it" is the item being placed, "o" is another item, and "before" is the preceding call.
+// Throughout, the variable "node" is the node being placed, "o" is another node, and "prev" is the preceding call.
 //
 // # The stages
 //
@@ -37,27 +36,27 @@
 //	           fill the time that is left with tool runs and think time    fill.go
 //	           find what prompts without token ids share                   opening.go, shared.go, prefixes.go
 //	           keep the time of the calls that are left out                attempts.go
-//	Recording ◀ group the items into tasks, and say what is in doubt       nodes.go, doubt.go
+//	Recording ◀ group the nodes into tasks, and say what is in doubt       nodes.go, doubt.go
 //
 // No call gets an inferred edge before its task is complete. The aim is that no fixed time in the trace contains the
 // time of a call, because another server could not change it there.
 //
-// An item depends only on items that were placed before it, so the graph has no cycle. The inference compares
-// digests, not texts, so it also works on a redacted journal. [Recording.Tasks] loads tokens and texts afterwards.
+// A node depends only on nodes that were placed before it, so the graph has no cycle. The inference compares digests,
+// not texts, so it also works on a redacted journal. [Recording.Tasks] loads tokens and texts afterwards.
 //
 // # An example
 //
 // Call A ends at 100 ms with the tool call research("Find where the queue is made"). Call B runs from 110 to
 // 900 ms with that argument as its prompt. Call C starts at 905 ms, repeats A's messages and adds the tool's result.
 //
-// A continues nothing, so it starts a family. B continues nothing either, but its prompt is A's argument, so it is
+// A continues nothing, so it starts a task. B continues nothing either, but its prompt is A's argument, so it is
 // a sub-agent that starts 10 ms after A. C has the id of A's tool call, so it continues A. C also quotes B, so it
 // waits for B plus 5 ms. Without B, the time between A and C would become a tool run of 805 ms, which no server
 // could shorten.
 //
 // # Where a rule goes
 //
-// New evidence that one call continues another goes into callIndex.findPredecessor, which tries the strongest first. Other
-// evidence in a request goes into inputs.go, and evidence in the timing into order.go. Only fill.go makes edges of
-// them. Add a journal to testdata for the rule, and one in which two unrelated users must stay apart.
+// New evidence that one call continues another goes into callIndex.findPredecessor, which tries the strongest first.
+// Other evidence in a request goes into inputs.go, and evidence in the timing into order.go. Only fill.go makes edges
+// of them. Add a journal to testdata for the rule, and one in which two unrelated users must stay apart.
 package graph

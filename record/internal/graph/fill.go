@@ -10,12 +10,13 @@ import (
 )
 
 // fillWait makes a call wait for its causes. Only the time that they leave over becomes tool runs or think time,
-// because no server can change those. before is the agent's previous call or nil, and runs are the marked tool runs.
+// because no server can change those. prev is the agent's previous call or nil, and runs are the marked tool runs.
 func (t *taskOrder) fillWait(node, prev *pendingNode, causes, runs []*pendingNode) {
 	others := lists.Filter(causes, func(o *pendingNode) bool { return o != prev })
 	readyMs := lastToEnd(slices.Concat(causes, runs)).endMs
 	startsInTool := node.runsInToolOf(node.asker) && (node.opensConversation() || slices.Contains(causes, node.asker))
 
+	// Marked tool runs are used if there are any. Otherwise the runs or the think time are inferred.
 	switch {
 	case len(runs) > 0, len(node.newResults) > 0 && prev.hasMarkedRuns:
 		for _, run := range runs {
@@ -41,6 +42,7 @@ func (t *taskOrder) fillWait(node, prev *pendingNode, causes, runs []*pendingNod
 	}
 	node.addEdges(true, awaited...)
 
+	// An unawaited call that ended inside the fixed time may be hidden in that time. noteUncertain warns of this.
 	if slices.ContainsFunc(t.looseEnds, func(o *pendingNode) bool { return o.isUnawaited && o.endMs > readyMs && !o.returnsToAsker() }) {
 		node.mayHideCall = true
 	}
@@ -50,6 +52,7 @@ func (t *taskOrder) fillWait(node, prev *pendingNode, causes, runs []*pendingNod
 // ready, so each duration is an upper bound. A tool that ran a sub-agent gets no run for that time.
 func (b *builder) runsForResults(node, prev *pendingNode, others []*pendingNode) (runs []*pendingNode) {
 	last := lastToEnd(append([]*pendingNode{prev}, others...))
+	// If the call started just after a sub-agent's end, the recording does not show when the tools ended.
 	isHidden := last.endsWait(prev.endMs, node.startMs)
 
 	plainTools := b.toolsWithoutSubAgent(node, prev, others, isHidden)
@@ -166,16 +169,16 @@ func (b *builder) pauseBefore(node, prev *pendingNode, causes []*pendingNode) []
 	return []*pendingNode{pause}
 }
 
-// addBetween adds an inferred item that fills the time from the end of causes to the start of next.
+// addBetween adds an inferred node that fills the time from the end of causes to the start of next.
 func (b *builder) addBetween(causes []*pendingNode, node, next *pendingNode) {
 	node.tree = next.tree
 	node.startMs = min(lastToEnd(causes).endMs, next.startMs)
 	node.endMs = next.startMs
 	b.addInferred(node, causes...)
-	node.placementOrder = next.placementOrder - 1 // the stable sort in group then puts it directly before next
+	node.placementOrder = next.placementOrder - 1 // the stable sort in groupIntoTasks then puts it directly before next
 }
 
-// addInferred adds an inferred item as a node that waits for causes.
+// addInferred adds an inferred node that waits for causes.
 func (b *builder) addInferred(node *pendingNode, causes ...*pendingNode) {
 	node.addEdges(true, causes...)
 	b.registerNames(node)
@@ -195,6 +198,7 @@ func trimMarkedRun(run *pendingNode, causes []*pendingNode) {
 		return
 	}
 
+	// Follow the edges back to the sub-agent's first call within the run.
 	first := lastToEnd(nestedCalls)
 	for o := first; o != nil && o.placementOrder > run.placementOrder; o = o.lastAwaited().sourceCall() {
 		first = o

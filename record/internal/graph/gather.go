@@ -8,8 +8,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/lists"
 )
 
-// timingContact is a sign that an unnamed task and another one are parts of one job: a call of one started just after a call
-// of the other had ended.
+// timingContact is a sign that an unnamed task and another one are parts of one job: a call of one started just after a
+// call of the other had ended.
 type timingContact struct {
 	firstCall *pendingNode // of the unnamed task
 	otherCall *pendingNode
@@ -18,8 +18,8 @@ type timingContact struct {
 // callTimeline holds all calls of a recording.
 type callTimeline struct{ byStart, byEnd []*pendingNode }
 
-// mergeTasksByTiming merges the tasks that only their timing connects. The steps of a workflow touch in every job, whereas
-// unrelated users do so by chance. So a contact counts only if most tasks of its kind have one.
+// mergeTasksByTiming merges the tasks that only their timing connects. The steps of a workflow touch in every job,
+// whereas unrelated users do so by chance. So a contact counts only if most tasks of its kind have one.
 func (b *builder) mergeTasksByTiming() {
 	calls := callTimeline{b.traceCalls, slices.SortedStableFunc(slices.Values(b.traceCalls), byEnd)}
 	firstCalls := lists.Filter(b.traceCalls, (*pendingNode).opensUnnamedTask)
@@ -29,7 +29,8 @@ func (b *builder) mergeTasksByTiming() {
 	}
 	contacts = usualContacts(calls.withBranches(contacts), firstCalls)
 
-	for range 2 { // forwards and backwards, because a chain of equal steps may touch its job at either end
+	// Go forwards and then backwards, because a chain of equal steps may touch its job at either end.
+	for range 2 {
 		for _, c := range contacts {
 			earlier, later := c.otherCall.tree.calls[0], c.firstCall.tree.calls[0]
 			if earlier.ordinal > later.ordinal {
@@ -51,6 +52,7 @@ func (n *pendingNode) opensUnnamedTask() bool { return n.tree.isUnnamed && n.tre
 
 // contactsOf returns the contacts at the start and at the end of the task that first opens, the closer one first.
 func (t callTimeline) contactsOf(first *pendingNode) (contacts []timingContact) {
+	// At its start, a task touches the call that ended last before it.
 	startGapMs := math.Inf(1)
 	if n := t.countEndedBy(first.startMs); n > 0 {
 		previous := t.byEnd[n-1]
@@ -67,12 +69,14 @@ func (t callTimeline) contactsOf(first *pendingNode) (contacts []timingContact) 
 	if len(following) == 0 || following[0].continuedCall == nil {
 		return contacts
 	}
+
 	next := following[0]
 	waitStartMs := next.continuedCall.endMs
 	limitMs := t.maxContactGapMs(last, waitStartMs, next.startMs)
 	if next.startMs-last.endMs >= limitMs || (!next.tree.isUnnamed && first.startMs < waitStartMs) {
 		return contacts
 	}
+
 	contacts = append(contacts, timingContact{first, next})
 	if next.startMs-last.endMs < startGapMs {
 		slices.Reverse(contacts)
@@ -90,6 +94,8 @@ func (t callTimeline) withBranches(contacts []timingContact) []timingContact {
 
 	for _, c := range contacts {
 		next := c.otherCall
+
+		// Only a contact at a task's end has a waiting conversation.
 		if next.continuedCall == nil || next.startMs < c.firstCall.endMs {
 			continue
 		}
@@ -105,8 +111,9 @@ func (t callTimeline) withBranches(contacts []timingContact) []timingContact {
 	return contacts
 }
 
-// maxContactGapMs returns how soon after node's end a call that has waited from startMs to endMs must start to touch node. The limit
-// is at most a tenth of the mean time between the ends of other calls, so that chance contacts stay rare at any load.
+// maxContactGapMs returns how soon after node's end a call that has waited from startMs to endMs must start to touch
+// node. The limit is at most a tenth of the mean time between the ends of other calls, so that chance contacts stay
+// rare at any load.
 func (t callTimeline) maxContactGapMs(node *pendingNode, startMs, endMs float64) float64 {
 	limitMs := reactionMs(endMs - startMs)
 	sinceMs := min(node.startMs, startMs)
@@ -126,6 +133,7 @@ func usualContacts(contacts []timingContact, firstCalls []*pendingNode) []timing
 	for _, first := range firstCalls {
 		tasksByPreamble[preambleOf(first)]++
 	}
+
 	kindOf := func(first *pendingNode) preamble {
 		kind := preambleOf(first)
 		if tasksByPreamble[kind] == 1 {

@@ -75,7 +75,7 @@ func (n *pendingNode) setDelegation(d *delegation) {
 	n.hasNewPrompt = true
 }
 
-// readNextCall reads a call that continues the conversation of before.
+// readNextCall reads a call that continues the conversation of prev.
 func (b *builder) readNextCall(node, prev *pendingNode) {
 	node.conversation = prev.conversation
 	node.inputs = []*pendingNode{prev}
@@ -98,7 +98,8 @@ func (b *builder) readNextCall(node, prev *pendingNode) {
 		return
 	}
 
-	if node.isUserTurn && node.origin == nil && node.matchedBy != Dropped { // origin: the prompt was looked up before
+	// The user message may be a prompt that another agent delegated. A call with an origin has had that lookup already.
+	if node.isUserTurn && node.origin == nil && node.matchedBy != Dropped {
 		isOtherAgent := func(asker *pendingNode) bool {
 			return asker.tree == node.tree && asker.conversation != node.conversation
 		}
@@ -108,6 +109,7 @@ func (b *builder) readNextCall(node, prev *pendingNode) {
 		}
 	}
 
+	// A call whose answer the request quotes is an input too, so both belong to one task.
 	for _, quote := range slices.Concat(node.call.Talk.Quotes, node.call.Talk.Parts) {
 		if author := b.quoteAuthor(node, quote); author != nil {
 			b.forest.merge(node.tree, author.tree)
@@ -116,7 +118,7 @@ func (b *builder) readNextCall(node, prev *pendingNode) {
 	}
 }
 
-// readNewMessages notes what a request brings after the response of before: a user message, or results of its tools.
+// readNewMessages notes what a request brings after the response of prev: a user message, or results of its tools.
 func (n *pendingNode) readNewMessages(prev *pendingNode) {
 	talk := n.call.Talk.Joined()
 	if talk == nil {
@@ -142,6 +144,7 @@ func (b *builder) quoteAuthor(node *pendingNode, quote journal.Quote) *pendingNo
 	answer := b.callsBySeq[quote.Of].responseKey()
 	quotesItself := b.findQuotedCall(quote, func(o *pendingNode) bool { return o.conversation == node.conversation }) != nil
 	isExplained := quotesItself || slices.ContainsFunc(node.inputs, func(o *pendingNode) bool { return o.responseKey() == answer })
+
 	// Another task needs more evidence than equal text, which unrelated users get too. Either it began while the
 	// conversation waited, or a message passes on all of a recent answer that nobody else gave.
 	isPassedOn := quote.Result == "" && !quote.Again && len(b.placedCalls.byAnswer[answer.digest]) == 1 &&
@@ -197,9 +200,10 @@ func toolIndex(asker *pendingNode, id string) int {
 	return slices.IndexFunc(asker.call.Talk.Tools, func(tool journal.ToolCall) bool { return tool.ID == id })
 }
 
-// hasNewUserMessage reports whether the second conversation has a user message after the response to the first. The evidence that
-// links the two says where the new messages begin: after the last assistant message if the history was edited
-// (Repeated), at the start if the server holds the history (Response), and otherwise after the first one's messages.
+// hasNewUserMessage reports whether the conversation current has a user message after the response to prev. The
+// evidence that links the two says where the new messages begin: after the last assistant message if the history was
+// edited (RepeatedAnswer), at the start if the server holds the history (Response), and otherwise after the messages of
+// prev.
 func hasNewUserMessage(prev, current *journal.Talk, evidence string) bool {
 	firstNew := 0
 	if evidence == Repeated {

@@ -11,7 +11,7 @@ import (
 )
 
 // countLoss counts a call that the server answered, but that is not in the trace or lacks its token ids. If the journal
-// still holds a readable lookup for those ids, account also lists the lookup in Waiting.
+// still holds a readable lookup for those ids, countLoss also lists the lookup in Waiting.
 func (b *builder) countLoss(node *pendingNode) {
 	r := b.recording
 	c := node.call
@@ -30,6 +30,7 @@ func (b *builder) countLoss(node *pendingNode) {
 	default:
 		return
 	}
+
 	// An encrypted lookup cannot be read any more, because only the running recorder had its key.
 	if lookup := b.deferredLookups[c.Seq]; lookup != nil && !lookup.Encrypted && reason != journal.Damaged {
 		r.Waiting = append(r.Waiting, lookup)
@@ -69,6 +70,7 @@ func (r *Recording) Incomplete() (reasons []string) {
 	} else if r.Lost > 0 {
 		reasons = append(reasons, fmt.Sprintf("%d entries could not be written: %s", r.Lost, r.Why))
 	}
+
 	for _, reason := range slices.Sorted(maps.Keys(r.Dropped)) {
 		reasons = append(reasons, fmt.Sprintf("%s lost: %s", human.Plural(r.Dropped[reason], "answered call"), reason))
 	}
@@ -78,6 +80,7 @@ func (r *Recording) Incomplete() (reasons []string) {
 	if r.Unsettled > 0 {
 		reasons = append(reasons, fmt.Sprintf("the token ids of %s were not looked up", human.Plural(r.Unsettled, "call")))
 	}
+
 	if r.Running {
 		reasons = append(reasons, "the journal is still being written")
 	} else if !r.Ended {

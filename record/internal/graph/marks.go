@@ -14,10 +14,10 @@ import (
 
 // A mark is an event that the agent reports to the recorder: the start or end of a tool run, the identity of an
 // upcoming call (invocation), the start of a sub-agent (spawn), or a wait for others (join). Marks and headers refer to
-// items by name, and what they state wins over all inference. To place an item is to fix its family and its
-// stated dependencies.
+// nodes by name, and what they state wins over all inference. To place a node is to fix its session tree and its stated
+// dependencies.
 
-// readMarks turns the agent's tool marks into items and indexes the other marks for their calls.
+// readMarks turns the agent's tool marks into nodes and indexes the other marks for their calls.
 func (b *builder) readMarks() {
 	for i := range b.journal.Entries {
 		m := b.journal.Entries[i].Mark
@@ -38,6 +38,7 @@ func (b *builder) readMarks() {
 		}
 	}
 
+	// Going backwards leaves the earliest call under each name.
 	for _, node := range slices.Backward(b.traceCalls) {
 		for _, name := range node.externalNames() {
 			b.firstCallByName[name] = node
@@ -46,7 +47,6 @@ func (b *builder) readMarks() {
 	b.unplacedRuns = slices.SortedFunc(slices.Values(b.markedToolRuns), byStart)
 }
 
-// startToolRun begins a tool run.
 func (b *builder) startToolRun(m *journal.Mark) {
 	session := cmp.Or(m.Session, m.Task)
 	node := &pendingNode{kind: trace.Tool, id: m.Tool, name: m.Name, session: session, startMs: m.Ms, endMs: m.Ms, mark: m, isUnawaited: true}
@@ -73,7 +73,8 @@ func (b *builder) addNote(format string, args ...any) {
 	}
 }
 
-// addNoteOnNodes adds a warning about items, if there are any. The format takes their count with the noun, and the first id.
+// addNoteOnNodes adds a warning about nodes, if there are any. The format takes their count with the noun, and the
+// first id.
 func (b *builder) addNoteOnNodes(nodes []*pendingNode, noun, format string) {
 	if len(nodes) > 0 {
 		b.addNote(format, human.Plural(len(nodes), noun), nodes[0].id)
@@ -83,6 +84,7 @@ func (b *builder) addNoteOnNodes(nodes []*pendingNode, noun, format string) {
 // linkStated adds the dependencies that a call's header, its invocation mark or its session's earlier join marks name.
 func (b *builder) linkStated(node *pendingNode) {
 	b.placeTools(node.startMs)
+
 	names := b.callIdentity(node).After
 	joins := b.joinMarks[node.session]
 	for len(joins) > 0 && joins[0].Ms <= node.startMs {
@@ -97,7 +99,7 @@ func (b *builder) linkStated(node *pendingNode) {
 	}
 }
 
-// resolveNames looks up items by name. The name of a session means its last item.
+// resolveNames looks up nodes by name. The name of a session means its last node.
 func (b *builder) resolveNames(node *pendingNode, names []string) (others []*pendingNode) {
 	for _, name := range names {
 		o := b.findByName(node, name)
@@ -116,8 +118,8 @@ func (b *builder) resolveNames(node *pendingNode, names []string) (others []*pen
 	return others
 }
 
-// findByName returns the latest placed item with a name that started no later than the item being placed. An item of the
-// same family is preferred.
+// findByName returns the latest placed node with a name that started no later than the node being placed. A node of the
+// same tree is preferred.
 func (b *builder) findByName(node *pendingNode, name string) (match *pendingNode) {
 	for _, o := range b.nodesByName[name] {
 		if o == node || o.startMs > node.startMs || o.tree == nil {
@@ -130,7 +132,7 @@ func (b *builder) findByName(node *pendingNode, name string) (match *pendingNode
 	return match
 }
 
-// lastEndedInSession returns a session's last item that had ended when the item being placed started.
+// lastEndedInSession returns a session's last node that had ended when the node being placed started.
 func (b *builder) lastEndedInSession(node *pendingNode, session string) (last *pendingNode) {
 	tree := b.forest.bySession[session]
 	if tree == nil {
@@ -155,7 +157,8 @@ func (b *builder) placeTools(timeMs float64) {
 			b.placeTool(node)
 		}
 	}
-	// A placed run has a family. The blocked ones stay at the front of the queue.
+
+	// A placed run has a tree. The blocked ones stay at the front of the queue.
 	blocked := slices.DeleteFunc(b.unplacedRuns[:numDue], func(node *pendingNode) bool { return node.tree != nil })
 	b.unplacedRuns = b.unplacedRuns[numDue-len(blocked):]
 	copy(b.unplacedRuns, blocked)
@@ -174,7 +177,7 @@ func (b *builder) awaitsUnplacedCall(node *pendingNode) bool {
 // externalNames returns the client's name for a call and the server's response id.
 func (n *pendingNode) externalNames() []string { return []string{n.call.Who.Call, n.call.Response} }
 
-// placeTool finds a tool run's family and dependencies.
+// placeTool finds a tool run's session tree and dependencies.
 func (b *builder) placeTool(node *pendingNode) {
 	mark := node.mark
 	if o := b.firstPlacedByName(mark.After); o != nil {
@@ -187,11 +190,13 @@ func (b *builder) placeTool(node *pendingNode) {
 	}
 	node.parentSession = b.forest.parentBySession[node.session]
 
+	// A run without stated dependencies waits for the latest call of its session.
 	if others := b.resolveNames(node, mark.After); len(others) > 0 {
 		node.addEdges(false, others...)
 	} else if o := node.tree.lastStarted(node.session, node.startMs); o != nil {
 		node.addEdges(true, o)
 	}
+
 	node.asker = node.sourceCall()
 	if node.asker != nil {
 		node.asker.hasMarkedRuns = true
@@ -199,7 +204,7 @@ func (b *builder) placeTool(node *pendingNode) {
 	b.addNode(node)
 }
 
-// firstPlacedByName returns the first placed item with one of the names.
+// firstPlacedByName returns the first placed node with one of the names.
 func (b *builder) firstPlacedByName(names []string) *pendingNode {
 	for _, name := range names {
 		for _, o := range b.nodesByName[name] {
@@ -218,6 +223,7 @@ func (b *builder) linkSpawn(node *pendingNode) {
 	if spawn == nil || b.numCallsBySession[node.session] > 1 || node.evidence == Stated || !node.opensConversation() {
 		return
 	}
+
 	if others := b.resolveNames(node, spawn.After); len(others) > 0 {
 		node.evidence = Stated
 		node.addEdges(false, others[0])

@@ -16,7 +16,7 @@ type Task struct {
 	reader       *journalReader
 }
 
-// groupIntoTasks sorts all items into tasks, in release order, and counts them.
+// groupIntoTasks sorts all nodes into tasks, in release order, and counts them.
 func (b *builder) groupIntoTasks() {
 	r, nodesByTree := b.recording, map[*sessionTree][]*pendingNode{}
 	var trees []*sessionTree
@@ -28,6 +28,7 @@ func (b *builder) groupIntoTasks() {
 		node.indexInTask = int32(len(nodesByTree[node.tree]))
 		nodesByTree[node.tree] = append(nodesByTree[node.tree], node)
 	}
+
 	if len(b.nodes) > 0 {
 		r.originMs = b.nodes[0].startMs
 	}
@@ -67,7 +68,7 @@ func (r *Recording) Tasks(yield func(*Task) bool) {
 	}
 }
 
-// newTask converts a family's items to a task.
+// newTask converts the nodes of a session tree to a task.
 func (r *Recording) newTask(nodes []*pendingNode) *Task {
 	releaseMs := nodes[0].startMs
 	task := &Task{
@@ -75,10 +76,12 @@ func (r *Recording) newTask(nodes []*pendingNode) *Task {
 		pendingNodes: nodes,
 		reader:       r.reader,
 	}
+
 	turnsBySession := map[string]int32{}
 	for i, pending := range nodes {
 		node := &task.Nodes[i]
 		*node = trace.Node{ID: pending.id, Session: pending.session, Name: pending.name, Kind: pending.kind, Extends: -1}
+
 		for _, edge := range pending.edges {
 			node.After = append(node.After, trace.Edge{
 				From: edge.from.indexInTask, Trigger: edge.trigger, AtOutput: edge.atOutput, DelayMs: edge.delayMs, Inferred: edge.isInferred,
@@ -87,6 +90,7 @@ func (r *Recording) newTask(nodes []*pendingNode) *Task {
 		if len(pending.edges) == 0 {
 			node.NotBeforeMs = roundToMicros(pending.startMs - releaseMs)
 		}
+
 		node.Details = &trace.Details{
 			Attempt:  pending.attempt,
 			Recorded: &trace.Recorded{StartMs: roundToMicros(pending.startMs - r.originMs), FirstTokenMs: math.NaN(), EndMs: roundToMicros(pending.endMs - r.originMs)},
@@ -95,6 +99,7 @@ func (r *Recording) newTask(nodes []*pendingNode) *Task {
 			node.DurationMs = roundToMicros(pending.endMs - pending.startMs)
 			continue
 		}
+
 		node.Turn = turnsBySession[pending.session]
 		turnsBySession[pending.session]++
 		r.setCallFields(node, pending)
@@ -112,6 +117,7 @@ func (r *Recording) setCallFields(node *trace.Node, pending *pendingNode) {
 	if r.Model == "" {
 		details.Model = call.Model
 	}
+
 	if call.Images > 0 || call.ImageTokens > 0 {
 		details.Images = max(0, call.Images)
 		details.ImageTokens = call.ImageTokens
@@ -120,6 +126,7 @@ func (r *Recording) setCallFields(node *trace.Node, pending *pendingNode) {
 		}
 		details.ImageTokens = min(max(0, details.ImageTokens), node.InputTokens)
 	}
+
 	details.Finish = call.Finish
 	if call.Outcome == journal.Cancelled {
 		details.Finish = journal.Cancelled
@@ -130,6 +137,7 @@ func (r *Recording) setCallFields(node *trace.Node, pending *pendingNode) {
 	if call.EndUnknown {
 		details.Recorded.EndMs = math.NaN()
 	}
+
 	details.Recorded.CachedTokens = min(max(call.Cached, 0), node.InputTokens)
 	details.Recorded.CacheMiss = call.Cached == 0 // Cached is -1 if the server reported nothing
 	if call.Choices > 1 {

@@ -33,8 +33,8 @@ func preambleOf(node *pendingNode) preamble {
 	return preamble{node.call.Model, t.System.Digest, t.Offered.Digest}
 }
 
-// inheritPreamble gives a call that continues a conversation on the server the system prompt and the tools of the previous
-// call, unless it sends its own. Anthropic's threads keep both, whereas OpenAI's stored responses do not.
+// inheritPreamble gives a call that continues a conversation on the server the system prompt and the tools of the
+// previous call, unless it sends its own. Anthropic's threads keep both, whereas OpenAI's stored responses do not.
 func (n *pendingNode) inheritPreamble() {
 	if n.matchedBy != Response || wire.API(n.call.API) != wire.Messages {
 		return
@@ -43,18 +43,18 @@ func (n *pendingNode) inheritPreamble() {
 	n.inheritedPreamble = &preamble{current.model, cmp.Or(current.system, prev.system), cmp.Or(current.tools, prev.tools)}
 }
 
-// blockPrompt describes a prompt by block ids, which show what the prompt shares with others although the recording has no
-// token ids. A prompt with an opening extends no call in the trace.
+// blockPrompt describes a prompt by block ids, which show what the prompt shares with others although the recording has
+// no token ids. Such a prompt extends no call in the trace.
 //
 // Without token ids, a trace can state a shared prefix in two ways. Within a task, a call extends an earlier call and
-// keeps some of its tokens (item.extends and item.keep). Between tasks, prompts have equal block ids, which the prefix
+// keeps some of its tokens (extendedCall and keepTokens). Between tasks, prompts have equal block ids, which the prefix
 // cache takes for equal blocks. A prompt can use only one way, and only the first can reuse an earlier call's output.
 type blockPrompt struct {
 	numTokens int32
 	runs      []blockRun
 }
 
-// blockRun is a range of a prompt's blocks, from the end of the previous run up to block end. Each block's id is a hash
+// blockRun is a range of a prompt's blocks, from the end of the previous run up to endBlock. Each block's id is a hash
 // of scope and the block's position, so prompts share the blocks in which their scopes are equal.
 type blockRun struct {
 	endBlock int32
@@ -79,7 +79,8 @@ func extendRuns(runs []blockRun, tokens int32, scope uint64) []blockRun {
 	return append(runs, blockRun{end, scope})
 }
 
-// tokenSeq returns the prompt of the node with this id. The tokens after the last whole block are shared with no prompt.
+// tokenSeq returns the prompt of the node with this id. The tokens after the last whole block are shared with no
+// prompt.
 func (p *blockPrompt) tokenSeq(id string) *token.Seq {
 	ids := make([]uint64, 0, p.numTokens/blockSize)
 	for _, r := range p.runs {
@@ -87,6 +88,7 @@ func (p *blockPrompt) tokenSeq(id string) *token.Seq {
 			ids = append(ids, tasks.BlockID(r.scope, uint64(len(ids))))
 		}
 	}
+
 	blockTokens := len(ids) * blockSize
 	prompt := token.Blocks(ids, blockSize, blockTokens, 0)
 	if rest := int(p.numTokens) - blockTokens; rest > 0 {
@@ -112,6 +114,7 @@ func (b *builder) sharePrefixes() {
 	if !slices.ContainsFunc(b.traceCalls, func(node *pendingNode) bool { return node.promptState != hasIDs }) {
 		return
 	}
+
 	matcher := prefixMatcher{indexByTree: map[*sessionTree]prefixIndex{}, preambleTokens: map[preamble]int32{}}
 	matcher.usesBlockIDs = !slices.ContainsFunc(b.traceCalls, func(node *pendingNode) bool { return node.promptState == hasIDs })
 	for _, node := range b.traceCalls {
@@ -121,6 +124,9 @@ func (b *builder) sharePrefixes() {
 			matcher.add(node, b.journalReader)
 		}
 	}
+
+	// Block ids are dropped if nothing is shared through them. Otherwise they replace a prompt's link to an earlier
+	// call.
 	for _, node := range b.traceCalls {
 		if !matcher.hasSharedBlocks {
 			node.blockPrompt = nil
@@ -142,6 +148,7 @@ func (m *prefixMatcher) add(node *pendingNode, reader *journalReader) {
 		preambleLen = node.tokensIn(node.call.Talk.Preamble)
 		m.preambleTokens[key] = preambleLen
 	}
+
 	// The match is estimated from bytes, so correct it by the server's count of cached tokens.
 	switch cached := min(node.call.Cached, node.inputTokens); {
 	case match.earlierCall == nil:
@@ -150,6 +157,7 @@ func (m *prefixMatcher) add(node *pendingNode, reader *journalReader) {
 	case !isKnownPreamble && cached >= blockSize && (cached < preambleLen || node.call.Talk.Bytes == 0): // a hit within a new preamble
 		match.numTokens = min(cached, match.earlierCall.inputTokens)
 	}
+
 	switch {
 	case node.promptState == hasIDs: // its ids show what it shares
 	case isKnownPreamble || !m.usesBlockIDs:
@@ -160,7 +168,8 @@ func (m *prefixMatcher) add(node *pendingNode, reader *journalReader) {
 	}
 }
 
-// applyMatch lets a prompt start with the tokens of a match, unless the prompt keeps more tokens of its own conversation.
+// applyMatch lets a prompt start with the tokens of a match, unless the prompt keeps more tokens of its own
+// conversation.
 func (m *prefixMatcher) applyMatch(node *pendingNode, match prefixMatch) {
 	switch {
 	case match.earlierCall == nil || match.numTokens < node.keepTokens:
@@ -169,7 +178,7 @@ func (m *prefixMatcher) applyMatch(node *pendingNode, match prefixMatch) {
 		node.extendedCall, node.keepTokens = match.earlierCall, match.numTokens
 	case m.usesBlockIDs:
 		tokens := min(match.numTokens, match.earlierCall.inputTokens)
-		// Block ids beyond reach cost the other conversation some reuse of its outputs. Stop at reach unless this
+		// Block ids beyond freeTokens cost the other conversation some reuse of its outputs. Stop there unless this
 		// prompt gains more than that cost and one block.
 		if freeTokens, lostTokens := match.earlierCall.blockIDCost(tokens); tokens-max(freeTokens, node.keepTokens) <= lostTokens+blockSize {
 			tokens = freeTokens
@@ -180,7 +189,8 @@ func (m *prefixMatcher) applyMatch(node *pendingNode, match prefixMatch) {
 	}
 }
 
-// keptPromptTokens returns how many tokens a prompt without block ids keeps of the prompt, not the output, that it extends.
+// keptPromptTokens returns how many tokens a prompt without block ids keeps of the prompt, not the output, that it
+// extends.
 func (n *pendingNode) keptPromptTokens() int32 {
 	if n.blockPrompt != nil || n.extendedCall == nil {
 		return 0
@@ -188,10 +198,10 @@ func (n *pendingNode) keptPromptTokens() int32 {
 	return min(n.keepTokens, n.extendedCall.inputTokens)
 }
 
-// blockIDCost says what it takes to give block ids to the first tokens of a prompt. The first reach tokens come from
-// the prompt at the start of its chain of extensions, and are free. For the others, the later calls of that chain must
-// have block ids and so cease to extend one another. cost counts the output tokens that those calls could then not
-// reuse.
+// blockIDCost says what it takes to give block ids to the first tokens of a prompt. The first freeTokens come from the
+// prompt at the start of its chain of extensions, and cost nothing. For the others, the later calls of that chain must
+// have block ids and so cease to extend one another. lostTokens counts the output tokens that those calls could then
+// not reuse.
 func (n *pendingNode) blockIDCost(tokens int32) (freeTokens, lostTokens int32) {
 	for freeTokens = tokens; n.keptPromptTokens() > 0; n = n.extendedCall {
 		if n.keptPromptTokens() < freeTokens {
@@ -202,11 +212,11 @@ func (n *pendingNode) blockIDCost(tokens int32) (freeTokens, lostTokens int32) {
 	return freeTokens, lostTokens
 }
 
-// ensurePrefixBlocks returns the blocks of a prompt's first tokens. The prompts in which those tokens first appeared get block
-// ids too, if they have none yet, because a block is shared only if both sides have its id.
+// ensurePrefixBlocks returns the blocks of a prompt's first tokens. The prompts in which those tokens first appeared
+// get block ids too, if they have none yet, because a block is shared only if both sides have its id.
 func (m *prefixMatcher) ensurePrefixBlocks(node *pendingNode, tokens int32) []blockRun {
 	switch {
-	case tokens < blockSize || node.inputTokens > maxBlockPromptTokens: // the item is nil only for 0 tokens
+	case tokens < blockSize || node.inputTokens > maxBlockPromptTokens: // the node is nil only for 0 tokens
 		return nil
 	case tokens <= node.keptPromptTokens():
 		return m.ensurePrefixBlocks(node.extendedCall, tokens)
@@ -216,10 +226,11 @@ func (m *prefixMatcher) ensurePrefixBlocks(node *pendingNode, tokens int32) []bl
 	return node.blockPrompt.prefixRuns(tokens)
 }
 
-// assignBlockIDs gives a prompt block ids: first the shared ones, and then ids of its own, from a scope that is unique to the
-// call.
+// assignBlockIDs gives a prompt block ids: first the shared ones, and then ids of its own, from a scope that is unique
+// to the call.
 func (m *prefixMatcher) assignBlockIDs(node *pendingNode, shared []blockRun) {
 	m.hasSharedBlocks = m.hasSharedBlocks || len(shared) > 0
+
 	requestDigest := node.call.Body
 	if node.call.Talk != nil {
 		if chain := node.call.Talk.Joined().Chain; len(chain) > 0 {
@@ -238,6 +249,7 @@ func (r *journalReader) preambleScope(node *pendingNode) uint64 {
 	if system == nil && tools == nil {
 		return tasks.BlockID(tasks.BlockID(scope, key.system), key.tools)
 	}
+
 	for _, m := range gjson.ParseBytes(system).Array() {
 		for _, part := range wire.Parts(wire.API(node.call.API), m.Raw) {
 			scope = tasks.BlockID(scope, part.Digest)

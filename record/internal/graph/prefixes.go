@@ -34,6 +34,7 @@ func (x prefixIndex) insert(node *pendingNode, keysOf func(*pendingNode) []uint6
 	for numIndexed > 0 && x[keys[numIndexed-1]] == nil {
 		numIndexed--
 	}
+
 	if numIndexed > 0 {
 		earlier = x[keys[numIndexed-1]]
 		earlierKeys := keysOf(earlier)
@@ -44,24 +45,28 @@ func (x prefixIndex) insert(node *pendingNode, keysOf func(*pendingNode) []uint6
 			x[earlierKeys[numCommon]] = cmp.Or(x[earlierKeys[numCommon]], earlier)
 		}
 	}
+
 	for _, key := range keys[max(0, numIndexed-1):min(numCommon+1, len(keys))] {
 		x[key] = node
 	}
 	return earlier, numCommon, earlierHasMore
 }
 
-// addAndMatch adds a prompt, and returns the earlier prompt with the longest common prefix and the number of their equal
-// parts. It compares the digests of whole parts first, and then the text of the first part that no earlier prompt has.
+// addAndMatch adds a prompt, and returns the earlier prompt with the longest common prefix and the number of their
+// equal parts. It compares the digests of whole parts first, and then the text of the first part that no earlier prompt
+// has.
 func (x prefixIndex) addAndMatch(node *pendingNode, reader *journalReader) (earlier *pendingNode, numEqualParts int) {
 	earlier, numEqualParts, earlierHasMore := x.insert(node, partKeys)
 	if numEqualParts < systemPart { // the model or the tools differ, so no text is compared
 		return earlier, numEqualParts
 	}
+
 	keys := partKeys(node)
 	forkKey := tasks.BlockID(keys[numEqualParts-1], pieceBytes) // this key means that some prompt goes on after the equal parts
 	if earlierHasMore {
 		x[forkKey] = cmp.Or(x[forkKey], earlier)
 	}
+
 	switch {
 	case numEqualParts == len(keys):
 	case x[forkKey] == nil: // no other prompt goes on from here, as with a conversation's next turn, so no text is read

@@ -7,9 +7,9 @@ import (
 	"github.com/reprise-sim/reprise/record/internal/wire"
 )
 
-// prefixMatch is what a prompt has in common with an earlier one. Without token ids, the common prefix is measured in bytes,
-// and gets the same share of the prompt's tokens. Prompts are compared by parts: the model, the tools and the system
-// prompt, which together are the preamble, and then each message.
+// prefixMatch is what a prompt has in common with an earlier one. Without token ids, the common prefix is measured in
+// bytes, and gets the same fraction of the prompt's tokens. Prompts are compared by parts: the model, the tools and the
+// system prompt, which together are the preamble, and then each message.
 type prefixMatch struct {
 	earlierCall *pendingNode // the earlier call; nil if nothing is shared
 	numMessages int          // the number of equal leading messages
@@ -25,13 +25,15 @@ func prefixDigests(node *pendingNode) []uint64 {
 	return []uint64{node.call.Body}
 }
 
-// addAndMatch indexes a prompt, and returns the earlier prompt with the longest common prefix. A prompt of the same task
-// needs no block ids, so one of another task wins only if it shares over a block more, or alone has the same preamble.
+// addAndMatch indexes a prompt, and returns the earlier prompt with the longest common prefix. A prompt of the same
+// task needs no block ids, so one of another task wins only if it shares over a block more, or alone has the same
+// preamble.
 func (m *prefixMatcher) addAndMatch(node *pendingNode, reader *journalReader) (best prefixMatch) {
 	scopes := []*sessionTree{node.tree}
 	if m.usesBlockIDs {
 		scopes = append(scopes, nil) // nil stands for all tasks
 	}
+
 	for _, scope := range scopes {
 		if m.indexByTree[scope] == nil {
 			m.indexByTree[scope] = prefixIndex{}
@@ -40,6 +42,7 @@ func (m *prefixMatcher) addAndMatch(node *pendingNode, reader *journalReader) (b
 		if earlier == nil || earlier == best.earlierCall {
 			continue
 		}
+
 		match := m.estimateMatch(node, earlier, numEqualParts, reader)
 		gainsPreamble := best.earlierCall == nil || numEqualParts >= preambleParts && preambleOf(best.earlierCall) != preambleOf(node)
 		if match.earlierCall != nil && (gainsPreamble || match.numTokens > best.numTokens+blockSize) {
@@ -49,21 +52,23 @@ func (m *prefixMatcher) addAndMatch(node *pendingNode, reader *journalReader) (b
 	return best
 }
 
-// estimateMatch estimates the common prefix of a new prompt and earlier's prompt, which have so many equal leading parts. It
-// returns no match if the new call already keeps about as much of its own previous turn, since that count is exact.
+// estimateMatch estimates the common prefix of a new prompt and an earlier one. It returns no match if the new call
+// already keeps about as much of its own previous turn, since that count is exact.
 func (m *prefixMatcher) estimateMatch(node, earlier *pendingNode, numEqualParts int, reader *journalReader) prefixMatch {
 	match := prefixMatch{earlierCall: earlier, numMessages: max(0, numEqualParts-preambleParts)}
 	var partialTokens int32                                                        // common tokens in the first part that differs
-	if match.numMessages > 0 && match.numMessages == len(prefixDigests(earlier)) { // the new prompt starts with all of earlier's
+	if match.numMessages > 0 && match.numMessages == len(prefixDigests(earlier)) { // the new prompt starts with all of the earlier one
 		match.numTokens = earlier.inputTokens
 	} else if numEqualParts >= systemPart {
 		match.numTokens, partialTokens = reader.commonTokens(node, earlier, numEqualParts)
 	}
+
 	if numEqualParts >= preambleParts {
 		match.numTokens = max(match.numTokens, m.preambleTokens[preambleOf(node)])
 	}
 	match.numTokens = min(match.numTokens, node.inputTokens, earlier.inputTokens)
-	if node.keepTokens > 0 && node.repeatsExtended { // the request repeats all of the previous turn, it.extends
+
+	if node.keepTokens > 0 && node.repeatsExtended { // the request repeats all of the previous turn, node.extendedCall
 		extraMessages := match.numMessages - node.extendedCall.call.Talk.Len() - 1 // messages beyond the extended call's request and response
 		if extraMessages < 0 || extraMessages == 0 && partialTokens <= blockSize {
 			return prefixMatch{}
@@ -72,9 +77,9 @@ func (m *prefixMatcher) estimateMatch(node, earlier *pendingNode, numEqualParts 
 	return match
 }
 
-// hitsUnrecordedHistory is for a prompt that shares no whole message with a recorded one. It reports whether the prompt has
-// earlier turns, and the server's cached tokens exceed the preamble and the first message by over a tenth, a margin for
-// the estimate. The conversation then began before the recording.
+// hitsUnrecordedHistory is for a prompt that shares no whole message with a recorded one. It reports whether the prompt
+// has earlier turns, and the server's cached tokens exceed the preamble and the first message by over a tenth, a margin
+// for the estimate. The conversation then began before the recording.
 func (r *journalReader) hitsUnrecordedHistory(node *pendingNode) bool {
 	headTokens := node.tokensIn(node.call.Talk.Preamble + r.messageEndOffset(node, 0))
 	return strings.Contains(node.call.Talk.Joined().Roles, "a") && node.call.Cached > headTokens+headTokens/10
@@ -89,12 +94,13 @@ func (n *pendingNode) tokensIn(bytes int) int32 {
 	return int32(float64(n.inputTokens) * float64(min(bytes, total)) / float64(total))
 }
 
-// commonTokens estimates the tokens in the common prefix of two prompts with so many equal leading parts. within counts
-// the common tokens in the first differing part, and is 0 in a redacted recording, which has no text.
+// commonTokens estimates the tokens in the common prefix of two prompts. partialTokens counts the common tokens in the
+// first differing part, and is 0 in a redacted recording, which has no text.
 func (r *journalReader) commonTokens(node, earlier *pendingNode, numEqualParts int) (total, partialTokens int32) {
 	t := node.call.Talk
 	text := wire.Weighed(r.partText(node, numEqualParts), t.ImageBytes) // each image becomes as many bytes as its tokens are worth
 	commonBytes := lists.CommonPrefixLen(text, wire.Weighed(r.partText(earlier, numEqualParts), t.ImageBytes))
+
 	switch {
 	case numEqualParts == systemPart:
 		partialTokens = node.tokensIn(min(commonBytes, t.Preamble))
@@ -103,13 +109,14 @@ func (r *journalReader) commonTokens(node, earlier *pendingNode, numEqualParts i
 		partialTokens = int32(int(node.inputTokens) * commonBytes / max(1, len(text)))
 		return partialTokens, partialTokens
 	}
+
 	startOffset := r.messageEndOffset(node, numEqualParts-preambleParts-1)
 	commonBytes = max(0, r.messageEndOffset(node, numEqualParts-preambleParts)-startOffset) * commonBytes / max(1, len(text)) // scale to the recorded size
 	return node.tokensIn(t.Preamble + startOffset + commonBytes), node.tokensIn(commonBytes)
 }
 
-// locateMessage returns the call whose line in the journal has message i of a conversation, and the message's index there. A
-// line omits its first Keep messages, which are those of the call Base.
+// locateMessage returns the call whose line in the journal has message i of a conversation, and the message's index
+// there. A line omits its first Keep messages, which are those of the call Base.
 func (r *journalReader) locateMessage(node *pendingNode, i int) (*pendingNode, int) {
 	for range len(r.callsBySeq) { // bounded, in case a damaged journal has a cycle
 		t := node.call.Talk
@@ -122,7 +129,8 @@ func (r *journalReader) locateMessage(node *pendingNode, i int) (*pendingNode, i
 	return node, i - max(0, node.call.Talk.Keep)
 }
 
-// messageEndOffset returns the bytes of a conversation's messages up to and including message i, or 0 if that is not known.
+// messageEndOffset returns the bytes of a conversation's messages up to and including message i, or 0 if that is not
+// known.
 func (r *journalReader) messageEndOffset(node *pendingNode, i int) int {
 	if i < 0 {
 		return 0

@@ -35,16 +35,19 @@ type conversationJSON struct {
 	SamplingVersion int `json:"sampling_version,omitempty"`
 }
 
-// marshalConversation returns a call's conversation for the trace, or nil. The journal stores messages relative to any earlier call,
-// but the trace stores them relative to the call's predecessor in its task. call is it.call with its text loaded.
+// marshalConversation returns a call's conversation for the trace, or nil. The journal stores messages relative to any
+// earlier call, but the trace stores them relative to the call's predecessor in its task. call is node.call with its
+// text loaded.
 func (r *journalReader) marshalConversation(node *pendingNode, call *journal.Call) (json.RawMessage, error) {
 	talk := call.Talk
 	hasText := talk != nil && (len(talk.Messages) > 0 || talk.Prompt != "" || talk.Reply != nil)
 	if !hasText {
 		return nil, nil
 	}
+
 	conv := conversationJSON{API: call.API, Prompt: talk.Prompt, Reply: talk.Reply, Hidden: call.Hidden, Conversation: call.Who.Conversation}
 	conv.SamplingVersion = call.SamplingVersion
+
 	prev := node.precedingCall()
 	if prev != nil && prev.call.Talk != nil {
 		conv.Keep = lists.CommonPrefixLen(node.call.Talk.Joined().Chain, prev.call.Talk.Joined().Chain)
@@ -55,17 +58,20 @@ func (r *journalReader) marshalConversation(node *pendingNode, call *journal.Cal
 	} else {
 		conv.System, conv.Tools = r.sharedText(talk.System.Digest), r.sharedText(talk.Offered.Digest)
 	}
+
 	conv.Previous, conv.Messages = call.Who.Previous, talk.Messages
 	if node.matchedBy == Response {
 		conv.Previous = node.continuedCall.id
 	}
+
+	// The journal's messages serve as they are only if both forms omit the same number of messages.
 	if conv.Keep != talk.Keep {
 		conv.Messages = r.loadMessages(node, call, conv.Keep)
 	}
 	return json.Marshal(conv)
 }
 
-// sharedTextIfChanged returns a shared text if it differs from before, or an empty list if it was removed.
+// sharedTextIfChanged returns a shared text if it differs from prev, or an empty list if it was removed.
 func (r *journalReader) sharedTextIfChanged(current, prev journal.Shared) json.RawMessage {
 	switch {
 	case current.Digest == prev.Digest:
@@ -76,8 +82,8 @@ func (r *journalReader) sharedTextIfChanged(current, prev journal.Shared) json.R
 	return r.sharedText(current.Digest)
 }
 
-// loadMessages returns the messages of a call from index first on. The journal omits a call's first Keep messages, so they
-// are fetched from the call Base, and so on. Missing messages are null. call is it.call with its text loaded.
+// loadMessages returns the messages of a call from index first on. The journal omits a call's first Keep messages, so
+// they are fetched from the call Base, and so on. Missing messages are null. call is node.call with its text loaded.
 func (r *journalReader) loadMessages(node *pendingNode, call *journal.Call, first int) []json.RawMessage {
 	messages := slices.Repeat([]json.RawMessage{json.RawMessage("null")}, max(first, len(node.call.Talk.Joined().Chain)))
 	end := len(messages)
@@ -105,6 +111,8 @@ func findToolResult(messages []json.RawMessage, id string) json.RawMessage {
 		case wire.CallID(v).Str == id && v.Get("output").Exists():
 			return chathistory.JSON(v.Get("output").Raw)
 		}
+
+		// Anthropic's API has the result in a block of the message's content.
 		var result json.RawMessage
 		v.Get("content").ForEach(func(_, block gjson.Result) bool {
 			if block.Get("tool_use_id").Str == id {

@@ -20,7 +20,7 @@ func reactionMs(waitMs float64) float64 {
 	return min(max(quickReactionMs, waitMs/10), slowReactionMs, waitMs/4)
 }
 
-// endsWait reports whether a wait from startMs to endMs was over just after the item had ended.
+// endsWait reports whether a wait from startMs to endMs was over just after the node had ended.
 func (n *pendingNode) endsWait(startMs, endMs float64) bool {
 	return n.endMs <= endMs && endMs-n.endMs < reactionMs(endMs-startMs)
 }

@@ -8,8 +8,8 @@ import (
 )
 
 // A call's context is its prompt followed by its output. The journal stores a prompt as the first Keep tokens of any
-// earlier call's context, its base, followed by its own ids. A trace does the same with item.extends and item.keep, but
-// may refer only to a call of the same task. This file turns the first form into the second.
+// earlier call's context, its base, followed by its own ids. A trace does the same with extendedCall and keepTokens,
+// but may refer only to a call of the same task. This file turns the first form into the second.
 
 // promptState says whether the ids of a call's prompt are known.
 type promptState uint8
@@ -25,6 +25,7 @@ func (b *builder) setTokenCounts(node *pendingNode) {
 	if node.promptState != idsUnchecked {
 		return
 	}
+
 	c, ids := node.call, node.tokenIDs
 	// These are set first, to break cycles in a damaged journal.
 	node.promptState = noIDs
@@ -33,6 +34,7 @@ func (b *builder) setTokenCounts(node *pendingNode) {
 	if c.Choices > 1 && c.Output > 0 { // usage is the sum over all choices
 		node.outputTokens = max(1, c.Output/int32(c.Choices))
 	}
+
 	if ids == nil {
 		return
 	}
@@ -43,6 +45,8 @@ func (b *builder) setTokenCounts(node *pendingNode) {
 	if ids.InputFrom == "" {
 		return
 	}
+
+	// A prompt that starts with its base's tokens has ids only if the base can supply all of those.
 	if ids.Base != 0 && ids.Keep > 0 {
 		base := b.callsBySeq[ids.Base]
 		if base == nil {
@@ -85,8 +89,8 @@ func (n *pendingNode) idSources() (input, output string) {
 	return input, output
 }
 
-// readContext reads the positions [from, to) of a call's context into buffer. It fills the buffer from its end: with the
-// call's output, then with the prompt's own ids, and then in the same way from the call's base.
+// readContext reads the positions [from, to) of a call's context into buffer. It fills the buffer from its end: with
+// the call's output, then with the prompt's own ids, and then in the same way from the call's base.
 func (n *pendingNode) readContext(buffer []uint32, from, to int32) []uint32 {
 	ids := slices.Grow(buffer[:0], int(to-from)+1)[:to-from] // never nil
 	for o := n; to > from; o = o.journalBase {
@@ -112,11 +116,13 @@ func (b *builder) linkPrefix(node *pendingNode) {
 	if o := node.extendedCall; o != nil && o.tree == node.tree && o.startMs < node.startMs {
 		return
 	}
+
 	node.extendedCall, node.keepTokens = nil, 0
 	prev := node.precedingCall()
 	if prev == nil {
 		return
 	}
+
 	if node.promptState != hasIDs {
 		node.extendedCall, node.keepTokens = prev, estimateKeepTokens(node, prev)
 		return
@@ -126,8 +132,8 @@ func (b *builder) linkPrefix(node *pendingNode) {
 	}
 }
 
-// precedingCall returns the call whose conversation a call continues, or else the latest call of the same session among its
-// dependencies, looking through tool runs and waits.
+// precedingCall returns the call whose conversation a call continues, or else the latest call of the same session among
+// its dependencies, looking through tool runs and waits.
 func (n *pendingNode) precedingCall() (latest *pendingNode) {
 	if n.continuedCall != nil {
 		return n.continuedCall
@@ -142,13 +148,15 @@ func (n *pendingNode) precedingCall() (latest *pendingNode) {
 	return latest
 }
 
-// estimateKeepTokens estimates how many of prev's tokens a prompt without ids starts with. A request that repeats prev's conversation keeps
-// prev's prompt, and also prev's output if it repeats that verbatim. If the system prompt, the tools or earlier messages have
-// changed, the request keeps what the server reports as cached, unless [builder.sharePrefixes] finds more.
+// estimateKeepTokens estimates how many of prev's tokens a prompt without ids starts with. A request that repeats
+// prev's conversation keeps prev's prompt, and also prev's output if it repeats that verbatim. If the system prompt,
+// the tools or earlier messages have changed, the request keeps what the server reports as cached, unless
+// [builder.sharePrefixes] finds more.
 func estimateKeepTokens(node, prev *pendingNode) int32 {
 	if !slices.Contains([]string{Said, ToolIDs, Response, Talked, Dropped}, node.matchedBy) {
 		return 0
 	}
+
 	tokens := prev.inputTokens + prev.outputTokens
 	node.repeatsExtended = repeatsRequest(node, prev)
 	switch {
@@ -160,9 +168,9 @@ func estimateKeepTokens(node, prev *pendingNode) int32 {
 	return min(tokens, node.inputTokens)
 }
 
-// lacksReasoning reports whether a prompt repeats prev's answer without the reasoning that came first in prev's output, and
-// so shares none of that output. Either the prompt is too short to hold the whole output, or the client sent the answer
-// back without reasoning (Stripped) and the server's cached tokens end within prev's prompt.
+// lacksReasoning reports whether a prompt repeats prev's answer without the reasoning that came first in prev's output,
+// and so shares none of that output. Either the prompt is too short to hold the whole output, or the client sent the
+// answer back without reasoning (Stripped) and the server's cached tokens end within prev's prompt.
 func lacksReasoning(node, prev *pendingNode) bool {
 	talk, prevTalk := node.call.Talk, prev.call.Talk
 	hasTalks := talk != nil && prevTalk != nil
@@ -172,7 +180,8 @@ func lacksReasoning(node, prev *pendingNode) bool {
 	return reasoned && (isTooShort || isStripped)
 }
 
-// repeatsRequest reports whether a request starts with all of prev's request. The first request's Talk must be whole (Joined).
+// repeatsRequest reports whether a request starts with all of prev's request. The first request's Talk must be whole
+// (Joined).
 func repeatsRequest(node, prev *pendingNode) bool {
 	talk, prevTalk := node.call.Talk, prev.call.Talk
 	if node.matchedBy == ToolIDs && strings.HasPrefix(talk.Roles, "t") { // OpenTelemetry may give only the new messages

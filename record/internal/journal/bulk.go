@@ -20,8 +20,8 @@ type jsonSlice struct {
 	offset int
 }
 
-// strip appends object to dst, and moves its bulk into b instead. in says what the object is: "call", "ids", "talk", or
-// "" for the whole line.
+// strip appends object to dst, and moves its bulk into b instead. kind says what the object is: "call", "ids", "talk",
+// or "" for the whole line.
 func (b *bulkMembers) strip(dst []byte, object jsonSlice, kind string) []byte {
 	dst = append(dst, '{')
 	mayNest := kind == "" || kind == "call"
@@ -46,10 +46,12 @@ func (b *bulkMembers) strip(dst []byte, object jsonSlice, kind string) []byte {
 		case name == `"talk"`:
 			innerKind = "talk"
 		}
+
 		if member != nil {
 			*member = value
 			continue
 		}
+
 		if dst[len(dst)-1] != '{' {
 			dst = append(dst, ',')
 		}
@@ -70,6 +72,9 @@ func jsonElements(container jsonSlice) iter.Seq2[[]byte, jsonSlice] {
 	return func(yield func(key []byte, value jsonSlice) bool) {
 		var key []byte
 		depth, start := 0, 0
+
+		// Only the separators at depth 1 belong to the container. Strings are skipped, because they may contain
+		// separators.
 		for i := 0; i < len(text); i++ {
 			switch c := text[i]; c {
 			case '"':

@@ -1,11 +1,13 @@
 package journal
 
-// withoutBaseMessages returns the entry to write, without the digests, roles and tool result ids (Answers) of the first Keep messages,
-// which the earlier call Base has. Every turn repeats the history, so a session's size would otherwise be quadratic.
+// withoutBaseMessages returns the entry to write, without the digests, roles and tool result ids (Answers) of the first
+// Keep messages, which the earlier call Base has. Every turn repeats the history, so a session's size would otherwise
+// be quadratic.
 func (e *Entry) withoutBaseMessages() *Entry {
 	if e.Call == nil || e.Call.Talk == nil || e.Call.Talk.Keep == 0 {
 		return e
 	}
+
 	c, t := *e.Call, *e.Call.Talk
 	t.Chain = t.Chain[t.Keep:]
 	t.Roles = t.Roles[t.Keep:]
@@ -15,8 +17,8 @@ func (e *Entry) withoutBaseMessages() *Entry {
 	return &Entry{Call: &c}
 }
 
-// linkToBase connects a conversation that was cut to its base. If the base is missing or too short, as after damage to the
-// journal, only the new messages remain.
+// linkToBase connects a conversation that was cut to its base. If the base is missing or too short, as after damage to
+// the journal, only the new messages remain.
 func (t *Talk) linkToBase(base *Talk) {
 	if base == nil || t.Keep < 0 || t.Keep > base.Len() || t.Answered < 0 || t.Answered > base.numToolResults() {
 		t.Base = 0
@@ -51,16 +53,18 @@ func (t *Talk) NewAnswers() []string {
 	return t.Answers[min(max(t.Answered, 0), len(t.Answers)):]
 }
 
-// Joined undoes cut: its result has the digests, roles and answers of the whole conversation. The result is not cached,
-// because keeping it for all calls would take memory quadratic in a session's length.
+// Joined undoes [Entry.withoutBaseMessages]: its result has the digests, roles and answers of the whole conversation.
+// The result is not cached, because keeping it for all calls would take memory quadratic in a session's length.
 func (t *Talk) Joined() *Talk {
 	if t == nil || t.base == nil {
 		return t
 	}
+
 	joined, roles := *t, make([]byte, t.Len())
 	joined.base = nil
 	joined.Chain = make([]uint64, t.Len())
 	joined.Answers = make([]string, t.numToolResults())
+
 	messagesEnd, answersEnd := len(roles), len(joined.Answers)
 	// Fill the lists from their ends: each conversation has its own last part, and its base has what comes before.
 	for part := t; part != nil && messagesEnd+answersEnd > 0; part = part.base {
@@ -70,6 +74,7 @@ func (t *Talk) Joined() *Talk {
 		copy(joined.Answers[answersStart:answersEnd], part.Answers)
 		messagesEnd, answersEnd = messagesStart, answersStart
 	}
+
 	joined.Roles = string(roles)
 	return &joined
 }
@@ -79,6 +84,7 @@ func (t *Talk) requestOnly() *Talk {
 	if t == nil {
 		return nil
 	}
+
 	shared := *t
 	shared.Reply = nil
 	shared.Prompt = ""

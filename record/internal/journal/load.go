@@ -75,12 +75,13 @@ func (l *Loader) Whole(c *Call) (loaded *Call, tape json.RawMessage) {
 	return loaded, toValidUTF8(bulk.tape.text)
 }
 
-// readCall reads the line of an outline again. It returns the decoded call and, still undecoded, the line's large members.
-// It returns c itself if c was never in a file, or if the line has changed.
+// readCall reads the line of an outline again. It returns the decoded call and, still undecoded, the line's large
+// members. It returns c itself if c was never in a file, or if the line has changed.
 func (l *Loader) readCall(c *Call) (*Call, bulkMembers) {
 	if c.lineRange.size == 0 {
 		return c, bulkMembers{}
 	}
+
 	e, bulk, _ := l.readEntry(c.lineRange)
 	loaded := e.Call
 	if e.Spare != nil {
@@ -90,6 +91,7 @@ func (l *Loader) readCall(c *Call) (*Call, bulkMembers) {
 		l.check(errChanged)
 		return c, bulkMembers{}
 	}
+
 	if t := loaded.Talk; t != nil {
 		t.Base, t.Keep = c.Talk.Base, c.Talk.Keep // 0 if the base is missing
 	}
@@ -123,14 +125,15 @@ func (l *Loader) Own(dst []uint32, i *IDs, from int) { l.unpack(dst, i.Own, i.ow
 // Output is like [Loader.Own] for the output.
 func (l *Loader) Output(dst []uint32, i *IDs, from int) { l.unpack(dst, i.Output, i.outputRange, from) }
 
-// unpack fills dst with token ids from position from on. The ids are in the file at inFile, or, if inFile is empty, in the slice
-// ids. Only the part of the base64 text that covers the wanted ids is read.
+// unpack fills dst with token ids from position from on. The ids are in the range inFile, or, if that is empty, in the
+// slice ids. Only the part of the base64 text that covers the wanted ids is read.
 func (l *Loader) unpack(dst []uint32, ids []byte, inFile idRange, from int) {
 	if len(dst) == 0 {
 		return
 	}
+
 	if inFile.size > 0 {
-		const groupIDs, groupChars = 3, 16 // three ids take 16 letters of base64
+		const groupIDs, groupChars = 3, 16 // three ids take 16 characters of base64
 		start, end := from/groupIDs*groupChars, min((from+len(dst)+groupIDs-1)/groupIDs*groupChars, int(inFile.size))
 		text, _ := l.read(inFile.offset+int64(start), int32(end-start))
 		var err error
@@ -138,6 +141,7 @@ func (l *Loader) unpack(dst []uint32, ids []byte, inFile idRange, from int) {
 		l.check(err)
 		ids, from = l.idBuf, from%groupIDs
 	}
+
 	if len(ids) < 4*(from+len(dst)) {
 		l.check(errChanged)
 		clear(dst)

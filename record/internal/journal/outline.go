@@ -48,6 +48,7 @@ func (d *lineDecoder) decode(line []byte) (e Entry, bulk bulkMembers, ok bool) {
 	if json.Unmarshal(toValidUTF8(d.strippedLine), &e) != nil {
 		return e, bulk, false
 	}
+
 	members := []bool{
 		e.Start != nil, e.Begin != nil, e.Call != nil, e.IDs != nil, e.Mark != nil,
 		e.Lost != nil, e.End != nil, e.Server != nil, e.Spare != nil, e.Waiting != nil,
@@ -75,6 +76,7 @@ func (d *lineDecoder) decodeOutline(line []byte, offset int64) (e Entry, ok bool
 	if !ok {
 		return e, false
 	}
+
 	lineRange, ids := byteRange{offset, int32(len(line))}, e.IDs
 	switch {
 	case e.Call != nil:
@@ -87,7 +89,9 @@ func (d *lineDecoder) decodeOutline(line []byte, offset int64) (e Entry, ok bool
 		c.Metrics = nil
 		c.Other = nil
 		c.Error = ""
-		times := bulk.chunkMs.text // only the last is kept, which tells when all content had arrived
+
+		// Only the last chunk time is kept, which tells when all content had arrived.
+		times := bulk.chunkMs.text
 		if last := bytes.Trim(times[bytes.LastIndexByte(times, ',')+1:], "[] "); len(last) > 0 {
 			c.ChunkMs = []float64{gjson.ParseBytes(last).Num}
 		}
@@ -99,6 +103,7 @@ func (d *lineDecoder) decodeOutline(line []byte, offset int64) (e Entry, ok bool
 		e.Mark.Result = nil
 		e.Mark.lineRange = lineRange
 	}
+
 	if ids != nil {
 		ids.ownRange, ids.outputRange = locateIDs(bulk.promptIDs, offset), locateIDs(bulk.outputIDs, offset)
 	}
@@ -111,6 +116,7 @@ func locateIDs(ids jsonSlice, lineOffset int64) idRange {
 	if len(quoted) < 2 || quoted[0] != '"' {
 		return idRange{}
 	}
+
 	text := quoted[1 : len(quoted)-1]
 	size := base64.RawStdEncoding.DecodedLen(len(bytes.TrimRight(text, "=")))
 	return idRange{offset: lineOffset + int64(ids.offset+len(`"`)), size: int32(len(text)), numTokens: int32(size / 4)}

@@ -32,7 +32,7 @@ type Journal struct {
 	file       io.ReaderAt
 }
 
-// Open indexes the journal at path. progress, if set, receives the share that has been read. The
+// Open indexes the journal at path. progress, if set, receives the fraction that has been read. The
 // journal must be closed.
 func Open(path string, progress func(fraction float64)) (*Journal, error) {
 	f, err := os.Open(path)
@@ -43,6 +43,7 @@ func Open(path string, progress func(fraction float64)) (*Journal, error) {
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
+
 	j, err := Read(f, func(offset int64) {
 		if progress != nil {
 			progress(min(1, float64(offset)/float64(info.Size())))
@@ -64,7 +65,7 @@ func (j *Journal) Close() error {
 }
 
 // Read indexes a journal. It skips and lists damaged lines, and rejects input that is not a journal.
-// reached receives the offset of each line.
+// onLine receives the offset of each line.
 func Read(r io.ReaderAt, onLine func(offset int64)) (*Journal, error) {
 	sum := xxh3.New() // SHA-256 would take longer than all the rest
 	builder := indexBuilder{Journal: &Journal{file: r}, callsBySeq: map[int64]*Call{}, hasIDsLine: map[int64]bool{}}
@@ -74,6 +75,8 @@ func Read(r io.ReaderAt, onLine func(offset int64)) (*Journal, error) {
 		onLine(offset)
 		return builder.indexLine(line, offset, verified)
 	})
+
+	// A file without a start line still counts as a journal if the checksum of any line matches.
 	switch {
 	case err != nil:
 		return nil, err
@@ -84,6 +87,7 @@ func Read(r io.ReaderAt, onLine func(offset int64)) (*Journal, error) {
 		return nil, usererr.New("the file is not a recorder's journal, whose line 1 begins with {\"start\":{\"schema\":%q", Schema).
 			Remedy("Name the FILE.journal that reprise record left beside its --out FILE.")
 	}
+
 	builder.linkHistories()
 	builder.Digest = fmt.Sprintf("xxh128:%x", sum.Sum128().Bytes())
 	return builder.Journal, nil
@@ -93,9 +97,9 @@ func Read(r io.ReaderAt, onLine func(offset int64)) (*Journal, error) {
 type indexBuilder struct {
 	*Journal
 	lineDecoder
-	sawChecksum bool // some entry had a checksum
+	sawChecksum bool // some entry had a matching checksum
 	callsBySeq  map[int64]*Call
-	hasIDsLine  map[int64]bool // calls that have a line of ids
+	hasIDsLine  map[int64]bool // by seq
 }
 
 // indexLine indexes the line at an offset, and reports whether it is intact. verified is set if its checksum matches.
@@ -107,6 +111,7 @@ func (b *indexBuilder) indexLine(line []byte, offset int64, verified bool) bool 
 	if !ok {
 		return false
 	}
+
 	b.sawChecksum = b.sawChecksum || verified
 	switch {
 	case e.Start != nil:
@@ -130,7 +135,8 @@ func (b *indexBuilder) add(e Entry) {
 	b.Entries = append(b.Entries, e)
 }
 
-// restoreFromSpare puts a spare, the backup of a call's ids and messages, in the place of the original line if that is missing.
+// restoreFromSpare puts a spare, the backup of a call's ids and messages, in the place of the original line if that is
+// missing.
 func (b *indexBuilder) restoreFromSpare(s *Spare) {
 	if b.callsBySeq[s.Of] == nil {
 		c := s.damagedCall()
@@ -139,6 +145,8 @@ func (b *indexBuilder) restoreFromSpare(s *Spare) {
 		}
 		b.add(Entry{Call: c})
 	}
+
+	// Ids with a Seq had a separate line, which is restored on its own.
 	if s.IDs != nil && s.IDs.Seq != 0 && !b.hasIDsLine[s.Of] {
 		b.add(Entry{IDs: s.IDs})
 	}
@@ -146,7 +154,7 @@ func (b *indexBuilder) restoreFromSpare(s *Spare) {
 
 // linkHistories connects each conversation that was stored without its first messages (Cut) to the call that has them.
 func (b *indexBuilder) linkHistories() {
-	inProgress := map[*Talk]bool{} // those being linked, to break cycles in a damaged journal
+	inProgress := map[*Talk]bool{} // breaks cycles in a damaged journal
 	var link func(c *Call) *Talk
 	link = func(c *Call) *Talk {
 		if c == nil || c.Talk == nil || inProgress[c.Talk] {
@@ -159,6 +167,7 @@ func (b *indexBuilder) linkHistories() {
 		}
 		return c.Talk
 	}
+
 	for _, e := range b.Entries {
 		link(e.Call)
 	}

@@ -15,7 +15,7 @@ const (
 	maxSecrets = 256
 )
 
-// secretList are the texts to mask, the newest last.
+// secretList holds the texts to mask, the newest last.
 type secretList []secret
 
 // secret is a text and its JSON spellings. JSON can escape some characters in several ways, and
@@ -30,12 +30,15 @@ func (s *secretList) add(text string) {
 	if len(text) < minSecretLen {
 		return
 	}
+
+	// A known secret moves to the end, so that it is forgotten last.
 	hasText := func(sec secret) bool { return sec.text == text }
 	if i := slices.IndexFunc(*s, hasText); i >= 0 {
 		sec := (*s)[i]
 		*s = append(slices.Delete(*s, i, i+1), sec)
 		return
 	}
+
 	*s = append((*s)[max(0, len(*s)+1-maxSecrets):], secret{text, jsonSpellings(text)})
 }
 
@@ -46,6 +49,7 @@ func jsonSpellings(text string) (spellings [][]byte) {
 	e.SetEscapeHTML(false)
 	_ = e.Encode(text) // encoding a string cannot fail
 	encoded := strings.Trim(strings.TrimSpace(plain.String()), `"`)
+
 	for _, spelling := range []string{
 		encoded, strings.ReplaceAll(encoded, "/", `\/`), strings.NewReplacer("<", `\u003c`, ">", `\u003e`, "&", `\u0026`).Replace(encoded),
 	} {
@@ -64,6 +68,7 @@ func (s secretList) mask(line []byte) {
 		if strings.Trim(sec.text, "0123456789") == "" {
 			mask = '1'
 		}
+
 		for _, spelling := range sec.spellings {
 			for rest := line; ; {
 				i := bytes.Index(rest, spelling)
@@ -86,12 +91,13 @@ func (s secretList) occursIn(text []byte) bool {
 	})
 }
 
-// occursOnTape reports whether a call's response contains a secret. A secret cannot be masked on the tape, the response's
-// copy in chunks, since it may span several chunks. The caller drops the tape instead.
+// occursOnTape reports whether a call's response contains a secret. A secret cannot be masked on the tape, the
+// response's copy in chunks, since it may span several chunks. The caller drops the tape instead.
 func (s secretList) occursOnTape(c *Call) bool {
 	if len(s) == 0 || c == nil || c.Tape == nil {
 		return false
 	}
+
 	for _, piece := range c.Tape.All {
 		if s.occursIn(piece) {
 			return true

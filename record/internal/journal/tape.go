@@ -34,6 +34,7 @@ func (t *Tape) Add(ms float64, piece []byte) {
 	if !utf8.Valid(piece) {
 		piece = bytes.ToValidUTF8(piece, []byte("\ufffd"))
 	}
+
 	// Find the prefix and the suffix that this piece shares with the last one, and cut both at whole characters.
 	head := 0
 	tail := 0
@@ -44,13 +45,15 @@ func (t *Tape) Add(ms float64, piece []byte) {
 	for head < len(piece) && !utf8.RuneStart(piece[head]) {
 		head--
 	}
+
 	for head+tail < maxShared && piece[len(piece)-1-tail] == t.lastPiece[len(t.lastPiece)-1-tail] {
 		tail++
 	}
 	for tail > 0 && !utf8.RuneStart(piece[len(piece)-tail]) {
 		tail--
 	}
-	const pieceBytes = 40 // bytes of a Piece
+
+	const pieceBytes = 40 // the size of a Piece without its text
 	t.Pieces = append(t.Pieces, Piece{ms, head, string(piece[head : len(piece)-tail]), tail})
 	t.lastPiece, t.sizeBytes = append(t.lastPiece[:0], piece...), t.sizeBytes+pieceBytes+len(piece)-head-tail
 }

@@ -39,6 +39,7 @@ func Create(path string, start *Start) (*Writer, error) {
 	if err != nil {
 		return nil, errors.Join(err, lines.Close(), os.Remove(path))
 	}
+
 	w := newWriter(lines.Disk, blobs)
 	if err := w.writeHeader(start); err != nil {
 		return nil, errors.Join(err, w.Close(), os.Remove(path), os.Remove(BlobPath(path)))
@@ -51,6 +52,7 @@ func Reopen(path string, j *Journal) (*Writer, error) {
 	if j.Running {
 		return nil, usererr.New("%s is being written by a recorder", path).Remedy("Stop that recorder with Ctrl-C, which writes its trace.")
 	}
+
 	blobs, err := os.Open(BlobPath(path))
 	if err != nil {
 		return nil, err
@@ -109,11 +111,14 @@ func (w *Writer) Reveals(text []byte) bool {
 // Append writes an entry, as a whole or not at all, and reports whether it did.
 func (w *Writer) Append(e *Entry) bool {
 	line, spare, err := w.encode(e.withoutBaseMessages())
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.closed {
 		return false
 	}
+
+	// The previous entry's spare is written now, and this entry's spare takes its place.
 	if spare != nil {
 		line = append(line, w.pendingSpare...)
 	}
@@ -134,6 +139,7 @@ func (w *Writer) encode(e *Entry) (line, spare []byte, err error) {
 	w.mu.Lock()
 	secrets := slices.Clone(w.secrets)
 	w.mu.Unlock()
+
 	if secrets.occursOnTape(e.Call) {
 		e.Call.Tape = nil
 	}
@@ -141,6 +147,7 @@ func (w *Writer) encode(e *Entry) (line, spare []byte, err error) {
 	if err != nil {
 		return nil, nil, err
 	}
+
 	if c := e.Call; c != nil && (c.IDs != nil || c.Talk != nil) {
 		spare, err = secrets.encodeLine(&Entry{Spare: &Spare{Of: c.Seq, IDs: c.IDs, Talk: c.Talk.requestOnly(), Experts: c.Experts}})
 	} else if e.IDs != nil {
@@ -157,6 +164,7 @@ func (s secretList) encodeLine(e *Entry) ([]byte, error) {
 	if err := enc.Encode(e); err != nil {
 		return nil, err
 	}
+
 	s.mask(b.Bytes())
 	return linelog.Seal(b.Bytes()), nil
 }
@@ -166,6 +174,7 @@ func (w *Writer) countLoss(e *Entry, cause error) {
 	if inner, ok := errors.AsType[*fs.PathError](cause); ok {
 		cause = inner.Err
 	}
+
 	w.lost.Entries++
 	w.lost.Why, w.lost.Ended = cause.Error(), w.lost.Ended || e.End != nil
 	if e.Call != nil {
@@ -190,6 +199,7 @@ func (w *Writer) Blob(b []byte) (offset int64, ok bool) {
 	if w.closed {
 		return 0, false
 	}
+
 	offset = w.blobs.Size
 	err := w.blobs.Append(b)
 	if err != nil {

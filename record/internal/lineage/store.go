@@ -15,10 +15,10 @@ type Spill interface {
 // tokenStore holds the tokens of the tree's runs: those most recently added or read back in memory, and the others in a
 // file.
 type tokenStore struct {
-	maxResidentTokens, residentTokens int         // the most tokens to keep in memory, and their current number
+	maxResidentTokens, residentTokens int
 	residentRuns                      []*tokenRun // oldest first
 	spill                             Spill
-	spillBytes                        int64 // bytes in spill
+	spillBytes                        int64
 	buffer                            []byte
 }
 
@@ -34,10 +34,12 @@ func (s *tokenStore) loadTokens(r *tokenRun) []uint32 {
 	if r.tokens != nil || r.spillOffset < 0 {
 		return r.tokens
 	}
+
 	s.buffer = slices.Grow(s.buffer[:0], 4*r.numTokens)[:4*r.numTokens]
 	if _, err := s.spill.ReadAt(s.buffer, r.spillOffset); err != nil {
 		return nil
 	}
+
 	tokens := make([]uint32, r.numTokens)
 	for i := range tokens {
 		tokens[i] = binary.LittleEndian.Uint32(s.buffer[4*i:])
@@ -52,6 +54,7 @@ func (s *tokenStore) admit(r *tokenRun, tokens []uint32) {
 		s.evict(s.residentRuns[0])
 		s.residentRuns = s.residentRuns[1:]
 	}
+
 	r.tokens = tokens
 	s.residentTokens = s.residentTokens + r.numTokens
 	s.residentRuns = append(s.residentRuns, r)
@@ -68,5 +71,6 @@ func (s *tokenStore) evict(r *tokenRun) {
 			r.spillOffset, s.spillBytes = s.spillBytes, s.spillBytes+int64(len(s.buffer))
 		}
 	}
+
 	r.tokens, s.residentTokens = nil, s.residentTokens-r.numTokens
 }

@@ -59,6 +59,8 @@ func (t *Tree) walk(p position, ids []uint32) position {
 		if len(ids) == 0 {
 			return p
 		}
+
+		// The run has ended or differs here, so only a branch can continue the match.
 		next := t.branches[branchKey{p, ids[0]}]
 		if next == nil {
 			return p

@@ -38,6 +38,7 @@ func (s *Span) normalize() {
 	for name, aliases := range attributeAliases {
 		s.setDefault(name, s.stringAttr(aliases...))
 	}
+
 	kind := strings.ToLower(s.stringAttr("openinference.span.kind", "llm.request.type", "ai.operationId", "traceloop.span.kind"))
 	describesRequest := s.stringAttr("gen_ai.request.model", "gen_ai.latency.time_to_first_token", "gen_ai.latency.e2e") != ""
 	if kind == "" && describesRequest && s.stringAttr("gen_ai.usage.output_tokens") != "" {
@@ -46,7 +47,10 @@ func (s *Span) normalize() {
 	if kind == "llm" && s.onlyFillsTemplate() {
 		kind = ""
 	}
+
+	// Only the last part of a dotted kind counts, as in the Vercel AI SDK's "ai.streamText.doStream".
 	s.setDefault("gen_ai.operation.name", operationByKind[kind[strings.LastIndexByte(kind, '.')+1:]])
+
 	if s.stringAttr("openinference.span.kind") != "" {
 		s.setDefault("gen_ai.conversation.id", s.stringAttr("session.id"))
 	}
@@ -54,6 +58,7 @@ func (s *Span) normalize() {
 		s.setDefault("gen_ai.tool.call.arguments", s.stringAttr("input.value", "traceloop.entity.input"))
 		s.setDefault("gen_ai.tool.call.result", s.stringAttr("output.value", "traceloop.entity.output"))
 	}
+
 	s.setDefault("gen_ai.input.messages", cmp.Or(s.flattenedMessages("llm.input_messages.%d.message."), s.flattenedMessages("gen_ai.prompt.%d.")))
 	s.setDefault("gen_ai.output.messages", cmp.Or(s.flattenedMessages("llm.output_messages.%d.message."), s.flattenedMessages("gen_ai.completion.%d.")))
 }
@@ -89,6 +94,7 @@ func (s *Span) flattenedMessages(pattern string) string {
 		if s.stringAttr(prefix+"role", prefix+"content") == "" {
 			break
 		}
+
 		var calls []jsonObject
 		for {
 			callPrefix := fmt.Sprintf("%stool_calls.%d.", prefix, len(calls))
@@ -99,9 +105,11 @@ func (s *Span) flattenedMessages(pattern string) string {
 			calls = append(calls, jsonObject{"id": s.stringAttr(callPrefix+"tool_call.id", callPrefix+"id"), "type": "function",
 				"function": jsonObject{"name": name, "arguments": s.stringAttr(callPrefix+"tool_call.function.arguments", callPrefix+"arguments")}})
 		}
+
 		messages = append(messages, jsonObject{"role": s.stringAttr(prefix + "role"), "content": s.stringAttr(prefix+"content", prefix+"contents.0.message_content.text"),
 			"tool_call_id": s.stringAttr(prefix + "tool_call_id"), "tool_calls": calls})
 	}
+
 	if messages == nil {
 		return ""
 	}

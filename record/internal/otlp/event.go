@@ -16,7 +16,7 @@ type spanEvent struct {
 	name       string
 	timeNs     uint64
 	attributes pcommon.Map
-	body       jsonObject // nil if there are only fields
+	body       jsonObject // nil if there are only attributes
 }
 
 // eventFromLog converts a log record. Older records have their name in the spanEvent.name attribute.
@@ -25,6 +25,7 @@ func eventFromLog(r plog.LogRecord) spanEvent {
 	if name, ok := e.attributes.Get("event.name"); ok && e.name == "" {
 		e.name = name.AsString()
 	}
+
 	switch r.Body().Type() {
 	case pcommon.ValueTypeMap:
 		e.body = r.Body().Map().AsRaw()
@@ -48,6 +49,9 @@ func (e *spanEvent) messages() (messages []jsonObject, isResponse bool) {
 		if index := gjson.Get(string(encodeJSON(body)), "index"); index.Int() != 0 {
 			return nil, true // a trace keeps only the first choice
 		}
+
+		// The message may be an object, JSON in a string, or plain text. Its content and tool calls may also be in the
+		// body itself.
 		message := jsonObject{}
 		switch m := body["message"].(type) {
 		case map[string]any:
@@ -64,6 +68,8 @@ func (e *spanEvent) messages() (messages []jsonObject, isResponse bool) {
 		}
 		return []jsonObject{normalizeMessage(message, "assistant")}, true
 	}
+
+	// An input message is an event named gen_ai.<role>.message.
 	role, ok := strings.CutSuffix(strings.TrimPrefix(e.name, "gen_ai."), ".message")
 	switch {
 	case !ok:
@@ -119,6 +125,7 @@ func normalizeMessage(m jsonObject, role string) jsonObject {
 	if id := cmp.Or(stringify(m["tool_call_id"]), stringify(m["id"])); id != "" && out["role"] == "tool" {
 		out["tool_call_id"] = id
 	}
+
 	calls, ok := m["tool_calls"].([]any)
 	if !ok {
 		_ = json.Unmarshal([]byte(stringify(m["tool_calls"])), &calls) // else there are none
@@ -130,6 +137,7 @@ func normalizeMessage(m jsonObject, role string) jsonObject {
 			}
 		}
 	}
+
 	if len(calls) > 0 {
 		out["tool_calls"] = calls
 	}

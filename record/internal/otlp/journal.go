@@ -26,13 +26,17 @@ func Journal(t *Telemetry, redacted bool) *journal.Journal {
 		j.Entries = []journal.Entry{{End: &journal.End{Unrecorded: numUnrelated}}}
 		return j
 	}
+
 	builder := journalBuilder{spanForest: newSpanForest(allSpans), originNs: spans[0].StartNs, redacted: redacted, journal: j,
 		responseByToolCall: map[string]string{}, histories: chathistory.New(redacted), spawnedSessions: map[string]bool{}, subagentTools: map[*Span]bool{}}
 	j.FromSpans = true
 	j.Start.Started = time.Unix(0, int64(min(builder.originNs, math.MaxInt64))).UTC().Format(time.RFC3339Nano)
 	endMs := builder.relativeMs(spans[len(spans)-1].EndNs)
+
 	spans, j.Notes = builder.repair(spans)
 	j.BareTraces = builder.bareTraces(spans)
+
+	// A tool run starts before the calls inside it, so all sub-agents are marked before any entry is added.
 	for _, s := range spans {
 		if s.isCall() {
 			if agent := builder.enclosingAgent(s, true); agent != nil {
@@ -40,6 +44,7 @@ func Journal(t *Telemetry, redacted bool) *journal.Journal {
 			}
 		}
 	}
+
 	for _, s := range spans {
 		switch {
 		case s.isCall():
@@ -67,6 +72,7 @@ func sortedGenAISpans(allSpans []Span) (spans []*Span, numUnrelated int) {
 			spans = append(spans, s)
 		}
 	}
+
 	slices.SortStableFunc(spans, func(a, b *Span) int {
 		return cmp.Or(cmp.Compare(a.StartNs, b.StartNs), cmp.Compare(b.EndNs, a.EndNs))
 	})
@@ -80,7 +86,7 @@ type journalBuilder struct {
 	originNs           uint64
 	redacted           bool
 	seq                int64
-	responseByToolCall map[string]string // tool call id → the call that requested it
+	responseByToolCall map[string]string // task and tool call id → the id of the response that requested the tool call
 	histories          *chathistory.HistoryIndex
 	spawnedSessions    map[string]bool // sessions of sub-agents
 	subagentTools      map[*Span]bool  // tool runs in which models are called
@@ -120,6 +126,7 @@ func (b *journalBuilder) addCall(s *Span) {
 	identity := b.identify(s)
 	b.addSpawn(identity)
 	b.seq++
+
 	request, reply := s.request(digestSalt), s.reply(b.relativeMs(s.EndNs))
 	call := &journal.Call{
 		Seq: b.seq, API: string(wire.Chat), Model: cmp.Or(request.Model, reply.Model), Stream: request.Stream,
@@ -132,10 +139,12 @@ func (b *journalBuilder) addCall(s *Span) {
 	if request.Choices != 1 {
 		call.Choices = request.Choices
 	}
+
 	if ttftSeconds := s.numberAttr("gen_ai.response.time_to_first_chunk"); ttftSeconds >= 0 {
 		ms := min(call.StartMs+float64(ttftSeconds*1000), call.EndMs)
 		call.FirstMs = &ms
 	}
+
 	if reply.Failure != "" && reply.Finish != journal.Cancelled { // in a span, it is the client that cancels
 		call.Outcome = journal.Failed
 		call.Reason = reply.Failure
@@ -143,6 +152,7 @@ func (b *journalBuilder) addCall(s *Span) {
 	if errorType := s.stringAttr("error.type"); s.Failed || errorType != "" {
 		call.Outcome, call.Reason = journal.Failed, cmp.Or(errorType, "status")
 	}
+
 	if b.redacted {
 		call.Sampling = wire.RedactSampling(request.Sampling, &b.cacheSalts)
 	}
@@ -151,6 +161,8 @@ func (b *journalBuilder) addCall(s *Span) {
 		call.Body = request.Digest
 		b.histories.Learn(b.seq, call.Talk, reply)
 	}
+
+	// The later span of a tool run finds here the call that it waits for.
 	for _, tool := range reply.Tools {
 		b.responseByToolCall[identity.task+"\n"+tool.ID] = call.Response
 	}
@@ -161,6 +173,7 @@ func (b *journalBuilder) addCall(s *Span) {
 func (b *journalBuilder) addToolRun(s *Span) {
 	identity := b.identify(s)
 	b.addSpawn(identity)
+
 	id := cmp.Or(s.stringAttr("gen_ai.tool.call.id"), s.ID)
 	start := &journal.Mark{Kind: journal.ToolStart, Ms: b.relativeMs(s.StartNs), Tool: id, Name: s.stringAttr("gen_ai.tool.name"), Task: identity.task, Session: identity.session}
 	if responseID := b.responseByToolCall[identity.task+"\n"+id]; responseID != "" {
@@ -170,6 +183,7 @@ func (b *journalBuilder) addToolRun(s *Span) {
 	if !b.redacted {
 		start.Args, end.Result = chathistory.JSON(s.stringAttr("gen_ai.tool.call.arguments")), chathistory.JSON(s.stringAttr("gen_ai.tool.call.result"))
 	}
+
 	b.add(journal.Entry{Mark: start})
 	b.add(journal.Entry{Mark: end})
 }

@@ -27,7 +27,7 @@ type inferencePerfSpan struct {
 	} `json:"status"`
 }
 
-// readInferencePerf parses a JSON list of looseSpans.
+// readInferencePerf parses a JSON list of spans in inference-perf's format.
 func (t *Telemetry) readInferencePerf(list []byte) error {
 	decoder := json.NewDecoder(bytes.NewReader(list))
 	decoder.UseNumber()
@@ -39,6 +39,7 @@ func (t *Telemetry) readInferencePerf(list []byte) error {
 		return usererr.New("spans cannot be read: %w", err).
 			Remedy("Write a list of objects with trace_id, span_id, start_time, end_time and attributes.")
 	}
+
 	for i := range spans {
 		span, err := spans[i].toSpan()
 		if err != nil {
@@ -52,6 +53,7 @@ func (t *Telemetry) readInferencePerf(list []byte) error {
 func (p *inferencePerfSpan) toSpan() (Span, error) {
 	s := Span{Trace: p.Trace, ID: p.ID, Parent: p.Parent, attributes: pcommon.NewMap()}
 	s.Failed = string(p.Status.Code) == "2" || string(p.Status.Code) == `"ERROR"` || string(p.Status.Code) == `"STATUS_CODE_ERROR"`
+
 	var err error
 	s.StartNs, err = parseDateNs("start_time", p.Start)
 	if err != nil {
@@ -63,6 +65,7 @@ func (p *inferencePerfSpan) toSpan() (Span, error) {
 	}
 	s.endUnknown = s.EndNs < s.StartNs // the end is missing or invalid
 	s.EndNs = max(s.EndNs, s.StartNs)
+
 	for name, v := range p.Attributes {
 		if err := s.attributes.PutEmpty(name).FromRaw(convertNumbers(v)); err != nil {
 			return s, fmt.Errorf("attributes.%s: %w", name, err)

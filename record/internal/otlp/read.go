@@ -38,12 +38,14 @@ func (t *Telemetry) Read(r io.Reader) error {
 	if err != nil {
 		return err
 	}
+
 	if decoded, err := textfile.Decode(text); err == nil {
 		decoded = textfile.JSON(decoded)
 		if looksLikeJSON(decoded) {
 			return t.readJSON(decoded)
 		}
 	}
+
 	if len(text) > 0 && text[0] == 0 { // a length prefix, since no protobuf message begins with field 0
 		return t.readFramed(text)
 	}
@@ -91,6 +93,7 @@ func (t *Telemetry) readValue(text []byte) error {
 		Spans json.RawMessage `json:"spans"`
 	}
 	_ = json.Unmarshal(text, &members) // the default case rejects non-objects
+
 	switch {
 	case members.Logs != nil:
 		logs, err := (&plog.JSONUnmarshaler{}).UnmarshalLogs(text)
@@ -114,11 +117,11 @@ func (t *Telemetry) readValue(text []byte) error {
 	return nil
 }
 
-// excerptInError matches the 20 bytes around a fault, as jsoniter's Iterator.ReportError quotes them. Its "bigger
-// context" may hold a prompt.
+// excerptInError matches the 20 bytes around a syntax error, as jsoniter's Iterator.ReportError quotes them. Its
+// "bigger context" may hold a prompt.
 var excerptInError = regexp.MustCompile(`(?s)byte of \.\.\.\|(.*?)\|\.\.\., bigger context`)
 
-// malformedValueError words the error of the OTLP decoder for a JSON value with the given key.
+// malformedValueError rephrases the error of the OTLP decoder for a JSON value with the given key.
 func malformedValueError(key string, err error) error {
 	detail := err.Error()
 	if match := excerptInError.FindStringSubmatch(detail); match != nil {
@@ -138,6 +141,7 @@ func (t *Telemetry) readFramed(text []byte) error {
 		if len(text) < 4 || uint64(binary.BigEndian.Uint32(text)) > uint64(len(text)-4) {
 			return fmt.Errorf("message %d is cut off", n)
 		}
+
 		end := 4 + int(binary.BigEndian.Uint32(text))
 		message, err := trace.Plain(text[4:end])
 		if err == nil {
@@ -159,6 +163,7 @@ func (t *Telemetry) readProto(text []byte) error {
 		t.addSpans(spans)
 		return nil
 	}
+
 	logs, logsErr := (&plog.ProtoUnmarshaler{}).UnmarshalLogs(text)
 	if logsErr != nil {
 		return notOTLPError("the content is neither OTLP/JSON nor protobuf").Wrap(err)

@@ -14,6 +14,7 @@ func (f spanForest) repair(spans []*Span) (kept []*Span, notes []string) {
 	kept = slices.DeleteFunc(slices.Clone(spans), func(s *Span) bool { return duplicates[s] })
 	duplicates = overlappingDuplicates(kept)
 	kept = slices.DeleteFunc(kept, func(s *Span) bool { return duplicates[s] })
+
 	if n := len(spans) - len(kept); n > 0 {
 		notes = append(notes, human.Plural(n, "nested or doubled span")+" left out: each call and tool run counts once")
 	}
@@ -33,9 +34,12 @@ func (f spanForest) nestedDuplicates(spans []*Span) map[*Span]bool {
 			innerCalls[outer] = append(innerCalls[outer], s)
 		}
 	}
+
 	succeeded := func(outer *Span) []*Span {
 		return slices.DeleteFunc(slices.Clone(innerCalls[outer]), func(s *Span) bool { return s.Failed })
 	}
+
+	// When the inner spans are dropped, the outer span takes its missing data from the last successful one.
 	var dropInner func(outer *Span)
 	dropInner = func(outer *Span) {
 		for _, s := range innerCalls[outer] {
@@ -48,6 +52,7 @@ func (f spanForest) nestedDuplicates(spans []*Span) map[*Span]bool {
 			outer.fillFrom(successes[len(successes)-1])
 		}
 	}
+
 	for _, s := range spans {
 		if successes := succeeded(s); len(successes) > 1 && successes[0].service == s.service {
 			duplicates[s] = true
@@ -59,7 +64,7 @@ func (f spanForest) nestedDuplicates(spans []*Span) map[*Span]bool {
 }
 
 // overlaps reports whether two spans could describe the same call. The times of different services are not compared,
-// because their clocks may disagree. A span without an end (endless) may last for any time.
+// because their clocks may disagree. A span without an end (endUnknown) may last for any time.
 func (s *Span) overlaps(other *Span) bool {
 	startsInTime := other.endUnknown || s.StartNs < other.EndNs
 	endsInTime := s.endUnknown || other.StartNs < s.EndNs
@@ -88,14 +93,18 @@ func overlappingDuplicates(spans []*Span) map[*Span]bool {
 		if other := seen[countsKey]; original == nil && other != nil && other.scope != s.scope && s.isCall() {
 			original = other
 		}
+
 		if original != nil && s.StartNs < original.EndNs {
 			original.fillFrom(s)
 			duplicates[s] = true
 			continue
 		}
+
 		if id != "" {
 			seen[idKey] = s
 		}
+
+		// Only a call that reports its output tokens can be matched by its counts.
 		if s.isCall() && countsKey[3] != "" {
 			seen[countsKey] = s
 		}
@@ -110,6 +119,7 @@ func (s *Span) fillFrom(other *Span) {
 			v.CopyTo(s.attributes.PutEmpty(name))
 		}
 	}
+
 	if len(s.events) == 0 {
 		s.events = other.events
 	}
@@ -118,8 +128,8 @@ func (s *Span) fillFrom(other *Span) {
 	}
 }
 
-// fillMissingEnds ends each span that has no end at the start of the session's next span, so that its time is not taken for a
-// pause. It returns the number of such spans.
+// fillMissingEnds ends each span that has no end at the start of the session's next span, so that its time is not taken
+// for a pause. It returns the number of such spans.
 func (f spanForest) fillMissingEnds(spans []*Span) (n int) {
 	nextStartNs := map[string]uint64{}
 	for _, s := range slices.Backward(spans) {

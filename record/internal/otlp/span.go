@@ -38,6 +38,7 @@ func spanOf(s ptrace.Span) Span {
 			}
 		}
 	}
+
 	return Span{
 		Trace: s.TraceID().String(), ID: s.SpanID().String(), Parent: s.ParentSpanID().String(),
 		StartNs: uint64(s.StartTimestamp()), EndNs: max(uint64(s.EndTimestamp()), uint64(s.StartTimestamp())),
@@ -52,6 +53,7 @@ func (t *Telemetry) attachLogs() {
 		s := &t.Spans[i]
 		s.events = append(s.events, t.logsBySpan[s.Trace+s.ID]...)
 		slices.SortStableFunc(s.events, func(a, b spanEvent) int { return cmp.Compare(a.timeNs, b.timeNs) })
+
 		for _, e := range s.events {
 			if e.name == "gen_ai.client.inference.operation.details" {
 				for name, v := range e.mergedFields() {

@@ -19,6 +19,7 @@ func (s *Span) request(salt uint64) *wire.Request {
 	if messages := s.inputMessages(); len(messages) > 0 {
 		body["messages"] = messages
 	}
+
 	for field, name := range map[string]string{
 		"max_tokens": "gen_ai.request.max_tokens", "temperature": "gen_ai.request.temperature", "top_p": "gen_ai.request.top_p",
 		"top_k": "gen_ai.request.top_k", "seed": "gen_ai.request.seed", "n": "gen_ai.request.choice.count",
@@ -29,6 +30,7 @@ func (s *Span) request(salt uint64) *wire.Request {
 			body[field] = v.AsRaw()
 		}
 	}
+
 	if tools := s.stringAttr("gen_ai.tool.definitions"); wire.Valid(tools) {
 		body["tools"] = json.RawMessage(tools)
 	}
@@ -49,6 +51,7 @@ func (s *Span) reply(ms float64) *wire.Reply {
 		"input_tokens_details":  jsonObject{"cached_tokens": count("cache_read.input_tokens"), "cache_write_tokens": count("cache_write.input_tokens")},
 		"output_tokens_details": jsonObject{"reasoning_tokens": count("reasoning.output_tokens")},
 	}
+
 	reply := wire.NewReply(wire.Chat)
 	reply.Whole(encodeJSON(jsonObject{
 		"id": s.stringAttr("gen_ai.response.id"), "model": s.stringAttr("gen_ai.response.model"), "usage": usage,
@@ -64,6 +67,7 @@ func (s *Span) outputMessage() (message jsonObject, finish string) {
 	if text := s.stringAttr("gen_ai.output.text"); len(list) == 0 && text != "" { // inference-perf's
 		list = []jsonObject{{"role": "assistant", "content": text}}
 	}
+
 	for i := range s.events {
 		messages, isResponse := s.events[i].messages()
 		if isResponse && len(list) == 0 {
@@ -71,6 +75,7 @@ func (s *Span) outputMessage() (message jsonObject, finish string) {
 		}
 		finish = cmp.Or(finish, s.events[i].finishReason())
 	}
+
 	if len(list) > 0 {
 		message = list[0]
 	}
@@ -87,6 +92,7 @@ func (s *Span) inputMessages() []jsonObject {
 			}
 		}
 	}
+
 	if system := gjson.Parse(s.stringAttr("gen_ai.system_instructions")); system.IsArray() {
 		list = append([]jsonObject{{"role": "system", "content": chatContent(system)}}, list...)
 	}
@@ -99,18 +105,23 @@ func toChatMessages(text string) (list []jsonObject) {
 	if !wire.Valid(text) {
 		return nil
 	}
+
 	for _, m := range gjson.Parse(text).Array() {
 		parts, role := m.Get("parts"), m.Get("role").Str
 		if plain, ok := m.Value().(map[string]any); ok && !parts.Exists() && m.Get("content").Exists() { // already in chat format
 			list = append(list, normalizeMessage(plain, "user"))
 			continue
 		}
+
+		// A message with tool results and no other content is left out. Otherwise it is listed now, and completed below
+		// through its map.
 		message := jsonObject{"role": role}
 		hasToolResults := parts.Get(`#(type=="tool_call_response")`).Exists()
 		if text := chatContent(parts); text != "" || !hasToolResults {
 			message["content"] = text
 			list = append(list, message)
 		}
+
 		var calls []jsonObject
 		for _, p := range parts.Array() {
 			switch p.Get("type").Str {

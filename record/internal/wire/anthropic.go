@@ -8,7 +8,7 @@ import (
 	"github.com/reprise-sim/reprise/tokenize/translate"
 )
 
-// anthropicParser is Anthropic's messages API, also as vLLM serves it.
+// anthropicParser parses Anthropic's messages API, also as vLLM serves it.
 var anthropicParser = apiParser{
 	pathSuffix: "/v1/messages",
 	parseRequest: func(body jsonObject, r *Request) {
@@ -19,6 +19,7 @@ var anthropicParser = apiParser{
 			r.addMessage(parseAnthropicMessage(m, r.salt))
 			return true
 		})
+
 		r.Previous = previousMessageID(body)
 		if id, ok := sessionFromUserID(body.get("metadata").Get("user_id").Str); ok && r.Session == "" {
 			r.Session, r.Field = id, "metadata.user_id"
@@ -27,12 +28,14 @@ var anthropicParser = apiParser{
 	parseResponse: func(body jsonObject, reply *Reply) {
 		reply.parseCommonFields(body)
 		reply.addUsage(body.get("usage"))
+
 		index := int64(0)
 		body.get("content").ForEach(func(_, block gjson.Result) bool {
 			reply.parseBlock(index, block)
 			index++
 			return true
 		})
+
 		setString(&reply.Finish, body.get("stop_reason"))
 		reply.restoreAbortReason()
 	},
@@ -60,9 +63,12 @@ func parseAnthropicMessage(v gjson.Result, salt uint64) Message {
 		turn.addPartsToRest(content)
 		return turn.toMessage(v.Raw, salt)
 	}
+
 	if v.Get("role").Str == "system" {
 		m.Role = System
 	}
+
+	// This API sends tool results inside a user message, which then counts as a tool message.
 	if content.IsArray() {
 		content.ForEach(func(_, b gjson.Result) bool {
 			if b.Get("type").Str == "tool_result" {
@@ -72,6 +78,7 @@ func parseAnthropicMessage(v gjson.Result, salt uint64) Message {
 			return true
 		})
 	}
+
 	m.digest = inputDigest(m.Role, v, salt)
 	return m
 }
@@ -81,6 +88,7 @@ func withoutBilling(system gjson.Result) gjson.Result {
 	if !strings.Contains(system.Raw, translate.Billing) || !system.IsArray() {
 		return system
 	}
+
 	var parts []string
 	system.ForEach(func(_, p gjson.Result) bool {
 		if !strings.HasPrefix(p.Get("text").Str, translate.Billing) {

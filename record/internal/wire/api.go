@@ -23,7 +23,7 @@ type apiParser struct {
 	pathSuffix string
 	// parseRequest parses the API-specific request fields.
 	parseRequest func(body jsonObject, r *Request)
-	// parseResponse parses a non-streaming response, and event one stream event.
+	// parseResponse parses a non-streaming response, and parseEvent one stream event.
 	parseResponse func(body jsonObject, reply *Reply)
 	parseEvent    func(data jsonObject, reply *Reply)
 }

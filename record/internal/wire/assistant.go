@@ -25,7 +25,7 @@ type assistantTurn struct {
 	storedSignature    uint64
 }
 
-// addToRest adds a value to the rest, if it is present.
+// addToRest adds a value to restDigest, if it is present.
 func (s *assistantTurn) addToRest(v gjson.Result) {
 	if isPresent(v) {
 		s.restDigest = chainDigest(s.restDigest, inputDigest(Assistant, v, 0), 0)
@@ -56,7 +56,7 @@ func (a *Reply) assistantTurn() assistantTurn {
 	return turn
 }
 
-// toMessage returns s as a Message whose JSON is raw.
+// toMessage returns the turn as a Message whose JSON is raw.
 func (s assistantTurn) toMessage(raw string, salt uint64) Message {
 	m := Message{Role: Assistant, Raw: raw, assistant: s, digest: s.digest(salt), formDigest: s.restDigest}
 	for _, args := range s.callArgs {
@@ -71,6 +71,7 @@ func (s assistantTurn) digest(salt uint64) uint64 {
 	if text == "" && len(s.callIDs) == 0 {
 		return 0
 	}
+
 	h := xxh3.NewSeed(salt)
 	hashText(h, Assistant, text)
 	for _, id := range s.callIDs {
@@ -136,6 +137,7 @@ func hasReasoning(message gjson.Result) bool {
 		}
 		parts = message.Get("content")
 	}
+
 	isReasoning := func(p gjson.Result) bool { return slices.Contains(reasoningKinds, p.Get("type").Str) }
 	return parts.IsArray() && slices.ContainsFunc(parts.Array(), isReasoning)
 }

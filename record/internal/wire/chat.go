@@ -7,7 +7,7 @@ import (
 	"github.com/tidwall/gjson"
 )
 
-// chatParser is OpenAI's chat completions API with vLLM's fields.
+// chatParser parses OpenAI's chat completions API with vLLM's fields.
 var chatParser = apiParser{
 	pathSuffix: "/chat/completions",
 	parseRequest: func(body jsonObject, r *Request) {
@@ -28,6 +28,7 @@ func parseChatMessage(v gjson.Result, salt uint64) Message {
 	if role, ok := chatRoles[v.Get("role").Str]; ok {
 		m.Role = role
 	}
+
 	switch m.Role {
 	case Assistant:
 		turn := assistantTurn{text: cmp.Or(textOf(v.Get("content")), v.Get("refusal").Str)}
@@ -39,6 +40,7 @@ func parseChatMessage(v gjson.Result, salt uint64) Message {
 			turn.addToolCall(f.Get("name"), f.Get("arguments"))
 			turn.addToRest(f.Get("name"))
 		}
+
 		turn.addToRest(v.Get("name"))
 		turn.addToRest(v.Get("audio.id"))
 		turn.addPartsToRest(v.Get("content"))
@@ -46,6 +48,7 @@ func parseChatMessage(v gjson.Result, salt uint64) Message {
 	case Tool:
 		m.addResult(firstPresent(v, "tool_call_id", "name"))
 	}
+
 	m.digest = inputDigest(m.Role, v, salt)
 	return m
 }
@@ -62,6 +65,7 @@ func textOf(content gjson.Result) string {
 	if content.Type == gjson.String {
 		return content.Str
 	}
+
 	var text strings.Builder
 	content.ForEach(func(_, p gjson.Result) bool {
 		if t := firstPresent(p, "text", "refusal"); t.Type == gjson.String && p.Get("type").Str != "thinking" {
@@ -78,6 +82,7 @@ func parseChatChunk(body jsonObject, member string, reply *Reply) {
 	reply.setPromptIDs(body.get("prompt_token_ids"))
 	choice := reply.parseFirstChoice(body)
 	reply.parseChoiceIDs(choice)
+
 	content := choice.get(member)
 	reply.addText(asText(textOf(content.Get("content"))))
 	reply.addText(firstPresent(content, "refusal", "audio.transcript"))
@@ -85,6 +90,8 @@ func parseChatChunk(body jsonObject, member string, reply *Reply) {
 		reply.addToolFragment(0, f.Get("name"), f.Get("name"), f.Get("arguments"))
 	}
 	reply.addReasoning(reasoningOf(content))
+
+	// A tool call without an index follows the previous one.
 	toolIndex := int64(0)
 	for _, c := range content.Get("tool_calls").Array() { // SGLang sends null
 		if i := c.Get("index"); i.Exists() {
@@ -93,6 +100,7 @@ func parseChatChunk(body jsonObject, member string, reply *Reply) {
 		reply.addToolFragment(toolIndex, c.Get("id"), firstPresent(c, "function.name", "custom.name"), firstPresent(c, "function.arguments", "custom.input"))
 		toolIndex++
 	}
+
 	setString(&reply.Finish, choice.get("finish_reason"))
 	reply.parseExtensions(body, choice)
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/reprise-sim/reprise/trace/experts"
 )
 
-// completionsParser is OpenAI's completions API with vLLM's fields.
+// completionsParser parses OpenAI's completions API with vLLM's fields.
 var completionsParser = apiParser{
 	pathSuffix: "/completions",
 	parseRequest: func(body jsonObject, r *Request) {
@@ -58,9 +58,11 @@ func (a *Reply) parseFirstChoice(body jsonObject) jsonObject {
 		}
 		return len(a.choiceMembers) == 0
 	})
+
 	if forwarded := a.choiceMembers.get(servers.PassedOn); forwarded.IsObject() { // LiteLLM moves unknown members there
 		a.choiceMembers = append(a.choiceMembers, jsonObject(nil).read(forwarded)...)
 	}
+
 	a.addUsage(body.get("usageMetadata"), body.get("x_groq").Get("usage"), a.choiceMembers.get("usage"), body.get("usage"))
 	return a.choiceMembers
 }
@@ -75,8 +77,8 @@ func (a *Reply) parseChoiceIDs(choice jsonObject) {
 	}
 }
 
-// parseExtensions reads the non-standard members in which servers such as SGLang and llama.cpp report ids and counts. Such
-// ids cover the whole response rather than one chunk, and such counts are used only where the usage lacks them.
+// parseExtensions reads the non-standard members in which servers such as SGLang and llama.cpp report ids and counts.
+// Such ids cover the whole response rather than one chunk, and such counts are used only where the usage lacks them.
 func (a *Reply) parseExtensions(body, choice jsonObject) {
 	a.extensions = servers.Reply{}
 	for _, members := range []jsonObject{body, choice} {
@@ -84,10 +86,12 @@ func (a *Reply) parseExtensions(body, choice jsonObject) {
 			a.extensions.Read(members[i].name, members[i].value)
 		}
 	}
+
 	ext := &a.extensions
 	if ext.From == nil {
 		return
 	}
+
 	a.From = ext.From
 	a.setPromptIDs(ext.PromptIDs)
 	if ext.OutputIDs.IsArray() && !a.hasOutputIDs {
@@ -98,6 +102,7 @@ func (a *Reply) parseExtensions(body, choice jsonObject) {
 		a.FlatExperts = strings.Clone(ext.Experts)
 		a.extraBytes += len(ext.Experts)
 	}
+
 	if ext.Drafted {
 		a.Accepted = new(ext.Accepted)
 	}

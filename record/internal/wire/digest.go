@@ -21,6 +21,9 @@ func chainDigest(chain, message, salt uint64) uint64 {
 func inputDigest(role byte, v gjson.Result, salt uint64) uint64 {
 	h := xxh3.NewSeed(salt)
 	_, _ = h.Write([]byte{role})
+
+	// The content is hashed last, wherever it stands among the members. An object without content is represented by its
+	// type.
 	content := v
 	if v.IsObject() {
 		content = gjson.Result{}
@@ -38,6 +41,7 @@ func inputDigest(role byte, v gjson.Result, salt uint64) uint64 {
 			content = v.Get("type")
 		}
 	}
+
 	if !content.IsArray() {
 		hashPart(h, content)
 		return h.Sum64()

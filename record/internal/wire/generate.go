@@ -1,6 +1,6 @@
 package wire
 
-// generateParser is vLLM's tokens-in, tokens-out API.
+// generateParser parses vLLM's tokens-in, tokens-out API.
 var generateParser = apiParser{
 	pathSuffix: "/inference/v1/generate",
 	parseRequest: func(body jsonObject, r *Request) {

@@ -73,6 +73,7 @@ func (r *Request) ImageBytes(reply *Reply) int {
 	if len(r.Images) == 0 {
 		return 0
 	}
+
 	_, textBytes, _ := r.Sizes(0)
 	totalImageBytes := bytesPerToken*float64(reply.PromptTokens) - float64(textBytes)
 	if reply.ImageTokens > 0 && reply.ImageTokens < reply.PromptTokens {

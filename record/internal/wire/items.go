@@ -37,6 +37,7 @@ func authorOf(item gjson.Result) itemAuthor {
 	if author, listed := authorByType[kind]; listed {
 		return author
 	}
+
 	switch {
 	case strings.HasSuffix(kind, "_output"):
 		return toolResult
@@ -91,6 +92,7 @@ func (r *Request) parseInputItems(input gjson.Result) {
 			turn.text.WriteString(textOf(item.Get("content")))
 			turn.assistant.addPartsToRest(item.Get("content"))
 		case author == byClient, author == toolResult && !turn.ranOnServer(item, id):
+			// An item of the client ends the model's turn.
 			r.flushTurn(&turn)
 			r.addMessage(parseClientItem(item, author, r.salt))
 			return true
@@ -100,6 +102,7 @@ func (r *Request) parseInputItems(input gjson.Result) {
 		case item.Get("type").Str != "reasoning":
 			turn.assistant.addToRest(item)
 		}
+
 		turn.rawItems, turn.hasModelOutput = append(turn.rawItems, item.Raw), turn.hasModelOutput || author != housekeeping
 		return true
 	})

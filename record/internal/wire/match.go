@@ -24,6 +24,7 @@ func otherFieldDigests(root jsonObject, r *Request) (digests map[string]string) 
 		if digests == nil {
 			digests = map[string]string{}
 		}
+
 		text := strings.Join(strings.Fields(v.Raw), "") // lists of ids are too long to decode twice
 		if v.Get("0").Type != gjson.Number {
 			text = Canonical(v.Raw)
@@ -61,12 +62,14 @@ func Parts(api API, raw string) (parts []Part) {
 	case api == Responses && v.IsArray():
 		r.parseInputItems(v)
 	case !v.IsObject():
+		// A value that is not an object is taken for a system prompt: a string or a list of blocks.
 		r.addMessage(Message{Role: System, Raw: withoutBilling(v).Raw, digest: inputDigest(System, withoutBilling(v), 0)})
 	case api == Messages:
 		r.Messages = splitResults(v)
 	default:
 		r.addMessage(parseChatMessage(v, 0))
 	}
+
 	for _, m := range r.Messages {
 		part := Part{m, m.digest, m.assistant.restDigest}
 		switch {
@@ -86,6 +89,7 @@ func splitResults(v gjson.Result) (messages []Message) {
 	if message.Role != Tool {
 		return []Message{message}
 	}
+
 	var otherBlocks []string
 	for _, block := range v.Get("content").Array() {
 		if block.Get("type").Str != "tool_result" {
@@ -96,6 +100,7 @@ func splitResults(v gjson.Result) (messages []Message) {
 		m.addResult(block.Get("tool_use_id"))
 		messages = append(messages, m)
 	}
+
 	if otherBlocks != nil {
 		messages = append(messages, parseAnthropicMessage(gjson.Parse(`{"content":[`+strings.Join(otherBlocks, ",")+`],"role":"user"}`), 0))
 	}

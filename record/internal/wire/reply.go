@@ -45,7 +45,7 @@ type Reply struct {
 	hasReasoningBlock bool          // the response has a block of reasoning, perhaps without text
 	toolByStreamIndex map[int64]int // stream index → position in Tools
 	nowMs             float64
-	chunkHasContent   bool       // the current chunk has content
+	chunkHasContent   bool
 	chunkHasAllIDs    bool       // the current chunk's ids are those of the whole response
 	chunkMembers      jsonObject // the current chunk
 	extensions        servers.Reply
@@ -62,8 +62,8 @@ type ToolCall struct {
 	ID, Name, Args string
 	Ms             float64
 	Output         int32
-	Server         bool             // the server runs it inside the call
-	argsBuilder    *strings.Builder // accumulates Args
+	Server         bool // the server runs it inside the call
+	argsBuilder    *strings.Builder
 }
 
 // NewReply returns an empty Reply.
@@ -104,6 +104,7 @@ func (a *Reply) Whole(body []byte, ms float64) {
 		a.Fail("unreadable", "the response is not JSON")
 		return
 	}
+
 	a.parseChunk(ms, func() {
 		if !a.parseError(root) {
 			a.parser.parseResponse(root, a)
@@ -119,11 +120,13 @@ func (a *Reply) Event(data []byte, ms float64) {
 		a.Ended = a.Ended || len(data) > 0
 		return
 	}
+
 	root, ok := a.chunkMembers.parse(data)
 	if !ok {
 		a.Fail("unreadable", "an event is not JSON")
 		return
 	}
+
 	a.chunkMembers = root
 	a.parseChunk(ms, func() {
 		if !a.parseError(root) {
@@ -132,8 +135,8 @@ func (a *Reply) Event(data []byte, ms float64) {
 	})
 }
 
-// parseChunk calls read to parse a chunk, and records the chunk's time if it has content or token ids. Ids that arrive all at
-// once in a final event say nothing about when they were generated, so they alone do not count as a chunk.
+// parseChunk calls read to parse a chunk, and records the chunk's time if it has content or token ids. Ids that arrive
+// all at once in a final event say nothing about when they were generated, so they alone do not count as a chunk.
 func (a *Reply) parseChunk(ms float64, read func()) {
 	numIDsBefore := len(a.OutputIDs)
 	a.nowMs = ms
@@ -162,6 +165,7 @@ func (a *Reply) parseError(root jsonObject) bool {
 	if !e.Exists() || e.Type == gjson.Null {
 		return false
 	}
+
 	message := e.Get("message").Str
 	if e.Type == gjson.String {
 		message = e.Str
@@ -230,8 +234,8 @@ func (a *Reply) addUsage(objects ...gjson.Result) {
 	}
 }
 
-// addToolFragment adds a fragment to the tool call with an index in the stream. Some servers give all tool calls the same index,
-// so a new id with a name starts a new tool call.
+// addToolFragment adds a fragment to the tool call with an index in the stream. Some servers give all tool calls the
+// same index, so a new id with a name starts a new tool call.
 func (a *Reply) addToolFragment(index int64, id, name, args gjson.Result) *ToolCall {
 	i, ok := a.toolByStreamIndex[index]
 	namesCall := name.Str != "" && id.Str != ""
@@ -241,6 +245,7 @@ func (a *Reply) addToolFragment(index int64, id, name, args gjson.Result) *ToolC
 		a.toolByStreamIndex[index] = i
 		a.Tools = append(a.Tools, ToolCall{argsBuilder: new(strings.Builder)})
 	}
+
 	t := &a.Tools[i]
 	setString(&t.ID, id)
 	setString(&t.Name, name)
@@ -251,6 +256,7 @@ func (a *Reply) addToolFragment(index int64, id, name, args gjson.Result) *ToolC
 	case args.Type == gjson.JSON:
 		t.Args = strings.Clone(args.Raw)
 	}
+
 	t.Ms, t.Output = a.nowMs, int32(len(a.OutputIDs))
 	a.chunkHasContent = true
 	a.extraBytes += len(id.Raw) + len(name.Raw) + len(args.Raw)
@@ -261,7 +267,7 @@ func (a *Reply) addToolFragment(index int64, id, name, args gjson.Result) *ToolC
 // does not count reasoning tokens, as Anthropic's does not, they are the output tokens that the visible text does not
 // explain.
 func (a *Reply) Hidden() int32 {
-	const usualBytesPerToken, minBytesPerToken = 4, 2 // per token
+	const usualBytesPerToken, minBytesPerToken = 4, 2
 	tokens := int(a.usageReport.Reasoning())
 	if tokens < 0 && a.hasReasoningBlock {
 		visibleBytes := a.text.Len()
@@ -270,7 +276,9 @@ func (a *Reply) Hidden() int32 {
 		}
 		tokens = int(a.OutputTokens) - (visibleBytes+usualBytesPerToken-1)/usualBytesPerToken
 	}
-	if a.reasoning.Len() >= minBytesPerToken*tokens { // the reasoning that is shown is long enough to be all of it
+
+	// Nothing is hidden if the reasoning that is shown is long enough to be all of it.
+	if a.reasoning.Len() >= minBytesPerToken*tokens {
 		return 0
 	}
 	return int32(tokens)
@@ -325,7 +333,7 @@ func (a *Reply) appendIDsOrFail(dst []uint32, v gjson.Result) []uint32 {
 	return dst
 }
 
-// appendIDs appends the numbers in a JSON array. If one is not a valid id, it returns to and false.
+// appendIDs appends the numbers in a JSON array. If one is not a valid id, it returns dst and false.
 func appendIDs(dst []uint32, text string) (ids []uint32, ok bool) {
 	ids = slices.Grow(dst, strings.Count(text, ",")+1)
 	id, digits := uint64(0), 0

@@ -7,7 +7,7 @@ import (
 	"github.com/tidwall/gjson"
 )
 
-// responsesParser is OpenAI's responses API.
+// responsesParser parses OpenAI's responses API.
 var responsesParser = apiParser{
 	pathSuffix: "/responses",
 	parseRequest: func(body jsonObject, r *Request) {
@@ -20,6 +20,7 @@ var responsesParser = apiParser{
 		case input.IsArray():
 			r.parseInputItems(input)
 		}
+
 		r.Previous = body.get("previous_response_id").Str
 		conversation := body.get("conversation")
 		r.Conversation = cmp.Or(conversation.Get("id").Str, conversation.Str)
@@ -48,6 +49,7 @@ func (a *Reply) parseResponseFields(body jsonObject) {
 	a.addUsage(body.get("usage"))
 	setString(&a.Finish, body.get("status"))
 	setString(&a.Finish, body.get("incomplete_details").Get("reason"))
+
 	// vLLM has the ids here, if the client asks with enable_response_messages.
 	if in, out := body.get("input_messages").Get("0.tokens"), body.get("output_messages").Get("0.tokens"); in.IsArray() && out.IsArray() {
 		a.setPromptIDs(in)

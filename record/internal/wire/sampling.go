@@ -62,6 +62,7 @@ func samplingParams(body jsonObject) json.RawMessage {
 	if inner := body.get("sampling_params"); inner.IsObject() { // vLLM's generate API
 		body = jsonObject(nil).read(inner)
 	}
+
 	for _, m := range body {
 		isKept := samplingFields[m.name] || engineFields[m.name]
 		if m.value.Type != gjson.Null && isKept && gjson.Valid(m.value.Raw) { // some servers accept NaN
@@ -155,6 +156,7 @@ func copyWithoutSecrets(b *bytes.Buffer, v gjson.Result) {
 		}
 		first = false
 	}
+
 	switch {
 	case v.IsObject():
 		b.WriteByte('{')

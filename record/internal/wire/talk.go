@@ -59,6 +59,7 @@ func asChat(api API, root jsonObject, body []byte, systemFirst bool) (messages [
 	default:
 		return nil, nil, false
 	}
+
 	if err != nil || json.Unmarshal(converted.Messages, &messages) != nil {
 		return nil, nil, false
 	}

@@ -16,6 +16,7 @@ func (m *Message) Heard() (texts []Heard) {
 	if m.Role == Assistant {
 		return nil
 	}
+
 	v := gjson.Parse(m.Raw)
 	callID := v.Get("tool_call_id").Str + v.Get("call_id").Str // each API sets only one
 	for _, name := range []string{"content", "output"} {

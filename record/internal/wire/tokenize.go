@@ -33,6 +33,7 @@ func WithToolResult(request []byte) []byte {
 	if !messages.IsArray() {
 		return nil
 	}
+
 	result := marshal(map[string]string{"role": "tool", "content": "a", "tool_call_id": messages.Get("@reverse.0.tool_calls.0.id").Str})
 	end := messages.Index + len(messages.Raw) - len("]")
 	return slices.Concat(request[:end], []byte(","), result, request[end:])
@@ -50,19 +51,21 @@ func TokenizeAnswer(model, text string) []byte {
 	})
 }
 
-// tokenizeRequest builds the /tokenize request for a call, with reply as a last message unless that is nil. It returns nil if
-// the call cannot be expressed so.
+// tokenizeRequest builds the /tokenize request for a call, with reply as a last message unless that is nil. It returns
+// nil if the call cannot be expressed so.
 func tokenizeRequest(api API, body []byte, reply json.RawMessage, systemFirst bool) []byte {
 	root, ok := jsonObject(nil).parse(body)
 	if !ok {
 		return nil
 	}
+
 	fields := map[string]any{}
 	for _, name := range tokenizeFields {
 		if v := root.get(name); isPresent(v) {
 			fields[name] = rawJSON(v)
 		}
 	}
+
 	if api == Completions {
 		prompt := root.get("prompt")
 		if prompt.IsArray() && !prompt.Get("1").Exists() {
@@ -74,6 +77,7 @@ func tokenizeRequest(api API, body []byte, reply json.RawMessage, systemFirst bo
 		fields["prompt"] = prompt.Str
 		return marshal(fields)
 	}
+
 	messages, converted, ok := asChat(api, root, body, systemFirst)
 	if !ok || len(messages) == 0 {
 		return nil
@@ -84,6 +88,8 @@ func tokenizeRequest(api API, body []byte, reply json.RawMessage, systemFirst bo
 	if len(converted.Arguments) > 0 {
 		fields["chat_template_kwargs"] = converted.Arguments
 	}
+
+	// The client's settings for the end of the prompt apply only if no reply is appended.
 	for _, name := range []string{"add_generation_prompt", "continue_final_message"} {
 		if v := root.get(name); v.Exists() && reply == nil {
 			fields[name] = rawJSON(v)
@@ -93,6 +99,7 @@ func tokenizeRequest(api API, body []byte, reply json.RawMessage, systemFirst bo
 		messages = append(messages, reply)
 		fields["add_generation_prompt"] = false
 	}
+
 	for i, m := range messages {
 		messages[i] = withBothReasoningFields(m)
 	}

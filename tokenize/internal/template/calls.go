@@ -21,6 +21,7 @@ func (b *renderBudget) call(args []jinja.Value, kw kwargs) (jinja.Value, error) 
 	if !args[0].IsCallable() {
 		panic("an unknown function or method is called")
 	}
+
 	f, args := args[0].AsCallable(), args[1:]
 	switch {
 	case isMethod(f):
@@ -28,6 +29,7 @@ func (b *renderBudget) call(args []jinja.Value, kw kwargs) (jinja.Value, error) 
 	case f.Name == "raise_exception", f.Name == "joiner", f.Name == "strftime_now": // they print their argument
 		b.chargeBytes(b.chargeRead(jinja.NewList(args)).bytes)
 	}
+
 	b.depthLeft--
 	if b.depthLeft < 0 {
 		panic(fmt.Sprintf("the recursion is deeper than %d macro calls", maxDepth))
@@ -48,6 +50,7 @@ func (b *renderBudget) callMethod(args []jinja.Value, kw kwargs) (jinja.Value, e
 	if !args[0].IsCallable() || !isMethod(args[0].AsCallable()) || strings.HasPrefix(args[0].AsCallable().Name, "str.") != args[1].IsString() {
 		return b.call(slices.Delete(args, 1, 2), kw)
 	}
+
 	f := args[0].AsCallable()
 	_, name, _ := strings.Cut(f.Name, ".")
 	return b.runBuiltin(name, args[1:], kw, func() (jinja.Value, error) {
@@ -69,6 +72,7 @@ func (b *renderBudget) applyFilter(args []jinja.Value, kw kwargs) (jinja.Value, 
 	if !f.IsCallable() {
 		panic(fmt.Sprintf("unknown filter %q", name))
 	}
+
 	return b.runBuiltin(name, args, kw, func() (jinja.Value, error) {
 		switch name { // the engine does not write values as Python does
 		case "string":
@@ -90,6 +94,8 @@ func (b *renderBudget) runBuiltin(name string, args []jinja.Value, kw kwargs, ru
 			b.chargeRead(kw[key])
 		}
 	}
+
+	// Charge before the builtin runs, so that an oversized result is never allocated.
 	switch name {
 	case "default", "d", "first", "last", "get": // these return an existing value
 		return run()
@@ -107,13 +113,14 @@ func (b *renderBudget) runBuiltin(name string, args []jinja.Value, kw kwargs, ru
 	default:
 		b.chargeBytes(b.estimateGrowth(name, b.chargeRead(args[0]), args, kw))
 	}
+
 	v, err := run()
 	b.chargeBytes(checkSize(shallowSize(v)))
 	return v, err
 }
 
-// estimateGrowth estimates the bytes that a builtin adds to its operand of extent size. It is 0 where the
-// result is at most a few times the operand.
+// estimateGrowth estimates the bytes that a builtin adds to an operand of the given size. It is 0 where the result is
+// at most a few times the operand.
 func (b *renderBudget) estimateGrowth(name string, size deepSize, args []jinja.Value, kw kwargs) int {
 	text := func(i int) string { return b.toText(argumentAt(args, i)) }
 	switch name {
@@ -165,6 +172,7 @@ func (b *renderBudget) format(pattern string, args []jinja.Value, kw kwargs) jin
 		if field == "{{" || field == "}}" {
 			return field[:1]
 		}
+
 		name := field[1 : len(field)-1]
 		v := kw[name]
 		if name == "" {
@@ -172,6 +180,7 @@ func (b *renderBudget) format(pattern string, args []jinja.Value, kw kwargs) jin
 		} else if i, err := strconv.Atoi(name); err == nil {
 			v = argumentAt(args, i)
 		}
+
 		text := b.toText(v)
 		size = checkSize(size + len(text))
 		return text

@@ -39,27 +39,32 @@ func Compile(source string) (t *Template, err error) {
 			err = fmt.Errorf("line %d: %v", line, cause)
 		}
 	}()
+
 	var b strings.Builder
 	var r rewriter
 	b.WriteString(head)
 	for i, t := range tags {
 		body, lines := t.body, strings.Count(t.body, "\n")
 		if t.isStatement() {
+			// After each statement, an empty "if" charges a step and the literal text up to the next statement.
 			body = fmt.Sprintf(" %s%sif reprise_step(%d)%[2]sendif ", r.statement(body), nextStatement, textBytesAfter(tags[i:]))
 		} else if t.open[1] == '{' {
 			body = " " + r.outputTag(body) + " "
 		}
+
 		// Preserve line numbers for the engine's errors.
 		b.WriteString(t.open + body + strings.Repeat("\n", max(0, lines-strings.Count(body, "\n"))) + t.end + t.text)
 		line += lines + strings.Count(t.text, "\n")
 	}
+
 	engine, err := jinja.Compile(b.String())
 	return &Template{engine}, err
 }
 
 // scanTags splits source into leading text and tags. The engine would strip white space across adjacent
-// tags, so scan separates them with a space that is then stripped.
+// tags, so scanTags separates them with a space that is then stripped.
 func scanTags(source string) (head string, tags []*tag) {
+	// text points to where the next literal text belongs: to head, and then to the latest tag.
 	text, prevEnd := &head, 0
 	for _, m := range tagPattern().FindAllStringIndex(source, -1) {
 		bodyStart, bodyEnd := m[0]+2, m[1]-2
@@ -69,15 +74,18 @@ func scanTags(source string) (head string, tags []*tag) {
 		if bodyStart < bodyEnd && source[bodyEnd-1] == '-' {
 			bodyEnd--
 		}
+
 		t := &tag{open: source[m[0]:bodyStart], body: strings.Trim(source[bodyStart:bodyEnd], "+"), end: source[bodyEnd:m[1]]}
 		*text = source[prevEnd:m[0]]
 		if *text == "" && prevEnd > 0 {
 			*text, t.open = " ", t.open[:2]+"-"
 		}
+
 		tags = append(tags, t)
 		text = &t.text
 		prevEnd = m[1]
 	}
+
 	*text = source[prevEnd:]
 	return head, tags
 }
@@ -90,6 +98,7 @@ func textBytesAfter(tags []*tag) (n int) {
 		} else if i > 0 && t.open[1] == '%' {
 			n += len(t.body) // a raw block
 		}
+
 		text := t.text
 		if t.end[0] == '-' {
 			text = strings.TrimLeft(text, " \t\r\n")
@@ -109,6 +118,7 @@ func (t *Template) Render(values map[string]jinja.Value) (text string, err error
 			text, err = "", fmt.Errorf("chat template: %v", cause)
 		}
 	}()
+
 	maps.DeleteFunc(values, func(name string, _ jinja.Value) bool { return isReserved(name) })
 	newRenderBudget().defineFunctions(values)
 	text, err = t.engine.RenderValues(values)

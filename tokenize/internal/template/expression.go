@@ -106,6 +106,7 @@ func (r *rewriter) expression() string {
 	if r.depth > maxDepth {
 		panic(fmt.Sprintf("an expression is nested deeper than %d levels", maxDepth))
 	}
+
 	code := r.binary(0)
 	if r.accept("if") {
 		code += " if " + r.binary(0)
@@ -127,6 +128,7 @@ func (r *rewriter) binary(level int) string {
 	case level == 1 && r.accept("not"):
 		return "not " + r.binary(level)
 	}
+
 	code := r.binary(level + 1)
 	for slices.Contains(precedenceLevels[level], r.peek(0)) {
 		switch operator := r.next(); operator {
@@ -185,6 +187,7 @@ func (r *rewriter) test(operand string) string {
 	if r.accept("not") {
 		is = " is not "
 	}
+
 	name := r.next()
 	if r.accept("(") {
 		return inspectCode(operand) + is + name + "(" + r.list(")", func() string { return inspectCode(r.expression()) }) + ")"
@@ -199,6 +202,7 @@ func (r *rewriter) postfix() string {
 	if sign := r.peek(0); r.accept("-") || r.accept("+") {
 		return sign + r.postfix()
 	}
+
 	for code := r.atom(); ; {
 		switch {
 		case r.accept("."):
@@ -223,6 +227,8 @@ func (r *rewriter) member(object string) string {
 	case name == "items": // the engine would prefer a member "items", which JSON schemas have
 		return filterCode(object, name, r.arguments())
 	}
+
+	// "keep" saves the object and "kept" returns it, so that the object's expression is evaluated only once.
 	return budgetCall("method", budgetCall("keep", object)+"."+name, budgetCall("kept"), r.arguments())
 }
 
@@ -237,6 +243,7 @@ func (r *rewriter) subscript(object string) string {
 		}
 		r.accept(":")
 	}
+
 	r.expect("]")
 	return budgetCall("slice", object, strings.Join(bounds, ","))
 }
@@ -272,6 +279,7 @@ func (r *rewriter) atom() string {
 	case r.accept("{"):
 		return budgetCall("made", "{"+r.list("}", func() string { return inspectCode(r.expression()) + r.expect(":") + r.expression() })+"}")
 	case r.accept("("):
+		// Parentheses either group one expression or make a tuple, which becomes a list.
 		if r.accept(")") {
 			return budgetCall("made", "[]")
 		}

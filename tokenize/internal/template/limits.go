@@ -32,8 +32,8 @@ const (
 type renderBudget struct {
 	depthLeft, stepsLeft, bytesLeft int
 
-	pendingReceiver jinja.Value              // receiver of the pending method call
-	buildersByLen   map[int]*strings.Builder // results of [renderBudget.concat], by length
+	pendingReceiver jinja.Value              // of the method call that is being evaluated
+	buildersByLen   map[int]*strings.Builder // results of [renderBudget.concat]
 }
 
 func newRenderBudget() *renderBudget {
@@ -72,10 +72,10 @@ type deepSize struct {
 	countsEscapes       bool // strings count with their escapes
 }
 
-// chargeRead charges for reading all of a value. It refuses values that contain themselves.
+// chargeRead charges for reading all of a value. It rejects values that contain themselves.
 func (b *renderBudget) chargeRead(v jinja.Value) deepSize { return b.measure(v, deepSize{}) }
 
-// chargeQuotedRead is inspect for a value that is about to be written with escapes.
+// chargeQuotedRead is chargeRead for a value that is about to be written with escapes.
 func (b *renderBudget) chargeQuotedRead(v jinja.Value) deepSize {
 	return b.measure(v, deepSize{countsEscapes: true})
 }
@@ -91,6 +91,7 @@ func (s *deepSize) add(v jinja.Value, depth int) {
 	if depth > maxDepth {
 		panic(fmt.Sprintf("a value is nested deeper than %d levels", maxDepth))
 	}
+
 	s.items++
 	s.bytes = checkSize(s.bytes + itemBytes + s.stringBytes(stringOf(v)))
 	switch {
@@ -111,6 +112,7 @@ func (s *deepSize) stringBytes(text string) (n int) {
 	if !s.countsEscapes {
 		return len(text)
 	}
+
 	for _, c := range text {
 		n++
 		if c < ' ' || c > '~' || strings.ContainsRune(`"'\<>&`, c) {

@@ -31,6 +31,7 @@ func (b *renderBudget) defineFunctions(values map[string]jinja.Value) {
 			return f(a), nil
 		})
 	}
+
 	values["reprise_call"] = jinja.NewCallable("call", b.call)
 	values["reprise_method"] = jinja.NewCallable("method", b.callMethod)
 	values["reprise_filter"] = jinja.NewCallable("filter", b.applyFilter)
@@ -86,6 +87,7 @@ func (b *renderBudget) concat(x, y string) jinja.Value {
 		b.chargeBytes(size)
 		return jinja.NewString(x + y)
 	}
+
 	builder := b.buildersByLen[len(x)]
 	if builder == nil || builder.String() != x || builder.Cap() < size {
 		b.chargeBytes(size + size/4)
@@ -93,6 +95,7 @@ func (b *renderBudget) concat(x, y string) jinja.Value {
 		builder.Grow(size + size/4)
 		builder.WriteString(x)
 	}
+
 	builder.WriteString(y)
 	delete(b.buildersByLen, len(x))
 	b.buildersByLen[size] = builder
@@ -103,6 +106,7 @@ func (b *renderBudget) multiply(x, y jinja.Value) jinja.Value {
 	if y.IsString() || y.IsList() {
 		x, y = y, x
 	}
+
 	n := max(0, toInt(y))
 	b.chargeBytes(checkedProduct(n, shallowSize(x)))
 	switch {
@@ -147,6 +151,9 @@ func sliceOf[T any](items []T, bounds []jinja.Value) (part []T) {
 	if requestedStep := toInt(bounds[2]); requestedStep != 0 {
 		step = min(max(requestedStep, -n-1), n+1)
 	}
+
+	// ends starts as the default start and stop. Explicit bounds are clamped to that range, and negative ones count
+	// from the end.
 	ends := [2]int{0, n}
 	if step < 0 {
 		ends = [2]int{n - 1, -1}
@@ -159,6 +166,7 @@ func sliceOf[T any](items []T, bounds []jinja.Value) (part []T) {
 			ends[i] = min(high, index)
 		}
 	}
+
 	for i := ends[0]; step > 0 && i < ends[1] || step < 0 && i > ends[1]; i += step {
 		part = append(part, items[i])
 	}
@@ -176,6 +184,7 @@ func pythonRange(args []jinja.Value, _ kwargs) (jinja.Value, error) {
 	if len(args) != 3 || slices.ContainsFunc(args, func(v jinja.Value) bool { return !v.IsInt() }) || args[2].AsInt() == 0 {
 		panic("range takes one to three integers, and a step other than 0")
 	}
+
 	var items []jinja.Value
 	start := args[0].AsInt()
 	stop := args[1].AsInt()

@@ -18,7 +18,7 @@ type notation struct {
 	quote                         func(text string) string
 	comma, colon                  string
 	indent                        string // per level; "" writes one line
-	sortKeys                      bool   // sort keys
+	sortKeys                      bool
 }
 
 // pythonRepr is the notation of Python's repr.

@@ -22,6 +22,8 @@ func (r *rewriter) statement(body string) (code string) {
 	case "for":
 		code = "for " + r.copyUntil("in") + r.expect("in") + " " + budgetCall("loop", r.binary(0))
 		if r.accept("if") {
+			// reprise_step returns none, so it leaves the condition unchanged and only charges for each item that is
+			// tested.
 			code += " if reprise_step(0) or (" + r.expression() + ")"
 		}
 		r.accept("recursive")
@@ -39,6 +41,7 @@ func (r *rewriter) statement(body string) (code string) {
 		}
 		code += r.expression()
 	case "filter":
+		// A filter block becomes a set block, whose content endfilter prints through the filter.
 		r.openFilters, code = append(r.openFilters, r.filter("reprise_block")), "set reprise_block"
 	case "endfilter":
 		last := len(r.openFilters) - 1
@@ -50,6 +53,7 @@ func (r *rewriter) statement(body string) (code string) {
 	default:
 		return body
 	}
+
 	r.expect("")
 	return code
 }
@@ -63,6 +67,7 @@ func (r *rewriter) macro() string {
 		if !r.accept("=") {
 			return name
 		}
+
 		value := r.expression()
 		if !strings.Contains(value, ",") {
 			return name + "=" + value

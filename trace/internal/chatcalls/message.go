@@ -49,10 +49,13 @@ func Read(v jsonrow.Value) *Message {
 	if m.Role == "" {
 		role.Fail("system, user, assistant or tool")
 	}
+
 	if ids := v.Opt("tool_call_ids").List(); len(ids) > 0 { // SWE-agent
 		m.ToolCallID = ids[0].Text()
 	}
 	m.ToolCalls = List(v.Opt("tool_calls"))
+
+	// The content is text or a list of parts, which List validates. Only an assistant's message may have none.
 	switch {
 	case content.IsText():
 	case content.IsList():
@@ -99,7 +102,10 @@ func (m *Message) ToolCall(id string) (name string, args json.RawMessage) {
 	if len(calls) == 0 {
 		return "", nil
 	}
+
 	function := calls[max(0, slices.IndexFunc(calls, func(c gjson.Result) bool { return c.Get("id").Str == id }))].Get("function")
+
+	// The chat API encodes the arguments as JSON inside a string. Any other value is kept as it is.
 	switch a := function.Get("arguments"); {
 	case json.Valid([]byte(a.Str)):
 		args = json.RawMessage(a.Str)

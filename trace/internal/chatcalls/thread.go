@@ -43,6 +43,8 @@ func (t *Thread) Add(p *readerkit.Pass, n *trace.Node, prompt []*Message, tools 
 		c.Keep++
 	}
 	c.Messages = prompt[c.Keep:]
+
+	// A call inherits the tools of the call that it extends, so dropping them takes an empty list.
 	if c.Keep > 0 {
 		c.Extends = t.prevCallID
 		if bytes.Equal(tools, t.prevTools) {
@@ -51,6 +53,7 @@ func (t *Thread) Add(p *readerkit.Pass, n *trace.Node, prompt []*Message, tools 
 			c.Tools = json.RawMessage("[]")
 		}
 	}
+
 	c.Set(p, n)
 	*t = Thread{n.ID, prompt, tools}
 }

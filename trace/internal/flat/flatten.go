@@ -46,6 +46,7 @@ func (w *Writer) Flatten(t *trace.Task) iter.Seq[*Turn] {
 	if w.chainBySession == nil {
 		w.chainBySession, w.usedSessionNames = map[string]sessionChain{}, map[uint64]bool{}
 	}
+
 	return func(yield func(*Turn) bool) {
 		clear(w.chainBySession)
 		times := tasks.Schedule(t, true)
@@ -56,6 +57,7 @@ func (w *Writer) Flatten(t *trace.Task) iter.Seq[*Turn] {
 				w.Lose(true, n.Kind.String()+" nodes")
 				continue
 			}
+
 			chain, known := w.chainBySession[n.Session]
 			turn := Turn{Node: n, DueMs: t.ReleaseMs + times[i].StartMs}
 			if known {
@@ -67,6 +69,7 @@ func (w *Writer) Flatten(t *trace.Task) iter.Seq[*Turn] {
 				turn.TimeMs = turn.DueMs
 				w.Lose(len(n.After) > 0, "after")
 			}
+
 			turn.Session, turn.Number = chain.name, chain.numTurns
 			chain.numTurns, chain.lastNode = chain.numTurns+1, int32(i)
 			w.chainBySession[n.Session] = chain
@@ -85,11 +88,14 @@ func (w *Writer) setTimeAndPause(turn *Turn, c *sessionChain, gapMs float64) {
 	if r := tasks.Recorded(n); r != nil && r.StartMs >= 0 && !(r.StartMs < prevStartMs) { // readers sort turns by time
 		turn.TimeMs, c.lastStartMs = r.StartMs, r.StartMs
 	}
+
+	// A chain can only express a wait for the end of the previous turn. Other dependencies become a fixed pause.
 	if len(n.After) != 1 || n.After[0].From != c.lastNode || n.After[0].Trigger != trace.Completion {
 		w.Lose(true, "after")
 		turn.PauseMs = max(0, jsonrow.Micros(gapMs))
 		return
 	}
+
 	e := n.After[0]
 	turn.PauseMs, turn.Implied = e.DelayMs, e.Inferred && turn.TimeMs-prevStartMs == e.DelayMs
 }
@@ -102,11 +108,13 @@ func (w *Writer) sessionName(t *trace.Task, n *trace.Node) string {
 	if n.Session == "" && t.Calls() == 1 {
 		return ""
 	}
+
 	name := rowName.ReplaceAllString(cmp.Or(n.Session, t.ID), "${1}session_$2")
 	for w.usedSessionNames[token.Identity(name)] {
 		name = t.ID + "/" + name
 	}
 	w.usedSessionNames[token.Identity(name)] = true
+
 	w.Lose(name != t.ID, "task")
 	w.Lose(name != n.Session, "session")
 	return name
@@ -116,6 +124,7 @@ func (w *Writer) sessionName(t *trace.Task, n *trace.Node) string {
 func (w *Writer) countLostDetails(turn *Turn) {
 	w.Lose(turn.Node.NotBeforeMs > 0, "not_before_ms")
 	w.Lose(int(turn.Node.Turn) != turn.Number, "turn")
+
 	d := turn.Node.Details
 	if d == nil {
 		return

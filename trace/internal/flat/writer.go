@@ -38,8 +38,8 @@ type Writer struct {
 	leftOut          []trace.LeftOut
 	firstLoss        string
 
-	nodeID         string                  // id of the current node
-	chainBySession map[string]sessionChain // chains of the current task
+	nodeID         string                  // of the node that is being written
+	chainBySession map[string]sessionChain // of the current task
 }
 
 // Put writes the line of a node.
@@ -52,7 +52,7 @@ func (w *Writer) Put(line *jsonrow.Line, n *trace.Node) error {
 	return err
 }
 
-// CheckIDs refuses a task with a prompt that is too long for [DerivedIDs].
+// CheckIDs rejects a task with a prompt that is too long for [DerivedIDs].
 func CheckIDs(t *trace.Task, blockSize int) error {
 	for i := range t.Nodes {
 		if n := &t.Nodes[i]; blockSize > 0 && n.Input.Len()/blockSize > tasks.MaxBlockIDs {
@@ -70,9 +70,12 @@ func DerivedIDs(prompt *token.Seq, blockSize int, fullOnly bool) []uint64 {
 	if blockSize == 0 {
 		return nil
 	}
+
+	// Pad a partial last block, so that it gets an id too.
 	if rest := prompt.Len() % blockSize; rest > 0 && !fullOnly {
 		prompt = prompt.Extend(prompt.Len(), token.Stream(token.Identity("padding"), blockSize-rest))
 	}
+
 	keys := prompt.Keys(nil, blockSize)
 	ids := make([]uint64, len(keys))
 	for i, key := range keys {

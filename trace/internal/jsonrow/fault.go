@@ -12,10 +12,10 @@ type Fault struct {
 	Want  string // the expected value
 
 	kind          faultKind
-	customMessage *usererr.Error // of a fault that a reader has worded
+	customMessage *usererr.Error // set if a reader supplied the message
 }
 
-// faultKind selects the sentence of a fault. That is made only on demand, because readers also scan text that
+// faultKind selects the message of a fault. The message is built only on demand, because readers also scan text that
 // need not be JSON.
 type faultKind uint8
 
@@ -74,23 +74,23 @@ func (f *Fault) Wording() *usererr.Error {
 	}
 }
 
-// WrongLength words a list whose length differs from the one that another field sets, as the reason says.
+// WrongLength is the message for a list whose length differs from the one that another field sets, as the reason says.
 func WrongLength(length int, noun string, neededLength int, reason string) *usererr.Error {
 	return usererr.New("%s has %s, but needs %d, %s", usererr.This, human.Plural(length, noun), neededLength, reason)
 }
 
-// WrongBlockCount words a list of block ids that does not fit its prompt. cover is "started" or "full".
+// WrongBlockCount is the message for a list of block ids that does not fit its prompt. cover is "started" or "full".
 func WrongBlockCount[N int | int64](numIDs int, promptTokens int32, numBlocks N, cover string, blockSize N) *usererr.Error {
 	return usererr.New("%s has %s, but a prompt of %s needs %d, one for each %s block of %d tokens",
 		usererr.This, human.Plural(numIDs, "id"), human.Plural(promptTokens, "token"), numBlocks, cover, blockSize)
 }
 
-// RepeatedID words an id that an earlier row has. firstUse names that row.
+// RepeatedID is the message for an id that an earlier row has. firstUse names that row.
 func RepeatedID(id, firstUse string) *usererr.Error {
 	return usererr.New("%s must be unique, but %s has %q too", usererr.This, firstUse, id)
 }
 
-// Cycle words dependencies that lead back to their start, as the chain shows.
+// Cycle is the message for dependencies that lead back to their start, as the chain shows.
 func Cycle(chain string) *usererr.Error {
 	return usererr.New("the links in %s form a cycle: %s", usererr.This, human.Printable(chain)).
 		Remedy("Remove one link of the cycle.")

@@ -15,6 +15,7 @@ func (s *Scanner) Member(m *Members) bool {
 		if !ok {
 			return false
 		}
+
 		i := indexOfName(m.Names, key)
 		if i < 0 {
 			s.Skip()
@@ -23,6 +24,7 @@ func (s *Scanner) Member(m *Members) bool {
 		if s.Null() {
 			continue
 		}
+
 		if m.seenMask>>i&1 != 0 {
 			s.Duplicate()
 			return false

@@ -20,6 +20,7 @@ func (s *Scanner) Float(want string) float64 {
 	if n.hasValue {
 		return n.value
 	}
+
 	f, err := strconv.ParseFloat(string(s.line[n.start:n.end]), 64)
 	if err != nil {
 		s.pos = n.start
@@ -76,6 +77,8 @@ func (s *Scanner) Uint64(want string) uint64 {
 		if digit > 9 {
 			break
 		}
+
+		// Another digit must not overflow 64 bits.
 		if n >= math.MaxUint64/10 && (n > math.MaxUint64/10 || digit > math.MaxUint64%10) {
 			s.failValue(want)
 			return 0
@@ -83,11 +86,14 @@ func (s *Scanner) Uint64(want string) uint64 {
 		n = n*10 + digit
 		pos++
 	}
+
 	// JSON allows no leading zero.
 	if s.fault != nil || pos == s.pos || s.line[s.pos] == '0' && pos > s.pos+1 {
 		s.failValue(want)
 		return 0
 	}
+
+	// Int checks that the fraction and the exponent leave the value unchanged.
 	if s.numberContinues(pos) {
 		if n >= 1<<53 || !bytes.HasPrefix(s.line[pos:], []byte(".0")) {
 			s.failValue(want)
@@ -95,11 +101,12 @@ func (s *Scanner) Uint64(want string) uint64 {
 		}
 		return uint64(s.Int(int64(n), int64(n), want))
 	}
+
 	s.pos = pos
 	return n
 }
 
-// numberContinues reports whether a fraction or an exponent starts at offset at.
+// numberContinues reports whether a fraction or an exponent starts at pos.
 func (s *Scanner) numberContinues(pos int) bool {
 	return pos < len(s.line) && (s.line[pos] == '.' || s.line[pos]|0x20 == 'e')
 }
@@ -126,11 +133,13 @@ func (s *Scanner) appendPlainIDs(dst []uint64) []uint64 {
 			n = n*10 + uint64(line[pos]-'0')
 			pos++
 		}
+
 		digits := pos - start
 		// Up to 19 digits cannot overflow. Longer numbers and leading zeros are left to the slow path.
 		if digits == 0 || digits > 19 || digits > 1 && line[start] == '0' || pos == len(line) || line[pos] != ',' {
 			return dst
 		}
+
 		dst = append(dst, n)
 		for pos++; pos < len(line) && line[pos] == ' '; pos++ {
 		}
@@ -165,7 +174,7 @@ type scannedNumber struct {
 	hasValue   bool
 }
 
-// scanNumber consumes a JSON number. If there is none, it returns an empty numeral and does not advance.
+// scanNumber consumes a JSON number. If there is none, it returns an empty range and does not advance.
 func (s *Scanner) scanNumber() (number scannedNumber) {
 	s.skipSpace()
 	line, start := s.line, s.pos
@@ -173,6 +182,8 @@ func (s *Scanner) scanNumber() (number scannedNumber) {
 	if pos < len(line) && line[pos] == '-' {
 		pos++
 	}
+
+	// The integer part needs a digit, and JSON allows no leading zero.
 	firstDigit := pos
 	var mantissa, intDigits, fracDigits int
 	for pos < len(line) && line[pos]-'0' <= 9 {
@@ -183,6 +194,8 @@ func (s *Scanner) scanNumber() (number scannedNumber) {
 	if intDigits == 0 || line[firstDigit] == '0' && intDigits > 1 {
 		return scannedNumber{start, start, 0, false}
 	}
+
+	// The digits of the fraction join the mantissa. Until they are read, fracDigits holds their start.
 	if pos < len(line) && line[pos] == '.' {
 		pos++
 		fracDigits = pos
@@ -195,6 +208,7 @@ func (s *Scanner) scanNumber() (number scannedNumber) {
 			return scannedNumber{start, start, 0, false}
 		}
 	}
+
 	number = scannedNumber{start: start, hasValue: intDigits+fracDigits <= 15}
 	if number.hasValue {
 		number.value = float64(mantissa) / powersOfTen[fracDigits]
@@ -202,6 +216,8 @@ func (s *Scanner) scanNumber() (number scannedNumber) {
 			number.value = -number.value
 		}
 	}
+
+	// An exponent is only validated, and its conversion is left to strconv. Setting bit 0x20 turns E into e.
 	if pos < len(line) && line[pos]|0x20 == 'e' {
 		number.hasValue = false
 		pos++
@@ -216,6 +232,7 @@ func (s *Scanner) scanNumber() (number scannedNumber) {
 			return scannedNumber{start, start, 0, false}
 		}
 	}
+
 	number.end = pos
 	s.pos = pos
 	return number

@@ -48,6 +48,7 @@ func (s *Scanner) Open() {
 		s.failValue("a JSON object in {}")
 		return
 	}
+
 	s.keyStack[s.depth] = span{}
 	s.depth++
 	s.atFirstItem = true
@@ -61,6 +62,7 @@ func (s *Scanner) Key() ([]byte, bool) {
 		}
 		return nil, false
 	}
+
 	start := s.pos
 	key, ok := s.readString()
 	if !ok {
@@ -69,6 +71,7 @@ func (s *Scanner) Key() ([]byte, bool) {
 		return nil, false
 	}
 	s.keyStack[s.depth-1] = span{start + 1, s.pos - 1}
+
 	if !s.consumeByte(':') {
 		s.failAs(badSyntax, "a colon")
 		return nil, false
@@ -107,11 +110,13 @@ func (s *Scanner) nextItem(closer byte, want string) bool {
 	if s.fault != nil {
 		return false
 	}
+
 	isFirst := s.atFirstItem
 	s.atFirstItem = false
 	if s.consumeByte(closer) {
 		return false
 	}
+
 	if !isFirst {
 		if !s.consumeByte(',') {
 			s.failAs(badSyntax, want)
@@ -206,6 +211,7 @@ func (s *Scanner) fieldPath(name string) string {
 		}
 		path = append(path, part...)
 	}
+
 	for _, k := range s.keyStack[:s.depth] {
 		join(s.line[k.start:k.end])
 	}
@@ -220,6 +226,9 @@ func (s *Scanner) describeNextValue() string {
 	if len(rest) == 0 {
 		return "the end of the line"
 	}
+
+	// A scalar ends at a delimiter, and a string at the next quote. An object or a list gets the rest of the line,
+	// which Excerpt truncates.
 	end := bytes.IndexAny(rest, ",}] \t\r\n")
 	switch rest[0] {
 	case '"':
@@ -238,8 +247,8 @@ func (s *Scanner) describeNextValue() string {
 	return s.safeExcerpt(rest[:end])
 }
 
-// safeExcerpt is [Excerpt] for a part of the row. A row of words that is no object is not quoted, since it may be a line
-// of a script with a secret.
+// safeExcerpt is [Excerpt] for a part of the row. A row of words that is no object is not quoted, since it may be a
+// line of a script with a secret.
 func (s *Scanner) safeExcerpt(part []byte) string {
 	isObject := bytes.HasPrefix(bytes.TrimLeft(s.line, "[ \t\r\n"), []byte("{"))
 	if !isObject && bytes.ContainsFunc(part, unicode.IsLetter) {
@@ -258,6 +267,7 @@ func Excerpt(text []byte) string {
 			prefix = prefix[:len(prefix)-1]
 		}
 	}
+
 	shown := string(bytes.Map(func(r rune) rune {
 		if r < ' ' || r == 0x7f || r == utf8.RuneError {
 			return '?'

@@ -81,6 +81,7 @@ func (s *Scanner) skipValue(depth int) {
 		s.failValue("a value")
 		return
 	}
+
 	switch c := s.line[s.pos]; {
 	case c == '"':
 		if !s.skipString() {
@@ -122,6 +123,7 @@ func (s *Scanner) readString() (text []byte, ok bool) {
 	if !ok {
 		return nil, false
 	}
+
 	text = s.line[start+1 : s.pos-1]
 	if !escaped {
 		return text, true
@@ -144,12 +146,14 @@ func (s *Scanner) scanString() (escaped, ok bool) {
 	if s.fault != nil || pos == len(line) || line[pos] != '"' {
 		return false, false
 	}
+
 	hasNonASCII := false
 	for pos++; ; pos++ {
 		pos += plainPrefixLen(line[pos:])
 		if pos == len(line) {
 			return false, false
 		}
+
 		switch c := line[pos]; {
 		case c == '"':
 			if hasNonASCII && !utf8.Valid(line[s.pos:pos]) {
@@ -173,7 +177,7 @@ func (s *Scanner) scanString() (escaped, ok bool) {
 }
 
 // plainPrefixLen returns the length of b's prefix of printable ASCII without quotes or backslashes. It
-// tests eight bytes at once: odd has the high bit set for every other kind of byte. Borrows cause
+// tests eight bytes at once: special has the high bit set for every other kind of byte. Borrows cause
 // false positives only after the first such byte.
 func plainPrefixLen(b []byte) int {
 	const ones, highs = 0x0101010101010101, 0x8080808080808080
@@ -225,6 +229,7 @@ func unescape(dst, text []byte) ([]byte, bool) {
 			text = text[1:]
 			continue
 		}
+
 		c := text[1]
 		text = text[2:]
 		switch c {
@@ -241,6 +246,8 @@ func unescape(dst, text []byte) ([]byte, bool) {
 		case 'u':
 			r, _ := hex4(text)
 			text = text[4:]
+
+			// A high surrogate needs a low one in the very next escape.
 			if utf16.IsSurrogate(r) {
 				if len(text) < 6 || text[0] != '\\' || text[1] != 'u' {
 					return dst, false

@@ -20,7 +20,7 @@ type treeNode struct {
 	ids                             span // range in Tree.ids for a list of plain integers, whose children are built lazily
 	parent, firstChild, nextSibling int32
 	hasFault                        bool
-	wasLookedUp                     bool // a reader has looked the field up
+	wasLookedUp                     bool
 }
 
 // Parse reads a row. Its values are valid until the next call.
@@ -29,6 +29,7 @@ func (t *Tree) Parse(row []byte) Value {
 	t.nodes = t.nodes[:0]
 	t.ids = t.ids[:0]
 	t.faults = t.faults[:0]
+
 	t.parseValue(0, span{}, 0)
 	t.scanner.Close()
 	if f := t.scanner.Fault(); f != nil {
@@ -45,6 +46,7 @@ func (t *Tree) parseValue(parent int32, key span, depth int) int32 {
 	s.skipSpace()
 	start := s.pos
 	t.nodes = append(t.nodes, treeNode{key: key, parent: parent})
+
 	switch {
 	case depth == maxDepth:
 		s.failAs(tooDeep, "less deeply nested values")
@@ -58,6 +60,7 @@ func (t *Tree) parseValue(parent int32, key span, depth int) int32 {
 	default:
 		s.skipValue(depth)
 	}
+
 	t.nodes[index].text = span{start, s.pos}
 	return index
 }
@@ -76,6 +79,7 @@ func (t *Tree) parseChildren(parent int32, closer byte, want string, depth int) 
 				s.failAs(badSyntax, "a colon")
 			}
 		}
+
 		child := t.parseValue(parent, key, depth+1)
 		if prevChild == 0 {
 			t.nodes[parent].firstChild = child
@@ -91,6 +95,7 @@ func (t *Tree) parseIntegerList(list int32) bool {
 	line := t.scanner.line
 	pos := t.scanner.pos
 	ids := t.ids
+
 	for {
 		for pos < len(line) && line[pos] <= ' ' {
 			pos++
@@ -104,6 +109,7 @@ func (t *Tree) parseIntegerList(list int32) bool {
 			ids, pos = append(ids, n), pos+1
 			continue
 		}
+
 		// The largest uint64 has 20 digits, and numbers of one length compare like their texts.
 		if digits == 0 || digits > 20 || digits == 20 && string(line[start:pos]) > "18446744073709551615" {
 			return false
@@ -114,8 +120,12 @@ func (t *Tree) parseIntegerList(list int32) bool {
 		if pos == len(line) || line[pos] != ',' && line[pos] != ']' {
 			return false
 		}
+
 		ids = append(ids, n)
 		pos++
+
+		// The tree and the scanner change only at the end of the list, so an early return leaves the list to the
+		// general parser.
 		if line[pos-1] == ']' {
 			t.nodes[list].ids = span{len(t.ids), len(ids)}
 			t.ids, t.scanner.pos = ids, pos
@@ -135,6 +145,7 @@ func (t *Tree) path(i int32) string {
 	if n.key != (span{}) {
 		return strings.TrimPrefix(t.path(n.parent)+"."+Excerpt(t.textOf(n.key)), ".")
 	}
+
 	index := 0
 	for c := t.nodes[n.parent].firstChild; c != i && c != 0; c = t.nodes[c].nextSibling {
 		index++
@@ -151,13 +162,18 @@ func (t *Tree) walkUnasked(parent int32, prefix string, yield func(string, []byt
 	if first == 0 {
 		return true
 	}
+
+	// A child without a key is an element of a list.
 	if t.nodes[first].key == (span{}) {
 		return t.walkUnasked(first, prefix, yield)
 	}
+
+	// A reader has entered an object if it looked up any field of it. The row itself always counts as entered.
 	entered := parent == 0
 	for c := first; c != 0; c = t.nodes[c].nextSibling {
 		entered = entered || t.nodes[c].wasLookedUp
 	}
+
 	for c := first; c != 0 && entered; c = t.nodes[c].nextSibling {
 		n := &t.nodes[c]
 		switch {

@@ -39,6 +39,8 @@ func (v Value) Get(names ...string) Value {
 		v.Fail("a JSON object in {}")
 		return result
 	}
+
+	// The search goes on after a match, to detect a field that is repeated under any of its names.
 	for c := t.nodes[v.node].firstChild; c != 0; c = t.nodes[c].nextSibling {
 		if field := (Value{tree: t, node: c}); indexOfName(names, t.textOf(t.nodes[c].key)) >= 0 && field.Exists() {
 			if result.absentPath == "" {
@@ -73,7 +75,7 @@ func (v Value) firstByte() byte {
 	return 'n'
 }
 
-// Exists reports whether the value is present.
+// Exists reports whether the value is present: it starts with neither the n of null nor the N of NaN.
 func (v Value) Exists() bool { return v.firstByte()|0x20 != 'n' }
 
 // IsObject, IsList and IsText report the JSON type.
@@ -101,12 +103,14 @@ func (v Value) Refuse(found, want string, message *usererr.Error) {
 	v.recordFault(Fault{Value: found, Want: want, customMessage: message})
 }
 
-// recordFault keeps the first fault of the value's entry.
+// recordFault keeps the first fault of the value's entry: the nearest object around it that is an element of a list, or
+// else the row.
 func (v Value) recordFault(f Fault) {
 	t, entry := v.tree, v.node
 	for entry != 0 && (t.nodes[entry].key != span{} || !(Value{tree: t, node: entry}).IsObject()) {
 		entry = t.nodes[entry].parent
 	}
+
 	if !t.nodes[entry].hasFault && len(t.faults) < maxFaults {
 		t.nodes[entry].hasFault = true
 		f.Field = strings.Trim(t.path(v.node)+"."+v.absentPath, ".")
@@ -128,10 +132,13 @@ func (v Value) List() (elements []Value) {
 		return nil
 	}
 	t := v.tree
+
+	// The children of a list of plain integers are parsed only now.
 	if n := t.nodes[v.node]; n.firstChild == 0 {
 		t.scanner.pos = n.text.start + 1
 		t.parseChildren(v.node, ']', "a comma or ]", 0)
 	}
+
 	for c := t.nodes[v.node].firstChild; c != 0; c = t.nodes[c].nextSibling {
 		elements = append(elements, Value{tree: t, node: c})
 	}
@@ -154,6 +161,7 @@ func (v Value) IDs() []uint64 {
 	if s := v.tree.nodes[v.node].ids; v.IsList() && s.end > s.start {
 		return v.tree.ids[s.start:s.end]
 	}
+
 	var ids []uint64
 	for _, e := range v.List() {
 		id, err := strconv.ParseUint(e.unquotedText(), 10, 64)
@@ -236,7 +244,7 @@ func isIntegerWithin(f float64, low, high int64) bool {
 	return f == math.Trunc(f) && f >= float64(low) && f <= float64(high)
 }
 
-// MaxTokens is the most tokens of a prompt or an output. The longest context of a served model is
+// MaxTokens is the maximum length of a prompt or an output. The longest context of a served model is
 // Llama 4 Scout's 10,485,760.
 const MaxTokens = 1 << 24
 

@@ -33,11 +33,16 @@ func CutOf(head []byte) Cut {
 			return ByItems
 		}
 	}
+
+	// A single line, text that is no object, and an object that closes on its first line are all split by line.
 	firstLine, rest, _ := bytes.Cut(head, []byte("\n"))
 	rest = bytes.TrimLeft(rest, spaces)
 	if len(rest) == 0 || head[0] != '{' || new(valueSplitter).valueEnd(firstLine) >= 0 {
 		return ByLines
 	}
+
+	// The first object is still open at the end of its line. It is pretty-printed if a key follows or if it ends as
+	// valid JSON, and is otherwise a broken row.
 	if end := new(valueSplitter).valueEnd(head); rest[0] == '"' || end >= 0 && json.Valid(head[:end]) {
 		return ByValues
 	}
@@ -55,12 +60,14 @@ var isStructural = [256]bool{'"': true, '\\': true, '{': true, '}': true, '[': t
 // valueEnd returns the length of the value that text starts with, or -1 if it needs more
 // text. Called again with a longer text, it resumes where it stopped.
 func (s *valueSplitter) valueEnd(text []byte) int {
-	if text[0] != '{' && text[0] != '[' { // not a row: pass it on for the reader to reject
+	// A scalar is no valid row, but is passed on for the reader to reject.
+	if text[0] != '{' && text[0] != '[' {
 		if end := bytes.IndexAny(text[1:], ",]\n"); end >= 0 {
 			return end + 1
 		}
 		return -1
 	}
+
 	pos := s.pos
 	for ; pos < len(text); pos++ {
 		switch c := text[pos]; {
@@ -79,6 +86,7 @@ func (s *valueSplitter) valueEnd(text []byte) int {
 			}
 		}
 	}
+
 	s.pos = pos
 	return -1
 }
@@ -105,7 +113,7 @@ func NewRows(r io.Reader, cut Cut) Rows {
 type valueRows struct {
 	*Lines
 	splitsList, inList bool
-	currentLine        int32 // line number of buf[from]
+	currentLine        int32 // line number of buf[readPos]
 }
 
 func (v *valueRows) Next() (Line, error) {
@@ -114,10 +122,13 @@ func (v *valueRows) Next() (Line, error) {
 	if err == io.EOF && v.inList {
 		err = errUnclosedList
 	}
+
 	var splitter valueSplitter
 	for err == nil {
 		text := v.buf[v.readPos:v.writePos]
 		end := splitter.valueEnd(text)
+
+		// A value that the end of the file cuts off is passed on for the reader to reject.
 		if end < 0 && v.err == io.EOF {
 			end, v.inList = len(text), false
 		}

@@ -26,7 +26,7 @@ type File struct {
 	encoding     textfile.Encoding
 	isParquet    bool     // the text is the table as CSV
 	unpackedFile *os.File // the text of a file that is not stored as plain UTF-8, nil before Unpack
-	unpackedSize int64    // length of unpacked
+	unpackedSize int64
 }
 
 // Open opens a file; "-" is standard input. Input that cannot be reread, such as a pipe, is copied to
@@ -35,6 +35,7 @@ func Open(path string) (*File, error) {
 	if path == "-" {
 		return spoolToTemp(path, os.Stdin)
 	}
+
 	if err := input.Check(path); err != nil {
 		return nil, err
 	}
@@ -42,6 +43,7 @@ func Open(path string) (*File, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	info, err := f.Stat()
 	if err == nil && info.IsDir() {
 		err = usererr.New("%s is a folder, but must be a file", path)
@@ -50,6 +52,7 @@ func Open(path string) (*File, error) {
 		f.Close()
 		return nil, err
 	}
+
 	if !info.Mode().IsRegular() {
 		defer f.Close()
 		return spoolToTemp(path, f)
@@ -76,6 +79,7 @@ func newFile(path string, f *os.File) (*File, error) {
 		f.Close()
 		return nil, err
 	}
+
 	file := &File{path: path, rawFile: f, size: info.Size(), modTime: info.ModTime()}
 	var magic [4]byte
 	n, err := f.ReadAt(magic[:], 0)
@@ -87,6 +91,7 @@ func newFile(path string, f *os.File) (*File, error) {
 	if file.isParquet {
 		return file, nil
 	}
+
 	head := file.readHead()
 	if err := textfile.Binary(head); err != nil {
 		f.Close()
@@ -175,6 +180,7 @@ func (f *File) Read(sum hash.Hash) (io.ReadCloser, error) {
 	if f.unpackedFile != nil && sum == nil {
 		return io.NopCloser(io.NewSectionReader(f.unpackedFile, 0, f.unpackedSize)), nil
 	}
+
 	var stored io.Reader = io.NewSectionReader(f.rawFile, 0, f.size)
 	if sum != nil {
 		stored = io.TeeReader(stored, sum)
@@ -182,6 +188,7 @@ func (f *File) Read(sum hash.Hash) (io.ReadCloser, error) {
 	if f.isPlain() {
 		return io.NopCloser(stored), nil
 	}
+
 	r, err := f.decompress(stored)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", Name(f.path), err)
@@ -210,11 +217,13 @@ func (f *File) Unpack() error {
 	if f.isPlain() || f.unpackedFile != nil {
 		return nil
 	}
+
 	r, err := f.Read(nil)
 	if err != nil {
 		return err
 	}
 	defer r.Close()
+
 	temp, err := createUnlinkedTemp()
 	if err != nil {
 		return err
@@ -224,6 +233,7 @@ func (f *File) Unpack() error {
 		temp.Close()
 		return fmt.Errorf("%s: %w", Name(f.path), err)
 	}
+
 	f.unpackedFile, f.unpackedSize = temp, n
 	return nil
 }

@@ -70,6 +70,8 @@ func (l *Lines) Next() (Line, error) {
 		if err == nil && l.lineNumber >= math.MaxInt32-l.innerBreaks {
 			return Line{}, usererr.New("the file exceeds the limit of %s lines", human.Count(float64(l.lineNumber)))
 		}
+
+		// The number advances even on an error, so that Number names the failing line.
 		l.lineNumber += 1 + l.innerBreaks
 		if l.splitsRecords {
 			l.innerBreaks = int32(bytes.Count(text, []byte("\n")))
@@ -77,6 +79,7 @@ func (l *Lines) Next() (Line, error) {
 		if err != nil {
 			return Line{}, err
 		}
+
 		if bytes.HasPrefix(text, bom) { // concatenated files have several
 			text, offset = text[len(bom):], offset+int64(len(bom))
 		}
@@ -98,8 +101,10 @@ func (l *Lines) nextRawLine() (text []byte, offset int64, err error) {
 			l.readPos, l.searchPos = end+1, end+1
 			return text, offset, nil
 		}
+
 		l.searchPos = l.writePos
 		if l.err != nil {
+			// The last line of a file may lack its newline.
 			if l.readPos < l.writePos && l.err == io.EOF {
 				text, offset = l.buf[l.readPos:l.writePos], l.offset+int64(l.readPos)
 				l.readPos = l.writePos
@@ -127,6 +132,7 @@ func (l *Lines) findLineEnd() int {
 
 // fill reads more data into the buffer.
 func (l *Lines) fill() error {
+	// Move the unconsumed data to the front, and double the buffer if that frees no room.
 	if l.readPos > 0 {
 		copy(l.buf, l.buf[l.readPos:l.writePos])
 		l.offset += int64(l.readPos)
@@ -140,9 +146,12 @@ func (l *Lines) fill() error {
 		}
 		l.buf = append(l.buf, make([]byte, len(l.buf))...)
 	}
+
 	n, err := l.r.Read(l.buf[l.writePos:])
 	l.writePos += n
-	for l.splitsRecords && err == nil && l.writePos < len(l.buf) { // a long record is searched again after each fill
+
+	// Fill the buffer completely, because a long record is searched again from its start after each fill.
+	for l.splitsRecords && err == nil && l.writePos < len(l.buf) {
 		n, err = l.r.Read(l.buf[l.writePos:])
 		l.writePos += n
 	}
@@ -168,7 +177,7 @@ type Window struct {
 	f        io.ReaderAt
 	buf      []byte
 	offset   int64 // position of buf[0] in the file
-	readSize int   // size of the next read
+	readSize int   // of the next read, in bytes
 }
 
 // Bounds on a window's read size.
@@ -194,8 +203,11 @@ func (w *Window) Line(offset int64) ([]byte, error) {
 	if text, ok := w.bufferedLine(offset); ok {
 		return text, nil
 	}
+
 	w.readSize = min(2*w.readSize, maxWindow)
-	if offset < w.offset && w.offset-offset <= int64(w.readSize) { // reading backwards, as in a log sorted newest first
+
+	// When rows are read backwards, as in a log sorted newest first, load the bytes before the offset too.
+	if offset < w.offset && w.offset-offset <= int64(w.readSize) {
 		from := max(0, offset-int64(w.readSize))
 		if _, err := w.load(from, int(w.offset-from)+minWindow); err != nil {
 			return nil, err
@@ -204,9 +216,13 @@ func (w *Window) Line(offset int64) ([]byte, error) {
 			return text, nil
 		}
 	}
+
+	// A jump out of the buffer ends sequential access, so the read-ahead starts small again.
 	if end := w.offset + int64(len(w.buf)); offset < w.offset || offset > end {
 		w.readSize = minWindow
 	}
+
+	// Double the read until it holds the whole line.
 	for size := max(w.readSize, minWindow); ; size *= 2 {
 		atEOF, err := w.load(offset, size)
 		if err != nil {
@@ -230,6 +246,7 @@ func (w *Window) bufferedLine(offset int64) ([]byte, bool) {
 	if skip < 0 || skip >= int64(len(w.buf)) {
 		return nil, false
 	}
+
 	rest := w.buf[skip:]
 	n := w.Cut.rowEnd(rest)
 	if n < 0 {
@@ -243,6 +260,7 @@ func (w *Window) load(offset int64, size int) (atEOF bool, err error) {
 	if cap(w.buf) < size {
 		w.buf = make([]byte, size)
 	}
+
 	n, err := w.f.ReadAt(w.buf[:size], offset)
 	w.buf, w.offset = w.buf[:n], offset
 	if n == 0 && err != nil {

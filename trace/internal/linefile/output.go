@@ -43,6 +43,7 @@ func create(path string, gzipLevel int, zstdOptions ...zstd.EOption) (*Output, e
 		return nil, o.withFinalPath(err)
 	}
 	o.f = f
+
 	switch {
 	case strings.HasSuffix(path, ".gz"):
 		o.compressor, err = gzip.NewWriterLevel(f, gzipLevel)
@@ -53,6 +54,7 @@ func create(path string, gzipLevel int, zstdOptions ...zstd.EOption) (*Output, e
 		f.Close()
 		return nil, errors.Join(err, os.Remove(tempPath))
 	}
+
 	if o.compressor != nil {
 		o.w = bufio.NewWriterSize(o.compressor, 1<<16)
 	} else {
@@ -80,6 +82,7 @@ func (o *Output) Close() error {
 	if o.done {
 		return nil
 	}
+
 	err := o.w.Flush()
 	if err == nil && o.compressor != nil {
 		err = o.compressor.Close()
@@ -87,6 +90,7 @@ func (o *Output) Close() error {
 	if err != nil {
 		return errors.Join(o.withFinalPath(err), o.Abort())
 	}
+
 	o.done = true
 	err = o.f.Close()
 	if err == nil {

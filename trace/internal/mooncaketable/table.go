@@ -19,7 +19,7 @@ import (
 )
 
 // Foreign lists fields that identify similar formats with a different time unit, block size, prompt
-// semantics or dependencies. The Mooncake reader must see them in order to refuse them.
+// semantics or dependencies. The Mooncake reader must see them in order to reject them.
 var Foreign = []string{"schema", "chat_id", "parent_chat_id", "wait_for", "dependencies", "play_id"}
 
 // columnFields lists Mooncake's own columns.
@@ -39,6 +39,7 @@ func (f Files) Add(in *trace.Input) (first []byte, err error) {
 			return layout.cellsToJSON(cells), nil
 		}
 	}
+
 	for row := range trace.HeadRows(head) {
 		return row, nil
 	}
@@ -51,7 +52,7 @@ type Declared struct {
 	declaredBy *trace.Input
 }
 
-// Add reads a row from [Files.Add]. It refuses a size that differs from that of an earlier file.
+// Add reads a row from [Files.Add]. It rejects a size that differs from that of an earlier file.
 func (d *Declared) Add(in *trace.Input, row []byte) error {
 	switch size := gjson.GetBytes(row, "block_size").Int(); {
 	case size <= 0 || size > math.MaxInt32:
@@ -92,8 +93,8 @@ func Cut(head []byte) trace.Cut {
 // tableLayout is the layout of one table.
 type tableLayout struct {
 	*table.Header
-	fieldByColumn  []string // by column; "" for a column that is not read
-	unreadNames    []string // by column: its name in JSON, if it is not read and its name deserves a doubt
+	fieldByColumn  []string // "" for a column that is not read
+	unreadNames    []string // by column: its name as JSON, if it is not read and its name deserves a warning
 	lastHeaderLine int32    // the last line that is not data
 }
 
@@ -102,6 +103,7 @@ func findLayout(head []byte, skippedLines int32) *tableLayout {
 	if len(head) == 0 || head[0] == '{' || head[0] == '[' {
 		return nil
 	}
+
 	fieldByKey := map[string]string{"timestampms": "timestamp"}
 	for _, name := range append(strings.Fields(columnFields), Foreign...) {
 		fieldByKey[table.Key(name)] = name
@@ -110,6 +112,7 @@ func findLayout(head []byte, skippedLines int32) *tableLayout {
 	if h == nil || !Matches(h) {
 		return nil
 	}
+
 	layout := &tableLayout{Header: h, lastHeaderLine: skippedLines + int32(h.LastLine)}
 	layout.unreadNames = make([]string, len(h.Keys))
 	for i, key := range h.Keys {
@@ -132,6 +135,8 @@ func (l *tableLayout) recordToJSON(record []byte, place trace.Place) ([]byte, er
 	case table.IsTotal(cells) && !l.hasIDs(cells):
 		return nil, trace.LeaveOut("a row of totals")
 	}
+
+	// Reject numbers that a spreadsheet has rounded, and timestamps that can be read in two ways.
 	for i, cell := range cells {
 		switch name := l.fieldByColumn[i]; {
 		case name == "":
@@ -178,6 +183,7 @@ func (l *tableLayout) cellToJSON(cell string, column int) string {
 			return strconv.FormatInt(n, 10)
 		}
 	}
+
 	text, _ := json.Marshal(string(textfile.UTF8([]byte(cell)))) // a string always marshals
 	return string(text)
 }

@@ -39,6 +39,7 @@ func (p *Pass) BlockIDs(v jsonrow.Value, tokens int32) []uint64 {
 		v.Refuse(human.Plural(len(ids), "id"), "none without a block size", message)
 		return nil
 	}
+
 	numBlocks := (int(tokens) + size - 1) / size
 	if p.Header.IDsCover == trace.CoverFull {
 		numBlocks = int(tokens) / size
@@ -99,6 +100,7 @@ func (p *Pass) Tokens(v jsonrow.Value, n int32) *token.Seq {
 		v.Refuse(human.Plural(len(ids), "id"), human.Plural(n, "id"), message)
 		return nil
 	}
+
 	p.tokenBuf = p.tokenBuf[:0]
 	for _, id := range ids {
 		if id > math.MaxUint32 {
@@ -113,16 +115,20 @@ func (p *Pass) Tokens(v jsonrow.Value, n int32) *token.Seq {
 // MooncakeCall reads the fields that the formats derived from Mooncake's have in common.
 func (p *Pass) MooncakeCall(id string, v jsonrow.Value) trace.Node {
 	n := p.Call(id, 0, v.Get("output_length", "output_tokens").Tokens())
+
+	// Without a stated length, the prompt fills its blocks.
 	input, ids := v.Get("input_length", "input_tokens"), v.Opt("hash_ids")
 	if covered := len(ids.IDs()) * p.Header.BlockSize; !input.Exists() && covered > 0 && covered <= math.MaxInt32 {
 		n.InputTokens = int32(covered)
 	} else {
 		n.InputTokens = input.Tokens()
 	}
+
 	n.Session, n.Priority = v.Opt("session_id").Text(), int32(v.Opt("priority").Int(math.MinInt32, math.MaxInt32))
 	n.NoPriority = !v.Opt("priority").Exists()
 	p.Prompt(&n, ids)
 	n.Output = p.Tokens(v.Opt("output_token_ids"), n.OutputTokens)
+
 	d := p.Details(&n)
 	d.Model = v.Opt("model").Text()
 	d.Class = v.Opt("policy_class").Text()

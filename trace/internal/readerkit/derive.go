@@ -16,12 +16,14 @@ func shiftToOrigin(t trace.Trace, originMs float64) trace.Trace {
 	if originMs == 0 {
 		return t
 	}
+
 	r := *t.Report()
 	r.FirstMs, r.LastMs = tasks.Moved(r.FirstMs, -originMs), tasks.Moved(r.LastMs, -originMs)
 	for _, n := range r.Failed {
 		n.Details.Recorded.StartMs -= originMs
 		n.Details.Recorded.EndMs -= originMs
 	}
+
 	return &tasks.Derived{Head: t.Header(), Counts: r, Open: func() (trace.Source, error) {
 		src, err := t.Tasks()
 		if err != nil {
@@ -39,15 +41,19 @@ func Regroup(t trace.Trace, group func([]*trace.Task) []*trace.Task) (trace.Trac
 	}
 	taskList = group(taskList)
 	slices.SortStableFunc(taskList, tasks.ByRelease)
+
 	report := *t.Report()
 	report.Tasks = len(taskList)
 	report.Untimed = len(taskList)
 	report.Independent = len(taskList) == report.Calls
+
+	// Untimed tasks sort first, so the index of the first timed task is their count.
 	if i := slices.IndexFunc(taskList, func(t *trace.Task) bool { return !math.IsNaN(t.ReleaseMs) }); i >= 0 {
 		report.Untimed = i
 		report.FirstMs = taskList[i].ReleaseMs
 		report.LastMs = taskList[len(taskList)-1].ReleaseMs
 	}
+
 	return &tasks.Derived{Head: t.Header(), Counts: report, Open: func() (trace.Source, error) {
 		next := 0
 		return tasks.Func(func() (*trace.Task, error) {
@@ -63,6 +69,7 @@ func Regroup(t trace.Trace, group func([]*trace.Task) []*trace.Task) (trace.Trac
 // Requests opens a format whose rows are documents with many independent requests. Each
 // call that parse returns becomes a task, released at its recorded start.
 func Requests(inputs []*trace.Input, h trace.Header, parse func(p *Pass, v jsonrow.Value) []trace.Node) (trace.Trace, error) {
+	// First read each document as one task that holds all of its calls, then split those tasks.
 	t, err := Tasks(h, func(p *Pass, v jsonrow.Value, t *trace.Task) error {
 		t.ReleaseMs, t.Nodes = trace.Untimed(), parse(p, v)
 		if len(t.Nodes) == 0 && !p.Failed() {
@@ -73,6 +80,7 @@ func Requests(inputs []*trace.Input, h trace.Header, parse func(p *Pass, v jsonr
 	if err != nil {
 		return nil, err
 	}
+
 	return Regroup(t, func(documents []*trace.Task) (requests []*trace.Task) {
 		for _, document := range documents {
 			for i := range document.Nodes {

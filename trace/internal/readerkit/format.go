@@ -56,6 +56,7 @@ func (f *Format[R]) Open(inputs []*trace.Input, o Options) (trace.Trace, error) 
 	h.BlockSize = cmp.Or(o.BlockSize, h.BlockSize)
 	h.IDs = cmp.Or(o.IDs, h.IDs)
 	h.IDsCover = cmp.Or(o.IDsCover, h.IDsCover)
+
 	t, err := trace.OpenRows(inputs, &jsonRowFormat[R]{f})
 	if err != nil {
 		return nil, err
@@ -81,6 +82,7 @@ func (f *jsonRowFormat[R]) Begin(first []byte, place trace.Place) (bool, error) 
 	if f.Format.Begin == nil {
 		return false, nil
 	}
+
 	p := Pass{At: place, Header: f.Header, blockSizeFile: f.blockSizeFile}
 	v := p.tree.Parse(first)
 	isHeader := !p.Failed() && f.Format.Begin(&p, v)
@@ -114,6 +116,7 @@ func (r *rowReader[R]) Parse(line []byte, place trace.Place, row *R, slab *trace
 			return err
 		}
 	}
+
 	if v := r.tree.Parse(line); !r.Failed() {
 		err = r.format.Parse(r.Pass, v, row)
 		if err == nil && r.countAndSampleRow() {
@@ -133,6 +136,7 @@ func (r *rowReader[R]) Build(rows []R, t *trace.Task, slab *trace.Slab) error {
 }
 
 func (r *rowReader[R]) Describe(h *trace.Header, report *trace.Report) error {
+	// The origin stays infinite if the format never calls Origin.
 	if !math.IsInf(r.originMs, 1) {
 		r.format.originMs = r.originMs
 	}

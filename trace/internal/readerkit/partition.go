@@ -21,11 +21,13 @@ func PartitionsOf(path string) (partitions []Partition) {
 	if path == "-" || err != nil {
 		return nil
 	}
+
 	for folder := range strings.SplitSeq(filepath.Dir(absPath), string(filepath.Separator)) {
 		name, value, found := strings.Cut(folder, "=")
 		if !found || name == "" {
 			continue
 		}
+
 		p := Partition{unescapeFolder(name), unescapeFolder(value)}
 		if p.Value == hiveNull {
 			p.Value = ""

@@ -21,7 +21,7 @@ type Pass struct {
 	tree                        jsonrow.Tree
 	noteCounts, leftOutByReason map[string]int
 	unread                      Unread
-	usedRows                    int // rows that were used
+	usedRows                    int
 	extraRows                   int
 	failedCalls                 []trace.Node
 	// extraCallsByNote counts the calls that each note is about, beyond one for each occurrence.
@@ -122,10 +122,12 @@ func (p *Pass) describe(h *trace.Header, r *trace.Report) error {
 		h.IDs = ""
 		h.IDsCover = ""
 	}
+
 	r.Rows += p.extraRows
 	for _, reason := range slices.Sorted(maps.Keys(p.leftOutByReason)) {
 		r.LeftOut = append(r.LeftOut, trace.LeftOut{Reason: reason, Rows: p.leftOutByReason[reason]})
 	}
+
 	for _, note := range slices.Sorted(maps.Keys(p.noteCounts)) {
 		numCalls := p.noteCounts[note] + p.extraCallsByNote[note]
 		r.AddNote(trace.Note{Text: fmt.Sprintf("%s: %d", note, p.noteCounts[note]), Rows: &numCalls, Advice: p.adviceByNote[note]})

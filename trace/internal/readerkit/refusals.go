@@ -26,13 +26,13 @@ func RefuseBlockOptions(blockSize int, ids, cover, reason string) error {
 	return problems.Err()
 }
 
-// OfOtherFormat words a field that only another format has.
+// OfOtherFormat is the message for a field that only another format has.
 func OfOtherFormat(format string) *usererr.Error {
 	return usererr.New("the field %s belongs to the format %s", usererr.This, format).
 		Advise("trace.format", "Read the file with --format %s.", format)
 }
 
-// DelayOnFirstTurn refuses a pause that no turn precedes.
+// DelayOnFirstTurn returns the error for a pause that no turn precedes.
 func DelayOnFirstTurn(place trace.Place, delayMs float64) *trace.Fault {
 	delay := strconv.FormatFloat(delayMs, 'f', -1, 64)
 	message := usererr.New("delay is %s, but the first turn of a session has no earlier turn to wait for", delay).
@@ -40,7 +40,7 @@ func DelayOnFirstTurn(place trace.Place, delayMs float64) *trace.Fault {
 	return place.Fault("delay", delay, "none on the first turn of a session").Worded(message)
 }
 
-// MixedClocks refuses a time of another kind than the others, which otherTimes describes.
+// MixedClocks returns the error for a time of another kind than the others, which otherTimes describes.
 func MixedClocks(place trace.Place, field, value, otherTimes string) *trace.Fault {
 	fault := place.Fault(field, value, otherTimes)
 	return fault.Worded(usererr.Invalid(usererr.This, usererr.Words("%s", value), otherTimes).

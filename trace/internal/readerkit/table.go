@@ -28,7 +28,7 @@ func HasColumns(head []byte, columns ...string) bool {
 	return h != nil && !slices.ContainsFunc(columns, func(name string) bool { return h.Column(name) < 0 })
 }
 
-// OpenTable is [Format.Open] for CSV files. Every row must fill the needed columns.
+// OpenTable is [Format.Open] for CSV files. Every row must fill the required columns.
 func (f *Format[R]) OpenTable(inputs []*trace.Input, required []string, parse func(*Pass, *Cells, *R) error) (trace.Trace, error) {
 	format := &tableRowFormat[R]{f, parse, map[*trace.Input]tableLayout{}}
 	for _, in := range inputs {
@@ -36,6 +36,8 @@ func (f *Format[R]) OpenTable(inputs []*trace.Input, required []string, parse fu
 		if err != nil {
 			return nil, err
 		}
+
+		// If no header is found, an empty one stands in, so that the first required column is reported as missing.
 		h := cmp.Or(findHeader(head, required), &table.Header{Line: 1})
 		for _, name := range required {
 			if len(head) > 0 && h.Column(name) < 0 {
@@ -45,6 +47,7 @@ func (f *Format[R]) OpenTable(inputs []*trace.Input, required []string, parse fu
 				return nil, place.Fault("header", columns, "a column "+name).Worded(message)
 			}
 		}
+
 		format.layoutByFile[in] = tableLayout{h, skippedLines + int32(h.LastLine), required}
 	}
 	return trace.OpenRows(inputs, format)
@@ -52,7 +55,7 @@ func (f *Format[R]) OpenTable(inputs []*trace.Input, required []string, parse fu
 
 type tableLayout struct {
 	header          *table.Header
-	lastHeaderLine  int32 // last line of the header
+	lastHeaderLine  int32
 	requiredColumns []string
 }
 
@@ -82,6 +85,7 @@ func (r *tableReader[R]) Parse(line []byte, place trace.Place, row *R, slab *tra
 	if place.File != c.place.File {
 		c.tableLayout, c.indexByColumn = r.tableFormat.layoutByFile[place.File], map[string]int{}
 	}
+
 	r.At = place
 	r.Slab = slab
 	c.place = place
@@ -89,6 +93,7 @@ func (r *tableReader[R]) Parse(line []byte, place trace.Place, row *R, slab *tra
 	if place.Line <= c.lastHeaderLine {
 		return trace.ErrNoRow
 	}
+
 	var mismatch *table.Mismatch
 	c.cells, mismatch = c.header.Cells(line, c.cells)
 	switch {
@@ -99,6 +104,7 @@ func (r *tableReader[R]) Parse(line []byte, place trace.Place, row *R, slab *tra
 	case table.IsTotal(c.cells):
 		return trace.LeaveOut("a row of totals")
 	}
+
 	err := r.tableFormat.parse(r.Pass, c, row)
 	if err == nil && r.countAndSampleRow() {
 		c.reportUnread(&r.unread)
@@ -106,7 +112,7 @@ func (r *tableReader[R]) Parse(line []byte, place trace.Place, row *R, slab *tra
 	return cmp.Or(c.fault, err)
 }
 
-// reportUnread shows the cells of the columns that the reader has not asked for.
+// reportUnread passes to u the cells of the columns that the reader has not asked for.
 func (c *Cells) reportUnread(u *Unread) {
 	readColumns := slices.Collect(maps.Values(c.indexByColumn))
 	for i, name := range c.header.Names {
@@ -135,6 +141,7 @@ func (c *Cells) Text(column string) string {
 	if i < 0 {
 		return ""
 	}
+
 	switch c.cells[i] {
 	case "NULL", "null", "NaN", "nan", "NA", "N/A", "n/a", "#N/A", "None", "-", `\N`: // how exporters write an empty cell
 		return ""
@@ -161,6 +168,7 @@ func (c *Cells) Count(column string) int32 {
 	if c.isEmptyOptional(column) {
 		return 0
 	}
+
 	n, ok := c.header.Whole(c.Text(column), c.indexByColumn[column])
 	if !ok || n < 0 || n > math.MaxInt32 {
 		c.Fail(column, "a whole number from 0 to 2,147,483,647")
@@ -174,6 +182,7 @@ func (c *Cells) Time(column string, unitMs float64) float64 {
 	if c.isEmptyOptional(column) {
 		return math.NaN()
 	}
+
 	v, ok := c.header.Number(c.Text(column))
 	if c.header.Ambiguous(c.Text(column), c.indexByColumn[column]) {
 		c.failWith(column, table.WantUnambiguous, table.AmbiguousNumber(c.Text(column)))

@@ -94,12 +94,13 @@ func LookOf(name string) Look {
 	return LikeTokens
 }
 
-// Fits reports whether a value, without JSON's quotes, bears out the look of its field's name.
+// Fits reports whether a value, without JSON's quotes, fits the kind that its field's name suggests.
 func (l Look) Fits(value string) bool {
 	const maxNameLen = 200
 	if l.ChangesWork() {
 		return l.valueChangesWork(value)
 	}
+
 	switch l {
 	case LikeNothing:
 		return false
@@ -108,6 +109,7 @@ func (l Look) Fits(value string) bool {
 	case LikeParts:
 		return value != "" && value != "[]"
 	}
+
 	n, err := strconv.ParseUint(strings.TrimSuffix(value, ".0"), 10, 31)
 	return err == nil && (n > 0 || l == LikeCached)
 }
@@ -162,9 +164,9 @@ type Unread struct {
 
 type unreadField struct {
 	kind            Look
-	hasFittingValue bool            // some value did
-	rowsByModel     map[string]*int // by each value as it is written, if it looks like a model
-	numObjects      int             // values that were objects
+	hasFittingValue bool
+	rowsByModel     map[string]*int // by each value as it is written, if the field looks like a model
+	numObjects      int             // values that were objects; -1 if the field is ignored
 }
 
 // Limits of the search for unread fields.
@@ -173,7 +175,8 @@ const (
 	maxUnreadDepth  = 4
 )
 
-// InSample reports whether the nth row, from 0, is among those that are searched if all would cost too much.
+// InSample reports whether the nth row, from 0, is in the sample that is searched when searching every row would cost
+// too much.
 func InSample(n int) bool { return n < 256 || n%61 == 0 }
 
 // See notes a skipped field. value is JSON, or the text of a table's cell.
@@ -185,9 +188,11 @@ func (u *Unread) See(name string, value []byte) {
 		}
 		f = u.add(strings.Clone(name)) // so that the caller's name need not be on the heap
 	}
+
 	switch {
 	case f.numObjects < 0 || len(value) == 0:
 	case value[0] == '{':
+		// The fields of an object are noted under their dotted paths.
 		f.numObjects++
 		if InSample(f.numObjects-1) && strings.Count(name, ".") < maxUnreadDepth {
 			u.Sampled = u.Sampled || f.numObjects > 256
@@ -228,6 +233,7 @@ func (u *Unread) add(name string) *unreadField {
 	if u.Known != nil && u.Known.MatchString(strings.ToLower(name)) || plainTotal.MatchString(name) {
 		f = &unreadField{numObjects: -1}
 	}
+
 	if u.fields == nil {
 		u.fields = map[string]*unreadField{}
 	}
@@ -235,13 +241,15 @@ func (u *Unread) add(name string) *unreadField {
 	return f
 }
 
-// Notes returns the doubts about a trace of a format. A field with one model throughout raises none.
-// pick says how to read the rows of one model.
+// Notes returns the warnings about a trace of a format. A field with one model throughout raises none.
+// pickModel says how to read the rows of one model.
 func (u *Unread) Notes(format, pickModel string) (notes []trace.Note) {
 	var unreadWarnings, workWarnings []string
 	hasSamplingRate := false
 	for _, name := range slices.Sorted(maps.Keys(u.fields)) {
 		f := u.fields[name]
+
+		// Only the first field with several models gets a note. Its row counts are left out if the rows were sampled.
 		switch models := f.models(); {
 		case f.hasFittingValue && f.kind.ChangesWork():
 			workWarnings = append(workWarnings, fmt.Sprintf("%s looks like %v", name, f.kind))
@@ -254,6 +262,7 @@ func (u *Unread) Notes(format, pickModel string) (notes []trace.Note) {
 			notes = []trace.Note{{Text: SeveralModels + models.String() + "; " + pickModel}}
 		}
 	}
+
 	if unreadWarnings != nil {
 		text := fmt.Sprintf("the format %s does not read some fields: %s", format, Brief(unreadWarnings, ", "))
 		notes = append(notes, trace.Note{Text: text})

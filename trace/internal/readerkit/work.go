@@ -30,6 +30,7 @@ func guessWorkKind(name string) Look {
 	if strings.HasSuffix(words(name), "request choice count") { // OpenTelemetry's gen_ai.request.choice.count
 		return LikeChoices
 	}
+
 	lastName := words(name[strings.LastIndexByte(name, '.')+1:])
 	for _, pattern := range workFieldPatterns {
 		isTopLevel := lastName == words(name)
@@ -42,7 +43,8 @@ func guessWorkKind(name string) Look {
 	return LikeNothing
 }
 
-// ChangesWork reports whether a field of this look makes a row other work than one text request with its counts.
+// ChangesWork reports whether a field of this kind makes a row stand for other work than one text request with its
+// counts.
 func (l Look) ChangesWork() bool { return l >= LikeRepeats }
 
 // valueChangesWork reports whether a value of such a field does so.
@@ -54,11 +56,12 @@ func (l Look) valueChangesWork(value string) bool {
 	case LikeSampling:
 		return err == nil && n > 0 && n != 1 && value != "100%"
 	}
+
 	isNone := slices.Contains([]string{"", "[]", "{}", "null", "none", "nan", "na", "n/a", `\n`, "-", "false", "no", "base"}, strings.ToLower(value))
 	return !isNone && (err != nil || n > 0)
 }
 
-// WorkNote words the doubt about fields that change the work. Each of doubts says what one looks like.
+// WorkNote returns the note on fields that change the work. Each of warnings says what one field looks like.
 func WorkNote(warnings []string, hasSamplingRate bool) trace.Note {
 	text := Brief(warnings, ", ") + ", which is not modelled: "
 	if hasSamplingRate {

@@ -52,6 +52,7 @@ func Graph(t *trace.Task, rows []Row, index map[string]int32, field string) erro
 			t.ReleaseMs = readerkit.Known(min(t.ReleaseMs, r.StartMs), t.ReleaseMs, r.StartMs)
 		}
 	}
+
 	for i := range rows {
 		r := &rows[i]
 		for k, id := range r.Sources {
@@ -62,6 +63,7 @@ func Graph(t *trace.Task, rows []Row, index map[string]int32, field string) erro
 			}
 			r.Node.After[k].From = from
 		}
+
 		t.Nodes[i] = r.Node
 		t.Nodes[i].NotBeforeMs = readerkit.Known(max(0, r.StartMs-t.ReleaseMs), 0)
 	}
@@ -72,9 +74,11 @@ func Graph(t *trace.Task, rows []Row, index map[string]int32, field string) erro
 // cycle. The nodes must not extend each other.
 func Sort(t *trace.Task, field string, placeOf func(node int32) trace.Place) error {
 	const unseen, onPath = 0, -1
-	position := make([]int32, len(t.Nodes)) // new index + 1
+	position := make([]int32, len(t.Nodes)) // new index + 1, or unseen or onPath
 	sorted := make([]trace.Node, 0, len(t.Nodes))
 	turnsBySession := map[string]int32{}
+
+	// A depth-first search appends each node after its dependencies, and points its edges at their new indices.
 	var path []int32
 	var visit func(i int32) error
 	visit = func(i int32) error {
@@ -85,6 +89,7 @@ func Sort(t *trace.Task, field string, placeOf func(node int32) trace.Place) err
 		if position[i] != unseen {
 			return nil
 		}
+
 		n := t.Nodes[i]
 		position[i], path = onPath, append(path, i)
 		for k, e := range n.After {
@@ -93,6 +98,7 @@ func Sort(t *trace.Task, field string, placeOf func(node int32) trace.Place) err
 			}
 			n.After[k].From = position[e.From] - 1
 		}
+
 		if n.Kind == trace.LLM && n.Session != "" {
 			n.Turn = turnsBySession[n.Session]
 			turnsBySession[n.Session]++
@@ -101,6 +107,7 @@ func Sort(t *trace.Task, field string, placeOf func(node int32) trace.Place) err
 		position[i] = int32(len(sorted))
 		return nil
 	}
+
 	for i := range t.Nodes {
 		if err := visit(int32(i)); err != nil {
 			return err

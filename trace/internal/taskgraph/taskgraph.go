@@ -15,7 +15,7 @@ import (
 	"github.com/reprise-sim/reprise/trace/internal/readerkit"
 )
 
-// Pause is the cause of a gap between two calls of an owner.
+// Pause is the cause of a gap between two calls of an agent.
 type Pause uint8
 
 const (
@@ -36,13 +36,13 @@ type Owner struct {
 	task         *trace.Task
 	session      string
 	numCalls     int32
-	lastCall     nodeEnd   // its latest call; before the first one, the call that started the owner
+	lastCall     nodeEnd   // its latest call; before the first one, the call that started the agent
 	numRuns      int       // tools and waits since that call
 	awaitedNodes []nodeEnd // nodes that the next call waits for
 	joins        []pendingJoin
 }
 
-// nodeEnd is a node and when it ended. If open is set, only its start is known.
+// nodeEnd is a node and when it ended. If endUnknown is set, only its start is known.
 type nodeEnd struct {
 	node       int32
 	ms         float64
@@ -60,7 +60,7 @@ func Start(p *readerkit.Pass, t *trace.Task, id string, releaseMs float64) *Owne
 	return &Owner{pass: p, task: t, session: id, lastCall: nodeEnd{node: -1}}
 }
 
-// Spawn starts a sub-agent, whose first call waits for the latest call of o.
+// Spawn starts a sub-agent, whose first call waits for this agent's latest call.
 func (o *Owner) Spawn(session string) *Owner {
 	return &Owner{pass: o.pass, task: o.task, session: session, lastCall: o.lastCall}
 }
@@ -71,7 +71,7 @@ func (o *Owner) SpawnAfter(call int32, session string) *Owner {
 	return &Owner{pass: o.pass, task: o.task, session: session, lastCall: nodeEnd{node: call, ms: endMs}}
 }
 
-// Join makes the first call of o that starts at fromMs or later wait for a finished
+// Join makes the agent's first call that starts at fromMs or later wait for a finished
 // sub-agent, in place of its own previous call.
 func (o *Owner) Join(child *Owner, fromMs float64) {
 	if child.numCalls > 0 {
@@ -79,13 +79,13 @@ func (o *Owner) Join(child *Owner, fromMs float64) {
 	}
 }
 
-// Session returns the name of the owner's session.
+// Session returns the name of the agent's session.
 func (o *Owner) Session() string { return o.session }
 
-// Last returns the index of the owner's latest call.
+// Last returns the index of the agent's latest call.
 func (o *Owner) Last() int32 { return o.lastCall.node }
 
-// Context returns the number of input and output tokens of the owner's latest call.
+// Context returns the number of input and output tokens of the agent's latest call.
 func (o *Owner) Context() int {
 	if o.numCalls == 0 {
 		return 0
@@ -94,7 +94,7 @@ func (o *Owner) Context() int {
 	return int(n.InputTokens) + int(n.OutputTokens)
 }
 
-// Keep puts the first keep tokens of the owner's context in front of the prompt of n. It
+// Keep puts the first keep tokens of the agent's context in front of the prompt of n. It
 // reports false if the prompt would exceed 2^31 − 1 tokens.
 func (o *Owner) Keep(n *trace.Node, keep int) bool {
 	if keep+int(n.InputTokens) > math.MaxInt32 {
@@ -112,7 +112,7 @@ func (o *Owner) Keep(n *trace.Node, keep int) bool {
 // WantShorter is the Want text for a fault when [Owner.Keep] fails.
 const WantShorter = "small enough for a context of at most 2,147,483,647 tokens"
 
-// Call adds the owner's next call and returns it, valid until the next node is added. Its
+// Call adds the agent's next call and returns it, valid until the next node is added. Its
 // recorded times give the pause before it. A call without an id is named SESSION:TURN.
 func (o *Owner) Call(n trace.Node, cause Pause) *trace.Node {
 	n.Session, n.Turn = o.session, o.numCalls
@@ -120,11 +120,13 @@ func (o *Owner) Call(n trace.Node, cause Pause) *trace.Node {
 		n.ID = o.session + ":" + strconv.Itoa(int(o.numCalls))
 	}
 	readerkit.Complete(&n)
+
 	startMs, endMs := recordedTimes(&n)
 	n.After = o.nextCallEdges(startMs, cause)
 	if n.After == nil {
 		n.NotBeforeMs = Gap(o.task.ReleaseMs, startMs)
 	}
+
 	o.lastCall = nodeEnd{o.addNode(n), readerkit.Known(endMs, startMs), math.IsNaN(endMs)}
 	o.numCalls = o.numCalls + 1
 	o.numRuns = 0
@@ -137,14 +139,18 @@ func (o *Owner) CallAfter(n trace.Node, delayMs float64) *trace.Node {
 	if o.numCalls == 0 || math.IsNaN(delayMs) {
 		return o.Call(n, Unknown)
 	}
+
+	// Forget when the previous call ended, so that Call infers no pause.
 	o.lastCall.ms = math.NaN()
 	call := o.Call(n, Unknown)
 	call.After[0].DelayMs = delayMs
 	return call
 }
 
-// nextCallEdges returns the dependencies of the owner's next call.
+// nextCallEdges returns the dependencies of the agent's next call.
 func (o *Owner) nextCallEdges(startMs float64, cause Pause) []trace.Edge {
+	// The call also waits for the sub-agents whose joins are due. Only the edges from those are marked as inferred
+	// below.
 	numExplicit := len(o.awaitedNodes)
 	o.joins = slices.DeleteFunc(o.joins, func(j pendingJoin) bool {
 		if startMs >= j.fromMs {
@@ -152,6 +158,9 @@ func (o *Owner) nextCallEdges(startMs float64, cause Pause) []trace.Edge {
 		}
 		return startMs >= j.fromMs
 	})
+
+	// With nothing else to wait for, the call follows the previous call. The pause becomes the edge's delay, or a node
+	// if both its length and its cause are known.
 	switch pauseMs := Gap(o.lastCall.ms, startMs); {
 	case len(o.awaitedNodes) > 0:
 	case o.lastCall.node < 0:
@@ -167,6 +176,8 @@ func (o *Owner) nextCallEdges(startMs float64, cause Pause) []trace.Edge {
 		o.Run(cause, "", math.NaN(), pauseMs)
 		numExplicit++
 	}
+
+	// The edge from the node that ended last carries the rest of the pause.
 	edges, latest := o.pass.Slab.Edges(len(o.awaitedNodes)), 0
 	for i, e := range o.awaitedNodes {
 		edges[i] = trace.Edge{From: e.node, Inferred: i >= numExplicit}
@@ -178,9 +189,9 @@ func (o *Owner) nextCallEdges(startMs float64, cause Pause) []trace.Edge {
 	return edges
 }
 
-// Run adds a tool or a person's pause after the owner's latest call; the next call waits
+// Run adds a tool or a person's pause after the agent's latest call; the next call waits
 // for it. Runs of one call are parallel. Either time may be NaN. A tool that started before
-// the call ended waits for the share of the output that was written by then.
+// the call ended waits for the fraction of the output that was written by then.
 func (o *Owner) Run(cause Pause, name string, startMs, durationMs float64) *trace.Node {
 	call := &o.task.Nodes[o.lastCall.node]
 	n := trace.Node{ID: call.ID + "/t" + strconv.Itoa(o.numRuns), Session: o.session, Name: name, Kind: trace.Tool,
@@ -190,11 +201,13 @@ func (o *Owner) Run(cause Pause, name string, startMs, durationMs float64) *trac
 	} else if math.IsNaN(durationMs) {
 		o.pass.Note(NoteToolTime)
 	}
+
 	n.After = o.singleEdge(trace.Edge{From: o.lastCall.node, DelayMs: Gap(o.lastCall.ms, startMs)})
 	if callStartMs, callEndMs := recordedTimes(call); startMs < callEndMs && callStartMs < callEndMs && call.OutputTokens > 0 {
 		tokensWritten := math.Round(float64(call.OutputTokens) * max(0, startMs-callStartMs) / (callEndMs - callStartMs))
 		n.After[0] = trace.Edge{From: o.lastCall.node, Trigger: trace.Output, AtOutput: max(1, int32(tokensWritten)), Inferred: true}
 	}
+
 	o.pass.Record(&n, startMs, math.NaN(), startMs+n.DurationMs)
 	o.numRuns++
 	o.awaitedNodes = append(o.awaitedNodes, nodeEnd{node: o.addNode(n), ms: startMs + n.DurationMs})

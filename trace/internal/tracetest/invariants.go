@@ -14,6 +14,7 @@ func Check(t testing.TB, tr trace.Trace) {
 	got := trace.Report{Independent: true}
 	seenIDs := map[string]bool{}
 	lastReleaseMs := math.Inf(-1)
+
 	for _, task := range Tasks(t, tr) {
 		got.Tasks++
 		if math.IsNaN(task.ReleaseMs) {
@@ -27,6 +28,7 @@ func Check(t testing.TB, tr trace.Trace) {
 			}
 			lastReleaseMs = task.ReleaseMs
 		}
+
 		if err := checkTask(task); err != nil {
 			t.Errorf("task %s: %v", task.ID, err)
 		}
@@ -44,6 +46,7 @@ func Check(t testing.TB, tr trace.Trace) {
 		}
 		got.Independent = got.Independent && len(task.Nodes) == 1 && task.Nodes[0].Kind == trace.LLM
 	}
+
 	r := tr.Report()
 	if got.Tasks != r.Tasks || got.Calls != r.Calls || got.InputTokens != r.InputTokens || got.OutputTokens != r.OutputTokens ||
 		got.Untimed != r.Untimed || got.Independent != r.Independent {
@@ -59,6 +62,7 @@ func checkTask(t *trace.Task) error {
 	if len(t.Nodes) == 0 {
 		return fmt.Errorf("no nodes")
 	}
+
 	for i := range t.Nodes {
 		n := &t.Nodes[i]
 		for _, e := range n.After {
@@ -69,6 +73,7 @@ func checkTask(t *trace.Task) error {
 				return fmt.Errorf("node %s: delay %v", n.ID, e.DelayMs)
 			}
 		}
+
 		switch {
 		case n.Extends >= int32(i):
 			return fmt.Errorf("node %s extends node %d, which does not come before", n.ID, n.Extends)

@@ -32,6 +32,7 @@ func Tasks(t testing.TB, tr trace.Trace) []*trace.Task {
 		t.Fatal(err)
 	}
 	defer src.Close()
+
 	var tasks []*trace.Task
 	for {
 		task, err := src.Next()
@@ -59,6 +60,7 @@ func Report(r *trace.Report) string {
 		b.WriteString(", independent")
 	}
 	b.WriteByte('\n')
+
 	for _, l := range r.LeftOut {
 		fmt.Fprintf(&b, "left out: %d rows, %s\n", l.Rows, l.Reason)
 	}
@@ -95,6 +97,7 @@ func writeNode(b *strings.Builder, t *trace.Task, n *trace.Node) {
 	if n.NotBeforeMs > 0 {
 		fmt.Fprintf(b, ", not before %v", n.NotBeforeMs)
 	}
+
 	for _, e := range n.After {
 		fmt.Fprintf(b, ", after %s of %s", e.Trigger, t.Nodes[e.From].ID)
 		if e.Trigger == trace.Output {
@@ -105,6 +108,7 @@ func writeNode(b *strings.Builder, t *trace.Task, n *trace.Node) {
 			b.WriteString(" inferred")
 		}
 	}
+
 	if n.Extends >= 0 {
 		fmt.Fprintf(b, ", keeps %d of %s", n.Keep, t.Nodes[n.Extends].ID)
 	}
@@ -124,11 +128,13 @@ func writeDetails(b *strings.Builder, d *trace.Details) {
 	if d == nil {
 		return
 	}
+
 	writeIf := func(name string, value any, isSet bool) {
 		if isSet {
 			fmt.Fprintf(b, ", %s %v", name, value)
 		}
 	}
+
 	writeIf("model", d.Model, d.Model != "")
 	writeIf("attempt", d.Attempt, d.Attempt != 0)
 	writeIf("class", d.Class, d.Class != "")
@@ -141,6 +147,7 @@ func writeDetails(b *strings.Builder, d *trace.Details) {
 	writeIf("messages", string(d.Messages), d.Messages != nil)
 	writeIf("args", string(d.Args), d.Args != nil)
 	writeIf("result", string(d.Result), d.Result != nil)
+
 	if e := d.Experts; e != nil {
 		writeIf("experts", fmt.Sprintf("%s from %d holes %v", e.Key, e.From, e.Holes), true)
 	}

@@ -31,7 +31,7 @@ type burstResult struct {
 	IsLimit bool `json:"is_limit"`
 }
 
-// knowsBatchLimit reports whether the limit is described, reported or measured. SGLang lists all its arguments, so its
+// knowsBatchLimit reports whether the limit is configured, reported or measured. SGLang lists all its arguments, so its
 // silence means the default.
 func (p *Probe) knowsBatchLimit() bool {
 	s := &p.reportedServer.Settings
@@ -44,6 +44,8 @@ func (p *Probe) plannedBurst(activity serverinfo.Activity) Load {
 	l := Load{Name: "burst", Input: 8, Output: min(128, maxRequestTokens(p.plan, p.Server.Context)/2)}
 	fittingRequests := int(maxCacheFraction*float64(cacheTokens(p.plan))) / (l.Input + l.Output)
 	size := min(maxBurst, cmp.Or(p.peakClients, maxBurst), fittingRequests*numDecodeRanks(p.plan))
+
+	// A burst shows the limit only if the gauges follow each step, and cover all ranks of a single pool.
 	canBeRead := activity.ByStep && p.metricsCoverAllRanks && len(p.plan.Pools) == 1
 	if canBeRead && !p.knowsBatchLimit() && size > p.index.Batch.Tried {
 		l.Clients = size
@@ -59,6 +61,7 @@ func (p *Probe) findBatchLimit(ctx context.Context, status *statusClient, larges
 		burst.Clients = min(size, largest.Clients)
 		burst.Requests = burst.Clients
 		burst.Name = fmt.Sprint("burst of ", burst.Clients)
+
 		stop := status.watchActivity(ctx)
 		saved, err := p.replay(ctx, status, burst, "", o)
 		running, isLimit := peakRunning(stop())
@@ -66,8 +69,11 @@ func (p *Probe) findBatchLimit(ctx context.Context, status *statusClient, larges
 		if err != nil && !isRefused {
 			return burstResult{}, err
 		}
+
+		// A level is no limit if an earlier burst has exceeded it, or if other traffic may have caused the queue.
 		result.IsLimit = isLimit && running >= result.Running && saved.Disturbed == ""
 		result.Running = max(result.Running, running)
+
 		if isRefused {
 			o.Say(usererr.Of(err).OneLine())
 		}
@@ -88,6 +94,7 @@ func (c *statusClient) watchActivity(ctx context.Context) (stop func() []serveri
 			readings = append(readings, c.readActivity(ctx))
 		}
 	})
+
 	return func() []serverinfo.Activity {
 		cancel()
 		reader.Wait()
@@ -95,13 +102,14 @@ func (c *statusClient) watchActivity(ctx context.Context) (stop func() []serveri
 	}
 }
 
-// peakRunning returns the most requests that ran on a rank. That is its limit if in several forward passes others waited
-// although the cache had room.
+// peakRunning returns the most requests that ran on a rank. That is its limit if in several forward passes others
+// waited although the cache had room.
 func peakRunning(readings []serverinfo.Activity) (running int, isLimit bool) {
 	const minPasses, fullCache = 3, 0.95
 	for _, a := range readings {
 		running = max(running, a.Fullest.Running)
 	}
+
 	blockedPasses := map[int64]bool{} // by the count of tokens after them
 	for _, a := range readings {
 		r := a.Fullest
@@ -122,19 +130,22 @@ func (p *Probe) BatchLimit() string {
 	case p.knowsBatchLimit() || len(p.plan.Pools) > 1:
 		return ""
 	}
+
 	lowerBound := max(1, bursts.Running, maxConcurrentStreams(filepath.Join(p.dir, heavyLoad))/numDecodeRanks(p.plan))
 	return fmt.Sprintf("The server's batch limit is at least %s, and is assumed to be %s: if you know it, add --set %s=N.",
 		human.Count(float64(lowerBound)), human.Count(float64(p.plan.Pools[0].Engine.MaxNumSeqs)), tunable.Sequences)
 }
 
-// maxConcurrentStreams returns how many requests of a run were surely decoded at once, or 0 if it cannot be read. A tenth of
-// each stream is left out at both ends, since the network may delay one request's end past the next one's start.
+// maxConcurrentStreams returns how many requests of a run were surely decoded at once, or 0 if it cannot be read. A
+// tenth of each stream is left out at both ends, since the network may delay one request's end past the next one's
+// start.
 func maxConcurrentStreams(dir string) (maxOpen int) {
 	const firstColumn, lastColumn = "first_token_ms", "last_token_ms"
 	r, err := runs.Open(dir, runs.Columns{Numbers: []string{firstColumn, lastColumn}})
 	if err != nil {
 		return 0
 	}
+
 	first, last := r.Requests.Numbers(firstColumn), r.Requests.Numbers(lastColumn)
 	margin := func(i int) float64 { return (last[i] - first[i]) / 10 }
 	for i := range first {

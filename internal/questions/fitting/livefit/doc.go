@@ -1,6 +1,6 @@
 // Package livefit measures a running server with a few short loads, and prepares the fit of a correction to them.
 //
-//	Ask ─▶ New ─▶ Measure ─▶ Prepare ─▶ Solve
+//	QueryServer ─▶ New ─▶ Measure ─▶ Prepare ─▶ Solve
 //
 // [Ask] reads what the server says of itself, and generates nothing. [New] completes the user's configuration with
 // that, and plans the loads. [Probe.Measure] replays them and keeps each in a folder, from which a later command

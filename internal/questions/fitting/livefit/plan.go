@@ -36,7 +36,7 @@ var usualLoads = []Load{
 
 const (
 	lengthSpread     = 0.3 // of the lengths, up and down; equal ones would keep the clients in lockstep
-	maxCacheFraction = 0.7 // that a load may fill, so that no request is preempted
+	maxCacheFraction = 0.7 // of the KV cache that a load may fill, so that no request is preempted
 	minOutputTokens  = 16
 	// A load has some requests for each client, and at least minRequests.
 	requestsPerClient, minRequests = 3, 8
@@ -56,13 +56,17 @@ func planLoads(plan *run.Plan, context, peak int) (loads []Load, err error) {
 		return nil, usererr.New("--target needs room for requests of at least %d tokens, but the server has room for %d", minContext, maxTokens).
 			Remedy("Start the server with a longer context or a larger KV cache.")
 	}
+
+	// Find the scale at which even the longest request of every load fits.
 	scale := 1.0
 	for _, l := range usualLoads {
 		scale = min(scale, (float64(maxTokens)/(1+lengthSpread)-minOutputTokens)/float64(l.Input+l.Output))
 	}
+
 	for _, l := range usualLoads {
 		l.Input = max(1, int(scale*float64(l.Input)))
 		l.Output = max(minOutputTokens, int(scale*float64(l.Output)))
+
 		l.Clients *= ranks
 		if peak > 0 && (l.Name == heavyLoad || l.Clients > peak) {
 			l.Clients = peak
@@ -111,6 +115,7 @@ func (l Load) trace(runName string) trace.Trace {
 		_, fraction := math.Modf(0.5 + multiple)
 		return int32(max(1, float64(mean)*(1-lengthSpread+float64(2*lengthSpread*fraction))))
 	}
+
 	tasks := make([]*trace.Task, l.Requests)
 	for i := range tasks {
 		n := trace.Node{ID: fmt.Sprint(runName, "-", i+1), Line: int32(i + 1), Extends: -1}
@@ -121,7 +126,7 @@ func (l Load) trace(runName string) trace.Trace {
 	return trace.Of(trace.Header{}, tasks...)
 }
 
-// predictMs returns how long a load takes on the described servers.
+// predictMs returns how long a load takes on the configured servers.
 func (p *Probe) predictMs(ctx context.Context, l Load) (ms float64, err error) {
 	plan := *p.plan
 	plan.Arrival, plan.Limits = l.arrival(), workload.Limits{}

@@ -91,15 +91,18 @@ func (c *statusClient) readActivity(ctx context.Context) serverinfo.Activity {
 func Ask(ctx context.Context, url string, o *live.Options) (*Server, error) {
 	status := newStatusClient(strings.TrimRight(url, "/"), o)
 	defer status.client.Close()
+
 	firstModel := gjson.GetBytes(status.get(ctx, "/v1/models"), "data.0.id").Str
 	description, err := (&probe.Prober{Client: status.client, URL: status.url, Header: status.header, Recorded: firstModel}).Describe(ctx)
 	if err != nil {
 		return nil, err
 	}
+
 	var info serverinfo.Info
 	for _, path := range serverinfo.Pages {
 		info.Read(path, status.get(ctx, path))
 	}
+
 	s := &Server{URL: status.url, Model: description.Model, Context: description.MaxModelLen, Simulated: info.Simulated(), Settings: *info.Server()}
 	s.LlamaCpp = description.Dialect == dialect.LlamaCpp
 	s.Workers = len(gjson.GetBytes(status.get(ctx, dialect.WorkersPage), "workers").Array())

@@ -63,7 +63,7 @@ const busyRemedy = "Wait until the server is idle, or add --while-busy to measur
 // unobservedClause is the clause for a load during which other traffic could not be seen.
 const unobservedClause = "may have served other requests, which its metrics do not show"
 
-// countsAllRanks reports whether a reading after a load has the tokens of all described ranks.
+// countsAllRanks reports whether a reading after a load has the tokens of all configured ranks.
 func (p *Probe) countsAllRanks(a serverinfo.Activity) bool {
 	if a.Frontend {
 		return a.Outputs > 0
@@ -78,7 +78,7 @@ func (p *Probe) statesInstances() bool {
 
 // isBusy reports whether the server's metrics show work. It sends no request for tokens.
 func (c *statusClient) isBusy(ctx context.Context) bool {
-	const extraReadings = 4 // readings; a short request can fall between two, but it moves the counters
+	const extraReadings = 4 // a short request can fall between two readings, but it moves the counters
 	first := c.waitOutStaleGauge(ctx, c.pollUntil(ctx, isIdle))
 	busy := first.Busy
 	for i := 0; i < extraReadings && !busy && sleep(ctx, pollInterval); i++ {
@@ -94,13 +94,15 @@ func (p *Probe) checkInstances(activity serverinfo.Activity, o Options) error {
 	for i := range p.plan.Pools {
 		configured += p.plan.Pools[i].Instances
 	}
+
 	isConfirmed := activity.Workers > 0 || !activity.Frontend && p.countsAllRanks(activity)
 	p.index.Uncounted = !isConfirmed && p.Server.Workers == 0
+
 	switch {
 	case activity.Workers > configured && !o.WhileBusy:
 		return usererr.New("%s has %d workers, but the configuration has %d", p.Server.URL, activity.Workers, configured).
 			Remedy("Give their number with --instances %d.", activity.Workers)
-	case activity.Workers > configured: // those of other models count too
+	case activity.Workers > configured: // workers of other models count too
 		p.index.Uncounted = true
 	case !isConfirmed && !p.statesInstances() && !o.WhileBusy:
 		return usererr.New("%s has no counter that confirms that one server answers, and several would be mistaken for a fast one", p.Server.URL).
@@ -122,6 +124,7 @@ func (p *Probe) otherTraffic(
 	hasAllOutputs := func(a serverinfo.Activity) bool { return a.Outputs-before.Outputs >= outputs-tokenTolerance(outputs) }
 	after = status.pollUntil(ctx, func(a serverinfo.Activity) bool { return hasAllOutputs(a) && !a.Busy })
 	after = status.waitOutStaleGauge(ctx, after)
+
 	otherPrompts, otherOutputs := after.Prompts-before.Prompts-prompts, after.Outputs-before.Outputs-outputs
 	switch {
 	case !before.Known || !p.countsAllRanks(after):

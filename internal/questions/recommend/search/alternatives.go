@@ -10,8 +10,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 )
 
-// sizeAlternatives sizes a fleet for each wanted group. Without a proof one of them may be cheaper than the best. It
-// then takes the lead, and the step starts again. The result is the best fleet that holds, or nil.
+// sizeAlternatives sizes a fleet for each group of listGroups. Without a proof one of them may be cheaper than the
+// best. It then takes the lead, and the step starts again. The result is the best fleet that holds, or nil.
 func (sel *Selection) sizeAlternatives(ctx context.Context, listGroups func(*alternativeSearch) []rivalGroup) (*Outcome, error) {
 	for previous := (*Outcome)(nil); ; {
 		best, err := sel.cheapestHolding(ctx)
@@ -22,6 +22,7 @@ func (sel *Selection) sizeAlternatives(ctx context.Context, listGroups func(*alt
 			return best, nil
 		}
 		previous = best
+
 		alternatives := alternativeSearch{Selection: sel, best: best, heldValues: sel.HeldValues(best)}
 		alternatives.bestSinglePool = sel.cheapestWith(func(o *Outcome) bool { return o.Kind == space.OnePool && canWin(o) })
 		groups := listGroups(&alternatives)
@@ -84,10 +85,12 @@ func (w *alternativeSearch) sizeGroup(ctx context.Context, group rivalGroup) (er
 		if sized != nil || subset == nil {
 			continue
 		}
+
 		reference := w.best
 		if w.bestSinglePool != nil && len(space.OfKind(subset, space.OnePool)) == len(subset) && reference.Kind != space.OnePool {
 			reference = w.bestSinglePool
 		}
+
 		sizer := w.baseSearch.newSizer(limit)
 		if !group.isShown {
 			sizer.roughAboveCost = roughCostFactor * w.best.Cost()
@@ -100,13 +103,16 @@ func (w *alternativeSearch) sizeGroup(ctx context.Context, group rivalGroup) (er
 			return err
 		}
 	}
+
 	lacksMeasured := group.axis == "" && sized == nil
 	if !group.isRequested && !lacksMeasured {
 		return nil
 	}
+
+	// Once the group has a fleet, its search keeps the held values, unless the user has given the grid.
 	shapes := group.shapes
 	narrowed := lists.Filter(shapes, func(shape *space.Shape) bool { return w.scope.HasHeldValues(shape, w.heldValues, group.axis) })
-	if w.scope.Axes == nil && narrowed != nil && sized != nil { // only the user's own grid is searched whole
+	if w.scope.Axes == nil && narrowed != nil && sized != nil {
 		shapes = narrowed
 	}
 	_, err = w.baseSearch.findAcrossCells(ctx, shapes, limit.Below(sized), cmp.Or(sized, w.best))

@@ -13,14 +13,16 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
-// confirmationStages plans the confirmation from the traffic of the winner's run. A fleet that is overloaded by 2 % passes
-// on a short trace, because the trace ends before its queue has grown. So it must also pass on 3 copies, on 9, and
-// on all that [sweep.RepetitionOf] asks for. There are no stages if the traffic cannot be repeated.
+// confirmationStages plans the confirmation from the traffic of the winner's run. A fleet that is overloaded by 2 %
+// passes on a short trace, because the trace ends before its queue has grown. So it must also pass on 3 copies, on 9,
+// and on all that [sweep.RepetitionOf] asks for. There are no stages if the traffic cannot be repeated.
 func (s *Search) confirmationStages(winner *Outcome) (stages []*Search) {
 	full, ok := sweep.RepetitionOf(winner.Point.Plan, winner.Trial)
 	if !ok || winner.onExcerpt {
 		return nil
 	}
+
+	// In this list, 0 stands for all copies.
 	for _, copies := range []int{sweep.LeastCopies, sweep.LeastCopies * sweep.LeastCopies, 0} {
 		if 2*copies > full.Copies || copies > 0 && !s.usesShortcut(fewCopiesFirst) { // this stage would save too little work
 			continue
@@ -62,7 +64,7 @@ func (sel *Selection) needsNoCopies(o *Outcome) bool {
 	return sel.stages[0].traffic.Copies.Exempts(o.Trial) && !sel.isRefuted(sel.baseSearch.Leader())
 }
 
-// stageSearch returns the search of the last of so many stages, or for 0 that on the given traffic.
+// stageSearch returns the search of a stage, counted from 1, or for 0 the search on the given traffic.
 func (sel *Selection) stageSearch(stage int) *Search {
 	if stage == 0 {
 		return sel.baseSearch
@@ -70,26 +72,30 @@ func (sel *Selection) stageSearch(stage int) *Search {
 	return sel.stages[stage-1]
 }
 
-// confirmCheapest returns the cheapest fleet that can win and that passes all stages, or nil. It considers the shapes that
-// have passed on the given traffic so far.
+// confirmCheapest returns the cheapest fleet that can win and that passes all stages, or nil. It considers the shapes
+// that have passed on the given traffic so far.
 func (sel *Selection) confirmCheapest(ctx context.Context) (*Outcome, error) {
+	// The stages are planned once, from the run of the first leader.
 	if winner := sel.baseSearch.Leader(); winner != nil && sel.stages == nil {
 		sel.stages = sel.baseSearch.confirmationStages(winner)
 		sel.callsPerCopy = winner.Figure(summarykey.NumRequests)
 		sel.isTrafficLong = sel.stages != nil && sel.stages[0].traffic.Copies.PeriodMs >= sweep.LongerMs && winner.Reached()
 		defer sel.baseSearch.prefetch(sel.baseSearch.nearTies(winner)...)()
 	}
+
 	for _, o := range sel.baseSearch.outcomes.cheapestSizes() {
 		sel.addFinalist(o, 0)
 	}
 	if err := sel.settleWinner(ctx); err != nil {
 		return nil, err
 	}
+
 	for i, stage := range sel.stages {
 		if slices.ContainsFunc(stage.outcomes.inGridOrder(), func(o *Outcome) bool { return !o.Passed }) {
 			sel.lastFailedStage = i + 1
 		}
 	}
+
 	best := sel.cheapestWith(canWin)
 	sel.winnerRanLonger = best != nil && sel.stages != nil && !sel.needsNoCopies(best)
 	if best != nil && sel.OnConfirmed != nil {
@@ -108,8 +114,8 @@ func (sel *Selection) TestRivals(ctx context.Context) error {
 	return sel.settleFinalists(ctx, goals...)
 }
 
-// recordConfirmation records in a how the best fleet was confirmed, and returns that fleet. If best is nil because no fleet
-// holds, it records the refutation of the winner on the given traffic, and returns that one.
+// recordConfirmation records in answer how the best fleet was confirmed, and returns that fleet. If best is nil because
+// no fleet holds, it records the refutation of the winner on the given traffic, and returns that one.
 func (sel *Selection) recordConfirmation(ctx context.Context, best *Outcome, answer *study.Recommendation) (*Outcome, error) {
 	winner := sel.baseSearch.Leader()
 	switch {
@@ -121,9 +127,11 @@ func (sel *Selection) recordConfirmation(ctx context.Context, best *Outcome, ans
 	case sel.needsNoCopies(best):
 		return best, nil
 	}
+
 	if _, err := sel.stageSearch(len(sel.stages)).Try(ctx, best.Candidate); err != nil {
 		return nil, err
 	}
+
 	answer.Confirmation = sel.confirmationOf(best)
 	if sel.isRefuted(winner) {
 		answer.Confirmation.Replaced = FleetOf(sel.scope, winner)
@@ -140,6 +148,7 @@ func (sel *Selection) confirmationOf(o *Outcome) *study.Confirmation {
 	if sel.stages == nil || longRun == nil {
 		return nil
 	}
+
 	c := &study.Confirmation{
 		Holds: true, SpanMs: last.traffic.Copies.LastsMs(),
 		Attainment: longRun.Attainment, Lowest: longRun.Lowest, LoadReached: longRun.Reached(),
@@ -177,10 +186,12 @@ func (sel *Selection) Size(ctx context.Context, s *Search, shape *space.Shape, l
 	if isRough {
 		sizer.roughAboveCost = 0
 	}
+
 	o, err := sizer.sizeFrom(ctx, shape, like)
 	if err != nil || o == nil || uses.Rivals == nil || isRough {
 		return o, err
 	}
+
 	o, err = uses.Rivals.Resize(ctx, shape, o.Candidate, limit)
 	if err != nil || o == nil {
 		return nil, err
@@ -197,7 +208,7 @@ func (sel *Selection) AtLeast(ctx context.Context, o, other *Outcome) (*Outcome,
 	return sel.Uses().Checks.Try(ctx, o.Shape.WithCounts(other.Counts...))
 }
 
-// recordRefutation records in a the first stage on which the winner fails.
+// recordRefutation records in answer the first stage on which the winner fails.
 func (sel *Selection) recordRefutation(ctx context.Context, winner *Outcome, answer *study.Recommendation) error {
 	for _, stage := range sel.stages {
 		o, err := stage.RunWhole(ctx, winner.Candidate)
@@ -207,6 +218,7 @@ func (sel *Selection) recordRefutation(ctx context.Context, winner *Outcome, ans
 		if o.Passed {
 			continue
 		}
+
 		answer.Confirmation = &study.Confirmation{
 			SpanMs: stage.traffic.Copies.LastsMs(), Attainment: o.Attainment, Lowest: o.Lowest, Saturated: o.Saturated,
 		}

@@ -3,10 +3,10 @@
 // A [Search] runs candidates on one traffic, and remembers each [Outcome]. A [Selection] has a search on the given
 // traffic and one for each number of copies, and [Selection.Run] picks the answer. The steps build on each other:
 //
-//	sizer       finds the cheapest size of one shape
-//	minimizer   finds the cheapest of many shapes, with about one trial for each loser
-//	pairSearch  sizes the prefill and the decode pool apart, and then together
-//	finalist    is a fleet on its way through the stages of the confirmation
+//	shapeSizer     finds the cheapest size of one shape
+//	costMinimizer  finds the cheapest of many shapes, with about one trial for each loser
+//	pairSearch     sizes the prefill and the decode pool apart, and then together
+//	finalist       is a fleet on its way through the stages of the confirmation
 //
 // The package knows no files and no frontier. Package recommend explains the stages with an example.
 package search

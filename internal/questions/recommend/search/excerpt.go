@@ -17,6 +17,7 @@ func (sel *Selection) explore(ctx context.Context, gpus int) (err error) {
 	if sel.excerptSearch != nil {
 		return nil
 	}
+
 	trialBuilder := sel.scope.Lab
 	if every := trialBuilder.Thinning(trialBuilder.Trace(sel.scope.Base), sel.scope.Base.Written()); every > 0 && sel.baseSearch.usesShortcut(excerpts) {
 		err = sel.exploreExcerpt(ctx, newSelection(sel.baseSearch.onTraffic(sweep.Traffic{Every: every}), sel.effort), gpus)
@@ -34,21 +35,26 @@ func (sel *Selection) exploreExcerpt(ctx context.Context, proposer *Selection, g
 	if err != nil || proposed == nil || proposed.Status != study.OK {
 		return err
 	}
+
+	// Each other cell proposes its best fleet too.
 	proposals := []*Outcome{proposed}
 	for _, cell := range sel.space.Cells() {
 		if o := excerpt.outcomes.bestPassing(inCell(cell)); o != nil && cell != proposed.Cell {
 			proposals = append(proposals, o)
 		}
 	}
+
 	_, err = Each(ctx, sel.scope.Lab, proposals, func(ctx context.Context, o *Outcome) (*Outcome, error) {
 		return sel.baseSearch.Resize(ctx, o.Shape, o.Candidate, UpTo(sel.scope.MaxGPUs))
 	})
 	if err != nil {
 		return err
 	}
+
 	if agrees, err := sel.agreesWithExcerpt(ctx, excerpt, proposed); err != nil || !agrees {
 		return err
 	}
+
 	sel.excerptSearch = excerpt
 	sel.excerptWinner = proposed.Key()
 	sel.searchedGPUsByCell = proposer.searchedGPUsByCell
@@ -56,7 +62,8 @@ func (sel *Selection) exploreExcerpt(ctx context.Context, proposer *Selection, g
 	return nil
 }
 
-// proposeFleet returns the best fleet on an excerpt, or else the closest, or nil. whole searches all of the traffic.
+// proposeFleet returns the best fleet on an excerpt, or else the closest, or nil. fullSearch searches all of the
+// traffic.
 func (sel *Selection) proposeFleet(ctx context.Context, gpus int, fullSearch *Search) (best *Outcome, err error) {
 	sel.searchedGPUsByCell, err = sel.baseSearch.Explore(ctx, gpus)
 	if err == nil {
@@ -72,22 +79,25 @@ func (sel *Selection) proposeFleet(ctx context.Context, gpus int, fullSearch *Se
 	return sel.breakTies(ctx, best, sel.baseSearch.nearTies)
 }
 
-// agreesWithExcerpt reports whether the leader on all of the traffic costs about as much as the proposed fleet, and fares about
-// as it does on the excerpt, or better although it passes there too.
+// agreesWithExcerpt reports whether the leader on all of the traffic costs about as much as the proposed fleet, and
+// fares about as it does on the excerpt, or better although it passes there too.
 func (sel *Selection) agreesWithExcerpt(ctx context.Context, excerpt *Search, proposed *Outcome) (bool, error) {
-	const maxHitRateLoss = 0.1 // share of the prompt tokens; a sample cuts the conversations that no session names
+	const maxHitRateLoss = 0.1 // fraction of the prompt tokens; a sample cuts the conversations that no session names
 	best := sel.baseSearch.Leader()
 	if best == nil {
 		return !proposed.Passed, nil
 	}
+
 	oneInstanceCost := max(space.Smallest(proposed.Shape).Cost(), space.Smallest(best.Shape).Cost()) // in each pool
 	if trial.Round(math.Abs(best.Cost()-proposed.Cost())) > max(oneInstanceCost, proposed.Cost()/10) {
 		return false, nil
 	}
+
 	onExcerpt, err := excerpt.RunWhole(ctx, best.Candidate)
 	if err != nil || onExcerpt.Status != study.OK {
 		return false, err
 	}
+
 	losesHits := best.Figure(study.ReuseColumn)-onExcerpt.Figure(study.ReuseColumn) > maxHitRateLoss
 	faresAlike := math.Abs(onExcerpt.Attained()-best.Attained()) <= sel.excerptTolerance(best)
 	// An excerpt counts the misses of its worst part, so it tends to be stricter than all of the traffic.
@@ -95,8 +105,8 @@ func (sel *Selection) agreesWithExcerpt(ctx context.Context, excerpt *Search, pr
 	return onExcerpt.Reached() && !losesHits && (faresAlike || isOnlyStricter), nil
 }
 
-// excerptTolerance returns the share of the calls by which an excerpt may err: half of the misses that the target allows.
-// A batch job allows none, and a part of it ends relatively later.
+// excerptTolerance returns the fraction of the calls by which an excerpt may err: half of the misses that the target
+// allows. A batch job allows none, and a part of it ends relatively later.
 func (sel *Selection) excerptTolerance(o *Outcome) float64 {
 	const batchJobTolerance = 0.05
 	if o.Load.IsJob() {
@@ -113,8 +123,10 @@ func (sel *Selection) OneFewer(ctx context.Context, best *Outcome) (*Outcome, er
 			return o, err
 		}
 	}
+
+	// A run on the given traffic shows which pool can spare an instance, and is much cheaper than one on the copies.
 	candidates := withOneFewer(best.Candidate)
-	if sel.lastFailedStage > 0 && len(candidates) > 1 { // the given traffic shows the pool at a fraction of the cost
+	if sel.lastFailedStage > 0 && len(candidates) > 1 {
 		o, err := sel.baseSearch.MostAttaining(ctx, candidates)
 		if err != nil {
 			return nil, err

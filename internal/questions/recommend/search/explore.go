@@ -14,7 +14,7 @@ import (
 // answer can say how much more a split costs.
 const splitAllowance = 1.5
 
-// Explore finds the cheapest fleet of each kind on each GPU type, and searches the types side by side. A split
+// Explore finds the cheapest fleet of each kind on each GPU type, and searches the types concurrently. A split
 // must cost less than the single pool. gpus is a guess of their size, or 0. It returns the most GPUs up to which each
 // cell was searched.
 func (s *Search) Explore(ctx context.Context, gpus int) (map[space.Cell]int, error) {
@@ -31,10 +31,12 @@ func (s *Search) exploreWithLimit(ctx context.Context, gpus int, limitSplits spl
 	if s.usesShortcut(likelyRouters) {
 		shapes = s.space.Likely()
 	}
+
 	shapesByGPU := space.GroupBy(shapes, func(shape *space.Shape) string { return shape.GPU })
 	limits, err := Each(ctx, s.scope.Lab, shapesByGPU, func(ctx context.Context, shapes []*space.Shape) (Limit, error) {
 		return s.exploreGPU(ctx, shapes, gpus, limitSplits, prefetch)
 	})
+
 	searchedGPUs := map[space.Cell]int{}
 	for i, shapes := range shapesByGPU {
 		for _, cellShapes := range space.GroupBy(shapes, func(shape *space.Shape) space.Kind { return shape.Kind }) {
@@ -55,6 +57,7 @@ func (s *Search) exploreGPU(ctx context.Context, shapes []*space.Shape, gpus int
 		return limit, err
 	}
 	defer prefetch(single)()
+
 	pairs := space.OfKind(shapes, space.PairedPools)
 	splits = limitSplits(limit, single, pairs)
 	if single != nil {
@@ -63,6 +66,8 @@ func (s *Search) exploreGPU(ctx context.Context, shapes []*space.Shape, gpus int
 	if _, err := s.findCheapestPair(ctx, pairs, splits, guessPoolGPUs(gpus), prefetch); err != nil {
 		return limit, err
 	}
+
+	// Each way to divide the prompts into buckets gets a search of its own.
 	shapesByBorder := space.GroupBy(space.OfKind(shapes, space.SeveralBuckets), func(shape *space.Shape) string { return shape.Labels()[space.PoolsAxis] })
 	_, err = Each(ctx, s.scope.Lab, shapesByBorder, func(ctx context.Context, borderShapes []*space.Shape) (*Outcome, error) {
 		return s.findCheapest(ctx, borderShapes, limit, gpus)
@@ -70,12 +75,13 @@ func (s *Search) exploreGPU(ctx context.Context, shapes []*space.Shape, gpus int
 	return splits, err
 }
 
-// forSplits is the [splitLimit] of [splitAllowance]. It admits at least the smallest pair.
+// forSplits is the [splitLimit] of [splitAllowance]. It allows at least the smallest pair.
 func (l Limit) forSplits(single *Outcome, pairs []*space.Shape) Limit {
 	const rounding = 1e-9
 	if single == nil || pairs == nil {
 		return l
 	}
+
 	gpus := float64(single.NumGPUs())
 	bySmallestCost := func(a, b *space.Shape) int { return cmp.Compare(space.Smallest(a).Cost(), space.Smallest(b).Cost()) }
 	smallestPair := space.Smallest(slices.MinFunc(pairs, bySmallestCost))
@@ -93,6 +99,7 @@ func (s *Search) findAcrossCells(ctx context.Context, shapes []*space.Shape, lim
 			return space.OneIf(a[0].Cell != similar.Cell) - space.OneIf(b[0].Cell != similar.Cell)
 		})
 	}
+
 	for _, cellShapes := range cells {
 		var o *Outcome
 		switch {
@@ -129,6 +136,8 @@ func (s *Search) Prove(ctx context.Context, maxTrials int) (proven bool, err err
 			untried = append(untried, c)
 		}
 	}
+
+	// Candidates of equal cost run together, and the first cost at which one passes ends the proof.
 	slices.SortStableFunc(untried, func(a, b space.Candidate) int { return cmp.Compare(a.Cost(), b.Cost()) })
 	for len(untried) > 0 {
 		n := sort.Search(len(untried), func(i int) bool { return untried[i].Cost() > untried[0].Cost() })

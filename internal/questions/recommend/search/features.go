@@ -12,8 +12,8 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// describeFeatures words what a fleet relies on although a plain server lacks it. It leaves out what the search has set,
-// because the answer names those settings by themselves.
+// describeFeatures lists what a fleet relies on although a plain server lacks it. It leaves out what the search has
+// set, because the answer names those settings by themselves.
 func describeFeatures(plan *run.Plan, settings study.Object) (list []string) {
 	add := func(has bool, key, text string) {
 		searched := slices.ContainsFunc(settings, func(m study.Member) bool { return strings.Contains(m.Key, key) })
@@ -21,6 +21,7 @@ func describeFeatures(plan *run.Plan, settings study.Object) (list []string) {
 			list = append(list, text)
 		}
 	}
+
 	for i := range plan.Pools {
 		e := &plan.Pools[i].Engine
 		if s := e.Speculative; s != nil {
@@ -35,12 +36,13 @@ func describeFeatures(plan *run.Plan, settings study.Object) (list []string) {
 		add(e.VLLM.Policy == "priority", "vllm.policy", "priority scheduling")
 		add(e.SGLang.Priorities, "enable_priority_scheduling", "priority scheduling")
 	}
+
 	add(plan.Cache.Host(), "cache.l1_", "CPU offload")
 	add(plan.Cache.Store.On(), tunable.Store, "a shared KV store")
 	return list
 }
 
-// describeAcceptance words the rate at which drafts are accepted, or returns "" unless all have the same.
+// describeAcceptance formats the rate at which drafts are accepted, or returns "" unless all have the same.
 func describeAcceptance(s *engine.Speculative) string {
 	if rates := slices.Compact(slices.Clone(s.Acceptance.Rates)); len(rates) == 1 {
 		return fmt.Sprintf(" accepted at %.3g", rates[0])

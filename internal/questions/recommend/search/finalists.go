@@ -10,9 +10,9 @@ import (
 
 // finalist is a shape that has passed on the given traffic, at the cheapest size that has not failed on copies.
 type finalist struct {
-	*Outcome            // on the given traffic
-	numStagesPassed int // stages
-	// isUndersized reports that it has failed the next stage, and has not been sized again.
+	*Outcome        // on the given traffic
+	numStagesPassed int
+	// isUndersized reports that the finalist has failed the next stage, and has not been sized again.
 	isUndersized bool
 	// preference is higher if headroom has put it before others of its cost.
 	preference int
@@ -32,6 +32,7 @@ func (f *finalist) minCost() float64 {
 	if !f.isUndersized {
 		return f.Cost()
 	}
+
 	cost := f.With(0, f.Counts[0]+1).Cost()
 	for pool, n := range f.Counts {
 		cost = min(cost, f.With(pool, n+1).Cost())
@@ -74,8 +75,8 @@ type confirmationGoal struct {
 // canWin reports whether an outcome may become the answer.
 func canWin(o *Outcome) bool { return !o.IsAdvisory() }
 
-// settleFinalists tests finalists until each demand is met or has no finalist left. It always takes the most promising
-// finalist of each demand one step further, so no fleet runs on many copies while a cheaper one may hold.
+// settleFinalists tests finalists until each goal is met or has no finalist left. It always takes the most promising
+// finalist of each goal one step further, so no fleet runs on many copies while a cheaper one may hold.
 func (sel *Selection) settleFinalists(ctx context.Context, goals ...confirmationGoal) error {
 	for {
 		var pending []*finalist
@@ -89,6 +90,7 @@ func (sel *Selection) settleFinalists(ctx context.Context, goals ...confirmation
 		if pending == nil {
 			return nil
 		}
+
 		advance := func(ctx context.Context, i int) error { return sel.advanceFinalist(ctx, pending[i]) }
 		if err := sel.scope.Lab.Runner.Each(ctx, len(pending), advance); err != nil {
 			return err
@@ -96,14 +98,15 @@ func (sel *Selection) settleFinalists(ctx context.Context, goals ...confirmation
 	}
 }
 
-// settleWinner is [Selection.settleFinalists] for the fleet that wins. The search has tried the other shapes only below the
-// leader's cost. So when the first fleet of a cost fails, its neighbours are tried at that cost before it grows.
+// settleWinner is [Selection.settleFinalists] for the fleet that wins. The search has tried the other shapes only below
+// the leader's cost. So when the first fleet of a cost fails, its neighbours are tried at that cost before it grows.
 func (sel *Selection) settleWinner(ctx context.Context) error {
 	for {
 		f := mostPromising(sel.finalists, canWin)
 		if f == nil || !f.isUndersized && f.numStagesPassed >= len(sel.stages) {
 			return nil
 		}
+
 		err := sel.advanceFinalist(ctx, f)
 		if err == nil && f.Outcome != nil && f.isUndersized && f.Cost() != sel.lastFailedCost && sel.baseSearch.usesShortcut(equalNeighbours) {
 			sel.lastFailedCost = f.Cost()
@@ -123,30 +126,38 @@ func (sel *Selection) advanceFinalist(ctx context.Context, f *finalist) error {
 		f.numStagesPassed = len(sel.stages)
 		return nil
 	}
+
 	if !f.isUndersized {
+		// Idle cores start the trials that follow a pass, and those that follow a miss.
 		for _, later := range sel.stages[f.numStagesPassed+1:] {
 			defer later.prefetch(f.Candidate)()
 		}
 		defer stage.prefetch(stage.newSizer(UpTo(sel.scope.MaxGPUs)).largerSizes(f.Candidate, 1)...)()
+
 		o, err := stage.Try(ctx, f.Candidate)
 		if err != nil {
 			return err
 		}
+
 		f.isUndersized = !o.Passed
 		f.preference *= space.OneIf(o.Passed)
 		f.numStagesPassed += space.OneIf(o.Passed)
 		return nil
 	}
+
+	// The finalist has failed this stage. In a pair, usually only one pool is too small, so that pool grows first.
 	start := f.Candidate
-	if miss := stage.outcomes.get(start); f.Kind == space.PairedPools && miss != nil { // mostly only one pool is too small
+	if miss := stage.outcomes.get(start); f.Kind == space.PairedPools && miss != nil {
 		pool := miss.bottleneckPool()
 		start = start.With(pool, start.Counts[pool]+1)
 	}
+
 	o, err := stage.Resize(ctx, f.Shape, start, UpTo(sel.scope.MaxGPUs))
 	if err != nil || o == nil {
 		f.Outcome = nil
 		return err
 	}
+
 	f.isUndersized = false
 	f.numStagesPassed++
 	f.Outcome, err = sel.baseSearch.Try(ctx, o.Candidate)

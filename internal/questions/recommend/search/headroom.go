@@ -11,13 +11,14 @@ import (
 // HeadroomStep is the precision of a fleet's headroom, in percent of the given load.
 const HeadroomStep = 5
 
-// BisectLoad finds the highest percentage of the load, up to [sweep.MostPercent], at which a fleet holds. try judges a
+// BisectLoad finds the highest percentage of the load, up to [sweep.MostPercent], at which a fleet holds. try tests a
 // load by [Search.Scaled]. By chance, the fleet may fail at a lower load that was skipped. Idle cores begin the loads
 // that follow if a load fails and if it holds.
 func (s *Search) BisectLoad(fleet *Outcome, try func(percent float64) (sweep.Verdict, error)) (*sweep.Bracket, error) {
 	next := func(meets, fails float64) float64 { return nextLoad(meets, fails, fleet, HeadroomStep) }
 	b := sweep.NewHeadroom(HeadroomStep)
 	b.Propose = func() float64 { return next(b.Meets, b.Fails) }
+
 	return b, b.Narrow(0, func(percent float64) (sweep.Verdict, error) {
 		var likely []int
 		for _, interval := range [][2]float64{{b.Meets, percent}, {percent, b.Fails}} {

@@ -17,10 +17,12 @@ func (sel *Selection) HoldsWith(ctx context.Context, best *Outcome, change []key
 	if err != nil || !o.Passed {
 		return false, err
 	}
+
 	attainsAsMuch := sel.isBrief && o.Attained() >= best.Attained()
 	if sel.stages == nil || sel.needsNoCopies(o) || attainsAsMuch {
 		return true, nil
 	}
+
 	o, err = sel.stageSearch(len(sel.stages)).Try(ctx, c)
 	return err == nil && o.Passed, err
 }
@@ -28,7 +30,7 @@ func (sel *Selection) HoldsWith(ctx context.Context, best *Outcome, change []key
 // failsWhenRepeated is the reason of a fleet that passes only on the given traffic.
 const failsWhenRepeated = "the fleet misses the SLO under sustained traffic"
 
-// Judged describes a whole run of a fleet that is no candidate. So that an answer has one verdict on each fleet, it
+// Judged describes a complete run of a fleet that is no candidate. So that an answer has one verdict on each fleet, it
 // must also pass the stages that have refuted a candidate, and all stages if its own run has lacked the load.
 func (sel *Selection) Judged(ctx context.Context, o *Outcome) (*study.Fleet, error) {
 	trialBuilder := sel.scope.Lab
@@ -38,6 +40,7 @@ func (sel *Selection) Judged(ctx context.Context, o *Outcome) (*study.Fleet, err
 		if verdict.Misses() || verdict == slo.Met && i >= sel.lastFailedStage {
 			break
 		}
+
 		t, _, err := stage.traffic.Run(ctx, trialBuilder, o.Base, true)
 		if err != nil {
 			return nil, err
@@ -49,6 +52,7 @@ func (sel *Selection) Judged(ctx context.Context, o *Outcome) (*study.Fleet, err
 			verdict = longer
 		}
 	}
+
 	f.Meets = verdict == slo.Met
 	f.Reason = verdict.Reason()
 	return f, nil

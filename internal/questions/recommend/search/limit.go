@@ -39,7 +39,7 @@ func (l Limit) allows(c space.Candidate) bool {
 	return gpus <= l.maxGPUs && cost <= l.maxCost && !c.HasIdleInstances()
 }
 
-// maxInstances returns the most instances that one pool of a candidate can have; 0 if not even one is admitted.
+// maxInstances returns the most instances that one pool of a candidate can have; 0 if not even one is allowed.
 func (l Limit) maxInstances(c space.Candidate, pool int) int {
 	return sort.Search(max(0, l.maxGPUs), func(n int) bool { return !l.allows(c.With(pool, n+1)) })
 }
@@ -76,6 +76,8 @@ func (l Limit) Largest(shape *space.Shape, like *Outcome) (list []space.Candidat
 			instanceBound := l.maxInstances(space.Smallest(shape), pool) + 1
 			c = c.With(pool, max(1, min(l.maxInstances(c, pool), int(fraction*float64(instanceBound)))))
 		}
+
+		// The last pool takes what the others leave of the limit.
 		c = c.With(last, l.maxInstances(c, last))
 		if c.Counts[last] > 0 && !slices.ContainsFunc(list, func(other space.Candidate) bool { return space.InGridOrder(c, other) == 0 }) {
 			list = append(list, c)
@@ -92,6 +94,7 @@ func (l Limit) affordableGPUs(shapes []*space.Shape) int {
 			minGPUPrice = min(minGPUPrice, *cmp.Or(p.USDPerGPUHour, new(1.0)))
 		}
 	}
+
 	const rounding = 1e-9
 	if gpus := l.maxCost/minGPUPrice + rounding; gpus < float64(l.maxGPUs) {
 		return int(gpus)

@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// maxRoundWidth is the most shapes that run side by side against the same bound. It must not depend on the
+	// maxRoundWidth is the most shapes that run concurrently against the same bound. It must not depend on the
 	// number of cores, or else the answer would.
 	maxRoundWidth = 16
 	// About so many initial shapes are tried before the GPUs double. Few suffice, because a size that is too
@@ -22,9 +22,10 @@ const (
 type costMinimizer struct {
 	search *Search
 	best   *Outcome
-	// hasUsualRouter reports that the shapes include some with the usual router, so redundant candidates can be skipped.
+	// hasUsualRouter reports that the shapes include some with the usual router, so redundant candidates can be
+	// skipped.
 	hasUsualRouter  bool
-	lastMissByShape map[*space.Shape]*Outcome // the last miss of each shape
+	lastMissByShape map[*space.Shape]*Outcome
 }
 
 func (s *Search) newMinimizer(shapes []*space.Shape) *costMinimizer {
@@ -50,10 +51,12 @@ func (m *costMinimizer) run(ctx context.Context, shapes []*space.Shape, limit Li
 		}
 		gpus *= 2
 	}
+
 	others := lists.Filter(shapes, func(shape *space.Shape) bool { return !shape.IsInitial() })
 	if err := m.tryBelowBest(ctx, slices.Concat(m.defaultsFirst(initial), others), limit); err != nil {
 		return err
 	}
+
 	var gapShapes []*space.Shape
 	for _, g := range m.search.space.Gaps() {
 		below, above := m.lastMissByShape[g.Below], m.lastMissByShape[g.Above]
@@ -92,26 +95,29 @@ func (m *costMinimizer) defaultsFirst(shapes []*space.Shape) []*space.Shape {
 	return shapes
 }
 
-// tryBelowBest tries each shape at the largest size that would be cheaper than the best. It runs 1, 2, 4, … shapes side
-// by side while they fail, and starts again with one when the best has changed.
+// tryBelowBest tries each shape at the largest size that would be cheaper than the best. It runs 1, 2, 4, … shapes
+// concurrently while they fail, and starts again with one when the best has changed.
 func (m *costMinimizer) tryBelowBest(ctx context.Context, shapes []*space.Shape, limit Limit) error {
 	for width := 1; len(shapes) > 0; {
 		var round []space.Candidate
 		for ; len(round) < width && len(shapes) > 0; shapes = shapes[1:] {
 			round = append(round, m.largestCheaper(shapes[0], limit)...)
 		}
+
 		withdraw := m.search.prefetch(m.likelyAfter(round, shapes, limit)...)
 		outcomes, err := Each(ctx, m.search.scope.Lab, round, m.search.Try)
 		withdraw()
 		if err != nil {
 			return err
 		}
+
 		previousBest := m.best
 		for _, o := range outcomes {
 			if err := m.handleOutcome(ctx, o, limit); err != nil {
 				return err
 			}
 		}
+
 		width = min(2*width, maxRoundWidth)
 		if m.best != previousBest { // the next shapes may pass too, and a pass costs far more than a miss
 			width = 1
@@ -153,10 +159,13 @@ func (m *costMinimizer) handleOutcome(ctx context.Context, o *Outcome, limit Lim
 			return err
 		}
 	}
+
 	if !o.Passed {
 		m.lastMissByShape[o.Shape] = o
 		return nil
 	}
+
+	// The sizer starts from the shape's last miss, so that it skips the sizes that are known to fail.
 	sizer := m.search.newSizer(limit)
 	if len(o.Counts) == 1 && m.lastMissByShape[o.Shape] != nil {
 		sizer.misses = []*Outcome{m.lastMissByShape[o.Shape]}

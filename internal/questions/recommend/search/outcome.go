@@ -15,12 +15,12 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// Outcome is a candidate with its trial. It has passed if the run was whole and met the target.
+// Outcome is a candidate with its trial. It has passed if the run was complete and met the target.
 type Outcome struct {
 	space.Candidate
 	*study.Trial
 	Base          *config.Base // without the changes of the traffic
-	Point         *sweep.Point // nil unless it ran whole
+	Point         *sweep.Point // nil unless it ran to its end
 	Passed        bool
 	scaleFraction float64 // the fraction of the instances and the traffic with which it ran
 	onExcerpt     bool
@@ -34,21 +34,21 @@ func shapeOf(o *Outcome) *space.Shape {
 	return o.Shape
 }
 
-// Attained returns the share of the calls that met the target, or -1 if that is not known.
+// Attained returns the fraction of the calls that met the target, or -1 if that is not known.
 func (o *Outcome) Attained() float64 { return *cmp.Or(o.Attainment, new(-1.0)) }
 
-// InFlight returns the mean number of requests in a whole run's fleet, by Little's law.
+// InFlight returns the mean number of requests in a complete run's fleet, by Little's law.
 func (o *Outcome) InFlight() float64 {
 	return o.Figure(summarykey.RequestThroughput) * o.Figure(summarykey.MeanE2EMs) / 1000
 }
 
-// billedMs returns the time for which the fleet of a whole run was paid.
+// billedMs returns the time for which the fleet of a complete run was paid.
 func (o *Outcome) billedMs() float64 {
 	return 3600e3 * o.Figure(summarykey.ScalingGPUHours) / float64(o.NumGPUs())
 }
 
-// bottleneckPool returns the pool of a pair that is likeliest to have made it fail: the one that was full at full load, or
-// else the one whose bound most calls have missed.
+// bottleneckPool returns the pool of a pair that is likeliest to have made it fail: the one that was full at full load,
+// or else the one whose bound most calls have missed.
 func (o *Outcome) bottleneckPool() int {
 	if o.FullPool == metrics.DecodePool.String() || o.FullPool == "" && o.MostlyTPOT {
 		return space.Decode
@@ -84,11 +84,12 @@ func simplerFirst(a, b *Outcome) int {
 	return cmp.Or(space.BySimplicity(a.Shape, b.Shape), cmp.Compare(b.Attained(), a.Attained()), space.InGridOrder(a.Candidate, b.Candidate))
 }
 
-// FleetOf describes an outcome. It returns nil unless the outcome, which may be nil, ran whole.
+// FleetOf describes an outcome. It returns nil unless the outcome, which may be nil, ran to its end.
 func FleetOf(scope *space.Scope, o *Outcome) *study.Fleet {
 	if o == nil || o.Status != study.OK {
 		return nil
 	}
+
 	fleet := &study.Fleet{
 		System: o.System(), Deployments: o.Deployments(), GPUs: *cmp.Or(o.GPUs, new(0.0)), USDPerHour: o.USDPerHour,
 		USDPerMillion:       study.Known(o.Figure(summarykey.USDPerMillionOutputTokens)),
@@ -101,11 +102,14 @@ func FleetOf(scope *space.Scope, o *Outcome) *study.Fleet {
 	if !o.Passed {
 		fleet.Reason = o.Verdict(&scope.Lab.Target).Reason()
 	}
+
 	isScreened := 0 < o.scaleFraction && o.scaleFraction < 1
 	fleet.Estimated = isScreened || o.onExcerpt
 	if fleet.Estimated {
 		fleet.Job = nil // only a part of it ran
 	}
+
+	// A screening run had only some of the instances, so the size and the price come from the full configuration.
 	plan := o.Point.Plan
 	if isScreened {
 		fullSize, err := scope.Lab.Point(o.Base)
@@ -118,6 +122,7 @@ func FleetOf(scope *space.Scope, o *Outcome) *study.Fleet {
 		fleet.GPUs = float64(o.NumGPUs())
 		_, fleet.USDPerHour = trial.Cost(plan.Pools)
 	}
+
 	if o.Shape != nil {
 		fleet.Repairs = o.Repairs()
 	}

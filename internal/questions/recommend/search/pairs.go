@@ -56,9 +56,12 @@ func (p *pairSearch) find(ctx context.Context, gpus [2]int) (_ *Outcome, err err
 	if p.minima[space.Decode] == nil || err != nil {
 		return nil, err
 	}
+
+	// The prefill pool gets what the decode pool leaves of the limit. With fixed tasks it gets the whole limit, because
+	// the stand-in has raised the load, so the decode pool may still shrink.
 	p.isolatedShapes[space.Prefill] = p.search.scope.Isolate(p.pairs, space.Prefill, &p.minima[space.Decode].Candidate)
 	prefillLimit := p.limit
-	if !p.search.scope.Traffic.FixedTasks { // with fixed tasks, the stand-in has raised the load, so the decode pool may still shrink
+	if !p.search.scope.Traffic.FixedTasks {
 		prefillLimit = prefillLimit.minus(p.minima[space.Decode].Candidate)
 		prefillLimit.maxCost *= screeningCostSlack
 	}
@@ -66,6 +69,7 @@ func (p *pairSearch) find(ctx context.Context, gpus [2]int) (_ *Outcome, err err
 	if p.minima[space.Prefill] == nil || err != nil {
 		return nil, err
 	}
+
 	return p.walk(ctx)
 }
 
@@ -81,6 +85,7 @@ func (p *pairSearch) walk(ctx context.Context) (*Outcome, error) {
 		if !p.search.usesShortcut(pairWalk) {
 			break
 		}
+
 		candidates, err := p.likeliestPairs(ctx, divisions)
 		if err != nil {
 			return nil, err
@@ -89,6 +94,7 @@ func (p *pairSearch) walk(ctx context.Context) (*Outcome, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		var best *Outcome
 		for _, o := range outcomes {
 			best = betterPassing(best, o)
@@ -101,6 +107,8 @@ func (p *pairSearch) walk(ctx context.Context) (*Outcome, error) {
 			lastTried = candidates
 		}
 	}
+
+	// If the walk has tried no pair, the sizing starts from the two minima.
 	if lastTried == nil {
 		c, ok := p.join(p.minima[space.Prefill], p.minima[space.Decode])
 		if !ok {
@@ -130,6 +138,7 @@ func (p *pairSearch) costLevels() [][]poolCosts {
 		}
 		costs[pool] = slices.Compact(slices.Sorted(slices.Values(costs[pool])))
 	}
+
 	var divisions []poolCosts
 	for _, prefillCost := range costs[space.Prefill] {
 		for _, decodeCost := range costs[space.Decode] {
@@ -138,6 +147,7 @@ func (p *pairSearch) costLevels() [][]poolCosts {
 			}
 		}
 	}
+
 	slices.SortStableFunc(divisions, func(a, b poolCosts) int { return cmp.Compare(a.total(), b.total()) })
 	levels := space.GroupBy(divisions, poolCosts.total)
 	return levels[:min(len(levels), costsToWalk)]
@@ -149,7 +159,7 @@ func (p *pairSearch) maxCost() float64 {
 	return trial.Round(float64(p.limit.maxGPUs) * max(price(p.minima[space.Prefill]), price(p.minima[space.Decode])))
 }
 
-// likeliestPairs returns the pairs of some divisions whose parts missed least when they ran alone.
+// likeliestPairs returns the pairs with the given pool costs whose parts missed least when they ran alone.
 func (p *pairSearch) likeliestPairs(ctx context.Context, divisions []poolCosts) (list []space.Candidate, err error) {
 	type ratedPair struct {
 		space.Candidate
@@ -167,6 +177,7 @@ func (p *pairSearch) likeliestPairs(ctx context.Context, divisions []poolCosts) 
 				break
 			}
 		}
+
 		for _, prefill := range passing[space.Prefill] {
 			for _, decode := range passing[space.Decode] {
 				if c, ok := p.join(prefill, decode); ok && p.limit.allows(c) {
@@ -175,6 +186,7 @@ func (p *pairSearch) likeliestPairs(ctx context.Context, divisions []poolCosts) 
 			}
 		}
 	}
+
 	slices.SortStableFunc(pairs, func(a, b ratedPair) int { return cmp.Compare(b.attainment, a.attainment) })
 	for _, r := range pairs[:min(len(pairs), pairsPerCost)] {
 		list = append(list, r.Candidate)
@@ -191,10 +203,12 @@ func (p *pairSearch) passingAt(ctx context.Context, pool int, cost float64) ([]*
 			candidates = append(candidates, c)
 		}
 	}
+
 	outcomes, err := Each(ctx, p.search.scope.Lab, candidates, p.search.isolatedPoolSearch().Try)
 	if err != nil {
 		return nil, err
 	}
+
 	outcomes = slices.DeleteFunc(outcomes, func(o *Outcome) bool { return !o.Passed })
 	slices.SortFunc(outcomes, betterFirst)
 	return outcomes[:min(2, len(outcomes))], nil

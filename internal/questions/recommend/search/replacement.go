@@ -7,10 +7,10 @@ import (
 	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 )
 
-// cheapestHolding is [Selection.confirmCheapest]. If the copies need a dearer fleet than the given traffic, it also searches
-// on them below that cost, in the cells that may still have a cheaper fleet. These are the splits that were tried only
-// below the first winner. After a rise of over a tenth, the shapes were compared at the wrong size, so each cell
-// that has passed below that cost is searched once more. A smaller rise bounds what that could save.
+// cheapestHolding is [Selection.confirmCheapest]. If the copies need a dearer fleet than the given traffic, it also
+// searches on them below that cost, in the cells that may still have a cheaper fleet. These are the splits that were
+// tried only below the first winner. After a rise of over a tenth, the shapes were compared at the wrong size, so each
+// cell that has passed below that cost is searched once more. A smaller rise bounds what that could save.
 func (sel *Selection) cheapestHolding(ctx context.Context) (*Outcome, error) {
 	const muchDearerFactor = 1.1
 	best, err := sel.confirmCheapest(ctx)
@@ -18,10 +18,12 @@ func (sel *Selection) cheapestHolding(ctx context.Context) (*Outcome, error) {
 	if err != nil || sel.lastFailedStage == 0 || !costsMore(best, leader) || !sel.baseSearch.usesShortcut(secondSearch) {
 		return best, err
 	}
+
 	isMuchDearer := best == nil || best.Cost() > muchDearerFactor*leader.Cost()
 	if isMuchDearer && (best == nil || best.Cost() > leader.WithOneMore().Cost()) {
 		sel.isTrafficTooShort = true
 	}
+
 	limit := UpTo(sel.scope.MaxGPUs).Below(best)
 	cells := space.GroupBy(sel.space.Likely(), func(shape *space.Shape) space.Cell { return shape.Cell })
 	var shapesToSearch []*space.Shape
@@ -34,6 +36,8 @@ func (sel *Selection) cheapestHolding(ctx context.Context) (*Outcome, error) {
 		}
 	}
 	sel.searchedAgain = sel.searchedAgain || isMuchDearer
+
+	// A pool of a pair is still sized alone without the copies, unless the given traffic is too short to size a fleet.
 	onCopies := sel.baseSearch.onTraffic(sel.stageSearch(sel.numRivalStages()).traffic)
 	if !sel.isTrafficTooShort {
 		onCopies.poolSearch = sel.baseSearch.isolatedPoolSearch()
@@ -42,6 +46,7 @@ func (sel *Selection) cheapestHolding(ctx context.Context) (*Outcome, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	for _, cellShapes := range cells {
 		sel.searchedGPUsByCell[cellShapes[0].Cell] = max(sel.searchedGPUsByCell[cellShapes[0].Cell], limit.Below(cheaper).affordableGPUs(cellShapes))
 	}

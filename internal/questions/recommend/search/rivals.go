@@ -10,7 +10,6 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/study"
 )
 
-// axisValue is a value of an axis.
 type axisValue struct{ axis, label string }
 
 // otherValues lists the values that a fleet does not have on the compared axes. With borders it lists every value
@@ -94,7 +93,7 @@ func (sel *Selection) Comparisons() []study.Comparison {
 	return list
 }
 
-// MostAttaining runs candidates whole, and returns the one with the highest attainment.
+// MostAttaining runs candidates to their end, and returns the one with the highest attainment.
 func (s *Search) MostAttaining(ctx context.Context, list []space.Candidate) (*Outcome, error) {
 	outcomes, err := Each(ctx, s.scope.Lab, list, s.RunWhole)
 	if err != nil || len(list) == 0 {
@@ -118,6 +117,7 @@ func (s *Search) closestFleet(ctx context.Context) (*Outcome, error) {
 	for _, shape := range s.space.InitialShapes() {
 		list = append(list, UpTo(s.scope.MaxGPUs).Largest(shape, nil)[0])
 	}
+
 	o, err := s.MostAttaining(ctx, list)
 	if err != nil || o == nil || !o.Passed {
 		return o, err

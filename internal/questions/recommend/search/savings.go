@@ -17,10 +17,12 @@ func (sel *Selection) Savings(ctx context.Context, best *Outcome, heldValues spa
 	if !sel.nothingHolds {
 		limit = limit.Below(best)
 	}
+
 	var currentLevers []string
 	if best != nil {
 		currentLevers = best.Levers()
 	}
+
 	leverSets := sel.scope.OpenLevers()
 	outcomes, err := Each(ctx, sel.scope.Lab, leverSets, func(ctx context.Context, added []string) (*Outcome, error) {
 		if limit.affordableGPUs(sel.space.Shapes()) == 0 {
@@ -32,12 +34,14 @@ func (sel *Selection) Savings(ctx context.Context, best *Outcome, heldValues spa
 		}
 		return sel.sizeWithLevers(ctx, sp, limit, best)
 	})
+
 	savings := []study.Saving{}
 	for i, o := range outcomes {
 		if o != nil {
 			savings = append(savings, study.Saving{Levers: leverSets[i], Fleet: FleetOf(sel.scope, o)})
 		}
 	}
+
 	cost := func(s study.Saving) float64 { return *cmp.Or(s.Fleet.USDPerHour, &s.Fleet.GPUs) }
 	slices.SortStableFunc(savings, func(a, b study.Saving) int { return cmp.Compare(cost(a), cost(b)) })
 	return savings, err
@@ -60,6 +64,7 @@ func (sel *Selection) sizeWithLevers(ctx context.Context, sp *space.Space, limit
 	if err != nil || first == nil || rivals == nil {
 		return first, err
 	}
+
 	onCopies := baseSearch.onTraffic(rivals.traffic)
 	o, err := onCopies.Resize(ctx, first.Shape, first.Candidate, limit)
 	if err == nil && costsMore(o, first) { // other shapes may do better at the size that the copies need
@@ -67,6 +72,7 @@ func (sel *Selection) sizeWithLevers(ctx context.Context, sp *space.Space, limit
 		other, err = onCopies.findAcrossCells(ctx, sp.Shapes(), limit.Below(o), cmp.Or(o, like, first))
 		o = betterPassing(o, other)
 	}
+
 	if err != nil || o == nil {
 		return nil, err
 	}

@@ -19,14 +19,15 @@ func (s *Search) Scaled(ctx context.Context, b *config.Base, factor float64) (*s
 	return s.runScaled(ctx, sweep.Scale, b, factor)
 }
 
-// runScaled runs a configuration under a multiple of the load on an axis. Unless that is the rate, a limit on calls grows
-// too, so that the run covers the same part of the trace.
+// runScaled runs a configuration under a multiple of the load on an axis. Unless that is the rate, a limit on calls
+// grows too, so that the run covers the same part of the trace.
 func (s *Search) runScaled(ctx context.Context, axis string, b *config.Base, factor float64) (*study.Trial, error) {
 	if axis == sweep.Rate {
 		return s.runScaledRate(ctx, b, factor)
 	}
 
-	if s.scope.HasOneClient() { // each step of its headroom is the same run of two
+	// Clients come in whole numbers, so each step of one client's headroom is the same run with two.
+	if s.scope.HasOneClient() {
 		factor = math.Ceil(factor)
 	}
 	b, err := b.With(space.Scaling(b, factor)...)
@@ -60,7 +61,7 @@ func (s *Search) runScaledRate(ctx context.Context, b *config.Base, factor float
 	return t, err
 }
 
-// runOnCopies runs a trial that is no row of the results. Only a run under an opposite may be aborted.
+// runOnCopies runs a trial that is no row of the results. Only a run of a sensitivity case may be aborted.
 func (s *Search) runOnCopies(ctx context.Context, b *config.Base, copies sweep.Repetition) (*study.Trial, *sweep.Point, error) {
 	traffic := s.traffic
 	traffic.Copies = copies

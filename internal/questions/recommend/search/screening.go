@@ -15,8 +15,8 @@ import (
 // a run on the whole traffic.
 
 const (
-	// The part of a pool has at least so many instances and GPUs, and keeps so many calls and tasks of a log,
-	// or so many users.
+	// A screening run has at least so many instances and GPUs, and keeps so many calls and tasks of a log, or so many
+	// users.
 	minScreeningInstances = 3
 	minScreeningGPUs      = 4
 	minScreeningCalls     = 2000
@@ -45,12 +45,13 @@ func (s *Search) numUsers() float64 {
 	return float64(*cmp.Or(a.Users, new(0))) * *cmp.Or(a.Scale, new(1.0))
 }
 
-// scaledDown returns the instances with which a candidate runs, and their share of all. The share is 1 unless this
-// is a screening run of a single pool, and its part has at most two thirds of the instances.
+// scaledDown returns the instances with which a candidate runs, and their fraction of all its instances. The fraction
+// is 1 unless this is a screening run of a single pool that needs at most two thirds of the instances.
 func (s *Search) scaledDown(c space.Candidate) (counts []int, fraction float64) {
 	if !s.isScreening || len(c.Counts) > 1 {
 		return c.Counts, 1
 	}
+
 	fullCount := c.Counts[0]
 	scaledCount := max(minScreeningInstances, minScreeningGPUs/int(c.Pools()[0].GPUs()))
 	if users := s.numUsers(); users > 0 {
@@ -60,6 +61,7 @@ func (s *Search) scaledDown(c space.Candidate) (counts []int, fraction float64) 
 		minFraction := min(1, float64(max(1, s.traffic.Every))*minTrafficFraction)
 		scaledCount = max(scaledCount, int(math.Ceil(minFraction*float64(fullCount))))
 	}
+
 	if 3*scaledCount > 2*fullCount { // the part would save too little work
 		return c.Counts, 1
 	}
@@ -73,6 +75,7 @@ func (s *Search) findCheapest(ctx context.Context, shapes []*space.Shape, limit 
 	if err := firstPass.run(ctx, shapes, limit, fromGPUs); err != nil || s.screeningSearch == nil {
 		return firstPass.best, err
 	}
+
 	fullSize := s.newMinimizer(shapes)
 	if firstPass.best != nil {
 		defer s.prefetch(fullSize.likelyAfter(nil, firstPass.runnerUpShapes(), limit.Below(firstPass.best))...)()
@@ -91,6 +94,7 @@ func (m *costMinimizer) runnerUpShapes() (list []*space.Shape) {
 	if !m.search.usesShortcut(runnerUpTrials) {
 		return nil
 	}
+
 	nearest := slices.SortedFunc(maps.Values(m.lastMissByShape), nearestFirst)
 	nearest = slices.DeleteFunc(nearest, func(o *Outcome) bool { return m.best != nil && o.Shape == m.best.Shape || costsMore(o, m.best) })
 	for _, o := range nearest[:min(len(nearest), numRunnersUp)] {

@@ -30,22 +30,22 @@ type Selection struct {
 	baseSearch         *Search            // on the given traffic
 	searchedGPUsByCell map[space.Cell]int // the result of [Search.Explore]
 
-	// OnConfirmed, if set, hears of the cheapest fleet that holds after each confirmation, and of its longer run, which
-	// may be nil. A later step may find another fleet.
+	// OnConfirmed, if set, is called after each confirmation with the cheapest fleet that holds, and with its longer
+	// run, which may be nil. A later step may find another fleet.
 	OnConfirmed func(*Outcome, *study.Confirmation)
 
 	comparedAxes []string // the axes whose other values have been sized
 	isBrief      bool     // see [finalPhase.skipLosers]
 
-	excerptSearch *Search            // nil unless one has led to the winner
-	excerptWinner space.CandidateKey // the winner on the excerpt
+	excerptSearch *Search // nil unless an excerpt has led to the winner
+	excerptWinner space.CandidateKey
 
 	stages        []*Search // on 3 copies, 9, and all
 	callsPerCopy  float64
 	isTrafficLong bool // one copy lasts as long as a confirmation must, and reaches its load
 	// winnerRanLonger reports that the cheapest fleet that holds was not exempt from the stages.
 	winnerRanLonger bool
-	// finalists has the cheapest size of each shape that has passed. entered has the sizes with which they began.
+	// finalists has the cheapest size of each shape that has passed. seenFinalists has the sizes with which they began.
 	finalists     []*finalist
 	seenFinalists map[space.CandidateKey]bool
 	// lastFailedStage is the number of the last stage, counted from 1, on which a would-be winner has failed, or 0.
@@ -77,7 +77,7 @@ func (sel *Selection) Given() *Search { return sel.baseSearch }
 // Closest returns the fleet that missed the target least if none has passed, or else nil.
 func (sel *Selection) Closest() *Outcome { return sel.closest }
 
-// Run returns the cheapest fleet that holds, or nil, and records in a how it was found and confirmed. gpus is
+// Run returns the cheapest fleet that holds, or nil, and records in answer how it was found and confirmed. gpus is
 // a guess of its size, or 0. If fleets pass but none holds on the copies, it returns the refuted winner.
 func (sel *Selection) Run(ctx context.Context, gpus int, answer *study.Recommendation) (best *Outcome, err error) {
 	if err := sel.explore(ctx, gpus); err != nil {
@@ -87,6 +87,7 @@ func (sel *Selection) Run(ctx context.Context, gpus int, answer *study.Recommend
 	if err != nil {
 		return nil, err
 	}
+
 	large := sel.effort.Large || isLarge(sel.scope) || sel.excerptSearch != nil
 	phase := &finalPhase{Selection: sel, guessedGPUs: gpus, answer: answer}
 	steps := phase.fullSteps()
@@ -94,12 +95,16 @@ func (sel *Selection) Run(ctx context.Context, gpus int, answer *study.Recommend
 	if large && hasLead && !sel.effort.Thorough {
 		steps = phase.briefSteps()
 	}
+
 	for _, step := range steps {
 		if err := step(ctx); err != nil {
 			return nil, err
 		}
 	}
+
 	best, err = sel.recordConfirmation(ctx, phase.best, answer)
+
+	// The proof covers only the leader on the given traffic, and not a dearer fleet that the copies need.
 	if best != nil {
 		answer.Search.Proven = answer.Search.Proven && best.Cost() <= sel.baseSearch.Leader().Cost()
 	}
@@ -107,13 +112,13 @@ func (sel *Selection) Run(ctx context.Context, gpus int, answer *study.Recommend
 	return best, err
 }
 
-// maxSmallSearchCalls is the number of simulated calls up to which a question is small. If finding and confirming the winner
-// took more, the answer is brief: sizing the fleets that lose would take several times as long. Unlike a time, the
-// count is the same for any number of cores and of stored trials.
+// maxSmallSearchCalls is the number of simulated calls up to which a question is small. If finding and confirming the
+// winner took more, the answer is brief: sizing the fleets that lose would take several times as long. Unlike a time,
+// the count is the same for any number of cores and of stored trials.
 const maxSmallSearchCalls = 100_000
 
-// isLarge reports whether the trials so far have exceeded [maxSmallSearchCalls]. A call counts once more for every 16,000
-// tokens of the median prompt.
+// isLarge reports whether the trials so far have exceeded [maxSmallSearchCalls]. A call counts once more for every
+// 16,000 tokens of the median prompt.
 func isLarge(s *space.Scope) bool {
 	const tokensOfACall = 16_000
 	return s.Lab.Runner.Calls()*(tokensOfACall+s.Traffic.PromptQuantile(0.5))/tokensOfACall > maxSmallSearchCalls
@@ -140,7 +145,7 @@ func (sel *Selection) ConfirmLike(ctx context.Context, other *Outcome) (*Outcome
 	return sel.confirmCheapest(ctx)
 }
 
-// Announce has the selection call tell with each fleet that is cheaper than those before.
+// Announce has the selection call notify with each fleet that is cheaper than those before.
 func (sel *Selection) Announce(notify func(*study.Fleet)) {
 	var mu sync.Mutex
 	var best *Outcome
@@ -167,6 +172,7 @@ func (sel *Selection) Results() study.Results {
 		rows = append(rows, o.RowOf(study.Row{Trial: o.Trial}, nil))
 	}
 	space.SortRows(rows)
+
 	for _, stage := range sel.stages {
 		for _, o := range stage.outcomes.inGridOrder() {
 			rows = append(rows, o.RowOf(study.Row{Trial: o.Trial, Longer: true}, nil))

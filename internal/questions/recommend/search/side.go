@@ -26,6 +26,7 @@ func (sel *Selection) otherShapes(fleet *Outcome, onlyLayouts bool) []*space.Sha
 		single = fleet.Shape
 	}
 	heldValues := sel.scope.HeldValues(fleet.Shape, single)
+
 	shapes := lists.Filter(space.OfKind(sel.space.Shapes(), space.OnePool), func(shape *space.Shape) bool {
 		switch {
 		case shape == fleet.Shape || shape.GPU != fleet.GPU:
@@ -35,14 +36,16 @@ func (sel *Selection) otherShapes(fleet *Outcome, onlyLayouts bool) []*space.Sha
 		}
 		return shape.IsInitial() || shape.Has(tunable.Router, heldValues[tunable.Router])
 	})
+
 	slices.SortStableFunc(shapes, func(a, b *space.Shape) int {
 		return cmp.Compare(a.Differences(fleet.Shape), b.Differences(fleet.Shape))
 	})
 	return shapes
 }
 
-// tryOtherShapes returns the cheapest fleet within a limit among cheapest, which may be nil, and the other shapes. size finds that of
-// one shape from its largest candidate. A brief answer that has a fleet tries only other layouts.
+// tryOtherShapes returns the cheapest fleet within a limit among the cheapest so far, which may be nil, and the other
+// shapes. sizeShape sizes one shape, starting from its largest candidate. A brief answer that has a fleet tries only
+// other layouts.
 func (sel *Selection) tryOtherShapes(fleet, cheapest *Outcome, limit Limit, sizeShape func(space.Candidate, Limit) (*Outcome, error)) (*Outcome, error) {
 	onlyLayouts := sel.Uses().isRough || sel.isBrief && cheapest != nil
 	for _, shape := range sel.otherShapes(fleet, onlyLayouts) {
@@ -80,7 +83,7 @@ func Changes(shape, other *space.Shape) (changes map[string]string) {
 }
 
 // SizeWith returns the cheapest fleet with a change to its servers, or nil. s and limit are as for [Selection.Size].
-// size guesses the result as a multiple of the best fleet. Above 1, the change cannot save GPUs.
+// sizeFactor guesses the result as a multiple of the best fleet. Above 1, the change cannot save GPUs.
 func (sel *Selection) SizeWith(
 	ctx context.Context, s *Search, best *Outcome, change func(*sweep.Point) []keys.Assignment, sizeFactor float64, limit Limit,
 ) (*Outcome, error) {
@@ -95,6 +98,7 @@ func (sel *Selection) SizeWith(
 		}
 		return shape.AuxiliaryWith(change(p)...)
 	}
+
 	o, err := sel.Size(ctx, s, withChange(best.Shape), best.Times(sizeFactor), limit)
 	isImplausible := sizeFactor < 1 && costsMore(o, best) // a part of a fleet may need more than its share
 	if err == nil && isImplausible && s != sel.Uses().Checks {
@@ -103,9 +107,12 @@ func (sel *Selection) SizeWith(
 	if err != nil {
 		return nil, err
 	}
-	if sizeFactor > 1 && !costsMore(o, best) { // whatever a short trace shows
+
+	// Such a change needs at least the best fleet, whatever a short trace shows.
+	if sizeFactor > 1 && !costsMore(o, best) {
 		return sel.AtLeast(ctx, o, best)
 	}
+
 	return sel.tryOtherShapes(best, o, limit, func(c space.Candidate, limit Limit) (*Outcome, error) {
 		other, err := sel.Size(ctx, s, withChange(c.Shape), c, limit)
 		if sizeFactor > 1 && costsMore(best, other) { // it has passed by chance
@@ -115,8 +122,9 @@ func (sel *Selection) SizeWith(
 	})
 }
 
-// OnAnyGPU returns the cheapest fleet of any GPU type with a change that cannot save GPUs, or nil. cheapest is the result of
-// [Selection.SizeWith] for the best fleet. A type that costs as much as that even without the change needs no trial.
+// OnAnyGPU returns the cheapest fleet of any GPU type with a change that cannot save GPUs, or nil. cheapest is the
+// result of [Selection.SizeWith] for the best fleet. A type that costs as much as that even without the change needs no
+// trial.
 func (sel *Selection) OnAnyGPU(
 	ctx context.Context, best, cheapest *Outcome, change func(*sweep.Point) []keys.Assignment, sizeFactor float64, limit Limit,
 ) (*Outcome, error) {
@@ -134,13 +142,14 @@ func (sel *Selection) OnAnyGPU(
 	return cheapest, nil
 }
 
-// Moves tests the size of a fleet against an opposite. If that changes by more than [sweep.Tolerance], the new size is
-// found to a tenth. If the fleet is no answer, any size within the limit moves the answer. Moves returns nil if the
-// opposite cannot run.
+// Moves tests the size of a fleet against a sensitivity case. If that changes by more than [sweep.Tolerance], the new
+// size is found to a tenth. If the fleet is no answer, any size within the limit moves the answer. Moves returns nil if
+// the case cannot run.
 func (sel *Selection) Moves(ctx context.Context, sensitivity *sweep.SensitivityCase, fleet *Outcome, isAnswer bool, limit Limit) (*study.Dependence, error) {
 	const firstGuessFactor = 1.4
 	s := sel.Under(sensitivity, fleet)
 	dependence := sensitivity.Dependence()
+
 	probe := limit.Largest(fleet.Shape, fleet)[0]
 	if isAnswer {
 		dependence.GPUs = fleet.GPUs
@@ -149,9 +158,11 @@ func (sel *Selection) Moves(ctx context.Context, sensitivity *sweep.SensitivityC
 			limit = limit.clearlyBelow(fleet)
 		}
 	}
+
+	// One trial of the probe shows whether the fleet's own shape moves the answer. If so, the sizer finds the new size.
 	var sameShape *Outcome
 	sizer := s.newTenthSizer(limit)
-	if dependence.Harder || limit.allows(probe) { // else it cannot shrink
+	if dependence.Harder || limit.allows(probe) { // otherwise the fleet cannot shrink
 		o, err := sizer.trySize(ctx, probe)
 		switch {
 		case err != nil || o.Status == study.Refused:
@@ -169,10 +180,12 @@ func (sel *Selection) Moves(ctx context.Context, sensitivity *sweep.SensitivityC
 			return nil, err
 		}
 	}
+
 	cheapest, err := sel.tryOtherShapes(fleet, sameShape, limit, func(c space.Candidate, limit Limit) (*Outcome, error) {
 		return s.newTenthSizer(limit).sizeFrom(ctx, c.Shape, c)
 	})
 	dependence.Trials = s.numTrials()
+
 	switch {
 	case cheapest == nil:
 		dependence.Moves = dependence.Harder
@@ -181,6 +194,7 @@ func (sel *Selection) Moves(ctx context.Context, sensitivity *sweep.SensitivityC
 	default:
 		dependence.Moves = (!dependence.Harder || cheapest.Cost() > sweep.Tolerance*fleet.Cost()) && !isRounding(cheapest.NumGPUs(), fleet.NumGPUs())
 	}
+
 	if dependence.Moves {
 		dependence.GPUs = nil
 	}
@@ -218,8 +232,8 @@ func sizeAtTolerance(c space.Candidate, above bool) space.Candidate {
 	return c
 }
 
-// LoadUnder is [sweep.Lab.LoadUnder] for the largest fleet of each layout. fleet has run at the load ran, which is
-// the answer, unless that is 0.
+// LoadUnder is [sweep.TrialBuilder.LoadUnder] for the largest fleet of each layout. fleet has run at fleetLoad, which
+// equals the answer's maxLoad unless that is 0.
 func (sel *Selection) LoadUnder(
 	ctx context.Context, sensitivity *sweep.SensitivityCase, fleet *Outcome, axis string, fleetLoad, maxLoad float64,
 ) (*study.Dependence, error) {
@@ -231,6 +245,8 @@ func (sel *Selection) LoadUnder(
 	for _, shape := range sel.otherShapes(fleet, true) {
 		candidates = append(candidates, limit.Largest(shape, nil)...)
 	}
+
+	// A load fits if any candidate meets the target. If none does, the first miss stands for them all.
 	numTrials := 0
 	dependence, err := sel.scope.Lab.LoadUnder(sensitivity, axis, maxLoad, func(load float64) (first *study.Trial, err error) {
 		for i, c := range candidates {
@@ -248,6 +264,7 @@ func (sel *Selection) LoadUnder(
 		}
 		return first, nil
 	})
+
 	if dependence != nil {
 		dependence.Trials = numTrials
 		if dependence.Moves {

@@ -40,6 +40,8 @@ func (s *shapeSizer) sizeFrom(ctx context.Context, shape *space.Shape, like spac
 	if !s.limit.allows(c) {
 		return nil, nil
 	}
+
+	// Each pool starts with the GPUs that it has in like, or with an equal part of them if like has other pools.
 	for pool, p := range shape.Pools() {
 		gpus := like.NumGPUs() / len(shape.Pools())
 		if len(like.Pools()) == len(shape.Pools()) {
@@ -48,11 +50,12 @@ func (s *shapeSizer) sizeFrom(ctx context.Context, shape *space.Shape, like spac
 		c = c.With(pool, max(1, min(s.limit.maxInstances(c, pool), gpus/int(p.GPUs()))))
 	}
 	s.guessedCounts = c.Counts
+
 	next := []space.Candidate{c}
 	for step := 1; len(next) > 0; step *= 2 {
 		for _, c := range next {
 			o, err := s.trySize(ctx, c)
-			if err != nil || o.Status == study.Refused { // for every size
+			if err != nil || o.Status == study.Refused { // a refusal holds for every size
 				return nil, err
 			}
 			if o.Passed {
@@ -114,10 +117,12 @@ func (s *shapeSizer) largerSizes(c space.Candidate, steps int) (list []space.Can
 	if s.isRough(c) {
 		stepsToDouble = 4
 	}
+
 	last := len(c.Counts) - 1
 	for _, firstPool := range []int{0, last} {
 		larger := c
 		for i := range c.Counts {
+			// This visits the pools forwards from the first one, or backwards from the last one.
 			pool := max(i-firstPool, firstPool-i)
 			n := c.Counts[pool]
 			larger = larger.With(pool, min(s.limit.maxInstances(larger, pool), n+steps*max(1, n/stepsToDouble)))
@@ -139,12 +144,14 @@ func (s *shapeSizer) shrinkFleet(ctx context.Context, o *Outcome) (_ *Outcome, e
 				return nil, err
 			}
 		}
+
 		o, err = s.tradeInstances(ctx, o)
 		if err != nil {
 			return nil, err
 		}
 		s.guessedCounts = o.Counts
 	}
+
 	if s.search.onSized != nil && !o.IsAuxiliary() && !o.IsAdvisory() {
 		s.search.onSized(o)
 	}
@@ -161,6 +168,7 @@ func (s *shapeSizer) shrinkPool(ctx context.Context, o *Outcome, pool int) (*Out
 	if s.guessedCounts != nil {
 		guess = s.guessedCounts[pool]
 	}
+
 	for step := 1; ; {
 		n := o.Counts[pool]
 		maxFailed := s.maxFailedInstances(o.Candidate, pool)
@@ -168,6 +176,7 @@ func (s *shapeSizer) shrinkPool(ctx context.Context, o *Outcome, pool int) (*Out
 		if n-maxFailed <= minStep {
 			return o, nil
 		}
+
 		next := (maxFailed + n) / 2
 		switch {
 		case maxFailed < guess && guess < n:
@@ -179,6 +188,7 @@ func (s *shapeSizer) shrinkPool(ctx context.Context, o *Outcome, pool int) (*Out
 			next = max(next, n-step*max(1, n/stepDivisor))
 			step *= 2
 		}
+
 		smaller, err := s.trySize(ctx, o.With(pool, next))
 		if err != nil {
 			return nil, err
@@ -189,12 +199,13 @@ func (s *shapeSizer) shrinkPool(ctx context.Context, o *Outcome, pool int) (*Out
 	}
 }
 
-// tradeInstances gives one pool another instance, and takes just enough from another pool to lower the cost. It returns the
-// first such neighbour that passes, or else o.
+// tradeInstances gives one pool another instance, and takes just enough from another pool to lower the cost. It returns
+// the first such neighbour that passes, or else o.
 func (s *shapeSizer) tradeInstances(ctx context.Context, o *Outcome) (*Outcome, error) {
 	if s.isRough(o.Candidate) || !s.search.usesShortcut(trading) {
 		return o, nil
 	}
+
 	limit := UpTo(max(s.search.scope.MaxGPUs, o.NumGPUs())).Below(o)
 	for growingPool := range o.Counts {
 		for shrinkingPool := range o.Counts {

@@ -12,7 +12,7 @@ import (
 // finalPhase runs the steps that follow the first confirmation, and that may still change the fleet.
 type finalPhase struct {
 	*Selection
-	guessedGPUs int // a guess of the fleet's size, or 0
+	guessedGPUs int // 0 without a guess
 	answer      *study.Recommendation
 	best        *Outcome // the cheapest fleet that holds, or nil
 }
@@ -48,6 +48,7 @@ func (f *finalPhase) skipLosers(context.Context) error {
 	f.isBrief = true
 	s := &f.answer.Search
 	s.Brief = true
+
 	for _, axis := range f.space.Axes() {
 		isDefaultPools := axis.Name == space.PoolsAxis && f.scope.SearchesDefaults()
 		isSkippable := axis.Name == tunable.Router || isDefaultPools
@@ -55,6 +56,7 @@ func (f *finalPhase) skipLosers(context.Context) error {
 			s.Skipped = append(s.Skipped, axis.Name)
 		}
 	}
+
 	for _, set := range f.scope.OpenLevers() {
 		if len(set) == 1 {
 			s.Skipped = append(s.Skipped, set[0])
@@ -78,6 +80,7 @@ func (f *finalPhase) findClosest(ctx context.Context) error {
 	if f.baseSearch.Leader() != nil {
 		return nil
 	}
+
 	o, err := f.Uses().Checks.closestFleet(ctx)
 	if o != nil && o.onExcerpt {
 		o, err = f.baseSearch.RunWhole(ctx, o.Candidate)
@@ -85,6 +88,7 @@ func (f *finalPhase) findClosest(ctx context.Context) error {
 	if err != nil || o == nil || o.Status != study.OK || o.Passed {
 		return err
 	}
+
 	f.closest = o
 	f.answer.Closest = FleetOf(f.scope, o)
 	f.answer.Trace = o.Trace()

@@ -77,14 +77,16 @@ func (sel *Selection) keepSettings(ctx context.Context, best *Outcome) (*Outcome
 	if best == nil {
 		return nil, nil
 	}
+
 	nearer := sel.space.NearerToToday(best.Shape)
-	if best.Key() != sel.excerptWinner { // or else an excerpt has compared them
+	if best.Key() != sel.excerptWinner { // otherwise the excerpt has compared these shapes
 		nearer = append(nearer, sel.space.NearerToDefaults(best.Shape)...)
 	}
 	for _, shape := range nearer {
 		if _, err := sel.baseSearch.Resize(ctx, shape, best.Candidate, Limit{sel.scope.MaxGPUs, best.Cost()}); err != nil {
 			return nil, err
 		}
+
 		other, err := sel.confirmCheapest(ctx)
 		if err != nil {
 			return nil, err
@@ -104,12 +106,15 @@ func (sel *Selection) mostHeadroom(ctx context.Context, best *Outcome, ties tieL
 	if err != nil {
 		return nil, err
 	}
+
 	survivors, err := sel.Uses().Checks.bisectContenders(ctx, contenders, stepPercent, func(*finalist) int { return 0 })
 	if err != nil {
 		return nil, err
 	}
+
+	// Among the fleets for a batch job, one that ends clearly earlier costs less.
 	winner := survivors[0]
-	if best.Job() != nil && best.Load.SpanS == 0 { // an earlier end costs less
+	if best.Job() != nil && best.Load.SpanS == 0 {
 		const maxTimeRatio = 0.99
 		for _, f := range survivors {
 			if f.Job().EndMs < maxTimeRatio*winner.Job().EndMs {
@@ -123,20 +128,23 @@ func (sel *Selection) mostHeadroom(ctx context.Context, best *Outcome, ties tieL
 // minHeadroomGain is the headroom, in points, for which a fleet may leave one of the engine's defaults.
 const minHeadroomGain = 15
 
-// leaveDefaults returns a fleet of the best one's cost that gains [minHeadroomGain] by leaving a default, or else the best
-// one. It must gain that on all the traffic on which the headroom is measured.
+// leaveDefaults returns a fleet of the best one's cost that gains [minHeadroomGain] by leaving a default, or else the
+// best one. It must gain that on all the traffic on which the headroom is measured.
 func (sel *Selection) leaveDefaults(ctx context.Context, best *Outcome, ties tieList) (*Outcome, error) {
 	const step = HeadroomStep
 	isTuned := func(shape *space.Shape) bool { return shape.Tuned() > best.Tuned() }
-	handicap := func(f *finalist) int { return (minHeadroomGain - step) * space.OneIf(isTuned(f.Shape)) } // a draw keeps the default
+	handicap := func(f *finalist) int { return (minHeadroomGain - step) * space.OneIf(isTuned(f.Shape)) } // a tie keeps the default
+
 	contenders, err := sel.pickContenders(ctx, best, ties, isTuned)
 	if err != nil {
 		return nil, err
 	}
+
 	incumbent, winner := contenders[0], contenders[0]
 	if gains, err := sel.Uses().Checks.anyGains(ctx, incumbent, contenders[1:]); err != nil || !gains {
 		return best, err
 	}
+
 	for _, s := range []*Search{sel.Uses().Checks, sel.Uses().Headroom} {
 		if s == nil {
 			continue
@@ -151,8 +159,8 @@ func (sel *Selection) leaveDefaults(ctx context.Context, best *Outcome, ties tie
 	return sel.preferFinalist(ctx, winner)
 }
 
-// anyGains reports whether one of some fleets passes at [minHeadroomGain] above the headroom of a plain one. Mostly none does,
-// and the answer needs that headroom anyway, so each of them costs one trial.
+// anyGains reports whether one of some fleets passes at [minHeadroomGain] above the headroom of the incumbent. Mostly
+// none does, and the answer needs that headroom anyway, so each of them costs one trial.
 func (s *Search) anyGains(ctx context.Context, incumbent *finalist, others []*finalist) (bool, error) {
 	if len(others) == 0 {
 		return false, nil
@@ -164,6 +172,7 @@ func (s *Search) anyGains(ctx context.Context, incumbent *finalist, others []*fi
 	if err != nil {
 		return false, err
 	}
+
 	passed, err := Each(ctx, s.scope.Lab, others, func(ctx context.Context, f *finalist) (bool, error) {
 		return s.passesAt(ctx, f, int(b.Meets)+minHeadroomGain)
 	})
@@ -203,13 +212,15 @@ func (s *Search) barelyPasses(o *Outcome) bool {
 	return 1-o.Attained() > (1-s.scope.Lab.Target.Attain)/2
 }
 
-// pickContenders returns the best fleet, and then the few admitted ones of its cost that stay furthest from their bounds.
-// Each has other numbers of instances than those before it, or else attains more or stays further from the bounds.
+// pickContenders returns the best fleet, and then the few admitted ones of its cost that stay furthest from their
+// bounds. Each has other numbers of instances than those before it, or else attains more or stays further from the
+// bounds.
 func (sel *Selection) pickContenders(ctx context.Context, best *Outcome, ties tieList, admits func(*space.Shape) bool) (contenders []*finalist, err error) {
 	const maxContenders = 3
-	if sel.excerptSearch == nil { // an excerpt has compared them
+	if sel.excerptSearch == nil { // otherwise the excerpt has compared the ties
 		err = sel.tryAsFinalists(ctx, slices.DeleteFunc(ties(best), func(c space.Candidate) bool { return !admits(c.Shape) }))
 	}
+
 	target := &sel.scope.Lab.Target
 	tied := slices.DeleteFunc(slices.Clone(sel.finalists), func(f *finalist) bool {
 		isTied := f.Outcome != nil && !f.isUndersized && f.Cost() == best.Cost()
@@ -219,6 +230,8 @@ func (sel *Selection) pickContenders(ctx context.Context, best *Outcome, ties ti
 		bestFirst := space.OneIf(b.Outcome == best) - space.OneIf(a.Outcome == best)
 		return cmp.Or(bestFirst, cmp.Compare(a.Pressure(target), b.Pressure(target)), simplerFirst(a.Outcome, b.Outcome))
 	})
+
+	// The first pass takes one fleet for each set of instance counts. The second adds fleets that promise more.
 	for _, onlyNewCounts := range []bool{true, false} {
 		for _, f := range tied {
 			isDuplicate := func(other *finalist) bool {
@@ -233,16 +246,18 @@ func (sel *Selection) pickContenders(ctx context.Context, best *Outcome, ties ti
 	return contenders, err
 }
 
-// bisectContenders returns the fleets that take the most traffic, up to twice the load. It bisects the percentage of the
-// load in steps, and drops a fleet when it fails where another passes. Each gets its handicap on top, in points.
+// bisectContenders returns the fleets that take the most traffic, up to twice the load. It bisects the percentage of
+// the load in steps, and drops a fleet when it fails where another passes. Each gets its handicap on top, in points.
 func (s *Search) bisectContenders(ctx context.Context, survivors []*finalist, step int, handicap func(*finalist) int) ([]*finalist, error) {
 	const maxPercent = sweep.MostPercent
 	bracket := sweep.NewHeadroom(step)
 	bracket.Propose = func() float64 { return nextLoad(bracket.Meets, bracket.Fails, survivors[0].Outcome, step) }
+
 	err := bracket.Narrow(0, func(load float64) (sweep.Verdict, error) {
 		if len(survivors) == 1 {
 			return sweep.Unknown, nil
 		}
+
 		passedPercent := int(bracket.Meets)
 		percent := int(load)
 		passing, err := Each(ctx, s.scope.Lab, survivors, func(ctx context.Context, f *finalist) (*finalist, error) {
@@ -256,6 +271,8 @@ func (s *Search) bisectContenders(ctx context.Context, survivors []*finalist, st
 			}
 			return f, nil
 		})
+
+		// A load at which every fleet fails drops none of them.
 		passing = slices.DeleteFunc(passing, func(f *finalist) bool { return f == nil })
 		if len(passing) > 0 {
 			survivors = passing

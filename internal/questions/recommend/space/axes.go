@@ -67,7 +67,7 @@ type gridPoint struct {
 	assignments []keys.Assignment
 }
 
-// merge joins two choices. If both have an axis, as the two pools of a pair have their layouts, its
+// merge joins two points. If both have an axis, as the two pools of a pair have their layouts, its
 // label names both values.
 func (p gridPoint) merge(other gridPoint) gridPoint {
 	joined := gridPoint{Labels{}, slices.Concat(p.assignments, other.assignments)}
@@ -153,6 +153,7 @@ func (s *Scope) fleetGrids(b *config.Base) []fleetGrid {
 	default:
 		grid = fleetGrid{routerAxes: s.routerGrid(b), commonAxes: slices.Concat(s.layoutGrid(b, metrics.Aggregated), engineGrid(b))}
 	}
+
 	triesSplits := s.SearchesDefaults() && maySplit(b) && !s.HasOneClient()
 	if triesSplits || s.bucketAxisValues != nil {
 		grid.commonAxes = append(grid.commonAxes, keys.Axis{Name: PoolsAxis, Values: append([]keys.Value{{Label: study.OnePool}}, s.bucketAxisValues...)})
@@ -160,6 +161,7 @@ func (s *Scope) fleetGrids(b *config.Base) []fleetGrid {
 	if !triesSplits {
 		return []fleetGrid{grid}
 	}
+
 	split := s.pairGrid(b)
 	split.commonAxes = sweep.Grid{{Name: PoolsAxis, Values: []keys.Value{{Label: splitPools, Set: []keys.Assignment{
 		Assign(tunable.In(PrefillSection, tunable.Instances), 1),
@@ -188,10 +190,12 @@ func (s *Scope) NotSearched() []string {
 	if s.Axes == nil {
 		return names
 	}
+
 	userAxes := s.UserAxes()
 	varies := func(keys ...string) bool {
 		return slices.ContainsFunc(keys, func(key string) bool { return userAxes.Sets(s.Fixed, key) })
 	}
+
 	if !varies(tunable.Router) && len(s.openRouters(s.Fixed)) < 2 {
 		names = append(names, s.routerGrid(s.Fixed).Names()...)
 	}
@@ -205,7 +209,7 @@ func (s *Scope) NotSearched() []string {
 	return names
 }
 
-// randomRouters are the default routers that draw at random.
+// randomRouters are the default routers that pick at random.
 var randomRouters = []string{"power_of_two", "random"}
 
 // routerGrid returns the axis of routing policies, or nil if the user has fixed one. Policies that use prefixes or
@@ -214,6 +218,7 @@ func (s *Scope) routerGrid(b *config.Base) sweep.Grid {
 	if b.Fixes(tunable.Router) {
 		return nil
 	}
+
 	modes := []string{"least_loaded", "round_robin"}
 	if s.Traffic.sharesPrefixes {
 		modes = append(modes, "cache_aware")
@@ -250,20 +255,24 @@ func (s *Scope) bucketValues() (values []keys.Value, byLabel map[string]*study.B
 				Remedy("Give a length in tokens that divides the prompts, or remove --borders.")
 		}
 	}
+
 	if len(borders) > 0 && (HasOwnPools(s.Fixed) || userAxes.Sets(s.Fixed, "cluster.buckets") || userAxes.Sets(s.Fixed, PrefillSection)) {
 		return nil, nil, usererr.New("--borders cannot be used with a configuration that has buckets or pools of its own").
 			Remedy("Remove --borders, or those sections.")
 	}
+
 	byLabel = map[string]*study.Border{}
 	add := func(b study.Border, set []keys.Assignment) {
 		values = append(values, keys.Value{Label: b.Label(), Set: set})
 		byLabel[b.Label()] = &b
 	}
+
 	for _, border := range borders {
 		if !s.Traffic.isDividedBy(border) {
 			return nil, nil, usererr.New("--borders must divide the prompts, which have %d to %d tokens, but is %d",
 				s.Traffic.PromptQuantile(0), s.Traffic.PromptQuantile(1), border)
 		}
+
 		twoBuckets := []keys.Assignment{
 			Assign("cluster.buckets.0.name", "short"), Assign("cluster.buckets.0.input_length_max", border), Assign("cluster.buckets.0.num_instances", 1),
 			Assign("cluster.buckets.1.name", "long"), Assign("cluster.buckets.1.input_length_min", border+1), Assign("cluster.buckets.1.num_instances", 1),
@@ -272,6 +281,7 @@ func (s *Scope) bucketValues() (values []keys.Value, byLabel map[string]*study.B
 			add(study.Border{Tokens: border}, twoBuckets)
 			continue
 		}
+
 		scored := append(slices.Clone(twoBuckets), Assign(bucketRouterKey, "bucket_score"))
 		if !s.Traffic.sharesPrefixes {
 			scored = append(scored, Assign("cluster.global_router.cache_weight", 0))

@@ -26,12 +26,12 @@ type spaceBuilder struct {
 	space          *Space
 	ctx            context.Context
 	heldValues     Labels // an axis that has a value here keeps only that one
-	nextIndex      int    // the index of the next shape or exclusion
+	nextIndex      int    // of a shape or an excluded shape
 	levers         []string
-	shapesByLabels map[string]*Shape // by their labels, with the values that the defaults stand for
+	shapesByLabels map[string]*Shape // the labels have the values that the defaults stand for
 }
 
-// newSpace lists the shapes with each of some sets of levers. held is as for [Scope.List].
+// newSpace lists the shapes with each of some sets of levers. heldValues is as for [Scope.List].
 func (s *Scope) newSpace(ctx context.Context, leverSets [][]*leverRule, heldValues Labels) (*Space, error) {
 	b := &spaceBuilder{scope: s, space: &Space{scope: s}, ctx: ctx, heldValues: heldValues, shapesByLabels: map[string]*Shape{}}
 	var userGrid fleetGrid
@@ -47,10 +47,14 @@ func (s *Scope) newSpace(ctx context.Context, leverSets [][]*leverRule, heldValu
 			}
 		}
 	}
-	b.space.axes = slices.DeleteFunc(b.space.axes, func(a keys.Axis) bool { return a.Name == "" }) // it only sets keys
+
+	// An axis without a name only sets keys, and is not shown.
+	b.space.axes = slices.DeleteFunc(b.space.axes, func(a keys.Axis) bool { return a.Name == "" })
 	b.space.todaysLabels = s.todaysLabels()
 	b.space.trimForOneClient()
 	b.fillGaps()
+
+	// Count how far each shape is from today's servers and from the engine's defaults, which breaks ties.
 	for _, shape := range slices.Concat(b.space.shapes, b.space.advisoryShapes, b.space.gapShapes()) {
 		for axis := range shape.labels {
 			shape.numChangedAxes += OneIf(b.space.differsFromToday(shape, axis))
@@ -63,13 +67,16 @@ func (s *Scope) newSpace(ctx context.Context, leverSets [][]*leverRule, heldValu
 }
 
 // addLevers adds the shapes that have one point of the user's axes and one set of levers. It adds nothing if one
-// of the levers does not apply. own holds the user's axes that belong to only one pool of a pair.
+// of the levers does not apply. userGrid holds the user's axes that belong to only one pool of a pair.
 func (b *spaceBuilder) addLevers(base *config.Base, outer gridPoint, levers []*leverRule, userGrid *fleetGrid) error {
 	b.levers = nil
+
+	// The key of each admitted lever is an axis, whose label is the applied lever or the default.
 	applied := gridPoint{labels: Labels{}}
 	for _, l := range b.scope.admittedLevers {
 		applied.labels[l.Key] = DefaultValue
 	}
+
 	for _, l := range levers {
 		assignments, whyNot := b.scope.applyLever(l, base)
 		if whyNot != "" {
@@ -79,13 +86,16 @@ func (b *spaceBuilder) addLevers(base *config.Base, outer gridPoint, levers []*l
 		applied.assignments = append(applied.assignments, assignments...)
 		applied.labels[l.Key] = l.Name
 	}
+
 	for _, axis := range slices.Sorted(maps.Keys(applied.labels)) {
 		b.recordAxis(keys.Axis{Name: axis, Values: []keys.Value{{Label: applied.labels[axis], Set: applied.assignments}}})
 	}
+
 	base, err := base.With(applied.assignments...)
 	if err != nil {
 		return err
 	}
+
 	for _, grid := range b.scope.fleetGrids(base) {
 		grid.prefillAxes = append(grid.prefillAxes, userGrid.prefillAxes...)
 		grid.decodeAxes = append(grid.decodeAxes, userGrid.decodeAxes...)
@@ -117,6 +127,7 @@ func (b *spaceBuilder) recordAxis(axis keys.Axis) {
 		index = len(b.space.axes)
 		b.space.axes = append(b.space.axes, keys.Axis{Name: axis.Name})
 	}
+
 	recorded := &b.space.axes[index]
 	for _, v := range axis.Values {
 		isFinal := v.Label != "" && axis.At != engineAxesOrigin // see [spaceBuilder.recordEngineValues]
@@ -147,15 +158,18 @@ func newCommonPoint(base *config.Base, outer, common gridPoint) (shared *commonP
 	if err != nil || isPair(shared.baseConfig) {
 		return shared, err
 	}
+
 	engineValues := scaleForRanks(shared.perRankValues, shared.baseConfig, allPools)
 	shared.gridPoint = shared.merge(engineValues)
 	shared.baseConfig, err = shared.baseConfig.With(engineValues.assignments...)
 	return shared, err
 }
 
-// addGrid adds the shapes of a grid. outer is the choice that base has already.
+// addGrid adds the shapes of a grid. outer is the point that base has already.
 func (b *spaceBuilder) addGrid(base *config.Base, outer gridPoint, grid *fleetGrid) error {
 	routers, common := b.expandGrid(grid.routerAxes), b.expandGrid(grid.commonAxes)
+
+	// Whether servers start does not depend on the router, so each common point is checked once.
 	shared, starts := make([]*commonPoint, len(common)), make([]*startUpResult, len(common))
 	err := b.scope.Lab.Runner.Each(b.ctx, len(common), func(_ context.Context, i int) (err error) {
 		shared[i], err = newCommonPoint(base, outer, common[i])
@@ -167,6 +181,8 @@ func (b *spaceBuilder) addGrid(base *config.Base, outer gridPoint, grid *fleetGr
 	if err != nil {
 		return err
 	}
+
+	// A point without a start-up result is a pair. addPairs covers all routers, so it is called only for the first.
 	for routerIndex, router := range routers {
 		for i, point := range shared {
 			switch {
@@ -196,13 +212,13 @@ func (b *spaceBuilder) addUnpaired(shared *commonPoint, router gridPoint, start 
 	b.addShape(shape, shared.baseConfig, router, slices.Concat(router.assignments, repairAssignments(allPools, start.repairs)))
 }
 
-// isInitialRouter reports whether the initial shapes have a choice of the router. They have the likeliest one,
+// isInitialRouter reports whether the initial shapes have a router. They have the likeliest one,
 // unless the router is not varied.
 func (b *spaceBuilder) isInitialRouter(router gridPoint) bool {
 	return router.assignments == nil || b.heldValues != nil || router.labels[tunable.Router] == b.scope.likeliestRouter()
 }
 
-// isOtherRouter reports whether a choice is a default router other than that of the initial shapes, and does
+// isOtherRouter reports whether a point is a default router other than that of the initial shapes, and does
 // nothing but pick a rank. With a single rank, all such routers give the same run.
 func (b *spaceBuilder) isOtherRouter(router gridPoint) bool {
 	return b.scope.Base.Deployment() == nil && !b.isInitialRouter(router) && fleetcmd.HasPolicy(router.labels[tunable.Router])
@@ -217,6 +233,7 @@ func (b *spaceBuilder) addPairs(shared *commonPoint, routers, prefills, decodes 
 			prefill.gridPoint = router.merge(prefill.gridPoint)
 			prefill.isInitial = b.isInitialRouter(router)
 			prefill.hasOtherRouter = b.isOtherRouter(router)
+
 			for _, decode := range decodeParts {
 				both := prefill.merge(decode.gridPoint)
 				shape := &Shape{
@@ -225,6 +242,8 @@ func (b *spaceBuilder) addPairs(shared *commonPoint, routers, prefills, decodes 
 				}
 				shape.Kind = PairedPools
 				shape.hasOtherRouter = prefill.hasOtherRouter
+
+				// In the default search, only pairs with the same layout in both pools are initial.
 				shape.isInitial = prefill.isInitial && (!b.scope.SearchesDefaults() || prefill.pool.Layout() == decode.pool.Layout())
 				b.addShape(shape, shared.baseConfig, router, both.assignments)
 			}
@@ -232,7 +251,7 @@ func (b *spaceBuilder) addPairs(shared *commonPoint, routers, prefills, decodes 
 	}
 }
 
-// buildParts returns the choices for one pool of a pair with which its servers start, and records the others as
+// buildParts returns the parts for one pool of a pair with which its servers start, and records the others as
 // excluded.
 func (b *spaceBuilder) buildParts(shared *commonPoint, section string, points []gridPoint) (parts []*Part) {
 	for _, point := range points {
@@ -240,16 +259,18 @@ func (b *spaceBuilder) buildParts(shared *commonPoint, section string, points []
 		engineValues := scaleForRanks(shared.perRankValues, mirroredPair(base, section), section)
 		point = point.merge(engineValues)
 		base, _ = base.With(engineValues.assignments...) // valid assignments
+
 		start := b.scope.cachedStartUp(mirroredPair(base, section), roleBySection[section])
 		if start.err != nil {
 			err := start.err
 			if !errors.As(err, new(*tooSmallError)) {
-				_, unmirroredErr := b.scope.Lab.Point(withoutTotalInstances(base)) // it names the keys as the user wrote them
+				_, unmirroredErr := b.scope.Lab.Point(withoutTotalInstances(base)) // this error names the keys as the user wrote them
 				err = cmp.Or(unmirroredErr, err)
 			}
 			b.exclude(base, shared.merge(point).labels, err)
 			continue
 		}
+
 		part := &Part{gridPoint: point, common: shared, pool: &start.plan.Pools[OneIf(section == DecodeSection)], isInitial: true}
 		part.assignments = slices.Concat(point.assignments, repairAssignments(section, start.repairs))
 		for _, r := range start.repairs {
@@ -268,6 +289,9 @@ func (b *spaceBuilder) addShape(shape *Shape, base *config.Base, router gridPoin
 	shape.noPrefixCache = b.scope.dropsPrefixCaching(shape)
 	shape.hasRandomRouter = shape.hasOtherRouter && slices.Contains(randomRouters, router.labels[tunable.Router])
 	shape.isAdvisory = b.scope.isAdvisory(base, router, shape.labels)
+
+	// A shape that equals an earlier one, once "default" is replaced by its value, becomes an alias of that shape. An
+	// advisory shape cannot stand for one that can win.
 	resolvedLabels := maps.Clone(shape.labels)
 	maps.Copy(resolvedLabels, b.scope.defaultsInUse(shape.labels, base, shape.pools).labels)
 	key := fmt.Sprint(resolvedLabels)
@@ -276,6 +300,7 @@ func (b *spaceBuilder) addShape(shape *Shape, base *config.Base, router gridPoin
 		first.isInitial = first.isInitial || shape.isInitial
 		return
 	}
+
 	err := cmp.Or(b.scope.checkPodsFit(shape.pools), checkHandOff(shape))
 	if Smallest(shape).NumGPUs() > b.scope.MaxGPUs {
 		err = &tooSmallError{kind: tooManyGPUs, text: fmt.Sprintf("Its smallest fleet has more GPUs than --max-gpus, %d.", b.scope.MaxGPUs)}
@@ -284,6 +309,7 @@ func (b *spaceBuilder) addShape(shape *Shape, base *config.Base, router gridPoin
 		b.exclude(base, shape.labels, err)
 		return
 	}
+
 	b.shapesByLabels[key] = shape
 	s := b.scope
 	shape.resolveConfig = sync.OnceValues(func() (*shapeConfig, error) {
@@ -293,6 +319,7 @@ func (b *spaceBuilder) addShape(shape *Shape, base *config.Base, router gridPoin
 		}
 		return s.resolveShape(shape, shapeBase)
 	})
+
 	b.recordEngineValues(base, shape.labels)
 	shape.gridIndex = b.nextIndex
 	b.nextIndex++
@@ -307,10 +334,12 @@ func (b *spaceBuilder) addShape(shape *Shape, base *config.Base, router gridPoin
 func (b *spaceBuilder) exclude(base *config.Base, labels Labels, reason error) {
 	e := &excludedShape{gridIndex: b.nextIndex, labels: labels, err: reason}
 	b.nextIndex++
+
 	e.GPU = base.Written().Latency.GPU
 	if gpu, err := base.Loader().GPU(e.GPU); err == nil {
 		e.GPU = gpu.Name
 	}
+
 	switch {
 	case isPair(base):
 		e.Kind = PairedPools

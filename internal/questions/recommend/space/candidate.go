@@ -111,10 +111,12 @@ func (c Candidate) Configure() (b *config.Base, answerTokens int32, err error) {
 	if err != nil {
 		return nil, 0, err
 	}
+
 	instances := c.Counts
 	if cfg.sectionCounts != nil {
 		instances = cfg.sectionCounts(instances)
 	}
+
 	var assignments []keys.Assignment
 	for i, section := range cfg.sections {
 		assignments = append(assignments, Assign(tunable.In(section, tunable.Instances), instances[i]))

@@ -28,6 +28,7 @@ func (s *Scope) isAdvisory(b *config.Base, router gridPoint, labels Labels) bool
 	if border := s.Border(labels[PoolsAxis]); border != nil && border.Routing == scoredBuckets {
 		return true
 	}
+
 	mode := router.labels[tunable.Router]
 	switch {
 	case router.assignments == nil:
@@ -54,13 +55,14 @@ func lacksThreshold(b *config.Base, mode string) bool {
 	return fleetcmd.ShareThreshold(mode, cluster.Decode.Router.Mode)
 }
 
-// launchAssignments returns assignments for what the user has left open and launch.sh must decide, so that the simulated
-// fleet is the one that the script starts.
+// launchAssignments returns assignments for what the user has left open and launch.sh must decide, so that the
+// simulated fleet is the one that the script starts.
 func (s *Scope) launchAssignments(shape *Shape, p *sweep.Point) (assignments []keys.Assignment) {
 	pools := p.Plan.Pools
 	if s.Axes == nil && shape.labels[PoolsAxis] == splitPools && fleetcmd.ShareThreshold(pools[0].Router.Mode, pools[1].Router.Mode) {
 		assignments = append(assignments, Assign(tunable.In(DecodeSection, tunable.Router), fleetcmd.LoadPolicy))
 	}
+
 	for i, section := range p.Sections {
 		pool := &pools[i]
 		gateway := fleetcmd.Gateway(pool.Engine.Backend)
@@ -68,16 +70,22 @@ func (s *Scope) launchAssignments(shape *Shape, p *sweep.Point) (assignments []k
 		if pool.Router.Mode == "cache_aware" && !hasGateway && gateway != routing.VLLMRouter {
 			assignments = append(assignments, Assign(section+".router.gateway", gateway))
 		}
+
+		// SGLang's max_prefill_tokens is raised to a rank's chunk.
 		chunk := pool.TokenBudget() / pool.Engine.DPSize
-		raisesLimit := pool.Engine.Backend == "sglang" && chunk > pool.Engine.SGLang.MaxPrefillTokens // to a rank's chunk
+		raisesLimit := pool.Engine.Backend == "sglang" && chunk > pool.Engine.SGLang.MaxPrefillTokens
 		if raisesLimit && !p.Base.Fixes(prefillTokensKey) {
 			assignments = append(assignments, Assign(tunable.In(section, prefillTokensKey), chunk))
 		}
-		if slices.ContainsFunc(pool.Refusals(), func(r deploy.Refusal) bool { return r.Kind == deploy.BeyondContext }) { // the user extends it
+
+		// A max_model_len beyond the model's context is taken to mean that the user extends the context.
+		if slices.ContainsFunc(pool.Refusals(), func(r deploy.Refusal) bool { return r.Kind == deploy.BeyondContext }) {
 			assignments = append(assignments, Assign(tunable.In(section, positionsKey), *pool.Engine.MaxModelLen))
 		}
 	}
-	if first := &pools[0]; slices.Contains(shape.levers, tunable.HostCache.Name) && first.Engine.Backend != "sglang" { // vLLM takes a size
+
+	// vLLM takes the host cache as a size, and not as a ratio.
+	if first := &pools[0]; slices.Contains(shape.levers, tunable.HostCache.Name) && first.Engine.Backend != "sglang" {
 		gib := hostRatio * first.Memory.Bytes(first.Engine.NumGPUBlocks) * float64(first.GPUs()) / (1 << 30)
 		assignments = append(assignments, Assign(tunable.HostRatio, 0), Assign(tunable.HostGiB, math.Ceil(gib)))
 	}
@@ -94,11 +102,13 @@ func (s *Scope) withDeepEP(p *sweep.Point) (*sweep.Point, error) {
 		if assumesDeepEP {
 			assignments = append(assignments, Assign(tunable.In(section, launch.ExchangeKey), launch.DeepEP(pool)))
 		}
+
 		userHasDeepEP := !assumesDeepEP && s.Base.Fleet() != nil && PoolSettings(s.Base, section)[launch.ExchangeKey] != nil
 		if n := pool.SequenceLimit(); n > 0 && !userHasDeepEP {
 			assignments = append(assignments, Assign(tunable.In(section, tunable.Sequences), n))
 		}
 	}
+
 	if assignments == nil {
 		return p, nil
 	}
@@ -113,6 +123,7 @@ func checkHandOff(shape *Shape) error {
 	if shape.pools[0].CheckHandOff(&shape.pools[1].Deployment) != nil && shape.parts[Prefill].assignments != nil {
 		return &tooSmallError{kind: "contexts", text: "No KV would move between the pools: their sizes of decode context parallelism do not go together."}
 	}
+
 	decode := shape.pools[1].After(shape.pools[0].Deployment)
 	refusals := decode.PairRefusals()
 	if refusals == nil {

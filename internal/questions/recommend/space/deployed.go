@@ -26,11 +26,12 @@ func (s *Scope) editableGrid(b *config.Base) (grid fleetGrid) {
 	deployment := s.Base.Deployment()
 	for _, axis := range s.routerGrid(b) {
 		axis = withTodaysValue(axis, s.todaysRouter())
-		if s.choosesRouter() { // a router that draws at random could win only by luck
+		if s.choosesRouter() { // a router that picks at random could win only by luck
 			axis.Values = slices.DeleteFunc(axis.Values, func(v keys.Value) bool { return slices.Contains(randomRouters, v.Label) })
 		}
 		grid.routerAxes = append(grid.routerAxes, axis)
 	}
+
 	for i, p := range deployment.Pools {
 		if deployment.Sites[i].Pods > 1 { // another layout would need other pods, and other flags to join them
 			continue
@@ -44,6 +45,7 @@ func (s *Scope) editableGrid(b *config.Base) (grid fleetGrid) {
 			grid.addAxes(b, axis)
 		}
 	}
+
 	if len(deployment.Pools) == 1 {
 		for _, axis := range engineGrid(b) {
 			todaysValue := keys.Value{Label: s.todaysValue(axis.Name)}
@@ -94,6 +96,7 @@ func (s *Scope) todaysLayout(section string) parallelLayout {
 		_ = json.Unmarshal(settings[key], &n) // one that is not set stays 1
 		return max(1, n)
 	}
+
 	ep := size(tunable.ExpertParallel)
 	if settings[tunable.ExpertParallel] == nil && string(settings[tunable.AllExpertParallel]) == "true" {
 		ep = size(tunable.TensorParallel) * size(tunable.DataParallel)
@@ -138,10 +141,12 @@ func (s *Scope) checkPodsFit(pools []*run.Pool) error {
 	if d == nil || len(pools) != len(d.Pools) {
 		return nil
 	}
+
 	isAskedFor := s.Axes != nil || s.Fixed.Fixes(tunable.TensorParallel) || s.Also.Sets(s.Fixed, tunable.TensorParallel)
 	if isAskedFor {
 		return nil
 	}
+
 	for i, site := range d.Sites {
 		p := pools[i]
 		if gpus := int(p.GPUs()); site.Pods == 1 && gpus > d.Pools[i].Command().GPUs() && !site.Holds(p.GPU, gpus) {

@@ -26,9 +26,9 @@ type engineAxis struct {
 	// where the other values fail, because the first doubling of the GPUs then needs fewer trials.
 	lateValues []int
 	// gapUnit, if not 0, lets the search try a value between two neighbours that miss different bounds. That
-	// value is a multiple of unit.
+	// value is a multiple of gapUnit.
 	gapUnit       int
-	resolvedValue func(*run.Pool) int // the value that a resolved pool has
+	resolvedValue func(*run.Pool) int
 }
 
 var engineAxes = []engineAxis{
@@ -67,7 +67,7 @@ func engineGrid(b *config.Base) (g sweep.Grid) {
 	return g
 }
 
-// perRankValues returns the values that a choice has on the axes of [engineGrid]. Values that the user has listed are
+// perRankValues returns the values that a point has on the axes of [engineGrid]. Values that the user has listed are
 // not among them, so those stay as written.
 func perRankValues(b *config.Base, point gridPoint) Labels {
 	values := Labels{}
@@ -79,7 +79,7 @@ func perRankValues(b *config.Base, point gridPoint) Labels {
 	return values
 }
 
-// scaleForRanks returns the choice that gives each rank of a pool some values. For example, SGLang divides its token
+// scaleForRanks returns the point that gives each rank of a pool some values. For example, SGLang divides its token
 // budget among the ranks, so 2,048 tokens for each of 8 ranks become 16,384. The common keys of b must describe
 // the pool, whose own keys are in section.
 func scaleForRanks(values Labels, b *config.Base, section string) gridPoint {
@@ -98,7 +98,7 @@ func scaleForRanks(values Labels, b *config.Base, section string) gridPoint {
 	return point
 }
 
-// isLate reports whether a choice has an engine value that is tried only once a fleet is known to pass.
+// isLate reports whether a point has an engine value that is tried only once a fleet is known to pass.
 func (p *commonPoint) isLate() bool {
 	return slices.ContainsFunc(engineAxes, func(a engineAxis) bool {
 		n, _ := strconv.Atoi(p.perRankValues[a.keyIn(p.baseConfig)]) // the default is no number, and not late
@@ -139,13 +139,15 @@ func (sp *Space) NearerToDefaults(other *Shape) []*Shape {
 type Gap struct{ Below, Between, Above *Shape }
 
 // fillGaps adds a gap between each two neighbouring values of a default engine axis. Its value is their geometric
-// mean, rounded to the axis's unit: 1,024 lies between 512 and 2,048.
+// mean, rounded to the axis's gapUnit: 1,024 lies between 512 and 2,048.
 func (b *spaceBuilder) fillGaps() {
 	for _, axis := range engineAxes {
 		key, value := axis.keyIn(b.scope.Fixed), func(shape *Shape) int { return axis.resolvedValue(shape.pools[0]) }
 		varied := lists.Filter(slices.Concat(b.space.shapes, b.space.advisoryShapes), func(shape *Shape) bool {
 			return b.scope.Axes == nil && axis.gapUnit > 0 && shape.Kind != PairedPools && shape.labels[key] != ""
 		})
+
+		// The shapes of a group differ only on this axis.
 		for _, group := range GroupBy(varied, func(shape *Shape) string { return fmt.Sprint(shape.labels.withLabel(key, "")) }) {
 			slices.SortStableFunc(group, func(a, b *Shape) int { return value(a) - value(b) })
 			for i, above := range group[1:] {
@@ -174,6 +176,7 @@ func (b *spaceBuilder) withValue(other *Shape, key string, value int) *Shape {
 	shape.aliases = nil
 	shape.gridIndex = b.nextIndex
 	b.nextIndex++
+
 	shape.resolveConfig = sync.OnceValues(func() (*shapeConfig, error) {
 		cfg, err := other.AuxiliaryWith(Assign(key, value)).resolveConfig()
 		if err != nil {

@@ -23,8 +23,8 @@ type excludedShape struct {
 	err       error
 }
 
-// validateSpace builds the simulations of shapes, and excludes those that cannot run on the trace. It checks every shape
-// of the user's own axes, but of the many default shapes only those up to the first that can run. It refuses a
+// validateSpace builds the simulations of shapes, and excludes those that cannot run on the trace. It checks every
+// shape of the user's own axes, but of the many default shapes only those up to the first that can run. It refuses a
 // space in which no shape is even valid, or whose costs cannot be compared.
 func (s *Scope) validateSpace(ctx context.Context, sp *Space) error {
 	errs := make([]error, len(sp.shapes))
@@ -32,6 +32,7 @@ func (s *Scope) validateSpace(ctx context.Context, sp *Space) error {
 		errs[i] = s.checkShape(sp.shapes[i])
 		return nil
 	}
+
 	if s.Axes != nil {
 		_ = s.Lab.Runner.Each(ctx, len(errs), checkOne) // only ctx can fail
 	} else {
@@ -45,6 +46,7 @@ func (s *Scope) validateSpace(ctx context.Context, sp *Space) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
+
 	checked := sp.shapes
 	sp.shapes = nil
 	for i, shape := range checked {
@@ -54,6 +56,7 @@ func (s *Scope) validateSpace(ctx context.Context, sp *Space) error {
 			sp.excludedShapes = append(sp.excludedShapes, &excludedShape{shape.Cell, shape.gridIndex, shape.labels, errs[i]})
 		}
 	}
+
 	if sp.shapes != nil {
 		return checkPrices(sp.shapes, len(s.Lab.Prices) > 0)
 	}
@@ -73,13 +76,14 @@ func (s *Scope) checkShape(shape *Shape) error {
 }
 
 // emptySpaceError returns the mistake in a question that has left no shape. It returns nil if the GPUs are merely too
-// small, since "no fleet fits" is then a true answer. failed holds the errors of the shapes whose servers would
+// small, since "no fleet fits" is then a true answer. checkErrs holds the errors of the shapes whose servers would
 // start.
 func (sp *Space) emptySpaceError(checkErrs []error) error {
 	var errs []error
 	for _, e := range sp.excludedShapes {
 		errs = append(errs, e.err)
 	}
+
 	isTooSmall := func(err error) bool { return errors.As(err, new(*tooSmallError)) }
 	if i := slices.IndexFunc(errs, concernsTraffic); i >= 0 {
 		return errs[i]
@@ -99,7 +103,7 @@ func concernsTraffic(err error) bool {
 	return errors.Is(err, errBeyondContext) || (isProblem && keys.Within(problem.Key, "arrival"))
 }
 
-// checkPrices refuses shapes whose costs cannot be compared. priced says whether the user gave any price.
+// checkPrices refuses shapes whose costs cannot be compared. hasPrices says whether the user gave any price.
 func checkPrices(shapes []*Shape, hasPrices bool) error {
 	var gpus, unpriced []string
 	for _, shape := range shapes {
@@ -115,6 +119,8 @@ func checkPrices(shapes []*Shape, hasPrices bool) error {
 			}
 		}
 	}
+
+	// Fleets are compared by their GPU counts only if there is one GPU type and no price at all.
 	gpus, unpriced = slices.Compact(slices.Sorted(slices.Values(gpus))), slices.Compact(slices.Sorted(slices.Values(unpriced)))
 	if unpriced != nil && (hasPrices || len(gpus) > 1) {
 		return usererr.Missing("price for "+usererr.And(unpriced)).
@@ -124,13 +130,14 @@ func checkPrices(shapes []*Shape, hasPrices bool) error {
 }
 
 // Exclusions counts the excluded shapes by their reasons, in the order of the axes. Each reason
-// has the figures of its first shape.
+// has the numbers of its first shape.
 func (sp *Space) Exclusions() []study.Exclusion {
 	list := []study.Exclusion{}
 	groups := GroupBy(sp.excludedShapes, func(e *excludedShape) string {
 		_, kind := sp.describeExclusion(e)
 		return kind
 	})
+
 	for _, group := range groups {
 		reason, kind := sp.describeExclusion(group[0])
 		excluded := study.Exclusion{Reason: reason, Shapes: len(group), Advice: sweep.Refusal(group[0].err).ReasonAdvice}
@@ -151,7 +158,7 @@ func (sp *Space) Exclusions() []study.Exclusion {
 const tooManyGPUs = "GPUs"
 
 // describeExclusion returns the reason for an exclusion, and a kind that is equal for reasons that differ only in their
-// figures. If the GPUs are too small, both start with the GPU and the layout.
+// numbers. If the GPUs are too small, both start with the GPU and the layout.
 func (sp *Space) describeExclusion(e *excludedShape) (reason, kind string) {
 	tooSmall, ok := errors.AsType[*tooSmallError](e.err)
 	if !ok {
@@ -161,6 +168,7 @@ func (sp *Space) describeExclusion(e *excludedShape) (reason, kind string) {
 	if tooSmall.kind == tooManyGPUs {
 		return tooSmall.text, tooSmall.kind
 	}
+
 	var names []string
 	for _, axis := range sp.axes.Names() {
 		switch label := e.labels[axis]; {
@@ -171,6 +179,7 @@ func (sp *Space) describeExclusion(e *excludedShape) (reason, kind string) {
 			names = append(names, "TP"+label)
 		}
 	}
+
 	if names == nil {
 		return tooSmall.text, tooSmall.kind
 	}

@@ -29,11 +29,13 @@ func (s *Scope) HeldValues(best, single *Shape) Labels {
 	if s.Base.Deployment() != nil && !s.choosesRouter() {
 		heldValues[tunable.Router] = s.todaysRouter()
 	}
+
 	if single != nil {
 		for _, key := range engineKeys(s.Fixed) {
 			heldValues[key] = cmp.Or(single.perRankValues[key], single.labels[key])
 		}
 	}
+
 	if best != nil {
 		heldValues[tunable.Router] = best.labels[tunable.Router]
 		if best.Kind == SeveralBuckets {
@@ -64,6 +66,7 @@ func (sp *Space) WithLevers(ctx context.Context, current, added []string, heldVa
 	isReplaced := func(l *leverRule) bool {
 		return slices.ContainsFunc(addedLevers, func(addedLever *leverRule) bool { return addedLever.Key == l.Key })
 	}
+
 	heldExceptEngine := maps.Clone(heldValues)
 	maps.DeleteFunc(heldExceptEngine, func(axis, _ string) bool { return slices.Contains(engineKeys(s.Fixed), axis) })
 	leverSpace, err := s.newSpace(ctx, [][]*leverRule{append(slices.DeleteFunc(leversNamed(current), isReplaced), addedLevers...)}, heldExceptEngine)
@@ -71,7 +74,9 @@ func (sp *Space) WithLevers(ctx context.Context, current, added []string, heldVa
 		return nil, err
 	}
 	leverSpace.shapes = lists.Filter(leverSpace.shapes, func(shape *Shape) bool { return s.hasHeldEngine(shape, heldValues, "") || mayLead(shape.Cell) })
-	if checkPrices(slices.Concat(sp.shapes, leverSpace.shapes), len(s.Lab.Prices) > 0) != nil { // a lever lets a GPU without a price run
+
+	// A lever may let the model start on a GPU type without a price. Only the original GPU types are kept then.
+	if checkPrices(slices.Concat(sp.shapes, leverSpace.shapes), len(s.Lab.Prices) > 0) != nil {
 		leverSpace.shapes = lists.Filter(leverSpace.shapes, func(shape *Shape) bool {
 			return slices.ContainsFunc(sp.shapes, func(original *Shape) bool { return original.GPU == shape.GPU })
 		})

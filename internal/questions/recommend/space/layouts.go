@@ -38,11 +38,13 @@ func (l parallelLayout) label(axis string) string {
 	case l.dp > 1:
 		label += fmt.Sprint(" DP", l.dp)
 	}
+
 	for i, size := range []int{l.ep, l.pp, l.dcp} {
 		if size > 1 {
 			label += fmt.Sprint([]string{" EP", " PP", " DCP"}[i], size)
 		}
 	}
+
 	if l.deepEP {
 		label += deepEPLabel
 	}
@@ -63,6 +65,7 @@ func (l parallelLayout) assignments(section string) (list []keys.Assignment) {
 			list = append(list, Assign(tunable.In(section, names[i]), size))
 		}
 	}
+
 	if l.deepEP {
 		list = append(list, Assign(tunable.In(section, launch.ExchangeKey), work.DeepEP.String()))
 	}
@@ -85,16 +88,17 @@ type layoutSearch struct {
 	role          metrics.Pool
 	section       string // with the pool's own keys
 	isFixed       func(key string) bool
-	variesExperts bool // the model has them, and the user has left their layout open
+	variesExperts bool // the model has experts, and the user has left their layout open
 }
 
 // layoutGrid returns the axis of the layouts for the pool with a role, or nil if there is no choice. Only
-// the roofline prices them.
+// the roofline predicts their times.
 func (s *Scope) layoutGrid(b *config.Base, role metrics.Pool) sweep.Grid {
 	model, err := b.Loader().Model(b.Written().Latency.ModelName)
 	if err != nil || !IsRoofline(b) {
 		return nil
 	}
+
 	search := &layoutSearch{scope: s, poolConfig: b, role: role, section: allPools}
 	if role != metrics.Aggregated {
 		search.section = SectionOf(role.String())
@@ -102,13 +106,17 @@ func (s *Scope) layoutGrid(b *config.Base, role metrics.Pool) sweep.Grid {
 	}
 	search.isFixed = func(key string) bool { return b.Fixes(key) || b.Fixes(tunable.In(search.section, key)) }
 	search.variesExperts = model.MoE() && !search.isFixed(tunable.ExpertParallel) && !search.isFixed(tunable.AllExpertParallel)
+
 	layouts := search.withinNode()
-	if s.Base.Deployment() == nil { // its pods could not hold them
+	if s.Base.Deployment() == nil { // a deployment's pods could not hold these layouts
 		layouts = append(layouts, search.acrossNodes(layouts)...)
 	}
-	for i := range layouts { // copies need expert parallelism
+
+	// Redundant experts need expert parallelism, so a layout without it drops them.
+	for i := range layouts {
 		layouts[i].noRedundantExperts = layouts[i].ep == 1 && search.poolConfig.Mentions(redundantKey) && !search.isFixed(redundantKey)
 	}
+
 	axis := keys.Axis{Name: tunable.TensorParallel, At: "the default space"}
 	if search.variesExperts {
 		axis.Name = layoutAxis
@@ -139,6 +147,7 @@ func (y *layoutSearch) withinNode() (layouts []parallelLayout) {
 	if hasFixedSize {
 		dp = e.DPSize
 	}
+
 	for _, tp := range sizes {
 		if !y.variesExperts {
 			layouts = append(layouts, parallelLayout{tp: tp})
@@ -162,6 +171,8 @@ func (y *layoutSearch) acrossNodes(inNode []parallelLayout) (layouts []parallelL
 	if y.isFixed(tunable.TensorParallel) || y.isFixed(tunable.DataParallel) {
 		return nil
 	}
+
+	// The loop stops as soon as layouts of two different GPU counts have started.
 	var startingSizes []int64
 	for _, l := range slices.Backward(inNode) {
 		if len(startingSizes) == 2 {
@@ -171,6 +182,7 @@ func (y *layoutSearch) acrossNodes(inNode []parallelLayout) (layouts []parallelL
 			startingSizes = append(startingSizes, result.plan.Pools[0].GPUs())
 		}
 	}
+
 	needsSeveralNodes := len(startingSizes) < 2
 	if needsSeveralNodes {
 		layouts = []parallelLayout{{tp: 16}}
@@ -178,6 +190,7 @@ func (y *layoutSearch) acrossNodes(inNode []parallelLayout) (layouts []parallelL
 			layouts = append(layouts, parallelLayout{tp: 8, pp: 2}, parallelLayout{tp: 8, pp: 4})
 		}
 	}
+
 	if !y.variesExperts {
 		return layouts
 	}
@@ -185,6 +198,7 @@ func (y *layoutSearch) acrossNodes(inNode []parallelLayout) (layouts []parallelL
 		layouts[i].dp = 1
 		layouts[i].ep = 1
 	}
+
 	gpu, _ := y.poolConfig.Loader().GPU(y.poolConfig.Written().Latency.GPU) // an unknown one has no domain
 	for _, n := range []int{16, 32, 64} {
 		if needsSeveralNodes && n <= 32 || n <= gpu.Domain {
@@ -201,11 +215,14 @@ func (y *layoutSearch) withContextParallelism(plain []parallelLayout) (list []pa
 	if y.isFixed(deploy.DCPKey) {
 		return plain
 	}
+
 	for _, l := range plain {
-		if y.poolConfig.Mentions(deploy.DCPKey) { // a server's command has it for its own layout
+		// The DCP size in a server's command suits only that server's layout, so it is reset.
+		if y.poolConfig.Mentions(deploy.DCPKey) {
 			l.dcp = 1
 		}
 		list = append(list, l)
+
 		if l.tp == 1 {
 			continue
 		}
@@ -219,7 +236,7 @@ func (y *layoutSearch) withContextParallelism(plain []parallelLayout) (list []pa
 	return list
 }
 
-// IsRoofline reports whether passes are priced from the hardware, so that any GPU and layout has times.
+// IsRoofline reports whether pass times are predicted from the hardware, so that any GPU and layout has times.
 func IsRoofline(b *config.Base) bool {
 	l := &b.Written().Latency
 	if l.Model == "roofline" || b.Loader().CorrectionOf(*l) != nil {

@@ -64,14 +64,15 @@ func leversNamed(names []string) []*leverRule {
 	return slices.DeleteFunc(slices.Clone(levers), func(l *leverRule) bool { return !slices.Contains(names, l.Name) })
 }
 
-// quantizeWeights returns the assignment of a smaller format for the weights. It applies if most weights now have at least
-// so many bytes, and if the GPU's peak rate in that format is not 0. If the user asks for it, it also applies
+// quantizeWeights returns the assignment of a smaller format for the weights. It applies if most weights now have at
+// least so many bytes, and if the GPU's peak rate in that format is not 0. If the user asks for it, it also applies
 // where the engine only stores the weights in that format.
 func (s *leverInput) quantizeWeights(format string, minCurrentBytes, peakRate float64) ([]keys.Assignment, string) {
 	mainFormat := s.model.Weights[arch.MLP]
 	if s.model.Model.MoE() {
 		mainFormat = s.model.Weights[arch.Experts]
 	}
+
 	triesWeightOnly := s.isAdmitted && s.convertsWeights()
 	switch {
 	case mainFormat.Bytes < minCurrentBytes:
@@ -107,6 +108,7 @@ func (s *leverInput) enableMTP() ([]keys.Assignment, string) {
 	case !checkpoint.HasOwnDrafts(m):
 		return nil, m.Name + " is not known to have MTP layers"
 	}
+
 	assignments := []keys.Assignment{Assign(tunable.Drafts+".method", tunable.MTP.Name), Assign(tunable.Drafts+".num_speculative_tokens", 2)}
 	hasStates := slices.ContainsFunc(m.Layers, func(l arch.Layer) bool { return l.Attention.Linear != nil })
 	if s.config.Engine.Backend == "sglang" && !s.setsSequences && !hasStates { // the linear-attention states of so many sequences may not fit
@@ -154,6 +156,7 @@ func (s *Scope) applyLever(l *leverRule, b *config.Base) (_ []keys.Assignment, w
 	if b.Fixes(l.Key) || inPool {
 		return nil, l.Key + " is set"
 	}
+
 	gpu, gpuErr := b.Loader().GPU(c.Latency.GPU)
 	model, modelErr := b.Loader().Deployment(c.Latency, deploy.Server(c.Engine))
 	if gpuErr != nil || modelErr != nil || !IsRoofline(b) {
@@ -196,9 +199,12 @@ func (s *Scope) OpenLevers() (sets [][]string) {
 		for _, l := range levers {
 			if _, whyNot := s.applyLever(l, b); whyNot == "" && !slices.Contains(s.admittedLevers, l) {
 				sets = append(sets, []string{l.Name})
+
+				// Of two levers with the same key, the later one goes into the combined set.
 				combined = append(slices.DeleteFunc(combined, func(name string) bool { return tunable.LeverNamed(name).Key == l.Key }), l.Name)
 			}
 		}
+
 		if len(combined) > 1 {
 			combinedSets = append(combinedSets, combined)
 		}

@@ -25,10 +25,12 @@ func (sp *Space) trimForOneClient() {
 	if !sp.scope.HasOneClient() || sp.scope.Traffic.sharesPrefixes {
 		return
 	}
+
 	allShapes := slices.Concat(sp.shapes, sp.advisoryShapes)
 	for _, shape := range allShapes {
 		shape.hasOneClient = true
 	}
+
 	sp.shapes = slices.DeleteFunc(sp.shapes, func(shape *Shape) bool {
 		p := shape.pools[0]
 		key, _ := tunable.TokenBudget(p.Engine.Backend)

@@ -41,10 +41,12 @@ func (s *Scope) withSmallerGraphs(b *config.Base, role metrics.Pool, plain *star
 	if e.Backend != "sglang" || e.DPSize == 1 || setsAnywhere(b, tunable.Sequences) || setsAnywhere(b, tunable.MemoryShare) {
 		return nil
 	}
+
 	plainCapacity := 0.0
 	if plain.err == nil {
 		plainCapacity = s.medianPromptCapacity(plain.poolWithRole(role))
 	}
+
 	for sequences := minSequences; sequences <= maxSequences; sequences *= 2 {
 		if float64(sequences) <= plainCapacity {
 			continue
@@ -53,6 +55,7 @@ func (s *Scope) withSmallerGraphs(b *config.Base, role metrics.Pool, plain *star
 		if result.err != nil {
 			continue
 		}
+
 		capacity := s.medianPromptCapacity(result.poolWithRole(role))
 		if suffices := capacity <= float64(sequences) || sequences == maxSequences; suffices && capacity > plainCapacity {
 			return result
@@ -67,12 +70,15 @@ func (y *layoutSearch) withOverrides(layouts []parallelLayout) []parallelLayout 
 	if y.poolConfig.Written().Engine.Backend != "sglang" {
 		return layouts
 	}
+
+	// Each loop also visits the copies that the loops before it have added, so the overrides combine.
 	for _, l := range layouts {
 		if l.dp > 1 && !y.poolConfig.Mentions(launch.ExchangeKey) && y.startsWith(l, (*run.Pool).GainsByDeepEP) {
 			l.deepEP = true
 			layouts = append(layouts, l)
 		}
 	}
+
 	mayDropGraphs := y.role != metrics.DecodePool && !setsAnywhere(y.poolConfig, prefillGraphKey)
 	for _, l := range layouts {
 		if l.dp > 1 && mayDropGraphs && y.startsWith(l, y.padsPrefills) {
@@ -80,6 +86,7 @@ func (y *layoutSearch) withOverrides(layouts []parallelLayout) []parallelLayout 
 			layouts = append(layouts, l)
 		}
 	}
+
 	// A prefill pool runs few requests at once, and a decode pool has no prefix cache anyway.
 	if y.role != metrics.Aggregated || setsAnywhere(y.poolConfig, cachingKey) || y.poolConfig.Written().Cluster.Cache.Host() {
 		return layouts

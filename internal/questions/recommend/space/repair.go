@@ -39,7 +39,7 @@ func (r *startUpResult) poolWithRole(role metrics.Pool) *run.Pool {
 
 // tooSmallError is the reason for excluding a valid shape: its GPUs cannot serve the trace.
 type tooSmallError struct {
-	kind string // equal for reasons that differ only in their figures
+	kind string // equal for reasons that differ only in their numbers
 	text string
 	// fitsShorterContext reports that a lower engine.max_model_len would admit the shape.
 	fitsShorterContext bool
@@ -62,6 +62,7 @@ func (s *Scope) cachedStartUp(b *config.Base, role metrics.Pool) *startUpResult 
 			fmt.Fprintf(&key, "%s=%s\n", l.Path, l.Value)
 		}
 	}
+
 	startOnce, _ := s.startUpCache.LoadOrStore(key.String(), sync.OnceValue(func() *startUpResult { return s.startWithRepairs(b, role) }))
 	return startOnce.(func() *startUpResult)()
 }
@@ -77,6 +78,7 @@ func (s *Scope) startWithRepairs(b *config.Base, role metrics.Pool) *startUpResu
 	if !errors.As(plain.err, new(*tooSmallError)) {
 		return plain
 	}
+
 	repair := sweep.Repair{FixedSequences: setsAnywhere(b, tunable.Sequences), LongestCall: s.Traffic.longestCall, Longest: true}
 	model, err := b.Loader().Model(b.Written().Latency.ModelName)
 	if err == nil && !setsAnywhere(b, tunable.Context) {
@@ -88,6 +90,7 @@ func (s *Scope) startWithRepairs(b *config.Base, role metrics.Pool) *startUpResu
 		}
 		return nil
 	}
+
 	if sequences, context, ok := repair.Limits(); ok {
 		return s.startWithLimits(b, role, sequences, context)
 	}
@@ -148,12 +151,15 @@ func scopeOfSweep(trialBuilder *sweep.TrialBuilder, base *config.Base, g sweep.G
 		return nil
 	}
 	t := trialBuilder.Trace(b)
-	if t.Header().Format == frommeans.Format { // the lab has drawn it without the load, on which the spread of its lengths depends
+
+	// The trial builder has sampled this traffic without the load, on which the spread of its lengths depends.
+	if t.Header().Format == frommeans.Format {
 		t, err = b.OpenTrace()
 	}
 	if err != nil {
 		return nil
 	}
+
 	traffic, err := readCalls(t, b.Written())
 	if err != nil {
 		return nil
@@ -175,10 +181,12 @@ func (s *Scope) startWithLimits(b *config.Base, role metrics.Pool, sequences, co
 	if context > 0 {
 		result.repairs = append(result.repairs, study.Repair{Key: tunable.Context, Value: context})
 	}
+
 	p, err := s.Vary(withoutTotalInstances(b), repairAssignments(allPools, result.repairs)...)
 	if err == nil {
 		p, err = s.withDeepEP(p)
 	}
+
 	if shortage, ok := errors.AsType[*capacity.Shortage](err); ok {
 		err = &tooSmallError{kind: "memory", text: shortage.Text}
 	}
@@ -214,6 +222,7 @@ func mirroredPair(b *config.Base, section string) *config.Base {
 	if section == DecodeSection { // it may lack the prefix cache that the tiers need
 		b = b.Without("cluster.cache")
 	}
+
 	for _, l := range b.Leaves() {
 		switch key, within := strings.CutPrefix(l.Path, section+"."); {
 		case within && section == DecodeSection && key == chunkKey && !b.Fixes(l.Path): // only a decode server takes any value
@@ -239,6 +248,8 @@ func (s *Scope) checkCanServe(plan *run.Plan, role metrics.Pool) error {
 		if role != metrics.Aggregated && role != pool.Role {
 			continue
 		}
+
+		// A pool in a length bucket gets no prompt beyond the bucket's bound.
 		longestCall := min(s.Traffic.longestCall, int(plan.Buckets[pool.Bucket].Max)+s.Traffic.longestOutput)
 		if sharded := pool.Sharded; sharded != nil && pool.Engine.MaxModelLen == nil && sharded.Model.Positions > 0 && longestCall > sharded.Model.Positions {
 			if plan.Assumed == nil {
@@ -247,12 +258,14 @@ func (s *Scope) checkCanServe(plan *run.Plan, role metrics.Pool) error {
 					Advise(tunable.Context, "Add --set %s=%d, which counts longer calls as misses, or a larger value if your servers extend the context.",
 						tunable.Context, sharded.Model.Positions)
 			}
-			longestCall = sharded.Model.Positions // its calls are drawn to fit
+			longestCall = sharded.Model.Positions // assumed calls are sampled to fit the context
 		}
+
 		longestCall = min(longestCall, *cmp.Or(pool.Engine.MaxModelLen, new(math.MaxInt)))
 		if cacheTokens := pool.Longest(); cacheTokens < longestCall && pool.Shortage == nil {
 			return &tooSmallError{kind: "cache", text: fmt.Sprintf("The KV cache holds %d tokens, and the longest request has %d.", cacheTokens, longestCall)}
 		}
+
 		if refusals := pool.Refusals(); slices.ContainsFunc(refusals, excludesShape) {
 			first := slices.IndexFunc(refusals, excludesShape)
 			shorter, err := pool.With(func(e *engine.Settings, _ *latency.Settings) { e.MaxModelLen = &longestCall })

@@ -15,7 +15,7 @@ import (
 // Row is a line of results.csv.
 type Row struct {
 	study.Row
-	shapeIndex   int // index of its shape
+	shapeIndex   int
 	labels       Labels
 	countColumns []string // the columns with its pools' instances
 }
@@ -53,6 +53,7 @@ func (sp *Space) Results(rows []Row, more ...string) study.Results {
 	for _, r := range rows {
 		columns = lists.AppendMissing(columns, r.countColumns...)
 	}
+
 	table := study.Results{Axes: append(columns, more...)}
 	for _, r := range rows {
 		for _, column := range table.Axes {

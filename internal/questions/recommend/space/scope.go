@@ -40,7 +40,7 @@ type Scope struct {
 	startUpCache     *sync.Map                // see [Scope.cachedStartUp]
 }
 
-// NewScope reads the trace, which the lab must have opened, and checks the user's axes.
+// NewScope reads the trace, which the trial builder must have opened, and checks the user's axes.
 func NewScope(trialBuilder *sweep.TrialBuilder, c Constraints) (s *Scope, err error) {
 	s = &Scope{Constraints: c, Lab: trialBuilder, Fixed: withoutScalingAndFaults(c.Base), admittedLevers: leversNamed(c.Levers), startUpCache: &sync.Map{}}
 	s.Traffic, err = readTraffic(trialBuilder.Trace(c.Base), c.Base.Written())
@@ -51,6 +51,7 @@ func NewScope(trialBuilder *sweep.TrialBuilder, c Constraints) (s *Scope, err er
 	if err != nil {
 		return nil, err
 	}
+
 	userAxes := s.UserAxes()
 	if s.bucketAxisValues != nil {
 		userAxes = append(userAxes, keys.Axis{Name: PoolsAxis, At: "--borders", Values: s.bucketAxisValues})
@@ -67,7 +68,7 @@ func (s *Scope) WithBase(b *config.Base) *Scope {
 }
 
 // List returns the shapes that can run, with each combination of the admitted levers. An axis that has a
-// value in held keeps only that one; held may be nil.
+// value in heldValues keeps only that one; heldValues may be nil.
 func (s *Scope) List(ctx context.Context, heldValues Labels) (*Space, error) {
 	sp, err := s.newSpace(ctx, leverCombinations(s.admittedLevers), heldValues)
 	if err != nil {
@@ -90,9 +91,11 @@ func (s *Scope) UserAxes() (g sweep.Grid) {
 		g = append(g, axisOf(tunable.GPU, gpus...))
 		g[0].At = "--gpu"
 	}
+
 	g = append(g, s.Axes...)
 	for _, axis := range s.Also {
-		if s.Axes == nil && slices.Contains(append(engineKeys(s.Fixed), tunable.Router, tunable.TensorParallel), axis.Name) { // its default values stay
+		// --also adds to the values of a default axis. The empty value stands for the default ones.
+		if s.Axes == nil && slices.Contains(append(engineKeys(s.Fixed), tunable.Router, tunable.TensorParallel), axis.Name) {
 			axis.Values = slices.Insert(slices.Clone(axis.Values), 0, keys.Value{})
 		}
 		g = append(g, axis)

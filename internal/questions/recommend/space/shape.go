@@ -45,13 +45,13 @@ type Shape struct {
 	repairs        []study.Repair
 	parts          [2]*Part // the prefill and decode pools of a pair
 
-	// resolveConfig is resolved when a trial first needs it, because most pairs are never tried.
+	// resolveConfig does its work once, when a trial first needs the result, because most pairs are never tried.
 	resolveConfig func() (*shapeConfig, error)
 
 	// hasOtherRouter marks a shape that differs from another only in its router. Where nothing is routed, the
 	// other one stands for it.
 	hasOtherRouter bool
-	// hasRandomRouter marks a router that draws at random, which rarely beats one that knows the loads.
+	// hasRandomRouter marks a router that picks at random, which rarely beats one that knows the loads.
 	hasRandomRouter bool
 	hasOneClient    bool // see [Space.trimForOneClient]
 	noPrefixCache   bool // see [Shape.DropsPrefixCaching]
@@ -156,7 +156,7 @@ func (h *Shape) AuxiliaryWith(assignments ...keys.Assignment) *Shape {
 	return &other
 }
 
-// resolveShape returns the setup of a shape with the configuration b, or why it cannot run.
+// resolveShape returns the complete configuration of a shape from b, or why the shape cannot run.
 func (s *Scope) resolveShape(shape *Shape, b *config.Base) (*shapeConfig, error) {
 	p, err := s.Lab.Point(withoutTotalInstances(b))
 	if err == nil {
@@ -168,6 +168,7 @@ func (s *Scope) resolveShape(shape *Shape, b *config.Base) (*shapeConfig, error)
 	if err != nil {
 		return nil, err
 	}
+
 	defaults := s.defaultsInUse(shape.labels, b, poolsOf(p.Plan)) // so that the answer names them
 	b, err = p.Base.With(append(s.launchAssignments(shape, p), defaults.assignments...)...)
 	return &shapeConfig{base: b, sections: p.Sections}, err

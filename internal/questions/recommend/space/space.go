@@ -36,7 +36,7 @@ func (sp *Space) Shapes() []*Shape { return sp.shapes }
 // Gaps returns the shapes that lie between two neighbouring values of an engine axis.
 func (sp *Space) Gaps() []Gap { return sp.gaps }
 
-// Likely returns the shapes that the search explores. It leaves out the routers that draw at random, because they
+// Likely returns the shapes that the search explores. It leaves out the routers that pick at random, because they
 // rarely beat least_loaded. The proof and the alternatives still try them.
 func (sp *Space) Likely() []*Shape {
 	return lists.Filter(sp.shapes, func(shape *Shape) bool { return !shape.hasRandomRouter })
@@ -101,7 +101,7 @@ func (sp *Space) Findings() metrics.Findings {
 }
 
 // correctionFindings names the shapes of the search for which the correction is only assumed, or to which it
-// does not apply, and repeats the doubts of its fit.
+// does not apply, and repeats the warnings of its fit.
 func (sp *Space) correctionFindings() (findings metrics.Findings) {
 	seen := map[*run.Pool]bool{}
 	for _, shape := range sp.shapes {

@@ -37,16 +37,18 @@ func (s *Scope) Isolate(pairs []*Shape, pool int, decodePool *Candidate) (isolat
 	return isolated
 }
 
-// standInConfig returns the setup in which one pool of some pairs runs beside a stand-in for the other. The stand-in is
-// the partner that is least likely to hold the pool back, and its passes take almost no time.
+// standInConfig returns the configuration in which one pool of some pairs runs beside a stand-in for the other. The
+// stand-in is the partner that is least likely to hold the pool back, and its passes take almost no time.
 //
-// A prefill pool is judged without the bound on TPOT, and its answers are cut to two tokens. But if calls wait for
+// A prefill pool is tested without the bound on TPOT, and its answers are cut to two tokens. But if calls wait for
 // earlier ones or for a slot, quicker answers would raise the load. The answers then keep their lengths, and the
 // partner has its real speed and twice the GPUs of decodePool.
 func (s *Scope) standInConfig(pairs []*Shape, pool int, decodePool *Candidate) (cfg *shapeConfig, err error) {
 	otherPool := 1 - pool
 	callsWait := s.Traffic.MultiStep || s.Traffic.FixedTasks
 	keepsAnswers := pool == Prefill && callsWait && decodePool != nil
+
+	// Partners are ranked by these criteria in order, and the best one whose pair resolves becomes the stand-in.
 	partnerScore := func(shape *Shape) []int {
 		partner := shape.parts[otherPool]
 		wasFound := keepsAnswers && partner == decodePool.parts[Decode]
@@ -55,6 +57,7 @@ func (s *Scope) standInConfig(pairs []*Shape, pool int, decodePool *Candidate) (
 			OneIf(partner.pool.GPUs() <= 8), partner.pool.Longest(),
 		}
 	}
+
 	pairs = slices.Clone(pairs)
 	slices.SortStableFunc(pairs, func(a, b *Shape) int { return slices.Compare(partnerScore(b), partnerScore(a)) })
 	i := slices.IndexFunc(pairs, func(shape *Shape) bool {
@@ -64,6 +67,7 @@ func (s *Scope) standInConfig(pairs []*Shape, pool int, decodePool *Candidate) (
 	if i < 0 {
 		return nil, err
 	}
+
 	poolGPUs, partnerGPUs := int(pairs[i].pools[pool].GPUs()), int(pairs[i].pools[otherPool].GPUs())
 	isolated := &shapeConfig{sections: cfg.sections, sectionCounts: func(n []int) []int {
 		counts := []int{n[0], n[0]}
@@ -73,6 +77,7 @@ func (s *Scope) standInConfig(pairs []*Shape, pool int, decodePool *Candidate) (
 		}
 		return counts
 	}}
+
 	var assignments []keys.Assignment
 	if !keepsAnswers {
 		assignments = append(assignments, Assign(tunable.In(cfg.sections[otherPool], "latency.speedup"), standInSpeedup))
@@ -83,6 +88,7 @@ func (s *Scope) standInConfig(pairs []*Shape, pool int, decodePool *Candidate) (
 	if pool == Prefill && !keepsAnswers {
 		isolated.answerTokens = 2
 	}
+
 	isolated.base, err = cfg.base.With(assignments...)
 	return isolated, err
 }

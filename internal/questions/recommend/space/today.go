@@ -18,6 +18,7 @@ func (s *Scope) todaysLabels() Labels {
 	if err != nil || !isKnown(tunable.TensorParallel) {
 		return labels
 	}
+
 	labels[PoolsAxis] = study.OnePool
 	labels[tunable.GPU] = today.Written().Latency.GPU
 	labels[tunable.Router] = s.todaysRouter()

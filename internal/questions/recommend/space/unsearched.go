@@ -22,6 +22,7 @@ func (s *Scope) unsearchedGrid(b *config.Base) (grid fleetGrid) {
 	case len(routers) == 1:
 		grid.commonAxes = sweep.Grid{{Values: []keys.Value{{Set: routers[0].Set}}}}
 	}
+
 	switch {
 	case s.Base.Fleet() != nil: // today's servers give the layout
 	case isPair(b):
@@ -55,10 +56,12 @@ func (s *Scope) firstLayout(b *config.Base, section string) sweep.Grid {
 		}
 		return s.cachedStartUp(withLayout, role)
 	}
+
 	hasOwnAxis := s.UserAxes().Sets(s.Fixed, section+".engine") // b lacks the values of one pool's axes
 	if hasOwnAxis || !errors.As(start().err, new(*tooSmallError)) {
 		return nil
 	}
+
 	search := deploy.LayoutSearch[keys.Value]{
 		Excused: []deploy.Kind{deploy.BeyondContext}, // see [excludesShape]
 		Resolve: func(v keys.Value) (*deploy.Deployment, error) {
@@ -69,6 +72,7 @@ func (s *Scope) firstLayout(b *config.Base, section string) sweep.Grid {
 			return &result.poolWithRole(role).Deployment, nil
 		},
 	}
+
 	for _, axis := range s.layoutGrid(b, role) {
 		for v := range search.Starting(axis.Values) {
 			if int(start(v.Set...).poolWithRole(role).GPUs()) <= s.MaxGPUs {

@@ -33,7 +33,7 @@ func (p lawParam) applyStep(l *kernel.Law, step float64) {
 	*v = grown
 }
 
-// kernelSamples are measurements of one kind of kernel on one GPU.
+// kernelSamples holds measurements of one kind of kernel on one GPU.
 type kernelSamples struct {
 	gpu  hardware.GPU
 	rows []benchmarkRow
@@ -58,6 +58,8 @@ func (k *kernelSamples) fitParams(l kernel.Law, free ...lawParam) kernel.Law {
 			normal[j][j] += regularisation
 			gradient[j] += regularisation * totalSteps[j]
 		}
+
+		// The step is shortened so that no constant moves by more than 0.5 on its scale.
 		steps := linear.Factor(normal).Solve(gradient)
 		maxStep := max(slices.Max(steps), -slices.Min(steps))
 		for j, c := range free {
@@ -74,11 +76,13 @@ func (k *kernelSamples) fitParams(l kernel.Law, free ...lawParam) kernel.Law {
 
 // linearise returns the lower half of the normal matrix and the gradient of the loss.
 func (k *kernelSamples) linearise(l *kernel.Law, free []lawParam) (normal [][]float64, gradient []float64) {
+	// Slopes are finite differences, from one copy of the law for each free constant.
 	const h = 1e-5
 	perturbed := slices.Repeat([]kernel.Law{*l}, len(free))
 	for j, c := range free {
 		c.applyStep(&perturbed[j], h)
 	}
+
 	normal, gradient = linear.Square(len(free)), make([]float64, len(free))
 	slope := make([]float64, len(free))
 	for i := range k.rows {

@@ -47,16 +47,20 @@ func (f lawList) addTable(t *benchmarkTable, rows []benchmarkRow) (lawList, erro
 	if err != nil {
 		return nil, err
 	}
+
 	var newLaws lawList
 	for _, row := range rows {
+		// A module benchmark also times the projections. Subtract what their laws predict.
 		row.totalMs = row.ms
 		for _, o := range row.otherOps {
 			row.ms -= f.find(lawKey{class: o.Class, gpu: gpu.Name, format: o.Format.Name}).Terms(&o, &gpu).Ms()
 		}
+
 		// Rows above the peak are faulty, and a small remainder is mostly subtraction error.
 		if computeMs, memoryMs := kernel.Limits(&row.op, &gpu); row.ms < max(computeMs, memoryMs, row.totalMs/5) {
 			continue
 		}
+
 		k := lawKey{row.op.Class, gpu.Name, row.op.Format.Name, row.family, t.engine}
 		l := newLaws.find(k)
 		if l == nil {
@@ -65,6 +69,7 @@ func (f lawList) addTable(t *benchmarkTable, rows []benchmarkRow) (lawList, erro
 		}
 		l.rows = append(l.rows, row)
 	}
+
 	// The fp8-block GEMM law starts from the fp8 law. The family with most rows is the default.
 	slices.SortStableFunc(newLaws, func(a, b *fittedLaw) int { return cmp.Or(cmp.Compare(a.format, b.format), len(b.rows)-len(a.rows)) })
 	for _, l := range newLaws {
@@ -109,6 +114,7 @@ func (f lawList) fitLaw(l *fittedLaw) kernel.Law {
 	vllmKey.engine = ""
 	fp8Key.format = precision.FP8.Name
 	isBlockGEMM := l.class == work.GEMM && l.format == precision.FP8Block.Name
+
 	if twin := f.find(h100Key); twin != nil && l.lawKey.gpu == "h200-sxm" {
 		constants := l.fitFromTwin(twin)
 		if isBlockGEMM {
@@ -116,6 +122,8 @@ func (f lawList) fitLaw(l *fittedLaw) kernel.Law {
 		}
 		return constants
 	}
+
+	// A variant starts from its general law, and another engine's law from vLLM's.
 	constants := kernel.Law{LaunchMs: 0.01, Compute: 0.5, Memory: 0.8}
 	switch vllmLaw := f.find(vllmKey); {
 	case f.find(l.general()) != nil && strings.HasSuffix(l.family, "-wide"): // may be compute-bound
@@ -150,6 +158,7 @@ func (f lawList) fitLaw(l *fittedLaw) kernel.Law {
 	default:
 		constants = l.fitParams(constants, launchParam, computeParam, memoryParam)
 	}
+
 	constants.Best = max(constants.Compute, l.bestEfficiency())
 	return constants
 }
@@ -161,6 +170,7 @@ func (l *fittedLaw) fitFromTwin(twin *fittedLaw) kernel.Law {
 	if l.class == work.ContextAttention {
 		return constants
 	}
+
 	const rounding = 0.001
 	if constants.Side > 0 {
 		constants.Side = constants.Side*bandwidthRatio + rounding
@@ -182,6 +192,7 @@ func (f lawList) String() string {
 		if l.lawKey == l.general() {
 			section++
 		}
+
 		sections[section] += fmt.Sprintf("%s,%s,%s,%s,%.3g,%#.3g,%.3f,%.3f,%d,%.1f,%.1f,%s,%s,%.0f,%.5g,%.3f,%.3g\n", l.class, l.lawKey.gpu, l.format, l.family,
 			l.LaunchMs*1e3, l.Compute, l.Memory, l.Side, fitErrors.Count, fitErrors.MAPE, fitErrors.Median, l.Source, l.engine, l.Ramp, math.Round(10*l.Fill)/10, l.Best, l.shortestMs()*1e3)
 	}

@@ -18,12 +18,12 @@ type benchmarkTable struct {
 	parseRow  func(r *table.Row) (benchmarkRow, bool)
 }
 
-// benchmarkRow is one benchmark row. beside lists other operators that ms includes.
+// benchmarkRow is one benchmark row. otherOps lists other operators that ms includes.
 type benchmarkRow struct {
 	op       work.Op
 	family   string
 	ms       float64
-	totalMs  float64 // as measured, while ms loses the operators beside
+	totalMs  float64 // as measured, whereas the time of otherOps is later subtracted from ms
 	otherOps []work.Op
 	backend  string // the attention backend
 }
@@ -41,12 +41,14 @@ var benchmarkTables = func() (list []benchmarkTable) {
 			list = append(list, t)
 		}
 	}
+
 	const a100, l40s, h100, h200, b200 = "a100_sxm_vllm_0.14.0", "l40s_vllm_0.24.0", "h100_sxm_vllm_0.24.0", "h200_sxm_vllm_0.24.0", "b200_sxm_vllm_0.24.0"
 	attention := []string{
 		a100, l40s, h100, h200, b200,
 		"a100_sxm_sglang_0.5.10", "h100_sxm_sglang_0.5.14", "h200_sxm_sglang_0.5.14", "b200_sxm_sglang_0.5.14",
 		"a100_sxm_trtllm_1.0.0", "h100_sxm_trtllm_1.3.0rc20", "h200_sxm_trtllm_1.3.0rc20", "b200_sxm_trtllm_1.3.0rc20",
 	}
+
 	add("gemm", parseGEMMRow, a100, l40s, h100, h200, b200)
 	add("context_attention", parseContextRow, attention...)
 	// SGLang's decodes reach half of the bandwidth in the A100's table, but its servers are as fast as vLLM's.
@@ -68,6 +70,7 @@ func (t *benchmarkTable) read(folder string) ([]benchmarkRow, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var list []benchmarkRow
 	for r := range rows.Rows() {
 		if row, ok := t.parseRow(r); ok {
@@ -119,13 +122,17 @@ func parseExpertRow(r *table.Row) (benchmarkRow, bool) {
 	if source := r.Text("kernel_source"); strings.Contains(source, "modeloptfp8moe_flashinfer_cutlass") {
 		return benchmarkRow{}, false // reaches a fifth of the bandwidth: engines choose other kernels
 	}
+
 	tokens := r.Number("num_tokens")
 	topK := r.Int("topk")
 	experts := r.Int("num_experts")
-	distinct := min(float64(experts), tokens*float64(topK)) // balanced: round robin
+
+	// Balanced routing is round robin, so it touches as many experts as possible.
+	distinct := min(float64(experts), tokens*float64(topK))
 	if _, alpha, ok := strings.Cut(r.Text("distribution"), "power_law_"); ok {
 		distinct = powerLawDistinct(experts, topK, alpha, tokens)
 	}
+
 	o := work.ExpertOp(format, work.Shape{
 		Tokens: tokens, Hidden: r.Int("hidden_size"), Width: r.Int("inter_size"), Experts: experts, TopK: topK,
 		GPUs: r.Int("moe_tp_size"), Parts: 1, Distinct: distinct,

@@ -33,6 +33,7 @@ func run(profiles, out string) error {
 	var laws, messages strings.Builder
 	laws.WriteString(lawHeader)
 	messages.WriteString(messageHeader)
+
 	fittedLaws := lawList{}
 	for _, t := range benchmarkTables {
 		rows, err := t.read(profiles)
@@ -46,6 +47,7 @@ func run(profiles, out string) error {
 	}
 	fittedLaws.capLaunchTimes()
 	laws.WriteString(fittedLaws.String() + manualLaws)
+
 	for _, t := range messageTables {
 		fits, err := t.fit(filepath.Join(profiles, "aiconfigurator"))
 		if err != nil {
@@ -55,6 +57,7 @@ func run(profiles, out string) error {
 			fmt.Fprintln(&messages, f)
 		}
 	}
+
 	for _, gpu := range []string{"h100-sxm", "h200-sxm", "b200-sxm"} {
 		for _, method := range []work.Exchange{work.HighThroughput, work.LowLatency} {
 			fits, err := fitDeepEP(filepath.Join(profiles, "aiconfigurator"), gpu, method)
@@ -65,6 +68,7 @@ func run(profiles, out string) error {
 		}
 	}
 	messages.WriteString(manualMessages)
+
 	if err := os.WriteFile(filepath.Join(out, "efficiency.csv"), []byte(laws.String()), 0o666); err != nil {
 		return err
 	}

@@ -65,6 +65,8 @@ func (t *collectiveTable) fit(folder string) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	// Group the rows by collective and rank count, in the order of their first appearance.
 	var order []collectiveKey
 	samples := map[collectiveKey][]benchmarkRow{}
 	for r := range rows.Rows() {
@@ -79,6 +81,7 @@ func (t *collectiveTable) fit(folder string) ([]string, error) {
 		}
 		samples[k] = append(samples[k], benchmarkRow{op: work.Op{Moved: kernel.Wire(&o)}, ms: r.Number("latency")})
 	}
+
 	var lines []string
 	for _, k := range order {
 		if line, ok := fitMessage(support.AtFullSlot(gpu), k, t.kernel, t.file, samples[k]); ok {
@@ -105,6 +108,7 @@ func fitDeepEP(folder, name string, method work.Exchange) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	mode, column := "ll", "_avg_t_us"
 	if method == work.HighThroughput {
 		mode, column = "normal", "_transmit_us"
@@ -114,6 +118,7 @@ func fitDeepEP(folder, name string, method work.Exchange) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	samples := map[work.Class][]benchmarkRow{}
 	for r := range rows.Rows() {
 		if method == work.HighThroughput && r.Int("dispatch_sms") != sms {
@@ -125,6 +130,7 @@ func fitDeepEP(folder, name string, method work.Exchange) ([]string, error) {
 			samples[o.Class] = append(samples[o.Class], benchmarkRow{op: work.Op{Moved: o.Message}, ms: r.Number(o.Name+column) / 1e3})
 		}
 	}
+
 	var lines []string
 	for _, class := range []work.Class{work.Dispatch, work.Combine} {
 		line, _ := fitMessage(gpu, collectiveKey{class, gpus}, method.String(), file, samples[class])

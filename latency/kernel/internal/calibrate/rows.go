@@ -16,9 +16,12 @@ func parseAttentionRow(r *table.Row, class work.Class) benchmarkRow {
 		Heads: r.Int("num_heads"), KVHeads: cmp.Or(r.Int("num_key_value_heads"), r.Int("num_heads")), HeadDim: r.Int("head_dim"),
 		Window: max(0, r.OptionalInt("window_size")), Seqs: r.Number("batch_size"), New: r.Number("isl"), Before: r.Number("step"),
 	}
+
+	// A decode has one new token, and the rest of isl + step is its context.
 	if class == work.DecodeAttention {
 		s.New, s.Before = 1, s.New+s.Before-1
 	}
+
 	cache := precision.BF16
 	if r.Text("kv_cache_dtype") == "fp8" {
 		cache = precision.FP8
@@ -34,15 +37,19 @@ func powerLawDistinct(experts, topK int, exponent string, tokens float64) float6
 	if err != nil {
 		panic(err)
 	}
+
 	numCapped, remainingWeight := 0, 0.0
 	weight := func(i int) float64 { return math.Pow(float64(i+1), -alpha) }
 	for i := range experts {
 		remainingWeight += weight(i)
 	}
+
+	// Every token chooses the experts whose probability would exceed 1. The others share the remaining choices.
 	for numCapped < topK && float64(topK-numCapped)*weight(numCapped)/remainingWeight > 1 {
 		remainingWeight -= weight(numCapped)
 		numCapped++
 	}
+
 	distinct := float64(numCapped)
 	for i := numCapped; i < experts; i++ {
 		distinct += 1 - math.Pow(1-float64(topK-numCapped)*weight(i)/remainingWeight, tokens)
@@ -81,6 +88,7 @@ func parseLatentDecodeRow(r *table.Row) (benchmarkRow, bool) {
 	if !isUnquantized(r) || length < 256 {
 		return benchmarkRow{}, false
 	}
+
 	return benchmarkRow{
 		op: work.Op{
 			Class: work.LatentDecode, Format: precision.BF16,
@@ -99,6 +107,7 @@ func parseLatentContextRow(r *table.Row) (benchmarkRow, bool) {
 	if !isUnquantized(r) || queries < 256 {
 		return benchmarkRow{}, false
 	}
+
 	return benchmarkRow{
 		op: work.Op{
 			Class: work.LatentContext, Format: precision.BF16,

@@ -7,7 +7,7 @@ import (
 	"github.com/reprise-sim/reprise/latency/work"
 )
 
-// shortestMs returns the least measured time of the rows, in ms.
+// shortestMs returns the shortest measured time of the rows, in ms.
 func (k *kernelSamples) shortestMs() float64 {
 	return slices.MinFunc(k.rows, func(a, b benchmarkRow) int { return cmp.Compare(a.totalMs, b.totalMs) }).totalMs
 }
@@ -33,6 +33,7 @@ func (f lawList) capLaunchTimes() {
 			continue
 		}
 		l.LaunchMs = min(l.LaunchMs, l.shortestMs())
+
 		h100 := l.lawKey
 		h100.gpu = "h100-sxm"
 		twin := f.find(h100)

@@ -10,7 +10,7 @@ import (
 )
 
 // Tell formats the tasks with each node's dependencies, then the calls left out and the notes. If
-// messages is set, it includes the text of calls.
+// withMessages is set, it includes the text of calls.
 func Tell(r *graph.Recording, withMessages bool) string {
 	var b strings.Builder
 	for task := range r.Tasks {
@@ -22,6 +22,7 @@ func Tell(r *graph.Recording, withMessages bool) string {
 			writeNode(&b, &task.Task, &n, withMessages)
 		}
 	}
+
 	for _, c := range r.Calls {
 		if c.LeftOut != "" {
 			fmt.Fprintf(&b, "left out: call %d, %s %s\n", c.Seq, c.LeftOut, c.Reason)
@@ -30,6 +31,7 @@ func Tell(r *graph.Recording, withMessages bool) string {
 	if r.TasksLeftOut > 0 {
 		fmt.Fprintf(&b, "tasks left out: %d\n", r.TasksLeftOut)
 	}
+
 	for _, note := range append(r.Notes, r.Incomplete()...) {
 		fmt.Fprintf(&b, "note: %s\n", note)
 	}
@@ -55,6 +57,7 @@ func writeNode(b *strings.Builder, task *trace.Task, n *trace.Node, withMessages
 		fmt.Fprintf(b, " attempt=%d", details.Attempt)
 	}
 	b.WriteString("\n")
+
 	for _, e := range n.After {
 		fmt.Fprintf(b, "    after %s", task.Nodes[e.From].ID)
 		switch e.Trigger {
@@ -71,6 +74,7 @@ func writeNode(b *strings.Builder, task *trace.Task, n *trace.Node, withMessages
 		}
 		b.WriteString("\n")
 	}
+
 	if details.Messages != nil && withMessages {
 		fmt.Fprintf(b, "    %s\n", details.Messages)
 	}

@@ -61,6 +61,7 @@ func newPicker(profile string) *picker {
 	loaded, handle := load(profile, names)
 	p := &picker{scheduler: loaded, index: handle.Plugin(approximateprefix.ApproxPrefixCachePluginType)}
 	p.inFlight, _ = handle.Plugin(inflightload.InFlightLoadProducerType).(*inflightload.InFlightLoadProducer)
+
 	for i, name := range names {
 		metrics := &datalayer.Metrics{CacheBlockSize: 16, CacheNumBlocks: kvBlocks}
 		p.servers = append(p.servers, datalayer.NewEndpoint(&datalayer.EndpointMetadata{ID: name}, metrics))
@@ -76,21 +77,25 @@ func newPicker(profile string) *picker {
 func (p *picker) send(row int, prompt []uint32) *scheduling.InferenceRequest {
 	body := &requesthandling.InferenceRequestBody{TokenizedRequest: requesthandling.NewTokenizedRequest([][]uint32{prompt})}
 	r := &scheduling.InferenceRequest{RequestID: strconv.Itoa(row), TargetModel: "m", Body: body}
+
 	var candidates []scheduling.Endpoint
 	for _, s := range p.servers {
 		metrics := s.GetMetrics().Clone()
 		metrics.UpdateTime = time.Now().Add(time.Minute) // the filter drops a server whose gauges are 200 ms old
 		candidates = append(candidates, scheduling.NewEndpoint(s.GetMetadata(), metrics, s.GetAttributes()))
 	}
+
 	check(p.index.(requestcontrol.DataProducer).Produce(ctx, r, candidates))
 	if p.inFlight != nil {
 		check(p.inFlight.Produce(ctx, r, candidates))
 	}
+
 	r.SchedulingResult = must(p.scheduler.Schedule(ctx, r, candidates))
 	check(p.index.(requestcontrol.PreRequest).PreRequest(ctx, r, r.SchedulingResult))
 	if p.inFlight != nil {
 		check(p.inFlight.PreRequest(ctx, r, r.SchedulingResult))
 	}
+
 	time.Sleep(50 * time.Millisecond) // the index is updated in the background
 	p.prefilling = append(p.prefilling, r)
 	return r
@@ -128,6 +133,7 @@ func main() {
 	log.SetLogger(logr.Discard())
 	fmt.Printf(`settings {"mode": "llm_d", "profile": %q, "refresh_metrics_interval_ms": 0}`+"\n", os.Args[1])
 	p := newPicker(os.Args[1])
+
 	var prompts [][]uint32
 	for row := range decisions {
 		p.scrape()
@@ -137,12 +143,14 @@ func main() {
 		for len(p.decoding) > 0 && draws.Float64() < 0.4 {
 			p.decoding = p.progress(p.decoding, true)
 		}
+
 		earlier, prompt := 0, []uint32(nil)
 		if row > 0 && draws.IntN(8) > 0 { // it repeats, continues or forks a recent prompt
 			earlier = row - 1 - draws.IntN(min(row, []int{5, 200}[draws.IntN(2)]))
 			prompt = prompts[earlier]
 			prompt = prompt[:min(len(prompt), 1+draws.IntN(3*len(prompt)), 150_000)]
 		}
+
 		fresh := []int{0, 40, 700, 9000, 60_000}[draws.IntN(5)]
 		fresh = max(fresh+draws.IntN(fresh+1), 1-len(prompt))
 		shared := len(prompt)

@@ -31,10 +31,13 @@ func Open(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	// A file with neither a header nor dependencies is in the older format.
 	if !bytes.Contains(head, []byte(`"schema"`)) && !bytes.Contains(head, []byte(`"dependencies"`)) {
 		h.BlockSize, h.IDs = 512, trace.IDsGlobal
 		return openLegacy(inputs, h, o)
 	}
+
 	plays := &playOrdinals{byPlay: map[string]playOrdinal{}}
 	f := readerkit.Format[taskgraph.Row]{Header: h, Begin: parseHeader, Parse: plays.parse, Label: (*taskgraph.Row).Label, Build: plays.build}
 	t, err := f.Open(inputs, o)
@@ -49,6 +52,7 @@ func parseHeader(p *readerkit.Pass, v jsonrow.Value) bool {
 		message := usererr.New("the file does not begin with a header").Remedy("Add a first line whose schema is %s.", Schema)
 		v.Get("schema").Refuse("nothing", "a header line with the schema "+Schema, message)
 	}
+
 	v.Get("schema").Word(Schema)
 	v.Get("version").Word("2")
 	v.Opt("hash_id_scope").Word("local")
@@ -80,8 +84,11 @@ func (s *playOrdinals) parse(p *readerkit.Pass, v jsonrow.Value, row *taskgraph.
 	row.Node = p.MooncakeCall(v.Get("request_id").Name(), v)
 	row.StartMs = v.Get("not_before_ms").Millis()
 	p.Record(&row.Node, row.StartMs, math.NaN(), row.StartMs+v.Opt("recorded_api_time_ms").Millis())
+
 	for _, dependency := range v.Opt("dependencies").List() {
 		edge := trace.Edge{DelayMs: readerkit.Known(dependency.Opt("delay_ms").Millis(), 0)}
+
+		// Word is called only to validate the relation. The trigger dispatch allows no other relation than spawn.
 		dependency.Opt("relation").Word("sequence", "spawn", "join", "replay_barrier")
 		if dependency.Opt("trigger").Word("completion", "dispatch") == "dispatch" {
 			edge.Trigger = trace.Dispatch
@@ -89,6 +96,7 @@ func (s *playOrdinals) parse(p *readerkit.Pass, v jsonrow.Value, row *taskgraph.
 		}
 		row.Sources, row.Node.After = append(row.Sources, dependency.Get("request_id").Name()), append(row.Node.After, edge)
 	}
+
 	field, ordinal := v.Opt("source_play_ordinal"), playOrdinal{-1, p.At}
 	if field.Exists() {
 		ordinal.value = field.Count()

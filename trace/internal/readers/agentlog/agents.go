@@ -24,7 +24,7 @@ const anyAgent = ""
 // taken to have started, where the log does not link the two.
 const maxSpawnDelayMs = 60e3
 
-// agentState is an agent that has made a call.
+// agentState tracks an agent that has made a call, while its task is built.
 type agentState struct {
 	*taskgraph.Owner
 	parent         *agentState
@@ -33,18 +33,20 @@ type agentState struct {
 	agentTools     []*toolRun    // its tools that start a sub-agent or write to one
 }
 
-// stateFor returns the runner of a call's agent. A new one starts after the call that spawned it, or else
+// stateFor returns the state of a call's agent. A new agent starts after the call that spawned it, or else
 // after the latest call of the nearest agent above.
 func (b *taskBuilder) stateFor(c *modelCall) *agentState {
 	a := c.agent
 	if b.stateByAgent[a] != nil {
 		return b.stateByAgent[a]
 	}
+
 	state := &agentState{}
 	b.stateByAgent[a] = state
 	for ancestor := a.parent; ancestor != nil && state.parent == nil; ancestor = ancestor.parent {
 		state.parent = b.stateByAgent[ancestor]
 	}
+
 	if state.parent == nil {
 		state.Owner = b.rootSpawner.Spawn(a.name)
 	} else if node, known := b.nodeByCall[state.parent.spawningCall(c)]; known {
@@ -61,6 +63,9 @@ func (s *agentState) spawningCall(first *modelCall) *modelCall {
 	if a.spawnedBy != nil {
 		return a.spawnedBy.call
 	}
+
+	// The log does not link the sub-agent to a tool, so take the latest recent spawn tool whose result names no
+	// sub-agent.
 	for _, t := range slices.Backward(s.agentTools) {
 		if a.isFork || first.startMs > t.endMs+maxSpawnDelayMs {
 			break
@@ -77,6 +82,7 @@ func (s *agentState) wakingCall(next *modelCall) *modelCall {
 	if s.parent == nil || s.lastCall == nil || !s.lastCall.isAnswer() || next.agent.isFork {
 		return nil
 	}
+
 	for _, t := range slices.Backward(s.parent.agentTools) {
 		if t.startMs < s.lastCall.endMs {
 			break
@@ -88,7 +94,7 @@ func (s *agentState) wakingCall(next *modelCall) *modelCall {
 	return nil
 }
 
-// recordCall notes the runner's latest call.
+// recordCall makes c the agent's latest call. If c is an answer, the parent has yet to read it.
 func (s *agentState) recordCall(c *modelCall) {
 	s.lastCall = c
 	for _, t := range c.tools {
@@ -96,12 +102,13 @@ func (s *agentState) recordCall(c *modelCall) {
 			s.agentTools = append(s.agentTools, t)
 		}
 	}
+
 	if s.parent != nil && c.isAnswer() && !c.agent.isFork && !slices.Contains(s.parent.unreadChildren, s) {
 		s.parent.unreadChildren = append(s.parent.unreadChildren, s)
 	}
 }
 
-// takeAnswers returns the sub-agents whose latest call is an answer that fits, and marks those as read.
+// takeAnswers returns the sub-agents whose latest call is an answer that matches, and marks those answers as read.
 func (s *agentState) takeAnswers(matches func(answer *modelCall) bool) (children []*agentState) {
 	s.unreadChildren = slices.DeleteFunc(s.unreadChildren, func(child *agentState) bool {
 		isRead := child.lastCall.isAnswer() && matches(child.lastCall)
@@ -134,7 +141,8 @@ func (s *agentState) takeReadBy(next *modelCall) []*agentState {
 	})
 }
 
-// addWaitWithDelay makes n wait for another node too. If that ended last, the time until n started counts from there.
+// addWaitWithDelay makes n wait for another node too. If that node ended last of n's dependencies, the delay before n
+// moves to the new edge.
 func (b *taskBuilder) addWaitWithDelay(n *trace.Node, node int32) {
 	endMs := func(node int32) float64 {
 		if r := tasks.Recorded(&b.task.Nodes[node]); r != nil {
@@ -142,6 +150,7 @@ func (b *taskBuilder) addWaitWithDelay(n *trace.Node, node int32) {
 		}
 		return tasks.Recorded(n).StartMs // a pause lasts until the call
 	}
+
 	edge := trace.Edge{From: node, Inferred: true}
 	if slices.ContainsFunc(n.After, func(e trace.Edge) bool { return e.From == node }) {
 		return

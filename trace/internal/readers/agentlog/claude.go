@@ -53,7 +53,7 @@ type claudeResponse struct {
 	modelCall
 	file          *trace.Input
 	textBytes     int32       // size of its text and tool arguments
-	hasStopReason bool        // its last row has a stop reason
+	hasStopReason bool        // in its last row
 	runs          []usage.Run // nil unless it holds several
 }
 
@@ -74,7 +74,10 @@ func (c *claudeParser) beginFile() {
 
 func (c *claudeParser) parseRow(kind string, v jsonrow.Value) bool {
 	isConversation := slices.Contains([]string{"user", "assistant", "system", "attachment", "progress"}, kind)
-	if !isConversation { // it may still be another row's parent
+
+	// A row that is no part of the conversation may still be another row's parent, so it passes its parent's history
+	// on.
+	if !isConversation {
 		if id, parent := v.Opt("uuid"), v.Opt("parentUuid"); id.IsText() && parent.IsText() {
 			c.historyByRow[token.Identity(id.Text())] = c.historyByRow[token.Identity(parent.Text())]
 		}
@@ -83,6 +86,7 @@ func (c *claudeParser) parseRow(kind string, v jsonrow.Value) bool {
 		}
 		return slices.Contains(ClaudeBookkeeping, kind)
 	}
+
 	h, id := c.historyBefore(v), token.Identity(v.Opt("uuid").Text())
 	switch kind {
 	case "assistant":
@@ -99,6 +103,7 @@ func (c *claudeParser) parseRow(kind string, v jsonrow.Value) bool {
 			h.historyRewritten = true
 		}
 	}
+
 	c.historyByRow[id], c.historyByAgent[h.agent] = h, h
 	return true
 }
@@ -109,6 +114,8 @@ func (c *claudeParser) historyBefore(v jsonrow.Value) rowHistory {
 	parent := cmp.Or(v.Opt("parentUuid").Text(), v.Opt("logicalParentUuid").Text())
 	h := c.historyByRow[token.Identity(parent)]
 	linked := parent != "" && h.agent != nil
+
+	// A row without a session id belongs to a session that is named after the file's position.
 	a := c.agentNamed(cmp.Or(v.Opt("sessionId").Text(), string(trace.Place{File: c.place.File}.AppendTaskID(nil))))
 	if v.Opt("isSidechain").Bool() {
 		switch id := v.Opt("agentId").Text(); {
@@ -120,6 +127,7 @@ func (c *claudeParser) historyBefore(v jsonrow.Value) rowHistory {
 			a.parent = cmp.Or(a.parent, session)
 		}
 	}
+
 	if !linked {
 		h = c.historyByAgent[a]
 	}
@@ -144,7 +152,7 @@ var (
 
 // parseNotification reports whether a text is a notification, and notes the tasks that it names.
 func (h *rowHistory) parseNotification(text jsonrow.Value) bool {
-	const maxTagBytes = 64 // bytes
+	const maxTagBytes = 64
 	if raw := text.Raw(); !text.IsText() || !notificationPattern.Match(raw[:min(len(raw), maxTagBytes)]) {
 		return false
 	}
@@ -168,6 +176,7 @@ func (c *claudeParser) parseUserRow(v jsonrow.Value, h *rowHistory) {
 	} else if h.parseNotification(message.Opt("content")) {
 		fromPerson = false
 	}
+
 	var endedTool *toolRun
 	for _, b := range contentBlocks(message) {
 		if b.Opt("type").Text() == "tool_result" {
@@ -177,11 +186,14 @@ func (c *claudeParser) parseUserRow(v jsonrow.Value, h *rowHistory) {
 			fromPerson = false
 		}
 	}
+
+	// A tool result with an agentId links that sub-agent to the agent and the tool that started it.
 	if result := v.Opt("toolUseResult"); result.IsObject() && result.Opt("agentId").IsText() && h.lastCall != nil {
 		child := c.agentNamed(v.Opt("sessionId").Text() + "/" + result.Opt("agentId").Text())
 		child.parent, c.launchedAgents[child] = h.lastCall.agent, true
 		endedTool.recordSpawn(child)
 	}
+
 	h.lastRowMs, h.afterPerson = max(h.lastRowMs, ms), h.afterPerson || fromPerson
 }
 
@@ -189,23 +201,29 @@ func (c *claudeParser) parseUserRow(v jsonrow.Value, h *rowHistory) {
 func (c *claudeParser) parseResponse(v jsonrow.Value, h *rowHistory, rowID uint64) {
 	ms, message := v.Get("timestamp").Date(), expectObject(v.Get("message"))
 	model := c.internName(message.Opt("model"))
-	if failed := v.Opt("isApiErrorMessage").Bool(); failed || model == "<synthetic>" { // written by the program itself
+
+	// Claude Code writes these messages itself, so they are no calls of a model.
+	if failed := v.Opt("isApiErrorMessage").Bool(); failed || model == "<synthetic>" {
 		if failed && !c.failedRows[rowID] {
 			c.failedRows[rowID] = true
 			c.leaveOut("failed request")
 		}
 		return
 	}
+
 	id := token.Identity(message.Get("id").Name())
 	response := c.responses[id]
 	if response == nil {
 		response = &claudeResponse{modelCall: c.newCall(h, ms), file: c.place.File}
 		response.model, c.responses[id] = model, response
+
+		// The api-request row, if there is one, tells when the call was sent.
 		if ref := v.Opt("requestRef"); ref.IsText() {
 			response.startMs = min(max(response.startMs, c.requestTimesMs[token.Identity(ref.Text())]), ms)
 		}
 		h.agent.calls = append(h.agent.calls, &response.modelCall)
 	}
+
 	// A fork's copy of a row adds nothing, and may have another time or no counts.
 	tokens, runs := c.parseUsage(expectObject(message.Opt("usage")))
 	isOriginal := response.file == c.place.File && ms >= response.endMs || tokens.Output > response.tokens.Output
@@ -215,6 +233,7 @@ func (c *claudeParser) parseResponse(v jsonrow.Value, h *rowHistory, rowID uint6
 		response.endMs = max(response.endMs, ms)
 		response.runs = runs
 	}
+
 	for _, b := range contentBlocks(message) {
 		if isOriginal {
 			response.textBytes += int32(len(b.Opt("text").Raw()) + len(b.Opt("thinking").Raw()) + len(b.Opt("input").Raw()))
@@ -223,6 +242,7 @@ func (c *claudeParser) parseResponse(v jsonrow.Value, h *rowHistory, rowID uint6
 			c.startTool(&response.modelCall, token.Identity(b.Opt("id").Text()), c.internName(b.Opt("name")), ms)
 		}
 	}
+
 	*h = rowHistory{agent: h.agent, lastCall: &response.modelCall, lastRowMs: response.endMs}
 }
 
@@ -242,16 +262,20 @@ func (c *claudeParser) parseUsage(v jsonrow.Value) (usage.Tokens, []usage.Run) {
 func (c *claudeParser) newCall(h *rowHistory, ms float64) modelCall {
 	startMs := cmp.Or(h.lastRowMs, ms)
 	if h.lastCall != nil {
-		for _, t := range h.lastCall.tools { // the results of parallel tools are siblings, not ancestors
+		// The results of parallel tools are sibling rows, not ancestors, so the history may lack the latest one.
+		for _, t := range h.lastCall.tools {
 			if t.endMs > startMs && t.endMs <= ms {
 				startMs = t.endMs
 			}
 		}
+
+		// An agent whose first call continues another agent's call is a fork of that agent.
 		if a := h.agent; a.parent == nil && len(a.calls) == 0 && h.lastCall.agent != a {
 			a.parent = h.lastCall.agent
 			a.isFork = true
 		}
 	}
+
 	if h.historyRewritten {
 		c.numCompactions++
 	}
@@ -259,7 +283,7 @@ func (c *claudeParser) newCall(h *rowHistory, ms float64) modelCall {
 		endedTaskIDs: h.endedTaskIDs, afterPerson: h.afterPerson, historyRewritten: h.historyRewritten}
 }
 
-// Text has about typicalBytesPerToken per token, and hardly ever maxBytesPerToken.
+// Bytes of text per token. The maximum is hardly ever reached.
 const typicalBytesPerToken, maxBytesPerToken = 4, 12
 
 // finish reports what the logs lack. Some versions log the usage of the stream's first event, whose
@@ -275,6 +299,7 @@ func (c *claudeParser) finish() {
 	}
 	c.warn(numUndercounted, "call", fmt.Sprintf(" logged before the final output count: the run generates %s where the text suggests %d, so decoding is understated",
 		human.Plural(loggedTokens, "token"), estimatedTokens))
+
 	// A fork repeats the tool result under its own session, so sub-agents are matched by their own id.
 	isAccountedFor := map[string]bool{}
 	idOf := func(a *agent) string { return a.name[strings.LastIndexByte(a.name, '/')+1:] }
@@ -288,6 +313,7 @@ func (c *claudeParser) finish() {
 		}
 	}
 	c.warn(numMissing, "sub-agent", missingLogNote)
+
 	c.splitRuns()
 }
 
@@ -299,6 +325,7 @@ func (c *claudeParser) splitRuns() {
 			runsByCall[&m.modelCall] = m.runs
 		}
 	}
+
 	for _, a := range c.agents {
 		var calls []*modelCall
 		for _, call := range a.calls {

@@ -29,8 +29,8 @@ var codexUsageFields = []usageField{
 	{"total_tokens", usage.Named("total_tokens")},
 }
 
-// copyGapMs separates the history that a fork writes at once from its own rows: hardly a model answers
-// sooner. A sub-agent that does not say that it is a fork has mostly none, so it gets a shorter gap.
+// copyGapMs separates the history that a fork writes at once from its own rows: hardly any model answers sooner. A
+// sub-agent that does not say that it is a fork usually has no such history, so it gets the shorter spawnGapMs.
 const copyGapMs, spawnGapMs = 500, 100
 
 // OpenCodex validates Codex's rollouts and returns their trace.
@@ -63,9 +63,9 @@ type threadState struct {
 // codexCall is a call with the usage rows that stated it.
 type codexCall struct {
 	modelCall
-	totalUsage     usage.Tokens // total usage of its thread, including the call
-	hasTokenCount  bool         // by a token_count event
-	hasUsageRecord bool         // by a token_usage_record
+	totalUsage     usage.Tokens // of its thread, including the call
+	hasTokenCount  bool         // a token_count event stated its usage
+	hasUsageRecord bool         // a token_usage_record stated its usage
 	usageCameFirst bool         // no output item came before its usage
 	isInherited    bool         // it is in the history that a fork starts with
 }
@@ -76,20 +76,27 @@ func (c *codexParser) parseRow(kind string, v jsonrow.Value) bool {
 	if !slices.Contains(CodexTypes, kind) {
 		return false
 	}
+
 	ms, payload := v.Get("timestamp").Date(), expectObject(v.Get("payload"))
+
+	// Copied history is written in one burst, so the start of the rollout ends with the first gap between rows.
 	ordinal := v.Opt("ordinal")
 	mayCopy := c.copiesHistory || kind == "session_meta" || !ordinal.Exists() && ms < c.nowMs+spawnGapMs
 	c.atStart = c.atStart && mayCopy && ms < c.nowMs+copyGapMs
+
 	if kind == "session_meta" {
 		c.parseSessionMeta(payload, ms)
 	} else if c.currentAgent == nil {
 		c.currentAgent = c.agentNamed(string(trace.Place{File: c.place.File}.AppendTaskID(nil)))
 	}
 	c.nowMs = max(c.nowMs, ms)
+
+	// The rows of that burst come from the parent, unless ordinals say exactly which rows do.
 	inherited := c.atStart && c.currentAgent.parent != nil
 	if ordinal.Exists() && c.firstNewOrdinal > 0 {
 		inherited = ordinal.Count() < c.firstNewOrdinal
 	}
+
 	switch kind {
 	case "turn_context":
 		c.model, c.nextCall.startMs = cmp.Or(c.internName(payload.Opt("model")), c.model), ms
@@ -121,11 +128,14 @@ func (c *codexParser) parseSessionMeta(payload jsonrow.Value, ms float64) {
 	switch {
 	case a == c.currentAgent:
 	case c.atStart && (c.currentAgent.parent != nil || ms >= c.nowMs):
+		// Another thread's metadata at the start of a rollout belongs to the parent whose history is copied.
 		c.currentAgent.isFork = c.currentAgent.isFork || c.currentAgent.parent == nil
 		c.currentAgent.parent = cmp.Or(c.currentAgent.parent, a)
 		c.copiesHistory = true
 	default:
 		c.threadState = threadState{currentAgent: a, atStart: true, firstNewOrdinal: payload.Opt("subagent_history_start_ordinal").Count(), nextCall: modelCall{startMs: ms}}
+
+		// The parent's id is either at the top of the payload or in source.subagent.thread_spawn.
 		spawn := payload
 		for _, field := range []string{"source", "subagent", "thread_spawn"} {
 			if spawn.IsObject() {
@@ -136,6 +146,7 @@ func (c *codexParser) parseSessionMeta(payload jsonrow.Value, ms float64) {
 		if spawnerID == "" && spawn.IsObject() {
 			spawnerID = spawn.Opt("parent_thread_id").Text()
 		}
+
 		c.copiesHistory = forkedFromID != ""
 		if parent := cmp.Or(spawnerID, forkedFromID); parent != "" {
 			a.isFork = spawnerID == ""
@@ -165,9 +176,12 @@ func (c *codexParser) parseEvent(payload jsonrow.Value, ms float64, inherited bo
 func (c *codexParser) parseTokenCount(info jsonrow.Value, ms float64, inherited bool) {
 	totalField, lastField := expectObject(info.Opt("total_token_usage")), expectObject(info.Opt("last_token_usage"))
 	total, tokens := c.readTokenCounts(totalField, codexUsageFields), c.readTokenCounts(lastField, codexUsageFields)
+
+	// Without the usage of the last call, take the growth of the total.
 	if !lastField.Exists() {
 		tokens = usage.Tokens{Prompt: total.Prompt - c.totalUsage.Prompt, Output: total.Output - c.totalUsage.Output, Cached: max(0, total.Cached-c.totalUsage.Cached)}
 	}
+
 	if tokens.Prompt > 0 && (total != c.totalUsage || !totalField.Exists()) {
 		checkLengths(info, tokens)
 		r := c.closeCall(tokens, ms, inherited, func(r *codexCall) bool { return r.hasTokenCount })
@@ -175,6 +189,7 @@ func (c *codexParser) parseTokenCount(info jsonrow.Value, ms float64, inherited 
 	} else if c.openCall == nil {
 		c.nextCall.startMs = cmp.Or(c.nextCall.startMs, ms)
 	}
+
 	if totalField.Exists() {
 		c.totalUsage = total
 	}
@@ -205,6 +220,7 @@ func (c *codexParser) parseItem(payload jsonrow.Value, ms float64, inherited boo
 			producer = c.ensureOpenCall(ms)
 			producer.endMs = max(producer.endMs, ms)
 		}
+
 		if payload.Opt("call_id").Exists() {
 			c.startTool(producer, id, cmp.Or(c.internName(payload.Opt("name")), kind), ms)
 		}
@@ -213,7 +229,7 @@ func (c *codexParser) parseItem(payload jsonrow.Value, ms float64, inherited boo
 
 // parseInput reads a message to the model. Codex writes the end of a sub-agent as one of the user's.
 func (c *codexParser) parseInput(content jsonrow.Value, ms float64, fromUser bool) {
-	const maxTagBytes = 100 // bytes, with the JSON around the text
+	const maxTagBytes = 100 // with the JSON around the text
 	if text := content.Raw(); bytes.Contains(text[:min(len(text), maxTagBytes)], []byte("subagent_notification")) {
 		c.noteAgentMessage(ms)
 		return
@@ -222,13 +238,14 @@ func (c *codexParser) parseInput(content jsonrow.Value, ms float64, fromUser boo
 	c.nextCall.afterPerson = c.nextCall.afterPerson || fromUser
 }
 
-// noteAgentMessage reads a message from another agent. The next call gets those of all that have answered.
+// noteAgentMessage reads a message from another agent. The next call reads the answers of all sub-agents that have
+// answered.
 func (c *codexParser) noteAgentMessage(ms float64) {
 	c.nextCall.startMs = ms
 	c.nextCall.endedTaskIDs = []string{anyAgent}
 }
 
-// ensureOpenCall returns the call that is writing at ms.
+// ensureOpenCall returns the call that is writing at ms, and starts one if there is none.
 func (c *codexParser) ensureOpenCall(ms float64) *modelCall {
 	if c.openCall == nil {
 		call := c.nextCall
@@ -236,6 +253,7 @@ func (c *codexParser) ensureOpenCall(ms float64) *modelCall {
 		call.model = c.model
 		call.line = c.place.Line
 		call.endMs = ms
+
 		if c.lastCall != nil {
 			call.prevCall, call.startMs = &c.lastCall.modelCall, cmp.Or(call.startMs, c.lastCall.endMs)
 		}
@@ -245,17 +263,19 @@ func (c *codexParser) ensureOpenCall(ms float64) *modelCall {
 	return c.openCall
 }
 
-// closeCall ends a call with its usage. Newer versions state that in two kinds of row; stated reports
+// closeCall ends a call with its usage. Newer versions state that in two kinds of row; alreadySeen reports
 // whether the current kind has already been seen for a call.
 func (c *codexParser) closeCall(t usage.Tokens, ms float64, inherited bool, alreadySeen func(*codexCall) bool) *codexCall {
 	if c.lastCall != nil && c.lastCall.tokens.Prompt == t.Prompt && c.lastCall.tokens.Output == t.Output && !alreadySeen(c.lastCall) {
 		return c.lastCall
 	}
+
 	call := &codexCall{usageCameFirst: c.openCall == nil, isInherited: inherited}
 	call.modelCall = *c.ensureOpenCall(ms)
 	for _, t := range call.tools {
 		t.call = &call.modelCall
 	}
+
 	call.tokens = t
 	c.openCall = nil
 	c.lastCall = call
@@ -270,6 +290,8 @@ func (c *codexParser) finish() {
 		thread      *agent
 		total, last usage.Tokens
 	}
+
+	// Drop the repeats within each thread. Without a running total, the end times must match too.
 	firstByKey, unmatchedSpawns := map[callKey]*codexCall{}, map[*agent]int{}
 	for _, a := range c.agents {
 		for _, call := range c.callsByAgent[a] {
@@ -281,6 +303,9 @@ func (c *codexParser) finish() {
 			}
 		}
 	}
+
+	// Drop the leading calls that a thread copied from its parent. Each spawn_agent of the other calls should have a
+	// child thread.
 	var numOrphans, numMissing int
 	for _, a := range c.agents {
 		inCopiedPrefix := true
@@ -300,6 +325,7 @@ func (c *codexParser) finish() {
 		}
 		unmatchedSpawns[a.parent]--
 	}
+
 	for _, n := range unmatchedSpawns {
 		numMissing += max(0, n)
 	}

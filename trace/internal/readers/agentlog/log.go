@@ -55,7 +55,7 @@ type modelCall struct {
 	tokens           usage.Tokens
 	afterPerson      bool // a person's message came before it
 	historyRewritten bool // the history was compacted or rolled back before it
-	isDropped        bool // it is a copy of previous, or has no counts
+	isDropped        bool // it is a copy of prevCall, or has no counts
 	hasNextRun       bool // another run of a model follows in the same response
 }
 
@@ -102,8 +102,8 @@ type logReader struct {
 	internedNames map[string]string   // names of models and tools, stored once
 	runningTools  map[uint64]*toolRun // by id, until the result
 
-	unknownRowsByType    map[string]int   // rows by type
-	unknownRowsWithUsage int              // such rows with token counts
+	unknownRowsByType    map[string]int
+	unknownRowsWithUsage int              // rows of an unknown type that have token counts
 	unread               readerkit.Unread // counts in usage objects
 	numUsages            int
 	numCompactions       int
@@ -125,15 +125,18 @@ func (l *logReader) readTrace(inputs []*trace.Input, d rowParser) (trace.Trace, 
 	if err != nil {
 		return nil, err
 	}
+
 	if err := l.torn.finish(rowTrace.Report().Rows); err != nil {
 		return nil, err
 	}
 	if l.torn.numMidFile > 0 {
 		l.report.LeftOut = append(l.report.LeftOut, trace.LeftOut{Reason: "torn line", Rows: l.torn.numMidFile})
 	}
+
 	d.finish()
 	l.report.Files = rowTrace.Report().Files
 	l.report.Rows = rowTrace.Report().Rows
+
 	sessions := l.groupSessions()
 	if len(sessions) == 0 {
 		where := inputs[0].Name()
@@ -143,6 +146,7 @@ func (l *logReader) readTrace(inputs []*trace.Input, d rowParser) (trace.Trace, 
 		return nil, usererr.New("the log has %w", trace.ErrNoRequests).
 			Because("there is no model call with token counts in its %s", human.Plural(l.report.Rows, "row")).At(where)
 	}
+
 	l.addCommonNotes()
 	return newTrace(rowTrace.Header(), l.report, sessions), nil
 }
@@ -173,12 +177,15 @@ func (l *logReader) parseLine(line []byte) *trace.Fault {
 		broken := faults[0]
 		broken.Value = "other text" // an excerpt could show a prompt
 		fault := l.place.Fault(broken.Field, "broken JSON", broken.Want).Worded(broken.Wording())
-		if json.Valid(line) { // it is whole, but in another encoding or too deep
+
+		// Valid JSON is no torn row: it is in another encoding, or nested too deeply.
+		if json.Valid(line) {
 			return fault
 		}
 		l.torn.add(fault)
 		return nil
 	}
+
 	kind := strings.ToLower(strings.TrimSpace(expectObject(v).Opt("type").Text()))
 	if !l.parser.parseRow(kind, v) {
 		l.unknownRowsByType[cmp.Or(kind, "none")]++
@@ -186,6 +193,7 @@ func (l *logReader) parseLine(line []byte) *trace.Fault {
 			l.unknownRowsWithUsage++
 		}
 	}
+
 	if faults := l.tree.Faults(); len(faults) > 0 {
 		return l.place.Fault(faults[0].Field, faults[0].Value, faults[0].Want).Worded(faults[0].Wording())
 	}
@@ -196,7 +204,7 @@ func (l *logReader) parseLine(line []byte) *trace.Fault {
 // end of a file, and inside it once the session is resumed.
 type tornRows struct {
 	firstFault               *trace.Fault
-	lastRowIsTorn            bool // the latest row is one
+	lastRowIsTorn            bool
 	numMidFile, numAtFileEnd int
 }
 
@@ -215,7 +223,7 @@ func (t *tornRows) countLastRow(fileContinues bool) {
 	t.lastRowIsTorn = false
 }
 
-// finish refuses logs of which most rows are no JSON, since no interruption explains that.
+// finish rejects logs of which most rows are no JSON, since no interruption explains that.
 func (t *tornRows) finish(numRows int) error {
 	t.countLastRow(false)
 	if 2*t.numMidFile >= numRows {
@@ -287,6 +295,7 @@ func (l *logReader) readTokenCounts(v jsonrow.Value, fields []usageField) usage.
 		}
 	}
 	l.numUsages++
+
 	var r usage.Report
 	for _, c := range fields {
 		r.Set(c.field, v.Opt(c.name).Count())
@@ -294,7 +303,7 @@ func (l *logReader) readTokenCounts(v jsonrow.Value, fields []usageField) usage.
 	return r.Tokens()
 }
 
-// checkLengths refuses the usage v of a call that no model can have served.
+// checkLengths rejects the usage v of a call that no model can have served.
 func checkLengths(v jsonrow.Value, t usage.Tokens) {
 	if longest := max(t.Prompt, t.Output); longest > jsonrow.MaxTokens {
 		v.Found(human.Plural(longest, "token"), jsonrow.WantFewerTokens)
@@ -340,6 +349,7 @@ func (l *logReader) addCommonNotes() {
 			names = append(names, "…")
 		}
 	}
+
 	l.noteMinor(numRows, "row", " of an unknown type skipped: "+strings.Join(names, ", "))
 	l.warn(l.unknownRowsWithUsage, "row", " of an unknown type with token counts: calls may be missing")
 	for _, note := range l.unread.Notes(l.format, readerkit.SplitByModel) {

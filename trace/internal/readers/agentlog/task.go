@@ -54,6 +54,7 @@ func (l *logReader) groupSessions() (sessions []*session) {
 			if c.isDropped {
 				continue
 			}
+
 			if byRoot[root] == nil {
 				byRoot[root] = &session{name: root.name}
 				sessions = append(sessions, byRoot[root])
@@ -61,14 +62,18 @@ func (l *logReader) groupSessions() (sessions []*session) {
 			byRoot[root].calls = append(byRoot[root].calls, c)
 		}
 	}
+
 	for _, s := range sessions {
 		slices.SortStableFunc(s.calls, func(a, b *modelCall) int { return cmp.Compare(a.startMs, b.startMs) })
+
+		// Link each call to its nearest predecessor that was not dropped. The limit on steps guards against a cycle.
 		for _, c := range s.calls {
 			for steps := l.report.Rows; c.prevCall != nil && c.prevCall.isDropped && steps > 0; steps-- {
 				c.prevCall = c.prevCall.prevCall
 			}
 		}
 	}
+
 	slices.SortStableFunc(sessions, func(a, b *session) int {
 		return cmp.Or(cmp.Compare(a.calls[0].startMs, b.calls[0].startMs), cmp.Compare(a.name, b.name))
 	})
@@ -89,6 +94,8 @@ func newTrace(header trace.Header, report trace.Report, sessions []*session) tra
 			return buildTask(s, originMs, slab), nil
 		}), nil
 	}
+
+	// Build every task once, to fill in the header and the report.
 	header.Reading = trace.Reading{Unit: "ISO 8601", Origin: "first call", Prompts: trace.PromptsKept}
 	report.Tasks, report.Independent = len(sessions), true
 	slab := &trace.Slab{}
@@ -101,6 +108,7 @@ func newTrace(header trace.Header, report trace.Report, sessions []*session) tra
 			n := &t.Nodes[i]
 			report.InputTokens, report.OutputTokens = report.InputTokens+int64(n.InputTokens), report.OutputTokens+int64(n.OutputTokens)
 			header.Extended = header.Extended || n.Keep > 0
+
 			hasBlocks := func(l token.Leaf) bool { return l.BlockIDs != nil }
 			if n.Keep == 0 && n.Input != nil && slices.ContainsFunc(tasks.Pieces(nil, n.Input, 0), hasBlocks) {
 				header.Depth = trace.Blocks
@@ -129,6 +137,8 @@ func buildTask(s *session, originMs float64, slab *trace.Slab) *trace.Task {
 	for _, c := range s.calls {
 		b.addCall(c)
 	}
+
+	// The tools of each agent's last call have no next call that would add them.
 	for _, c := range s.calls {
 		if state := b.stateByAgent[c.agent]; state.lastCall == c {
 			b.addTools(state, false)
@@ -150,17 +160,22 @@ func (b *taskBuilder) addCall(c *modelCall) {
 		joined = b.addTools(state, true)
 		answeredChildren = state.takeReadBy(c)
 	}
+
 	n := trace.Node{Line: c.line, InputTokens: c.tokens.Prompt, OutputTokens: c.tokens.Output, Extends: -1}
 	b.setPrompt(&n, c)
 	b.pass.Details(&n).Model = c.model
 	b.pass.Record(&n, b.relativeMs(c.startMs), math.NaN(), b.relativeMs(c.endMs))
+
 	wakingNode, wasWoken := b.nodeByCall[state.wakingCall(c)]
 	pauseCause := taskgraph.Unknown
 	if c.afterPerson && !wasWoken {
 		pauseCause = taskgraph.Person
 	}
 	addedNode := state.Call(n, pauseCause)
-	if joined { // a sub-agent that an earlier call started does not wait for the latest one
+
+	// Joining a sub-agent replaces the edge from the previous call. That edge is restored, because a sub-agent that an
+	// earlier call started does not wait for the previous call.
+	if joined {
 		addWait(addedNode, prevNode)
 	}
 	for _, child := range answeredChildren {
@@ -169,9 +184,12 @@ func (b *taskBuilder) addCall(c *modelCall) {
 	if wasWoken {
 		b.addWaitWithDelay(addedNode, wakingNode)
 	}
+
+	// An agent's first call must also wait for the call whose context it continues.
 	if state.lastCall == nil && n.Keep > 0 {
 		addWait(addedNode, n.Extends)
 	}
+
 	b.nodeByCall[c] = state.Last()
 	state.recordCall(c)
 }
@@ -182,7 +200,7 @@ func addWait(n *trace.Node, node int32) {
 	}
 }
 
-// addTools adds the finished tools of a runner's latest call. A tool that waited for sub-agents is replaced
+// addTools adds the finished tools of an agent's latest call. A tool that waited for sub-agents is replaced
 // by them, so that its time follows their simulated calls. It reports whether a next call waits for any.
 func (b *taskBuilder) addTools(state *agentState, hasNextCall bool) (joined bool) {
 	for _, t := range state.lastCall.tools {
@@ -194,6 +212,7 @@ func (b *taskBuilder) addTools(state *agentState, hasNextCall bool) (joined bool
 				state.Join(child.Owner, 0)
 			}
 		}
+
 		cause := taskgraph.Tool
 		if slices.Contains(personTools, t.name) {
 			cause = taskgraph.Person
@@ -215,11 +234,13 @@ func (b *taskBuilder) setPrompt(n *trace.Node, c *modelCall) {
 		n.Input = firstPrompt(c, cached)
 		return
 	}
+
 	prevTokens := c.prevCall.tokens
 	keep := int32(min(int64(cached), int64(prevTokens.Prompt)+int64(prevTokens.Output)))
 	if !c.historyRewritten && c.model == c.prevCall.model && prevTokens.Prompt <= n.InputTokens {
 		keep = max(keep, prevTokens.Prompt)
 	}
+
 	if keep > 0 {
 		n.Extends, n.Keep = from, keep
 		n.Input = tasks.Context(&b.task.Nodes[from], keep).Extend(int(keep), nil)
@@ -232,8 +253,10 @@ func firstPrompt(c *modelCall, cached int32) *token.Seq {
 	if cached < blockSize {
 		return nil
 	}
+
 	ids, scope := make([]uint64, c.tokens.Prompt/blockSize), token.Identity(c.model)
 	for i := range ids {
+		// The blocks after the cache hits are unique to this call.
 		if i == int(cached/blockSize) {
 			scope = token.Identity(c.agent.name + " " + strconv.FormatFloat(c.startMs, 'f', -1, 64))
 		}

@@ -74,6 +74,7 @@ func OpenDAG(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	t, err := reader.open(DAG, inputs)
 	if err == nil {
 		t.Report().LeftOut = nil // the rows of children are used by their parents
@@ -101,12 +102,14 @@ func (r *datasetReader) open(name string, inputs []*trace.Input) (trace.Trace, e
 func (r *datasetReader) parse(p *readerkit.Pass, v jsonrow.Value, c *conversation) error {
 	*c = readConversation(v)
 	c.place, c.id = p.At, cmp.Or(c.id, p.RowName())
+
 	for _, child := range c.children() {
 		if r.sessionByID[child] == nil {
 			message := usererr.New("the row forks or spawns %q, but no row in the format %s has that session_id", child, DAG)
 			return p.At.Fault("forks or spawns", strconv.Quote(child), "the session_id of a row").Worded(message)
 		}
 	}
+
 	if r.sessionByID != nil && r.firstRows.Unique(p, c.id) != c.id {
 		id := v.Get("session_id")
 		id.Refuse(id.Excerpt(), "a unique id", jsonrow.RepeatedID(c.id, "an earlier row"))
@@ -114,6 +117,8 @@ func (r *datasetReader) parse(p *readerkit.Pass, v jsonrow.Value, c *conversatio
 	if v.Opt("think_time_sigma").Exists() {
 		p.Note("orchestrators with random think times, replayed with the median")
 	}
+
+	// A child session is no task, since it is built as part of each parent. It is only checked for a cycle.
 	if !r.isChild[c.id] {
 		return nil
 	}

@@ -24,7 +24,7 @@ type taskBuilder struct {
 	pass          *readerkit.Pass
 	task          *trace.Task
 	line          int32
-	runsBySession map[string]int // runs so far, by session
+	runsBySession map[string]int
 	isExpanding   map[string]bool
 	numChildRuns  int
 }
@@ -43,10 +43,12 @@ func (r *datasetReader) build(p *readerkit.Pass, rows []conversation, t *trace.T
 	if c.contextMode != readerkit.WholeTurns {
 		c.turns = hoistSystem(c.turns)
 	}
+
 	t.ID, t.ReleaseMs = c.id, trace.Untimed()
 	if len(c.turns) > 0 {
 		t.ReleaseMs = c.turns[0].startMs
 	}
+
 	b := taskBuilder{datasetReader: r, pass: p, task: t, line: c.place.Line, runsBySession: map[string]int{}, isExpanding: map[string]bool{}}
 	b.addSession(&c, c.id, turnHistory{}, nil)
 	if b.exceedsLimit() {
@@ -72,14 +74,18 @@ func (b *taskBuilder) exceedsLimit() bool { return max(len(b.task.Nodes), b.numC
 // addChild adds one run of a session and returns its final nodes.
 func (b *taskBuilder) addChild(id string, h turnHistory, after []int32) []int32 {
 	b.numChildRuns++
-	if b.exceedsLimit() || b.isExpanding[id] || b.sessionByID[id] == nil { // the trace is refused
+
+	// Each of these cases makes the trace invalid, and is reported elsewhere.
+	if b.exceedsLimit() || b.isExpanding[id] || b.sessionByID[id] == nil {
 		return nil
 	}
+
 	name := b.task.ID + "/" + id
 	b.runsBySession[id]++
 	if b.runsBySession[id] > 1 {
 		name += "#" + strconv.Itoa(b.runsBySession[id])
 	}
+
 	b.isExpanding[id] = true
 	defer delete(b.isExpanding, id)
 	return b.addSession(b.sessionByID[id], name, h, after)
@@ -89,6 +95,8 @@ func (b *taskBuilder) addSession(c *conversation, name string, history turnHisto
 	for _, id := range c.preSpawns {
 		b.addChild(id, turnHistory{}, after)
 	}
+
+	// The children of a round run in parallel, and the next round waits for all of them.
 	for i, r := range c.rounds {
 		if r.thinkMs > 0 {
 			after = b.addNode(trace.Node{ID: fmt.Sprintf("%s/round%d", name, i), Session: name, Kind: trace.Think, DurationMs: r.thinkMs}, after, trace.Edge{})
@@ -99,15 +107,20 @@ func (b *taskBuilder) addSession(c *conversation, name string, history turnHisto
 		}
 		after = ends
 	}
+
+	// A turn waits for the previous turn, and for the spawned sessions that join at it.
 	joinsByTurn := map[int][]int32{}
 	for i, t := range c.turns {
 		n := b.buildCall(&t, fmt.Sprintf("%s:%d", name, i), c.contextMode, &history)
 		n.Session, n.Turn = name, int32(i)
 		edge := trace.Edge{DelayMs: readerkit.Known(t.delayMs, 0)}
+
+		// Without a stated delay, the gap between the timestamps stands in for it.
 		if i > 0 && math.IsNaN(t.delayMs) && !math.IsNaN(t.startMs-c.turns[i-1].startMs) {
 			edge = trace.Edge{DelayMs: taskgraph.Gap(c.turns[i-1].startMs, t.startMs), Inferred: true}
 			b.pass.Note(taskgraph.NoteServiceTime)
 		}
+
 		after = b.addNode(n, slices.Concat(after, joinsByTurn[i]), edge)
 		for _, branch := range t.branches {
 			if branch.isFork {
@@ -126,14 +139,18 @@ func (b *taskBuilder) buildCall(t *turn, id, mode string, h *turnHistory) trace.
 	if t.hasMedia {
 		b.pass.Note("turns whose images, audio or video are not replayed")
 	}
+
 	if mode == readerkit.WholeTurns {
 		h.messages = nil
 	}
 	h.messages = slices.Concat(h.messages, t.messages)
 	h.thread.Add(b.pass, &n, h.messages, t.tools, nil)
+
+	// The response is known only at run time, so the history gets a placeholder for it.
 	if mode != readerkit.DeltasWithResponses {
 		h.messages = append(h.messages, &chatcalls.Message{Role: chatcalls.Assistant, Content: json.RawMessage(`""`), OutputOf: id})
 	}
+
 	n.Details.Model = t.model
 	b.pass.Record(&n, t.startMs, math.NaN(), math.NaN())
 	return n

@@ -13,11 +13,13 @@ import (
 
 func readConversation(v jsonrow.Value) conversation {
 	c := conversation{id: v.Opt("session_id").Text(), contextMode: readerkit.ContextMode(v), preSpawns: readerkit.Texts(v.Opt("pre_session_spawns"))}
+
 	turns := v.Opt("turns").List()
 	switch {
 	case v.Opt("orchestrator").Bool():
 		c.rounds = readRounds(v)
 	case !v.Opt("turns").Exists():
+		// A row without turns is itself the only turn.
 		turns = []jsonrow.Value{v}
 		if !v.Opt("text_input").Exists() {
 			c.contextMode = cmp.Or(c.contextMode, readerkit.WholeTurns)
@@ -25,6 +27,7 @@ func readConversation(v jsonrow.Value) conversation {
 	case len(turns) == 0:
 		v.Get("turns").Fail("a list of at least one turn")
 	}
+
 	for i, t := range turns {
 		c.turns = append(c.turns, readTurn(t))
 		c.turns[i].branches = readBranches(t, i, len(turns))
@@ -37,6 +40,7 @@ func readTurn(v jsonrow.Value) turn {
 	if payload := v.Opt("payload"); payload.Exists() {
 		v, t.outputLimit = payload, cmp.Or(t.outputLimit, chatcalls.Limit(payload))
 	}
+
 	t.messages = chatcalls.ReadAll(v.Opt("messages"))
 	t.tools = chatcalls.List(v.Opt("tools"))
 	t.model = v.Opt("model").Text()
@@ -44,6 +48,8 @@ func readTurn(v jsonrow.Value) turn {
 	if t.messages != nil {
 		return t
 	}
+
+	// A turn without messages gets a single message that is made of its texts.
 	var texts []string
 	for _, text := range v.Opt("texts").List() {
 		if text.IsObject() {
@@ -55,6 +61,7 @@ func readTurn(v jsonrow.Value) turn {
 	if text := v.Get("text", "text_input"); text.Exists() || texts == nil && !t.hasMedia {
 		texts = []string{text.Text()}
 	}
+
 	t.messages = []*chatcalls.Message{chatcalls.Text(cmp.Or(v.Opt("role").Text(), chatcalls.User), strings.Join(texts, "\n"))}
 	t.onlySystem = t.messages[0].Role == systemRole && !t.hasMedia &&
 		!slices.ContainsFunc([]string{"timestamp", "delay", "output_length", "extra", "forks", "spawns"}, func(name string) bool { return v.Opt(name).Exists() })
@@ -74,12 +81,14 @@ func readBranches(v jsonrow.Value, turnIndex, numTurns int) (branches []branch) 
 		}
 		branches = append(branches, branch{childID: child.Name(), isFork: true})
 	}
+
 	for _, spawn := range v.Opt("spawns").List() {
 		children, joinAt := []jsonrow.Value{spawn}, 0
 		if spawn.IsObject() {
 			children, joinAt = spawn.Get("children").List(), int(spawn.Opt("join_at").Int(int64(turnIndex+1), int64(numTurns-1)))
 		}
 		for _, child := range children {
+			// By default, the next turn waits for a spawned session.
 			branches = append(branches, branch{childID: child.Name(), joinAt: cmp.Or(joinAt, turnIndex+1)})
 		}
 	}
@@ -91,11 +100,15 @@ func readRounds(v jsonrow.Value) (rounds []orchestratorRound) {
 	specs := []jsonrow.Value{v}
 	repeat := 1
 	thinkMs := defaultThinkMs
+
+	// The field rounds is either a list of rounds, or the number of times to repeat the row's own spawns.
 	if field := v.Opt("rounds"); field.IsList() && len(field.List()) > 0 {
 		specs = field.List()
 	} else {
 		repeat = max(1, int(field.Int(1, maxNodes)))
 	}
+
+	// The think time that a round states is the pause before the next round.
 	for _, spec := range specs {
 		children := readerkit.Texts(spec.Get("spawns"))
 		if len(children) == 0 {

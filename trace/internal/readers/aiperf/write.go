@@ -21,7 +21,7 @@ type Writer struct {
 	blockSize       int
 	derivesIDs      bool // ids are hashes of the content, not the trace's own
 	line            jsonrow.Line
-	tokensByBlockID map[uint64]int // token count of each block id written
+	tokensByBlockID map[uint64]int // for each block id written
 }
 
 // NewWriter writes rows, or conversations if the trace has only text.
@@ -38,6 +38,7 @@ func (w *Writer) Write(t *trace.Task) error {
 	if err := flat.CheckIDs(t, w.blockSize); err != nil {
 		return err
 	}
+
 	outputNames := map[string]string{} // current output name of each session
 	for turn := range w.Flatten(t) {
 		n, contextTokens := turn.Node, turn.Context()
@@ -46,6 +47,7 @@ func (w *Writer) Write(t *trace.Task) error {
 			w.line.Time("delay", turn.PauseMs)
 			w.Lose(int(n.Keep) != contextTokens, "input.keep")
 		} else {
+			// The prompt cannot continue a context, so it starts a session under a new name.
 			contextTokens, outputNames[turn.Session] = 0, turn.Session
 			if turn.Number > 0 {
 				outputNames[turn.Session] += "#" + strconv.Itoa(turn.Number)
@@ -55,11 +57,13 @@ func (w *Writer) Write(t *trace.Task) error {
 				w.line.Time("timestamp", ms)
 			}
 		}
+
 		w.line.Int("input_length", int64(n.InputTokens)-int64(contextTokens))
 		w.line.Int("output_length", int64(n.OutputTokens))
 		w.writeBlockIDs(n, contextTokens)
 		w.line.Optional("session_id", outputNames[turn.Session])
 		w.line.Text("context_mode", readerkit.Deltas)
+
 		w.Lose(n.Priority != 0, "priority")
 		w.Lose(n.Details != nil && n.Details.StrictPriority != 0, "strict_priority")
 		w.Lose(n.Details != nil && n.Details.Class != "", "class")
@@ -82,6 +86,7 @@ func (w *Writer) writeBlockIDs(n *trace.Node, contextTokens int) {
 	default:
 		w.Lose(pieces[0].BlockIDs != nil, "input.hash_ids")
 	}
+
 	if w.blockSize != 512 {
 		w.line.Int("block_size", int64(w.blockSize))
 	}
@@ -89,7 +94,7 @@ func (w *Writer) writeBlockIDs(n *trace.Node, contextTokens int) {
 	w.Lose(n.Output != nil && n.Output.Leaf().Tokens != nil, "output.tokens")
 }
 
-// singleLengthIDs returns the block ids of a piece. AIPerf refuses an id that stands for blocks of
+// singleLengthIDs returns the block ids of a piece. AIPerf rejects an id that stands for blocks of
 // two lengths, so each further length gets a new id.
 func (w *Writer) singleLengthIDs(piece token.Leaf) []uint64 {
 	ids := slices.Clone(piece.BlockIDs)

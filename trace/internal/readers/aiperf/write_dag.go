@@ -59,13 +59,14 @@ type dagSpawn struct {
 
 func (w *dagWriter) Write(t *trace.Task) error {
 	var rows []*dagRow
-	turnByCall := map[string]*dagTurn{} // by call
+	turnByCall := map[string]*dagTurn{}
 	for flatTurn := range w.Flatten(t) {
 		w.Lose(t.ReleaseMs > 0 && len(flatTurn.Node.After) == 0, "not_before_ms")
 		turn, err := w.buildTurn(flatTurn.Node, turnByCall)
 		if err != nil {
 			return err
 		}
+
 		if flatTurn.Previous == nil {
 			turn.row = &dagRow{Session: cmp.Or(flatTurn.Session, t.ID)}
 			rows = append(rows, turn.row)
@@ -75,9 +76,11 @@ func (w *dagWriter) Write(t *trace.Task) error {
 				turn.row.Mode = readerkit.WholeTurns
 			}
 		}
+
 		w.connectTurn(t, flatTurn.Node, 0, turn, turnByCall, map[int32]bool{})
 		turnByCall[flatTurn.Node.ID], turn.row.Turns = turn, append(turn.row.Turns, turn)
 	}
+
 	encoder := json.NewEncoder(w.Output)
 	encoder.SetEscapeHTML(false)
 	for i, r := range rows {
@@ -102,10 +105,13 @@ func (w *dagWriter) buildTurn(n *trace.Node, turnByCall map[string]*dagTurn) (*d
 		return nil, usererr.New("the format %s needs messages of OpenAI's chat API, but node %s has none", DAG, n.ID).
 			Remedy("Use --to %s, which writes lengths.", Name)
 	}
+
 	base := cmp.Or(turnByCall[text.Extends], &dagTurn{})
 	if text.Keep < 0 || text.Keep > len(base.prompt) {
 		return nil, usererr.Invalid("messages.keep", text.Keep, fmt.Sprintf("from 0 to %d", len(base.prompt))).At("node " + n.ID)
 	}
+
+	// The system prompt and the tools are inherited unless the call states them.
 	turn := &dagTurn{
 		Tools: base.Tools, Model: n.Details.Model, MaxTokens: n.OutputTokens, system: base.system,
 		prompt: slices.Concat(base.prompt[:text.Keep], text.Messages),
@@ -116,10 +122,14 @@ func (w *dagWriter) buildTurn(n *trace.Node, turnByCall map[string]*dagTurn) (*d
 	if text.Tools != nil {
 		turn.Tools = text.Tools
 	}
+
+	// After a placeholder for the previous response, only the new messages are written, because AIPerf supplies the
+	// history.
 	turn.Messages = slices.Concat(turn.system, turn.prompt)
 	if len(text.Messages) > 0 && gjson.GetBytes(text.Messages[0], "output_of").Exists() {
 		turn.Messages, turn.usesLiveResponse = text.Messages[1:], true
 	}
+
 	w.Lose(text.Reply != nil, "messages.reply")
 	w.Lose(n.Input != nil, "input.tokens")
 	return turn, nil
@@ -132,12 +142,15 @@ func (w *dagWriter) connectTurn(t *trace.Task, n *trace.Node, delayMs float64, t
 		source, ms := turnByCall[from.ID], delayMs+e.DelayMs+from.DurationMs
 		turn.Delay = max(turn.Delay, jsonrow.Micros(ms))
 		w.Lose(e.Trigger != trace.Completion, "after.trigger")
+
 		switch {
 		case seen[e.From]:
 		case source == nil:
 			w.connectTurn(t, from, ms, turn, turnByCall, seen)
 		case source.row == row:
 		case row.Turns == nil && row.parent == nil && turn.usesLiveResponse:
+			// The first turn of a session that continues another session's context is a fork. Any other first turn is a
+			// spawn.
 			row.parent, source.Forks = source.row, append(source.Forks, dagFork{row.Session, true})
 		case row.Turns == nil && row.parent == nil:
 			row.parent = source.row
@@ -145,6 +158,7 @@ func (w *dagWriter) connectTurn(t *trace.Task, n *trace.Node, delayMs float64, t
 			row.spawnTurn = slices.Index(source.row.Turns, source)
 			source.Spawns = append(source.Spawns, row.spawn)
 		case source.row.parent == row && source.row.spawn != nil:
+			// An edge from a spawned child back to its parent is a join.
 			source.row.spawn.JoinAt = len(row.Turns)
 		default:
 			w.Lose(true, "after.id")

@@ -23,12 +23,14 @@ func Open(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	for id, parent := range c.parentByID {
 		if _, ok := c.parentByID[parent]; ok {
 			c.links.Connect(id, parent)
 		}
 	}
 	c.links.Settle()
+
 	f := readerkit.Format[taskgraph.Row]{
 		Header: trace.Header{Format: Name, BlockSize: 16, IDs: trace.IDsGlobal, IDsCover: trace.CoverStarted,
 			Reading: trace.Reading{Unit: "s", Origin: "0", Prompts: trace.PromptsWhole}},
@@ -52,6 +54,7 @@ func (c chatLinks) parse(p *readerkit.Pass, v jsonrow.Value, r *taskgraph.Row) e
 	p.Prompt(&n, v.Opt("hash_ids"))
 	p.Record(&n, r.StartMs, math.NaN(), math.NaN())
 	p.Details(&n).Class = v.Opt("type").Text()
+
 	parent := v.Opt("parent_chat_id").Text()
 	if _, ok := c.parentByID[parent]; ok {
 		r.Sources, n.After = []string{parent}, p.Slab.Edges(1)
@@ -69,12 +72,15 @@ func build(_ *readerkit.Pass, rows []taskgraph.Row, t *trace.Task) error {
 	if err != nil {
 		return err
 	}
+
+	// A request with a parent loses its start time, and waits instead for as long as it started after its parent.
 	for i := range rows {
 		if r := &rows[i]; r.Sources != nil {
 			parent := rows[index[r.Sources[0]]].Node.Details.Recorded
 			r.Node.After[0], r.StartMs = trace.Edge{DelayMs: taskgraph.Gap(parent.StartMs, r.StartMs), Inferred: true}, math.NaN()
 		}
 	}
+
 	t.ID = rows[0].Task
 	return taskgraph.Graph(t, rows, index, "parent_chat_id")
 }

@@ -29,6 +29,7 @@ func Open(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
 		default:
 			return trace.LeaveOut("not a text generation request")
 		}
+
 		n := p.Call(v.Get("custom_id").Name(), 0, chatcalls.OutputLength(p, chatcalls.Limit(body), o))
 		p.Details(&n).Model = body.Opt("model").Text()
 		call.Set(p, &n)

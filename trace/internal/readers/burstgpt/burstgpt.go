@@ -56,6 +56,7 @@ func parse(p *readerkit.Pass, c *readerkit.Cells, r *requestRow) error {
 	case n.Session == "":
 		n.ID = p.RowName()
 	}
+
 	if elapsedMs := c.Time("Elapsed time", 1000); n.Session != "" || !math.IsNaN(elapsedMs) {
 		p.Record(&n, r.startMs, math.NaN(), r.startMs+elapsedMs)
 	}
@@ -70,6 +71,7 @@ func build(p *readerkit.Pass, rows []requestRow, t *trace.Task) error {
 		p.Single(t, first.startMs, first.call)
 		return nil
 	}
+
 	agent := taskgraph.Start(p, t, first.call.Session, first.startMs)
 	for _, r := range rows {
 		agent.Call(r.call, taskgraph.Person)

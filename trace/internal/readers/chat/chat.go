@@ -25,6 +25,7 @@ func Open(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
 		if v.IsList() {
 			return build(p, t, p.RowName(), chatcalls.ReadAll(v), nil)
 		}
+
 		id := names.Unique(p, cmp.Or(v.Opt("id").Text(), v.Opt("conversation_id").Text(), v.Opt("session_id").Text()))
 		messages := chatcalls.ReadAll(v.Get("messages", "conversations", "conversation"))
 		if system := v.Opt("system").Text(); system != "" {
@@ -41,6 +42,7 @@ func build(p *readerkit.Pass, t *trace.Task, id string, messages []*chatcalls.Me
 	for i, m := range messages {
 		switch {
 		case m.Role == chatcalls.Assistant && i > 0:
+			// The log has no times, so a user's reply becomes a think node of 0 ms.
 			if lastAnswer != nil && messages[i-1].Role == chatcalls.User {
 				agent.Run(taskgraph.Person, "", math.NaN(), 0)
 			}
@@ -52,6 +54,7 @@ func build(p *readerkit.Pass, t *trace.Task, id string, messages []*chatcalls.Me
 			d.Args, d.Result = args, m.Content
 		}
 	}
+
 	if lastAnswer == nil {
 		return trace.LeaveOut("no answer")
 	}

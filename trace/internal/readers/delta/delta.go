@@ -38,6 +38,7 @@ func Synthesized(head []byte) (hasDeltaRow bool) {
 		block := v[1].Raw
 		hasGroup := v[2].Exists()
 		hasDelay := v[3].Exists()
+
 		switch {
 		case hasGroup && !hasDelay:
 			session, firstBlock = name, block
@@ -62,6 +63,7 @@ func Open(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
 		}
 	}
 	o.BlockSize = cmp.Or(o.BlockSize, declared.BlockSize)
+
 	f := readerkit.Format[turnRow]{
 		Header: trace.Header{Format: Name, BlockSize: 512, IDs: trace.IDsGlobal, IDsCover: trace.CoverStarted,
 			Reading: trace.Reading{Unit: "ms", Origin: "0", Prompts: trace.PromptsAdded}},
@@ -82,6 +84,7 @@ func parse(p *readerkit.Pass, v jsonrow.Value, r *turnRow) error {
 	if id == "" && v.Opt("session_id").Text() == "" {
 		id = p.RowName()
 	}
+
 	p.BlockSize(v.Opt("block_size"))
 	r.place = p.At
 	r.call = p.MooncakeCall(id, v)
@@ -91,9 +94,11 @@ func parse(p *readerkit.Pass, v jsonrow.Value, r *turnRow) error {
 }
 
 func build(p *readerkit.Pass, rows []turnRow, t *trace.Task) error {
+	// The turns keep their file order unless all of them have a time.
 	if !slices.ContainsFunc(rows, func(r turnRow) bool { return math.IsNaN(r.startMs) }) {
 		slices.SortStableFunc(rows, func(a, b turnRow) int { return cmp.Compare(a.startMs, b.startMs) })
 	}
+
 	first := &rows[0]
 	if first.call.Session == "" {
 		p.Single(t, first.startMs, first.call)
@@ -102,8 +107,11 @@ func build(p *readerkit.Pass, rows []turnRow, t *trace.Task) error {
 	if first.delayMs > 0 {
 		return readerkit.DelayOnFirstTurn(first.place, first.delayMs)
 	}
+
 	agent, mode := taskgraph.Start(p, t, first.call.Session, first.startMs), ""
 	for i, r := range rows {
+		// The context mode decides how much of the context the turn keeps. A mode holds until a later row states
+		// another.
 		keep := agent.Context()
 		mode = cmp.Or(r.contextMode, mode)
 		switch {
@@ -115,6 +123,7 @@ func build(p *readerkit.Pass, rows []turnRow, t *trace.Task) error {
 		if !agent.Keep(&r.call, keep) {
 			return r.place.Fault("input_length", fmt.Sprint(r.call.InputTokens), taskgraph.WantShorter)
 		}
+
 		p.Record(&r.call, r.startMs, math.NaN(), math.NaN())
 		agent.CallAfter(r.call, r.delayMs)
 	}

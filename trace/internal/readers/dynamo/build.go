@@ -12,8 +12,8 @@ import (
 	"github.com/reprise-sim/reprise/trace/internal/taskgraph"
 )
 
-// taskBuilder is a task that is being built. Its edges are those of AISimulate 0.13's loader,
-// with tool nodes in the pauses that tool events explain.
+// taskBuilder builds the task of connected sessions. Its edges are those of AISimulate 0.13's loader, with tool nodes
+// in the pauses that tool events explain.
 type taskBuilder struct {
 	task          *trace.Task
 	sessionByName map[string]*sessionEvents
@@ -32,6 +32,7 @@ func build(p *readerkit.Pass, events []event, t *trace.Task) error {
 		p.Single(t, e.startMs, e.call)
 		return nil
 	}
+
 	slices.SortStableFunc(events, func(a, b event) int {
 		return cmp.Or(cmp.Compare(a.startMs, b.startMs), cmp.Compare(a.endMs, b.endMs), cmp.Compare(a.call.ID, b.call.ID))
 	})
@@ -42,11 +43,14 @@ func build(p *readerkit.Pass, events []event, t *trace.Task) error {
 			Remedy("Add the session's requests, or remove its tool events.")
 		return events[0].place.Fault("event_type", "only tools", "a request in the session").Worded(message)
 	}
+
 	first := sessions[0].requests[0]
 	root := taskgraph.Start(p, t, "dynamo-play:"+first.call.ID, first.startMs)
 	for _, s := range sessions {
 		s.addNodes(p, root.Spawn(s.requests[0].sessionID))
 	}
+
+	// Edges between sessions need the nodes of all sessions, and may point forward, so the nodes are sorted afterwards.
 	for _, s := range sessions {
 		builder.connectToParent(s)
 	}
@@ -89,6 +93,7 @@ func (s *sessionEvents) addNodes(p *readerkit.Pass, agent *taskgraph.Owner) {
 	for i, request := range s.requests {
 		agent.Call(request.call, taskgraph.Unknown)
 		request.nodeIndex = agent.Last()
+
 		nextStartMs := math.Inf(1)
 		if i+1 < len(s.requests) {
 			nextStartMs = s.requests[i+1].startMs
@@ -113,6 +118,9 @@ func (b *taskBuilder) connectToParent(s *sessionEvents) {
 	parentRequests := b.sessionNamed(s.parentID).requests
 	first := s.requests[0]
 	last := s.requests[len(s.requests)-1]
+
+	// The child starts after the dispatch of its source, by default the parent's last request that started no later
+	// than the child.
 	source, isExplicit := b.requestByID[s.spawnTool.sourceRequestID]
 	if i := sort.Search(len(parentRequests), func(i int) bool { return parentRequests[i].startMs > first.startMs }); !isExplicit && i > 0 {
 		source = parentRequests[i-1]
@@ -124,6 +132,9 @@ func (b *taskBuilder) connectToParent(s *sessionEvents) {
 			Inferred: !isExplicit,
 		})
 	}
+
+	// The consumer waits for the child's end. By default it is the parent's first request after that end, and a
+	// background child has none.
 	consumer, isExplicit := b.requestByID[s.spawnTool.consumerRequestID]
 	i := sort.Search(len(parentRequests), func(i int) bool {
 		return parentRequests[i].startMs >= last.endMs && parentRequests[i].startMs > first.startMs

@@ -45,6 +45,7 @@ func Open(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
 		return nil, err
 	}
 	s.links.Settle()
+
 	f := readerkit.Format[event]{
 		Header: trace.Header{Format: Name, IDs: trace.IDsGlobal, IDsCover: trace.CoverStarted,
 			Reading: trace.Reading{Unit: "ms since 1970", Origin: "first start", Prompts: trace.PromptsWhole}},
@@ -79,11 +80,13 @@ func (s *sessionLinks) parse(p *readerkit.Pass, v jsonrow.Value, e *event) error
 	if kind == "request_payload" || kind == "tool_start" {
 		return trace.LeaveOut(kind)
 	}
+
 	agent := v.Opt("agent_context")
 	e.place = p.At
 	e.sessionID = agent.Opt("session_id").Text()
 	e.parentID = agent.Opt("parent_session_id").Text()
 	e.taskID, e.endMs = s.links.Group(e.sessionID), v.Get("event_time_unix_ms").Millis()
+
 	if kind == "request_end" {
 		e.readRequest(p, v.Get("request"))
 		return nil
@@ -99,6 +102,7 @@ func (e *event) readRequest(p *readerkit.Pass, v jsonrow.Value) {
 	receivedMs, totalMs := v.Opt("request_received_ms").Millis(), math.Round(v.Opt("total_time_ms").Millis())
 	e.startMs = p.Origin(max(0, readerkit.Known(receivedMs, e.endMs-totalMs, e.endMs)))
 	e.endMs = max(e.startMs, readerkit.Known(receivedMs+totalMs, e.endMs))
+
 	replay := v.Get("replay")
 	p.BlockSize(replay.Get("trace_block_size"))
 	e.call = p.Call(v.Get("request_id").Name(), replay.Get("input_length").Tokens(), v.Get("output_tokens").Tokens())
@@ -113,6 +117,7 @@ func (e *event) readTool(v jsonrow.Value) {
 	startMs, durationMs := v.Opt("started_at_unix_ms").Millis(), v.Opt("duration_ms").Millis()
 	e.endMs = readerkit.Known(v.Opt("ended_at_unix_ms").Millis(), startMs+durationMs, e.endMs)
 	e.startMs = readerkit.Known(startMs, e.endMs-durationMs, e.endMs)
+
 	claude := v.Opt("claude")
 	e.tool = &toolEvent{
 		name: v.Opt("tool_class").Text(), sourceRequestID: claude.Opt("source_request_id").Text(),

@@ -27,6 +27,7 @@ func parse(p *readerkit.Pass, v jsonrow.Value, t *trace.Task) error {
 		p.Single(t, releaseMs, readCall(p, p.RowName(), v))
 		return nil
 	}
+
 	agent := taskgraph.Start(p, t, cmp.Or(v.Opt("session_id").Text(), p.RowName()), releaseMs)
 	for _, turn := range turns {
 		agent.Call(readCall(p, "", turn), taskgraph.Unknown)

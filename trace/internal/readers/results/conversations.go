@@ -24,6 +24,7 @@ func withConversations(t trace.Trace, err error) (trace.Trace, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	return readerkit.Regroup(t, func(requests []*trace.Task) (grouped []*trace.Task) {
 		taskByConversation, lastNodeBySession := map[string]*trace.Task{}, map[string]int32{}
 		for _, request := range requests {
@@ -35,6 +36,9 @@ func withConversations(t trace.Trace, err error) (trace.Trace, error) {
 				grouped = append(grouped, request)
 				continue
 			}
+
+			// The first call of an agent waits for the call that ended last before it. A later call waits for its
+			// agent's previous call.
 			if previous, continues := lastNodeBySession[n.Session]; !continues {
 				n.After = []trace.Edge{edgeFrom(task, lastEnded(task, 0, request.ReleaseMs), &n)}
 			} else {
@@ -43,6 +47,7 @@ func withConversations(t trace.Trace, err error) (trace.Trace, error) {
 					joinSubAgents(task, &n)
 				}
 			}
+
 			lastNodeBySession[n.Session] = int32(len(task.Nodes))
 			task.ID, task.Nodes = conversation, append(task.Nodes, n)
 		}

@@ -42,18 +42,24 @@ func (l *concurrencyLimits) noteClosedLoop(t trace.Trace, err error) (trace.Trac
 	if err != nil {
 		return nil, err
 	}
+
 	starts, ends, err := taskSpans(t)
 	if err != nil || len(starts) == 0 {
 		return t, err
 	}
+
 	peak := 0 // unknown without the ends
 	if len(ends) == len(starts) {
 		peak = peakConcurrency(starts, ends)
 	}
+
+	// A stated limit counts unless the peak stayed below it, or it allowed all tasks at once. If none counts, the times
+	// alone may show a closed loop.
 	loopSizes := slices.DeleteFunc(slices.Clone(*l), func(limit int) bool { return peak > 0 && peak < limit || limit >= len(starts) })
 	if len(loopSizes) == 0 && peak > 0 && looksClosedLoop(starts, ends, peak) {
 		loopSizes = []int{peak}
 	}
+
 	const noteFormat = "%s, whose start times only reflect the measured server's speed, and they are replayed as an open loop; use --concurrency %d"
 	var note string
 	switch len(loopSizes) {
@@ -65,6 +71,7 @@ func (l *concurrencyLimits) noteClosedLoop(t trace.Trace, err error) (trace.Trac
 	default:
 		note = fmt.Sprintf(noteFormat+" or another of them", fmt.Sprintf("the benchmarks were closed loops of %v", loopSizes), loopSizes[0])
 	}
+
 	r := t.Report()
 	r.AddNote(trace.Note{Text: note, OnArrivals: true})
 	return t, nil
@@ -108,6 +115,7 @@ func looksClosedLoop(starts, ends []float64, slots int) bool {
 	for i := range starts {
 		busyMs += ends[i] - starts[i]
 	}
+
 	for i := range numLater {
 		if starts[slots+i]-ends[i] <= busyMs/float64(len(starts))/50 {
 			numImmediate++

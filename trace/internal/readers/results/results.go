@@ -49,9 +49,11 @@ func OpenAIPerf(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error)
 		if !o.Plain && meta.Opt("benchmark_phase").Text() == "warmup" {
 			return trace.LeaveOut(trace.WarmUp)
 		}
+
 		n := p.Call(cmp.Or(meta.Opt("x_request_id").Text(), p.RowName()), metrics.Opt("error_isl", "input_sequence_length").Opt("value").Tokens(), 0)
 		switch errorField := v.Opt("error"); {
 		case errorField.IsObject() && errorField.Opt("message").Text() == aiperfCutOff && n.InputTokens > 0:
+			// One token is a placeholder, which withCutOffOutputs replaces with an estimate.
 			n.OutputTokens = 1
 			p.Details(&n).Finish = tasks.FinishCutOff
 		case errorField.Exists() || meta.Opt("was_cancelled").Bool():
@@ -61,6 +63,7 @@ func OpenAIPerf(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error)
 			n.InputTokens = metrics.Get("input_sequence_length").Get("value").Tokens()
 			n.OutputTokens = metrics.Get("output_sequence_length").Get("value").Tokens()
 		}
+
 		agent := meta.Opt("x_correlation_id").Text()
 		n.Session = sessionOf(cmp.Or(meta.Opt("root_correlation_id").Text(), agent), agent)
 		startMs, ttft := p.Origin(meta.Get("request_start_ns").Nanos()), metrics.Opt("time_to_first_token", "ttft")
@@ -70,6 +73,7 @@ func OpenAIPerf(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error)
 		p.Single(t, startMs, n)
 		return nil
 	})
+
 	return new(concurrencyLimits).noteClosedLoop(withConversations(withCutOffOutputs(f.Open(inputs, o))))
 }
 
@@ -82,6 +86,7 @@ func withCutOffOutputs(t trace.Trace, err error) (trace.Trace, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	return readerkit.Regroup(t, func(requests []*trace.Task) []*trace.Task {
 		var lastOutputTokens, lastDurationMs float64
 		for _, request := range requests {
@@ -113,13 +118,18 @@ func OpenGuideLLM(inputs []*trace.Input, _ readerkit.Options) (trace.Trace, erro
 				calls = append(calls, recordGuideLLM(p, n, request))
 				numCompleted++
 			}
+
 			for _, list := range []struct{ name, finish string }{{"errored", trace.FinishFailed}, {"incomplete", tasks.FinishCutOff}} {
 				for _, request := range requests.Opt(list.name).List() {
 					n := p.Call(entryName(p, numUnfinished)+"."+list.name, request.Opt("prompt_tokens").Tokens(), request.Opt("output_tokens").Tokens())
 					numUnfinished++
-					if n.InputTokens == 0 && n.OutputTokens > 0 && calls != nil { // the usage comes with the last chunk
+
+					// The usage comes with the last chunk, so an unfinished request may lack its prompt length. It gets
+					// that of the previous call.
+					if n.InputTokens == 0 && n.OutputTokens > 0 && calls != nil {
 						n.InputTokens = calls[len(calls)-1].InputTokens
 					}
+
 					switch start := request.Opt("request_start_time", "start_time"); {
 					case n.InputTokens > 0 && n.OutputTokens > 0 && start.Exists():
 						p.Details(&n).Finish = list.finish
@@ -132,11 +142,13 @@ func OpenGuideLLM(inputs []*trace.Input, _ readerkit.Options) (trace.Trace, erro
 					}
 				}
 			}
+
 			numServed := int(benchmark.Opt("metrics").Opt("request_totals").Opt("successful").Count())
 			if numServed > len(requests.Get("successful").List()) {
 				p.NoteOnCalls(numServed, "benchmarks that kept only a sample of their requests")
 			}
 		}
+
 		p.Entries(numCompleted + numUnfinished)
 		return calls
 	})))
@@ -160,6 +172,8 @@ func OpenVLLMBench(inputs []*trace.Input, _ readerkit.Options) (trace.Trace, err
 	gapsMs := map[string][]float64{} // by call, since the files are read more than once
 	t, err := limits.noteClosedLoop(readerkit.Requests(inputs, newHeader(VLLMBench, "s", "first start"), func(p *readerkit.Pass, v jsonrow.Value) (calls []trace.Node) {
 		limits.add(v.Opt("max_concurrency").Count())
+
+		// The result has one list for each field, with an element for each request.
 		inputLens := v.Get("input_lens").List()
 		column := func(field jsonrow.Value) []jsonrow.Value {
 			if list := field.ListOf(len(inputLens), "one for each of input_lens"); list != nil {
@@ -171,6 +185,7 @@ func OpenVLLMBench(inputs []*trace.Input, _ readerkit.Options) (trace.Trace, err
 		starts := column(v.Opt("start_times"))
 		ttfts := column(v.Opt("ttfts"))
 		gaps, errorTexts := column(v.Opt("itls")), column(v.Opt("errors"))
+
 		for i := 0; i < len(inputLens) && !p.Failed(); i++ {
 			n := p.Call(entryName(p, i), inputLens[i].Tokens(), outputLens[i].Tokens())
 			if errorTexts[i].Exists() && errorTexts[i].Text() != "" || n.OutputTokens == 0 {
@@ -178,6 +193,7 @@ func OpenVLLMBench(inputs []*trace.Input, _ readerkit.Options) (trace.Trace, err
 				p.LeaveOut(tasks.FailedRequest)
 				continue
 			}
+
 			startMs := p.Origin(starts[i].Seconds())
 			firstTokenMs := startMs + ttfts[i].Seconds()
 			var callGapsMs []float64
@@ -190,12 +206,14 @@ func OpenVLLMBench(inputs []*trace.Input, _ readerkit.Options) (trace.Trace, err
 			gapsMs[n.ID] = callGapsMs
 			calls = append(calls, n)
 		}
+
 		p.Entries(len(inputLens))
 		return calls
 	}))
 	if err != nil {
 		return nil, err
 	}
+
 	for _, id := range slices.Sorted(maps.Keys(gapsMs)) {
 		t.Report().GapsMs = append(t.Report().GapsMs, gapsMs[id]...)
 	}

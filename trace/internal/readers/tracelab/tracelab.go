@@ -44,11 +44,13 @@ func Open(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	f := readerkit.Format[round]{
 		Header: trace.Header{Format: Name, Reading: trace.Reading{Unit: "ISO 8601", Origin: "first event", Prompts: trace.PromptsKept}},
 		Label:  func(r *round) trace.Label { return trace.Label{Task: r.session, TimeMs: r.startMs} },
 		Parse:  parse, Build: build,
 	}
+
 	if bytes.IndexAny(head, "{[") == 0 {
 		return f.Open(inputs, o)
 	}
@@ -62,6 +64,7 @@ func parseCells(p *readerkit.Pass, c *readerkit.Cells, r *round) error {
 	r.index = c.Count("round_idx")
 	r.prefixTokens = c.Count("prefix_len")
 	r.call, r.startMs = p.Call("", c.Count("input_len"), c.Count("output_len")), readerkit.Known(c.Time("arrival_time", 1), 0)
+
 	if ms := c.Time("tool_wait_after_ms", 1); ms > 0 {
 		r.tools = []toolRun{{"", math.NaN(), ms}}
 	}
@@ -79,6 +82,8 @@ func parse(p *readerkit.Pass, v jsonrow.Value, r *round) error {
 	r.prefixTokens = v.Get("prefix_tokens").Tokens()
 	r.call = p.Call("", v.Get("newly_append_tokens").Tokens(), v.Get("output_tokens").Tokens())
 	p.Details(&r.call).Model = v.Opt("model").Text()
+
+	// max returns NaN if either time is unknown, and FirstKnown then picks the other time.
 	lastInputMs := math.NaN()
 	firstOutputMs := math.NaN()
 	endMs := math.NaN()
@@ -95,6 +100,7 @@ func parse(p *readerkit.Pass, v jsonrow.Value, r *round) error {
 	}
 	r.startMs = readerkit.Known(lastInputMs, firstOutputMs)
 	p.Record(&r.call, r.startMs, math.NaN(), endMs)
+
 	for _, t := range v.Opt("tools").List() {
 		startMs := t.Opt("emitted_at").Date()
 		r.tools = append(r.tools, toolRun{t.Opt("tool_name").Text(), startMs, readerkit.Known(t.Opt("result_at").Date()-startMs, t.Opt("tool_wall_latency_ms").Millis())})
@@ -104,21 +110,29 @@ func parse(p *readerkit.Pass, v jsonrow.Value, r *round) error {
 
 func build(p *readerkit.Pass, rounds []round, t *trace.Task) error {
 	slices.SortStableFunc(rounds, func(a, b round) int { return cmp.Compare(a.index, b.index) })
+
+	// Only the rounds of a table lack details. There, a tool wait only delays the next round, so the last one is
+	// dropped.
 	if last := &rounds[len(rounds)-1]; last.call.Details == nil {
-		last.tools = nil // in a table the wait only delays the next round
+		last.tools = nil
 	}
+
 	agent := taskgraph.Start(p, t, rounds[0].session, rounds[0].startMs)
 	for i, r := range rounds {
 		if int(r.prefixTokens)+int(r.call.InputTokens) > math.MaxInt32 {
 			return r.place.Fault("prefix", fmt.Sprint(r.prefixTokens), taskgraph.WantShorter)
 		}
+
 		keep := min(int(r.prefixTokens), agent.Context())
 		if i > 0 && keep < int(r.prefixTokens) {
 			p.Note("rounds whose prefix is longer than the context before them; the excess is taken as new")
 		}
 		r.call.InputTokens += r.prefixTokens - int32(keep)
 		agent.Keep(&r.call, keep)
-		tasks.Context(agent.Call(r.call, r.pauseCause), 0) // the statistics count every prompt of this format
+
+		// Context gives the prompt tokens even if no later round keeps them, because the statistics count every prompt
+		// of this format.
+		tasks.Context(agent.Call(r.call, r.pauseCause), 0)
 		for _, tool := range r.tools {
 			agent.Run(taskgraph.Tool, tool.name, tool.startMs, tool.durationMs)
 		}

@@ -14,10 +14,9 @@ type groupMember struct {
 	numPrompts   int      // rows that get the prefix
 
 	group        string // "" if ungrouped
-	prefixBlocks int    // length of the group's prefix, in blocks
+	prefixBlocks int    // length of the group's prefix
 }
 
-// addPrompt records another prompt.
 func (m *groupMember) addPrompt(blocks []uint64) {
 	m.numPrompts++
 	if m.numPrompts == 1 {
@@ -26,7 +25,7 @@ func (m *groupMember) addPrompt(blocks []uint64) {
 	m.commonBlocks = m.commonBlocks[:lists.CommonPrefixLen(m.commonBlocks, blocks)]
 }
 
-// groupAssigner counts the groups so far.
+// groupAssigner numbers the groups that it creates.
 type groupAssigner struct{ numGroups int }
 
 // assignGroups puts members with a common prefix into groups.
@@ -38,12 +37,16 @@ func assignGroups(members []*groupMember) {
 }
 
 // assign groups the sorted members of a subtree, deepest prefixes first, and returns those that
-// reuse more blocks under the parent's prefix of outer blocks.
+// reuse more blocks under the parent's prefix of parentLen blocks.
 func (g *groupAssigner) assign(members []*groupMember, parentLen int) (ungrouped []*groupMember) {
+	// The members are sorted, so the prefix that the first and the last share is common to all, and members that end
+	// there come first.
 	prefixLen := parentLen + lists.CommonPrefixLen(members[0].commonBlocks[parentLen:], members[len(members)-1].commonBlocks[parentLen:])
 	for len(members) > 0 && len(members[0].commonBlocks) == prefixLen {
 		ungrouped, members = append(ungrouped, members[0]), members[1:]
 	}
+
+	// Each run of members with the same next block is a subtree.
 	for len(members) > 0 {
 		n := 1
 		for n < len(members) && members[n].commonBlocks[prefixLen] == members[0].commonBlocks[prefixLen] {
@@ -51,6 +54,7 @@ func (g *groupAssigner) assign(members []*groupMember, parentLen int) (ungrouped
 		}
 		ungrouped, members = append(ungrouped, g.assign(members[:n], prefixLen)...), members[n:]
 	}
+
 	numPrompts := 0
 	for _, m := range ungrouped {
 		numPrompts += m.numPrompts
@@ -58,6 +62,7 @@ func (g *groupAssigner) assign(members []*groupMember, parentLen int) (ungrouped
 	if (numPrompts-1)*prefixLen <= numPrompts*parentLen { // the first prompt of a group reuses nothing
 		return ungrouped
 	}
+
 	g.numGroups++
 	for _, m := range ungrouped {
 		m.group, m.prefixBlocks = "prefix_"+strconv.Itoa(g.numGroups), prefixLen

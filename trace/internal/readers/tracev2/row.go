@@ -36,10 +36,14 @@ func parse(p *readerkit.Pass, c *readerkit.Cells, r *row) error {
 	case status != "" && status != "ok":
 		return trace.LeaveOut(tasks.FailedRequest)
 	}
+
 	n := p.Call(p.RowName(), c.Count("input_tokens"), c.Count("output_tokens"))
+
+	// The row's id takes the place of the line number in the default name.
 	if id := c.Text("request_id"); id != "" {
 		n.ID = strings.TrimRight(n.ID, "0123456789") + id
 	}
+
 	if serverTokens := c.Count("server_input_tokens"); serverTokens > 0 && c.Text("prefix_group") == "" {
 		n.InputTokens = serverTokens // with the chat template, as in effectiveInputTokenCount of BLIS
 	}
@@ -47,6 +51,7 @@ func parse(p *readerkit.Pass, c *readerkit.Cells, r *row) error {
 	if r.contextReset {
 		n.InputTokens = c.Count("input_tokens_reset")
 	}
+
 	r.prefixGroup = c.Text("prefix_group")
 	if r.prefixGroup != "" {
 		r.prefixTokens = c.Count("prefix_length")
@@ -54,6 +59,7 @@ func parse(p *readerkit.Pass, c *readerkit.Cells, r *row) error {
 			c.Fail("prefix_length", "small enough for a prompt of at most "+human.Count(maxGroupedPrompt)+" tokens")
 		}
 	}
+
 	n.Session, n.Priority = c.Text("session_id"), c.Count("vllm_priority")
 	d := p.Details(&n)
 	d.Model = c.Text("model")
@@ -61,13 +67,16 @@ func parse(p *readerkit.Pass, c *readerkit.Cells, r *row) error {
 	d.Class = c.Text("slo_class")
 	d.Finish = c.Text("finish_reason")
 	r.startMs, r.thinkMs = c.Time("arrival_time_us", microsecondMs), c.Time("think_time_us", microsecondMs)
-	chunkMs := func(column string) float64 { // chunks are on the clock of send_time_us; 0 is unknown
+
+	// The times of chunks are on the clock of send_time_us, and 0 means unknown.
+	chunkMs := func(column string) float64 {
 		if ms := c.Time(column, microsecondMs); ms > 0 {
 			return r.startMs + (ms - c.Time("send_time_us", microsecondMs))
 		}
 		return math.NaN()
 	}
 	p.Record(&n, r.startMs, chunkMs("first_chunk_time_us"), chunkMs("last_chunk_time_us"))
+
 	r.place = p.At
 	r.call = n
 	r.round = c.Count("round_index")
@@ -82,6 +91,7 @@ func build(p *readerkit.Pass, rows []row, t *trace.Task) error {
 		p.Single(t, first.startMs, first.call)
 		return nil
 	}
+
 	agent := taskgraph.Start(p, t, first.call.Session, first.startMs)
 	for i, r := range rows {
 		if i == 0 || r.contextReset || p.Header.Reading.Prompts == trace.PromptsWhole {
@@ -89,6 +99,8 @@ func build(p *readerkit.Pass, rows []row, t *trace.Task) error {
 		} else if !agent.Keep(&r.call, agent.Context()) {
 			return r.place.Fault("input_tokens", fmt.Sprint(r.call.InputTokens), taskgraph.WantShorter)
 		}
+
+		// A stated think time replaces the pause that the recorded times imply.
 		if i > 0 && r.thinkMs > 0 {
 			agent.Run(taskgraph.Person, "", math.NaN(), r.thinkMs)
 		}
@@ -106,6 +118,7 @@ func (r *row) addPrefix(p *readerkit.Pass) {
 	if r.prefixTokens == 0 {
 		return
 	}
+
 	n, size := &r.call, p.Header.BlockSize
 	n.InputTokens += r.prefixTokens
 	ids := make([]uint64, (int(n.InputTokens)+size-1)/size)

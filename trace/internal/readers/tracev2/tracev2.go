@@ -51,12 +51,14 @@ type yamlHeader struct {
 func Open(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
 	var h yamlHeader
 	tables, err := h.extractHeader(inputs)
+
 	if err == nil && (len(tables) == 0 || len(tables) == len(inputs)) {
 		tables, err = h.openPairedFile(inputs, len(tables) == 0)
 	}
 	if err != nil {
 		return nil, err
 	}
+
 	f := readerkit.Format[row]{
 		Header: trace.Header{Format: Name, Model: h.Server.Model, IDs: trace.IDsGlobal, IDsCover: trace.CoverStarted,
 			BlockSize: cmp.Or(o.BlockSize, int(h.Server.BlockSize), defaultBlockSize),
@@ -81,6 +83,7 @@ func (h *yamlHeader) extractHeader(inputs []*trace.Input) (tables []*trace.Input
 			tables = append(tables, in)
 			continue
 		}
+
 		switch err := yaml.Unmarshal(textfile.YAML(head), h); {
 		case err != nil:
 			return nil, usererr.New("the TraceV2 header cannot be read: %s", yaml.FormatError(err, false, false)).At(in.Name())
@@ -101,6 +104,7 @@ func (h *yamlHeader) openPairedFile(inputs []*trace.Input, needTable bool) ([]*t
 	if needTable {
 		extensions = []string{".csv", ".csv.gz", ".csv.zst"}
 	}
+
 	for _, name := range []string{name, strings.NewReplacer("header", "data", "data", "header").Replace(name)} {
 		for _, ext := range extensions {
 			in, err := trace.OpenInput(dir + name + ext)
@@ -114,6 +118,7 @@ func (h *yamlHeader) openPairedFile(inputs []*trace.Input, needTable bool) ([]*t
 			return inputs, err
 		}
 	}
+
 	if needTable {
 		return nil, usererr.New("%s is a TraceV2 header without its table of rows", inputs[0].Name()).
 			Remedy("Put the rows in %s.csv, or name their file as well.", dir+name)

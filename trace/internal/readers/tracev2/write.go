@@ -58,16 +58,19 @@ func Create(path string, h trace.Header) (trace.Sink, error) {
 		return nil, usererr.New("the TraceV2 header needs the name %s, which is taken", headerPath).
 			Remedy("Choose another NAME.csv for the table.")
 	}
+
 	out, err := linefile.Create(path)
 	if err != nil {
 		return nil, err
 	}
+
 	w := newWriter(out, h)
 	headerText := "trace_version: 3\ntime_unit: microseconds\nmode: generated\nwarm_up_requests: 0\n"
 	w.accumulatesContext = h.Extended
 	if w.accumulatesContext {
 		headerText += "session_context_growth: accumulate\n"
 	}
+
 	w.headerFile, err = linefile.Create(headerPath)
 	if err == nil {
 		_, err = io.WriteString(w.headerFile, headerText)
@@ -98,10 +101,13 @@ func (w *writer) Write(t *trace.Task) error {
 			}
 			continue
 		}
+
 		if turn.Previous == nil {
 			members[turn.Session] = &groupMember{}
 			w.members = append(w.members, members[turn.Session])
 		}
+
+		// If the context accumulates, later turns already hold the prefix, so only the first turn gets it.
 		if turn.Previous == nil || !w.accumulatesContext {
 			row.member = members[turn.Session]
 			row.member.addPrompt(w.shareableBlocks(turn.Node))
@@ -127,6 +133,9 @@ func (w *writer) convertTurn(turn *flat.Turn) *outputRow {
 	if turn.Previous != nil {
 		row.thinkUs = formatMicros(turn.PauseMs)
 	}
+
+	// If the context accumulates, a row holds only the added tokens. A prompt that is shorter than the context resets
+	// it.
 	keep := 0
 	if w.accumulatesContext && turn.Context() <= row.inputTokens {
 		keep = turn.Context()
@@ -134,12 +143,14 @@ func (w *writer) convertTurn(turn *flat.Turn) *outputRow {
 	} else if w.accumulatesContext {
 		row.inputTokens, row.resetTokens = 0, strconv.Itoa(row.inputTokens)
 	}
+
 	row.sentMs = row.arrivalMs
 	if r := d.Recorded; r != nil {
 		row.sentMs = r.StartMs
 		row.firstTokenMs = r.FirstTokenMs
 		row.endMs = r.EndMs
 	}
+
 	w.Lose(keep != int(n.Keep), "input.keep")
 	w.Lose(slices.ContainsFunc(tasks.Pieces(nil, n.Input, int(n.Keep)), func(l token.Leaf) bool { return l.Stream == 0 }), "input ids")
 	w.Lose(n.Output != nil && n.Output.Leaf().Tokens != nil, "output.tokens")
@@ -170,6 +181,7 @@ func (w *writer) Close() error {
 			return errors.Join(err, w.Abort())
 		}
 	}
+
 	w.csvWriter.Flush()
 	if w.csvWriter.Error() != nil {
 		return errors.Join(w.csvWriter.Error(), w.Abort())

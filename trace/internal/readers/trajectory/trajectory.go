@@ -26,7 +26,7 @@ const (
 type agentStep struct {
 	prompt         []*chatcalls.Message
 	answer, result *chatcalls.Message // result is nil if no tool ran
-	toolName       string             // tool name, unless the response has a tool call
+	toolName       string             // unless the response has a tool call
 	toolMs         float64
 }
 
@@ -47,7 +47,7 @@ var extension = regexp.MustCompile(`(?i)(\.traj)?(\.jsonl?)?(\.gz|\.zst)?$`)
 
 func stem(in *trace.Input) string { return extension.ReplaceAllString(filepath.Base(in.Path()), "") }
 
-// newFormat names a task after its file, and after its row too if that name is taken.
+// newFormat returns a format that names a task after its file, and after its row too if that name is taken.
 func newFormat(name string, readSteps func(*readerkit.Pass, jsonrow.Value) []agentStep) *readerkit.Format[trace.Task] {
 	names := readerkit.Names{}
 	return readerkit.Tasks(chatcalls.Header(name, "s", trace.PromptsWhole), func(p *readerkit.Pass, v jsonrow.Value, t *trace.Task) error {
@@ -55,6 +55,7 @@ func newFormat(name string, readSteps func(*readerkit.Pass, jsonrow.Value) []age
 		if len(steps) == 0 {
 			return trace.LeaveOut("no answer")
 		}
+
 		agent := taskgraph.Start(p, t, names.Unique(p, stem(p.At.File)), trace.Untimed())
 		var thread chatcalls.Thread
 		for _, s := range steps {
@@ -81,6 +82,7 @@ func stepsOf(p *readerkit.Pass, history []jsonrow.Value) (steps []agentStep) {
 			steps[last].result = m
 		}
 	}
+
 	if len(steps) > 0 {
 		p.Entries(len(history))
 	}
@@ -92,6 +94,7 @@ func sweSteps(p *readerkit.Pass, v jsonrow.Value) []agentStep {
 	history := v.Opt("history").List()
 	steps := stepsOf(p, history)
 	for i, s := range v.Opt("trajectory").List() {
+		// Without a history, the steps come from the trajectory, and each must have a query.
 		if len(history) == 0 {
 			s.Get("query").List()
 			steps = append(steps, agentStep{answer: chatcalls.Text(chatcalls.Assistant, s.Get("response").Text()), result: chatcalls.Text(chatcalls.User, s.Opt("observation").Text())})
@@ -99,6 +102,7 @@ func sweSteps(p *readerkit.Pass, v jsonrow.Value) []agentStep {
 		if i == len(steps) {
 			break
 		}
+
 		steps[i].toolMs = s.Opt("execution_time").Seconds()
 		if query := s.Opt("query").List(); len(query) > 0 && query[0].Opt("role").Exists() { // [{}] without a call
 			steps[i].prompt = chatcalls.ReadAll(s.Opt("query"))
@@ -116,6 +120,8 @@ func miniSteps(p *readerkit.Pass, v jsonrow.Value) []agentStep {
 	timestampMs := func(i int) float64 {
 		return readerkit.Known(history[i].Opt("extra").Opt("timestamp").Seconds(), history[i].Opt("timestamp").Seconds())
 	}
+
+	// The results of a step end just before the next step's answer, so the steps are visited backwards.
 	steps, end := stepsOf(p, history), len(history)
 	for i := range slices.Backward(steps) {
 		answerIndex := len(steps[i].prompt)

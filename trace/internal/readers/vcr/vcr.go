@@ -27,6 +27,7 @@ func Open(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
 		p.Header.Model = meta.Opt("model").Text()
 		return meta.Exists()
 	}
+
 	t, err := f.Open(inputs, o)
 	if err != nil || !o.Sessions {
 		return t, err
@@ -41,7 +42,9 @@ func parse(p *readerkit.Pass, v jsonrow.Value, t *trace.Task) error {
 	n.Output = p.Tokens(v.Opt("output_token_ids"), n.OutputTokens)
 	d := p.Details(&n)
 	d.Finish = v.Opt("finish_reason").Text()
-	firstChunkTokens := int64(n.OutputTokens) // tokens of the first chunk, which has no gap
+
+	// itl_tokens lacks the first chunk, which has no gap before it. That chunk holds the rest of the output.
+	firstChunkTokens := int64(n.OutputTokens)
 	for _, tokens := range v.Opt("itl_tokens").ListOf(len(v.Opt("itl_ms").List()), "one for each of itl_ms") {
 		d.Accepted = append(d.Accepted, int32(tokens.Int(1, int64(n.OutputTokens))))
 		firstChunkTokens -= int64(tokens.Count())
@@ -49,12 +52,14 @@ func parse(p *readerkit.Pass, v jsonrow.Value, t *trace.Task) error {
 	if d.Accepted != nil && firstChunkTokens > 1 {
 		d.Accepted = slices.Insert(d.Accepted, 0, int32(firstChunkTokens))
 	}
+
 	startMs, summary := v.Opt("arrival_ms").Millis(), v.Opt("itl_summary")
 	firstTokenMs := startMs + v.Opt("ttft_ms").Millis()
 	decodeMs := readerkit.Known(readerkit.Sum(v.Opt("itl_ms"), jsonrow.Value.Millis), summary.Opt("mean_ms").Millis()*float64(summary.Opt("count").Count()))
 	if n.OutputTokens <= 1 {
 		decodeMs = 0
 	}
+
 	p.Record(&n, startMs, firstTokenMs, firstTokenMs+float64(decodeMs))
 	p.RecordCached(&n, v.Opt("cached_tokens"))
 	p.Single(t, startMs, n)
@@ -85,6 +90,8 @@ func groupConversations(requests []*trace.Task) (sessions []*trace.Task) {
 		if n.Input != nil && n.Details.Recorded != nil {
 			hashes = tasks.Pieces(nil, n.Input, 0)[0].BlockIDs
 		}
+
+		// The hashes are chained, so one equal hash means an equal prefix.
 		for _, hash := range slices.Backward(hashes) {
 			if s := byLastHash[hash]; s != nil && tryAppendTurn(s, n) {
 				delete(byLastHash, hash)
@@ -92,6 +99,7 @@ func groupConversations(requests []*trace.Task) (sessions []*trace.Task) {
 				break
 			}
 		}
+
 		if session == request {
 			sessions = append(sessions, request)
 		}
@@ -109,6 +117,7 @@ func tryAppendTurn(t *trace.Task, n trace.Node) bool {
 	if !(endMs <= startMs) || n.InputTokens <= last.InputTokens {
 		return false
 	}
+
 	last.Session = t.ID
 	n.Session = t.ID
 	n.Turn = last.Turn + 1

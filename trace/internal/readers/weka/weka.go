@@ -40,6 +40,7 @@ type conversationReader struct {
 func parse(p *readerkit.Pass, v jsonrow.Value, t *trace.Task) error {
 	p.BlockSize(v.Get("block_size"))
 	agent := taskgraph.Start(p, t, cmp.Or(v.Opt("id").Text(), p.RowName()), 0)
+
 	c := conversationReader{Pass: p}
 	if v.Opt("hash_id_scope").Word("local", "global") != "global" {
 		c.scope = trace.SessionScope(p.At.File, t.ID) // a file may hold many conversations
@@ -49,6 +50,7 @@ func parse(p *readerkit.Pass, v jsonrow.Value, t *trace.Task) error {
 	if p.Failed() {
 		return nil
 	}
+
 	c.addEntries(agent, v.Get("requests").List(), 0)
 	if len(t.Nodes) == 0 {
 		return trace.LeaveOut("no requests")
@@ -57,7 +59,7 @@ func parse(p *readerkit.Pass, v jsonrow.Value, t *trace.Task) error {
 	return nil
 }
 
-// addEntries adds the calls and sub-agents of an owner whose clock starts at zeroMs. A prompt is stored
+// addEntries adds the calls and sub-agents of an agent whose clock starts at zeroMs. A prompt is stored
 // as a delta from the previous one, which it mostly repeats.
 func (c conversationReader) addEntries(agent *taskgraph.Owner, entries []jsonrow.Value, zeroMs float64) (endMs float64) {
 	var prevIDs []uint64
@@ -67,15 +69,19 @@ func (c conversationReader) addEntries(agent *taskgraph.Owner, entries []jsonrow
 			c.addSubAgent(agent, entry, atMs)
 			continue
 		}
+
 		n := c.Call("", entry.Get("in").Tokens(), entry.Get("out").Tokens())
 		ids := c.blockIDs(entry.Opt("hash_ids"), n.InputTokens)
 		keptBlocks := lists.CommonPrefixLen(prevIDs, ids)
 		n.InputTokens -= int32(keptBlocks * c.Header.BlockSize)
 		n.Input, prevIDs = c.Blocks(ids[keptBlocks:], n.InputTokens, c.scope), ids
 		agent.Keep(&n, keptBlocks*c.Header.BlockSize)
+
 		c.Details(&n).Model = entry.Opt("model").Text()
 		doneMs := atMs + entry.Opt("api_time").Seconds()
 		c.Record(&n, atMs, atMs+entry.Opt("ttft").Seconds(), doneMs)
+
+		// The pause before a call is a person's, unless the call's input has a tool result.
 		pauseCause := taskgraph.Person
 		if bytes.Contains(entry.Opt("input_types").Raw(), []byte(`"tool_result"`)) {
 			pauseCause = taskgraph.Tool
@@ -102,12 +108,15 @@ func (c conversationReader) addSubAgent(parent *taskgraph.Owner, e jsonrow.Value
 	durationMs, entries := e.Opt("duration_ms").Millis(), e.Get("requests").List()
 	status, joinMs := e.Opt("status").Text(), 0.0
 	background := status == "async_launched"
+
+	// A nested time before the sub-agent's own t shows that the nested times count from the sub-agent's start.
 	if slices.ContainsFunc(entries, func(n jsonrow.Value) bool { return n.Get("t").Seconds() < atMs-0.001 }) {
 		c.addEntries(child, entries, atMs-readerkit.Known(durationMs, 0))
 		background = math.IsNaN(durationMs)
 	} else {
 		joinMs = c.addEntries(child, entries, 0) - 0.001
 	}
+
 	if background {
 		c.Note("sub-agents that their parent does not wait for")
 	} else {
