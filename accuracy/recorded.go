@@ -73,7 +73,7 @@ func Recorded(folder string) ([]Outcome, error) {
 	if err := engine.Resolve(&cfg.Engine); err != nil {
 		return nil, fmt.Errorf("%s: %w", folder, err)
 	}
-	served, err := simulateTrace(context.Background(), run.Of(run.Fixed(1, cfg.Engine, model)), workload, nil)
+	served, err := simulateTrace(context.Background(), run.SingleBucketPlan(run.FixedPool(1, cfg.Engine, model)), workload, nil)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", folder, err)
 	}

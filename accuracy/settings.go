@@ -129,7 +129,7 @@ func (c *Case) addEngineSettings(s *settingList) error {
 			rules = "vllm-0.35" // which allows it for a single rank
 		}
 		s.set("engine.rules", rules)
-		s.set("engine.vllm.async_scheduling", c.Async || !support.IsSerial(c.vllmVersion(), preset.Name))
+		s.set("engine.vllm.async_scheduling", c.Async || !support.SchedulesSynchronously(c.vllmVersion(), preset.Name))
 	}
 
 	s.set("engine.backend", backend)

@@ -108,7 +108,7 @@ func (b *Base) Loader() *predict.Loader { return b.config.loader }
 func (b *Base) NameOf(key string) string { return b.config.nameOf(key) }
 
 func (c *Config) nameOf(key string) string {
-	if origin, _ := c.keyTracker.Written(key); origin.Kind == keys.Flag && tunable.StandsFor(origin.At, key) {
+	if origin, _ := c.keyTracker.Written(key); origin.Kind == keys.Flag && tunable.IsFlagForKey(origin.At, key) {
 		return origin.At
 	}
 	return key
@@ -168,7 +168,7 @@ func (b *Base) Leaves() []keys.Leaf {
 		// A default value still counts if it replaces a server's flag, a version's default or a derived value.
 		replacesFlag := slices.ContainsFunc(b.config.userServers.Overridden, func(key string) bool { return keys.Within(key, l.Path) })
 		replacesVersion := l.Path == deploy.AsyncKey &&
-			(support.IsSerial(b.config.userServers.Version, "") || support.IsSerial("", b.config.Latency.Engine))
+			(support.SchedulesSynchronously(b.config.userServers.Version, "") || support.SchedulesSynchronously("", b.config.Latency.Engine))
 		if b.config.storedRun == nil || !known || replacesFlag || replacesVersion || slices.Contains(derivableKeys, l.Path) || b.config.isHostRate(l.Path) {
 			return false
 		}
@@ -195,7 +195,7 @@ func (b *Base) YAML(dir string) []byte {
 func (b *Base) OpenTrace() (trace.Trace, error) {
 	c := b.config
 	if err := c.Trace.Validate(); err != nil {
-		return nil, c.locateErrors(invalid.In("trace", err))
+		return nil, c.locateErrors(invalid.InSection("trace", err))
 	}
 
 	before := c.Trace
@@ -208,7 +208,7 @@ func (b *Base) OpenTrace() (trace.Trace, error) {
 
 // CheckSLA reports the invalid keys of the section sla, which must be there.
 func (b *Base) CheckSLA() error {
-	return b.config.locateErrors(invalid.In("sla", b.config.SLA.Validate()))
+	return b.config.locateErrors(invalid.InSection("sla", b.config.SLA.Validate()))
 }
 
 // Point is a resolved [Base].

@@ -94,7 +94,7 @@ func (c *Config) checkCluster(enginesResolved bool) error {
 	for i, pool := range pools {
 		errs = append(errs, pool.checkTiers(enginesResolved), pool.renameErrorKeys(pool.deployment().CheckDCP(run.Use(pool.role, &c.Cluster.Cache))))
 		if slices.ContainsFunc(pool.layers, func(l overrideLayer) bool { return l.Router != nil }) {
-			errs = append(errs, pool.renameErrorKeys(invalid.In("cluster.router", pool.Cluster.Router.Validate())))
+			errs = append(errs, pool.renameErrorKeys(invalid.InSection("cluster.router", pool.Cluster.Router.Validate())))
 		}
 
 		// A decode pool directly follows the prefill pool of its bucket.
@@ -180,7 +180,7 @@ func (c *Config) checkFleet() error {
 	errs := []error{p.Err()}
 	for _, pool := range c.pools() {
 		s := &pool.Cluster.Scaling
-		errs = append(errs, pool.renameErrorKeys(invalid.In("cluster.scaling", s.Validate(s.Policy))))
+		errs = append(errs, pool.renameErrorKeys(invalid.InSection("cluster.scaling", s.Validate(s.Policy))))
 		if pool.usesPlanner() {
 			errs = append(errs, pool.checkPlanner(c.pools()))
 		}

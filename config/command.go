@@ -46,9 +46,9 @@ type userServers struct {
 
 // serverFacts are what a file keeps beside the commands.
 type serverFacts struct {
-	Engine  string           `json:"engine,omitempty"`
-	Version string           `json:"version,omitempty"`
-	Cache   *deploy.Observed `json:"kv_cache,omitempty"`
+	Engine  string                `json:"engine,omitempty"`
+	Version string                `json:"version,omitempty"`
+	Cache   *deploy.ObservedCache `json:"kv_cache,omitempty"`
 	// Overridden lists the keys of a stored command that the user has replaced, perhaps by their defaults.
 	Overridden []string `json:"overridden,omitempty"`
 	// AdviceByNote has the advice in the notes of the command. Copies of a configuration share the map.
@@ -58,7 +58,7 @@ type serverFacts struct {
 // formatNote returns the text of a note, and remembers the advice among its arguments.
 func (f *serverFacts) formatNote(format string, args ...any) string {
 	note := fmt.Sprintf(format, args...)
-	if noteAdvice := advice.Among(args...); noteAdvice.Text != "" {
+	if noteAdvice := advice.FromArgs(args...); noteAdvice.Text != "" {
 		adviceByNote := map[string]advice.Advice{note: noteAdvice}
 		maps.Copy(adviceByNote, f.AdviceByNote)
 		f.AdviceByNote = adviceByNote

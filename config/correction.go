@@ -98,8 +98,8 @@ func (b *Base) StoreIn(card *fit.Card) (err error) {
 
 	limits := card.Server
 	for key, field := range map[string]any{
-		tunable.MemoryShare: &limits.MemoryShare, tunable.Sequences: &limits.Sequences,
-		tokenBudgetKey: &limits.BatchedTokens, tunable.Context: &limits.Context,
+		tunable.GPUMemoryUtilization: &limits.MemoryShare, tunable.MaxNumSeqs: &limits.Sequences,
+		tokenBudgetKey: &limits.BatchedTokens, tunable.MaxModelLen: &limits.Context,
 	} {
 		_ = json.Unmarshal(stored.Keys[key], field) // it stays zero unless it is stated
 	}
@@ -195,7 +195,7 @@ func (c *Config) applicableSettings(description *reportedSettings, section strin
 	})
 
 	// Beside a command, the defaults of an old measured version still hold, unless other keys decide the matter.
-	utilization, isOld := servercmd.EarlierShare(description.servers.Engine, description.servers.Version)
+	utilization, isOld := servercmd.EarlierMemoryUtilization(description.servers.Engine, description.servers.Version)
 	if isOld && hasCommand && !c.isSet(rulesKey) && !c.isSet(cacheBytesKey) && !c.isSet(tunable.Blocks) {
 		part.valuesByKey[utilization.Key] = json.RawMessage(utilization.Value)
 	}
@@ -292,7 +292,7 @@ func (c *Config) adoptLegacyCorrection() (adopted []string) {
 	adopt(hasBasis, "latency", "calibration kernels")
 	isMeasured := c.loader.Correction(*l, deploy.Server(c.Engine)).Measured()
 	adopt(hasBasis && isMeasured && noCommand && l.AllToAll == "" && !l.TwoBatches, "latency", "all2all_backend two_batch_overlap")
-	adopt(terms.In(card) && sameEngine && noCommand, "latency", "max_cudagraph_capture_size max_prefill_cudagraph_size")
+	adopt(terms.PresentIn(card) && sameEngine && noCommand, "latency", "max_cudagraph_capture_size max_prefill_cudagraph_size")
 	return adopted
 }
 

@@ -153,7 +153,7 @@ func (s serverKeySync) leavesOpen(command *servercmd.Command, key string) bool {
 		unreadKeys = append(unreadKeys, servercmd.Key(command.Engine(), strings.TrimPrefix(flag, "--")))
 	}
 
-	if m, err := s.config.loader.Model(command.Model()); err != nil || checkpoint.Inferred(command.Model(), m) {
+	if m, err := s.config.loader.Model(command.Model()); err != nil || checkpoint.IsInferred(command.Model(), m) {
 		unreadKeys = append(unreadKeys, "latency.model_name", "latency.weights")
 	}
 	return withinAny(key, slices.DeleteFunc(unreadKeys, func(section string) bool { return section == "" })...)

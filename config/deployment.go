@@ -192,8 +192,8 @@ func (r *fleetReader) readVersion(poolIndex int, model *arch.Model) (defaults []
 	}
 
 	r.addSetting(poolIndex, command.Start(), servercmd.Setting{Key: rulesKey, Value: cmp.Or(rules, backend)})
-	utilization, isOld := servercmd.EarlierShare(backend, command.Version)
-	isSized := slices.ContainsFunc([]string{tunable.MemoryShare, cacheBytesKey, tunable.Blocks}, func(key string) bool {
+	utilization, isOld := servercmd.EarlierMemoryUtilization(backend, command.Version)
+	isSized := slices.ContainsFunc([]string{tunable.GPUMemoryUtilization, cacheBytesKey, tunable.Blocks}, func(key string) bool {
 		return r.finalConfig.isSet(key) || slices.ContainsFunc(r.settingsByPool[poolIndex], func(s servercmd.Setting) bool { return s.Key == key })
 	})
 	if !exact && source != "" {

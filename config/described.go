@@ -232,7 +232,7 @@ func (c *Config) sourceLines() (lines []string) {
 	}
 
 	for _, name := range slices.Sorted(maps.Keys(bySource)) {
-		text := servercmd.Brief(c.Engine.Backend, bySource[name])
+		text := servercmd.DescribeSettings(c.Engine.Backend, bySource[name])
 		if d := c.pools()[0].deployment(); d.CacheOrigin() != "" && d.ObservedCache().Source == name {
 			text += "; KV cache as " + d.CacheOrigin()
 		}

@@ -163,7 +163,7 @@ func TestAReportedCacheThatCannotFitIsNamed(t *testing.T) {
 
 func TestASmallCacheIsNotSubtractedFromAShare(t *testing.T) {
 	atShare := func(b *Base, share string) int {
-		b, _ = b.With(keys.Assign("--set", tunable.MemoryShare, share))
+		b, _ = b.With(keys.Assign("--set", tunable.GPUMemoryUtilization, share))
 		return lastPool(t, b).Engine.NumGPUBlocks
 	}
 	plain := baseFrom(t, Sources{Set: []string{"latency.gpu=h100-sxm", "latency.model_name=qwen3-8b"}})

@@ -40,7 +40,7 @@ func (s serverKeySync) applyLog(sources *Sources, path string) error {
 			Remedy("Give the log from its start, or use a manifest or %s in its place.", commandFlag)
 	}
 
-	command, _, err := servercmd.Logged(report)
+	command, _, err := servercmd.FromLog(report)
 	if err != nil {
 		return unreadableArguments(log.Name, err)
 	}
@@ -154,7 +154,7 @@ func (r *fleetReader) readCheckpoint(command *servercmd.Command, model *arch.Mod
 	if size == 0 {
 		return
 	}
-	if minBytes, maxBytes := checkpoint.Sizes(model); size < minBytes || size > maxBytes {
+	if minBytes, maxBytes := checkpoint.SizeRange(model); size < minBytes || size > maxBytes {
 		r.addNote("", "The logged checkpoint has %.1f GB, which %s cannot have, so the run estimates its size: check the model.", float64(size)/1e9, model.Name)
 		return
 	}

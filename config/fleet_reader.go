@@ -447,7 +447,7 @@ func (r *fleetReader) gapError() error {
 // gapMessage says why a setting cannot be read, and which argument gives it.
 func gapMessage(gap servercmd.Gap) *usererr.Error {
 	argument := "--set " + gap.Key + "=VALUE"
-	if flag := tunable.Of(gap.Key).Flag; flag != "" {
+	if flag := tunable.Lookup(gap.Key).Flag; flag != "" {
 		argument = "--" + flag
 	}
 	if gap.Key == "cluster.cache" || gap.Key == "engine.speculative" {

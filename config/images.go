@@ -26,13 +26,13 @@ func (t *Trace) imagesPerRequest() int {
 func (t *Trace) checkImages() error {
 	var p setting.Problems
 	_, valid := imagesize.Parse(string(t.ImageSize))
-	p.Check(valid || t.ImageSize == "", "image_size", string(t.ImageSize), imagesize.Want)
+	p.Check(valid || t.ImageSize == "", "image_size", string(t.ImageSize), imagesize.ValidSizes)
 	if t.Images == nil {
 		return p.Err()
 	}
 
 	n := *t.Images
-	p.Check(n >= 0 && n <= imagesize.MostImages, "images", n, "from 0 to "+human.Count(imagesize.MostImages)+" images in a request")
+	p.Check(n >= 0 && n <= imagesize.MaxImages, "images", n, "from 0 to "+human.Count(imagesize.MaxImages)+" images in a request")
 	if len(t.Path) > 0 {
 		conflict := usererr.Conflict(usererr.This, "a trace").Because("the trace's columns num_images and image_tokens give its images").
 			Remedy("Remove %s.", usererr.This)

@@ -38,11 +38,11 @@ func (c *Config) inferLayout() error {
 
 // layoutOffers returns the largest and the smallest of the tensor-parallel sizes that start. If there are none, and
 // the model's heads keep it from using all GPUs, pipeline stages may.
-func (c *Config) layoutOffers(starting []int, widest int) (offers []deploy.Offer) {
+func (c *Config) layoutOffers(starting []int, widest int) (offers []deploy.LayoutOffer) {
 	ownedGPUs := c.userServers.ownedGPUs
 	if starting == nil {
 		if stages, _ := c.trySizes(tunable.PipelineParallel, []int{ownedGPUs}); stages != nil && widest < ownedGPUs {
-			return []deploy.Offer{{Flags: fmt.Sprint("--set ", tunable.PipelineParallel, "=", ownedGPUs), Purpose: "for a pipeline stage on each"}}
+			return []deploy.LayoutOffer{{Flags: fmt.Sprint("--set ", tunable.PipelineParallel, "=", ownedGPUs), Purpose: "for a pipeline stage on each"}}
 		}
 		return nil
 	}
@@ -56,7 +56,7 @@ func (c *Config) layoutOffers(starting []int, widest int) (offers []deploy.Offer
 // trySizes returns the values of a parallel size with which the server starts, and the others that divide the model.
 func (c *Config) trySizes(key string, sizes []int) (starting, rejected []int) {
 	search := deploy.LayoutSearch[int]{
-		Excused: []deploy.Kind{deploy.NoKernel, deploy.SmallBudget, deploy.BeyondContext}, // they hold for every layout
+		Excused: []deploy.RefusalKind{deploy.NoKernel, deploy.SmallBudget, deploy.BeyondContext}, // they hold for every layout
 		Resolve: func(size int) (*deploy.Deployment, error) {
 			probe := (&Base{c}).clone().config
 			probe.keyTracker.SetBy("--gpu", fmt.Sprint(key, "=", size))

@@ -18,7 +18,7 @@ import (
 // server did not report, or whose GPU or model is not in the catalogue.
 func Like(s *trace.Server) map[string]string {
 	valuesByKey := map[string]string{rulesKey: "", tunable.GPU: "", tunable.Blocks: textIf(s.NumBlocks > 0, strconv.Itoa(s.NumBlocks))}
-	command, _, _ := servercmd.Reported(s) // the arguments before an invalid one stay
+	command, _, _ := servercmd.FromReport(s) // the arguments before an invalid one stay
 	if translation, err := command.Translate(nil); err == nil {
 		for _, setting := range translation.Settings {
 			valuesByKey[setting.Key] = strings.Trim(setting.Value, `"`)

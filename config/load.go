@@ -175,7 +175,7 @@ func (c *Config) loadFile(s *Sources) error {
 
 // readFile returns the text of a configuration file as UTF-8.
 func readFile(path string) ([]byte, error) {
-	if err := input.Check(path); err != nil {
+	if err := input.CheckAllowed(path); err != nil {
 		return nil, err
 	}
 	f, err := os.Open(path)

@@ -25,7 +25,7 @@ func (c *Config) modelOf(command *servercmd.Command) (name, flag string) {
 	name = command.Model()
 	configured := name == "" && c.Latency.ModelName != ""
 
-	if _, err := c.loader.Model(name); configured || !errors.As(err, new(*invalid.Name)) {
+	if _, err := c.loader.Model(name); configured || !errors.As(err, new(*invalid.NameError)) {
 		return name, ""
 	}
 
@@ -88,7 +88,7 @@ var modelAdvice = advice.On(tunable.Model, "if it has another architecture or nu
 // unused.
 func (c *Config) modelAndGPUFindings(pools []*pool) (findings metrics.Findings) {
 	for _, p := range pools {
-		if spelling, isFullMatch := checkpoint.Matched(p.Latency.ModelName, p.deployment().Checkpoint()); spelling != "" && !isFullMatch {
+		if spelling, isFullMatch := checkpoint.MatchedName(p.Latency.ModelName, p.deployment().Checkpoint()); spelling != "" && !isFullMatch {
 			findings.Add("deployment_reading", "%s is not on this machine, so the run takes %s from its name: %s.", p.Latency.ModelName, spelling, modelAdvice)
 		}
 	}
@@ -151,7 +151,7 @@ func (c *Config) blameMissingFlag(err error) error {
 	byFlag := origin.Kind == keys.Flag || origin.Kind == keys.Server || origin.Kind == keys.Described || origin.Kind == keys.Varied
 	for _, p := range problems {
 		if p.Key == missingKey && !c.keyTracker.Mentions(missingKey) && byFlag {
-			p.At = "--" + tunable.Of(missingKey).Flag
+			p.At = "--" + tunable.Lookup(missingKey).Flag
 			p.Key = ""
 		}
 	}

@@ -32,7 +32,7 @@ func checkParts(t rapid.TB, tb testing.TB, s config.Sources) []rundir.Record {
 		if !run.Completed[i] {
 			continue
 		}
-		parts := compare.Split(run, compare.DetailOf(run), []int32{int32(i)}) // the rest makes them add up
+		parts := compare.SplitLatency(run, compare.DetailOf(run), []int32{int32(i)}) // the rest makes them add up
 		for k, ms := range parts {
 			if !(ms > -rounding) {
 				t.Fatalf("%s: %s is %v of %v ms: %v", r.Request, compare.PartNames[k].Key, ms, r.E2EMs, parts)

@@ -105,7 +105,7 @@ func (c *Config) portableJSON() (json.RawMessage, error) {
 	stored := keys.Copy(*c)
 	stored.Policy = parameter.Fill(parameter.Section(c.policies().usedKeys()), c.Policy)
 	for i, path := range stored.Trace.Path {
-		stored.Trace.Path[i] = traffic.Public(path)
+		stored.Trace.Path[i] = traffic.RedactURL(path)
 	}
 
 	if t := c.assumedTraffic(); t != nil {

@@ -55,7 +55,7 @@ func (c *Config) Plan() *run.Plan {
 		plan.Pools[i].Scaling.Parameters = c.Policy
 	}
 
-	plan.Buckets = run.Sized(c.bucketRanges(), plan.Pools)
+	plan.Buckets = run.SizeBuckets(c.bucketRanges(), plan.Pools)
 	return plan
 }
 

@@ -77,7 +77,7 @@ func (c *Config) plannerObstacles(pools []*pool) []*setting.Error {
 	setup := fleet.Setup{Settings: fleet.Defaults(), All: plan.PoolInfos()}
 	setup.Planner = pools[0].Cluster.Scaling.Planner
 	_, err := fleet.New("planner", setup)
-	problems.Add(invalid.In("cluster.scaling", err))
+	problems.Add(invalid.InSection("cluster.scaling", err))
 	problems.Add(pools[0].checkPlannerBudget())
 	return setting.All(problems.Err())
 }

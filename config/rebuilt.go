@@ -26,7 +26,7 @@ import (
 
 // rebuildFromMetrics returns the traffic that servers have counted in some files or, without files, in a Prometheus.
 func (t *Trace) rebuildFromMetrics(files []*trace.Input, contextTokens int) (trace.Trace, error) {
-	selection, err := traffic.Select(t.Match, t.Period)
+	selection, err := traffic.ParseSelection(t.Match, t.Period)
 	var p setting.Problems
 	p.Add(err)
 	if files == nil && len(t.Path) != 1 {
@@ -69,7 +69,7 @@ func (t *Trace) rebuildFromMetrics(files []*trace.Input, contextTokens int) (tra
 	case sheet.SharingNone:
 		rebuilt.DropHits()
 	}
-	return rebuilt.Trace(traffic.Public(t.Path[0])), nil
+	return rebuilt.Trace(traffic.RedactURL(t.Path[0])), nil
 }
 
 // useRebuiltFile names the file in which the folder of a run keeps its rebuilt traffic, in place of the source.
@@ -161,7 +161,7 @@ func (c *Config) observedFleet(t *frommetrics.Traffic) (_ *run.Plan, hasRouter b
 	pool.Scaling.Policy = fleet.None
 	plan.Seed = Defaults().Seed
 	plan.SLA = nil
-	plan.Buckets = run.Sized(resolved.bucketRanges(), plan.Pools)
+	plan.Buckets = run.SizeBuckets(resolved.bucketRanges(), plan.Pools)
 	return plan, hasRouter, nil
 }
 

@@ -49,9 +49,9 @@ func (c *Config) newReportReader(report *serverinfo.Report) (*reportReader, erro
 
 	// With a single pool, the slice skips the prefill server.
 	for i, s := range []*trace.Server{r.Prefill, &r.Server}[2-len(pools):] {
-		command, reportedKeys, err := servercmd.Reported(s)
+		command, reportedKeys, err := servercmd.FromReport(s)
 		if r.HasCommand() {
-			command, reportedKeys, err = servercmd.Logged(report)
+			command, reportedKeys, err = servercmd.FromLog(report)
 		}
 		if err != nil {
 			return nil, unreadableArguments(r.Name, err)
@@ -137,7 +137,7 @@ func (r *reportReader) withoutDefaults(c *Config) *Config {
 
 	for _, p := range c.userServers.fleet.Pools {
 		for _, a := range slices.Backward(p.Command().Arguments()) {
-			if !servercmd.IsReported(a.Name) || servercmd.IsOfDrafts(a.Name) ||
+			if !servercmd.IsReported(a.Name) || servercmd.IsSpeculativeFlag(a.Name) ||
 				servercmd.Key(p.Command().Engine(), a.Name) == tunable.Model {
 				continue
 			}
@@ -280,7 +280,7 @@ func (s *reportedSettings) observeCache(r *serverinfo.Report, servers *Config, h
 		return
 	}
 
-	knowsUtilization := hasCommand || slices.Contains(s.reportedKeys, tunable.MemoryShare) || pools[0].isSet(tunable.MemoryShare)
+	knowsUtilization := hasCommand || slices.Contains(s.reportedKeys, tunable.GPUMemoryUtilization) || pools[0].isSet(tunable.GPUMemoryUtilization)
 	s.servers.Cache = deployment.Observe(s.sourceName, blocks, knowsUtilization)
 
 	if cache := s.servers.Cache; cache != nil && cache.Inferred {

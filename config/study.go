@@ -181,7 +181,7 @@ func (y *Study) Run(ctx context.Context) (*fleet.Ideal, error) {
 	if err == nil {
 		trials.Wait()
 	}
-	err = cmp.Or(input.Unchanged(), context.Cause(ctx), err)
+	err = cmp.Or(input.CheckUnchanged(), context.Cause(ctx), err)
 	if err == nil {
 		ideal, err = y.conclude(r)
 	}

@@ -98,7 +98,7 @@ func (w *workerCase) settings(t *testing.T) engine.Settings {
 }
 
 func (w *workerCase) pool(t *testing.T, role metrics.Pool, size int, router routing.Settings) run.Pool {
-	r, p := &w.Rank, run.Fixed(size, w.settings(t), nil)
+	r, p := &w.Rank, run.FixedPool(size, w.settings(t), nil)
 	p.Role, p.Router = role, router
 	p.Latency = latency.Settings{
 		Model: r.Timing.Type, Speedup: r.Speedup, DecodeSpeedup: r.DecodeSpeedup, PrefillMs: r.Timing.PrefillMs, DecodeMs: r.Timing.DecodeMs,
@@ -115,9 +115,9 @@ func (c *replayCase) split() bool { return c.Topology.Kind != "aggregated" }
 func (c *replayCase) plan(t *testing.T) *run.Plan {
 	e, router := &c.Engine, c.Router.settings(t)
 	if !c.split() {
-		return run.Of(e.pool(t, metrics.Aggregated, c.Topology.Workers, router))
+		return run.SingleBucketPlan(e.pool(t, metrics.Aggregated, c.Topology.Workers, router))
 	}
-	p := run.Of(e.Prefill.pool(t, metrics.PrefillPool, c.Topology.PrefillWorkers, router), e.Decode.pool(t, metrics.DecodePool, c.Topology.DecodeWorkers, router))
+	p := run.SingleBucketPlan(e.Prefill.pool(t, metrics.PrefillPool, c.Topology.PrefillWorkers, router), e.Decode.pool(t, metrics.DecodePool, c.Topology.DecodeWorkers, router))
 	source := &e.Prefill.Rank
 	if source.Bandwidth > 0 && source.TokenBytes > 0 {
 		p.Transfer.GBps = &source.Bandwidth

@@ -18,7 +18,7 @@ import (
 
 // WriteText prints the explanation, wrapped at 100 columns.
 func (s *Story) WriteText(w io.Writer) error {
-	b := textBuilder{width: screen.Within(w, math.MaxInt32)}
+	b := textBuilder{width: screen.WidthUpTo(w, math.MaxInt32)}
 	s.writeArrival(&b)
 	s.writeDecisions(&b)
 	s.writeOutcome(&b)
@@ -65,7 +65,7 @@ func (s *Story) writeBucketChoice(b *textBuilder) {
 	b.WriteByte('\n')
 	writeParagraph(b, "Bucket %s, by %s, because %s.", *d.ChosenBucketName, d.GlobalMode, reason.clause)
 	winner, others := splitWinner(d.Buckets, func(c *bucketCandidate) bool { return c.ID == *d.ChosenBucket })
-	writeParagraph(b, "%s", human.Capital(reason.formatMargin(winner, others, func(c *bucketCandidate) string { return c.Name })))
+	writeParagraph(b, "%s", human.Capitalize(reason.formatMargin(winner, others, func(c *bucketCandidate) string { return c.Name })))
 	s.noteLengthMismatch(b)
 
 	writeBucketTable(b, d)
@@ -105,7 +105,7 @@ func (s *Story) writeInstanceChoice(b *textBuilder) {
 
 	reason := lookupReason(instanceReasons, d.LocalMode, *d.LocalReason)
 	b.WriteByte('\n')
-	writeParagraph(b, "%s %s, by %s, because %s.", human.Capital(strings.TrimSpace(d.Pool+" "+targetHeading(d))), formatTarget(d, *d.ChosenInstance), d.LocalMode, reason.clause)
+	writeParagraph(b, "%s %s, by %s, because %s.", human.Capitalize(strings.TrimSpace(d.Pool+" "+targetHeading(d))), formatTarget(d, *d.ChosenInstance), d.LocalMode, reason.clause)
 	if d.Priority != nil {
 		writeParagraph(b, "The program gave it the priority %d; smaller ones are served first.", *d.Priority)
 	}
@@ -113,7 +113,7 @@ func (s *Story) writeInstanceChoice(b *textBuilder) {
 	// The runner-up must be a candidate that the policy considered. An empty d.Considered means all of them.
 	winner, others := splitWinner(d.Instances, func(c *instanceCandidate) bool { return c.ID == *d.ChosenInstance })
 	others = slices.DeleteFunc(others, func(c instanceCandidate) bool { return len(d.Considered) > 0 && !slices.Contains(d.Considered, c.ID) })
-	writeParagraph(b, "%s", human.Capital(reason.formatMargin(winner, others, func(c *instanceCandidate) string { return "instance " + formatTarget(d, c.ID) })))
+	writeParagraph(b, "%s", human.Capitalize(reason.formatMargin(winner, others, func(c *instanceCandidate) string { return "instance " + formatTarget(d, c.ID) })))
 	if len(d.Considered) > 0 && len(d.Considered) < max(len(d.Instances), d.InstancesTotal) {
 		writeParagraph(b, "The choice was among %s.", formatInstanceIDs(d.Considered))
 	}

@@ -64,7 +64,7 @@ func FindUnreleased(dir, request string, notFound error, open func() (trace.Trac
 	}
 
 	// A repeated task and its calls have a round suffix, which the ids in the trace lack.
-	id := tasks.Original(request)
+	id := tasks.TrimRoundSuffix(request)
 	task, node, err := findCall(t, id)
 	if task == nil {
 		return nil, errors.Join(notFound, err)
@@ -96,7 +96,7 @@ func (u *Unreleased) narrowReasons(records []*rundir.Record, downstream map[stri
 	for _, r := range records {
 		// A call that depends on the request can have run only if a snapshot resumed the task beyond the request.
 		id, _, priming := strings.Cut(r.Request, tasks.PrimeMark)
-		if downstream[tasks.Original(id)] && slices.Contains(u.Reasons, metrics.BeforeSnapshot) {
+		if downstream[tasks.TrimRoundSuffix(id)] && slices.Contains(u.Reasons, metrics.BeforeSnapshot) {
 			u.Reasons, u.Lost = []metrics.Reason{metrics.BeforeSnapshot}, nil
 			return
 		}

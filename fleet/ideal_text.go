@@ -35,7 +35,7 @@ func (d *Ideal) String() string { return d.render(metrics.TableWidth) }
 
 // WriteText prints the table.
 func (d *Ideal) WriteText(w io.Writer) error {
-	_, err := io.WriteString(w, d.render(screen.Within(w, metrics.TableWidth)))
+	_, err := io.WriteString(w, d.render(screen.WidthUpTo(w, metrics.TableWidth)))
 	return err
 }
 
@@ -52,14 +52,14 @@ func (d *Ideal) render(width int) string {
 
 	paragraph(d.Findings.Opening(width))
 	head := human.Wrap(d.headline(), width)
-	head = append(head, human.Hang("your fleet  ", d.System, width)...)
+	head = append(head, human.HangingIndent("your fleet  ", d.System, width)...)
 	if d.Load != nil {
-		head = append(head, human.Hang("load        ", d.Load.String(), width)...)
+		head = append(head, human.HangingIndent("load        ", d.Load.String(), width)...)
 	}
 	if usd := d.USDPerGPUHour; usd != nil {
 		head = append(head, fmt.Sprintf("cost        $%s; the needed fleet costs $%s", human.Number(*usd*d.HadGPUHours), human.Number(*usd*d.NeededGPUHours)))
 	}
-	head = append(head, human.Hang("not read    ", human.Names(d.NotRead), width)...)
+	head = append(head, human.HangingIndent("not read    ", human.Names(d.NotRead), width)...)
 	paragraph(head)
 
 	paragraph(d.windowLines(width))
@@ -76,7 +76,7 @@ func (d *Ideal) classLines(width int) []string {
 	lines := []string{"Each attainment is that of the worst class. Over all windows:"}
 	for _, c := range d.Classes {
 		line := fmt.Sprintf("%s: %s of %s", metrics.ClassName(c.Name), formatAttainment(c.Within), human.Plural(c.Requests, "request"))
-		lines = append(lines, human.Hang("  ", line, width)...)
+		lines = append(lines, human.HangingIndent("  ", line, width)...)
 	}
 	return lines
 }
@@ -130,7 +130,7 @@ func (d *Ideal) headline() string {
 	numMissed := len(lists.Filter(d.Windows, func(w Window) bool { return w.Missed }))
 	reason := ""
 	if d.Configured != nil {
-		reason = human.Sentence(judge.Of(d.Configured).Judge(d.Attain).Reason())
+		reason = human.Sentence(judge.FactsOf(d.Configured).Judge(d.Attain).Reason())
 	}
 	if reason != "" && numMissed == 0 {
 		return reason + " No single window shows that, so the sizes below may be too small."

@@ -31,7 +31,7 @@ func (r *Replay) addRecordedDrafts(ctx context.Context) {
 	}
 
 	if slices.ContainsFunc(slices.Concat(r.settings.Targets, r.settings.Workers), madeRecording) {
-		r.earlierDrafts = append(r.earlierDrafts, draftreuse.Earlier{In: "the recording", Count: draftreuse.Count{Accepted: recorded.Accepted, Outputs: recorded.Outputs}})
+		r.earlierDrafts = append(r.earlierDrafts, draftreuse.EarlierPass{In: "the recording", Count: draftreuse.Count{Accepted: recorded.Accepted, Outputs: recorded.Outputs}})
 	}
 }
 
@@ -46,7 +46,7 @@ func (r *Replay) runUnmeasured(ctx context.Context, l *eventLoop, name string) e
 	if c := r.readCounters(ctx).since(before).draftsOr(l.collector.drafts); c != nil {
 		rest := max(0, r.trace.Report().OutputTokens-c.Outputs)
 		c.Add(draftreuse.Count{Accepted: rest, Outputs: rest})
-		r.earlierDrafts = append(r.earlierDrafts, draftreuse.Earlier{In: name, Count: *c})
+		r.earlierDrafts = append(r.earlierDrafts, draftreuse.EarlierPass{In: name, Count: *c})
 	}
 	return err
 }

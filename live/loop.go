@@ -235,7 +235,7 @@ func (l *eventLoop) startCall(released workload.Call) {
 // refusalOf returns why a call cannot be sent, or nil. A copy from a later round and a priming call have the id of a
 // trace's call with a suffix, and share that call's refusal.
 func (l *eventLoop) refusalOf(n *trace.Node) *force.Refusal {
-	if refusal := l.refusalByID[tasks.Original(n.ID)]; refusal != nil {
+	if refusal := l.refusalByID[tasks.TrimRoundSuffix(n.ID)]; refusal != nil {
 		return refusal
 	}
 	primed, _, _ := strings.Cut(n.ID, tasks.PrimeMark)

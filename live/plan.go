@@ -32,7 +32,7 @@ type repetitionPlan struct {
 	Findings metrics.Findings `json:",omitempty"`
 	Notes    []string         `json:",omitempty"` // written by versions without findings
 	// EarlierDrafts has the earlier passes of the servers over the same work.
-	EarlierDrafts []draftreuse.Earlier `json:",omitempty"`
+	EarlierDrafts []draftreuse.EarlierPass `json:",omitempty"`
 	// Replaces was set by earlier versions while the folder still had the files of an overwritten run.
 	Replaces bool `json:",omitempty"`
 }

@@ -190,7 +190,7 @@ func loadTasks(dir string) ([]*Task, error) {
 			return int64(value(name))
 		}
 
-		tasks[i] = &Task{ID: file.Texts("task_id").At(i), Calls: int(count("calls", 0)), Complete: table.Truth(file.Texts("complete").At(i)) == "true",
+		tasks[i] = &Task{ID: file.Texts("task_id").At(i), Calls: int(count("calls", 0)), Complete: table.NormalizeBool(file.Texts("complete").At(i)) == "true",
 			StartMs: value("start_ms"), EndMs: value("end_ms"), ModelMs: value("model_ms"), ToolMs: value("tool_ms"),
 			InputTokens: count("input_tokens", 0), OutputTokens: count("output_tokens", 0), CachedTokens: count("cached_tokens", -1)}
 	}

@@ -164,7 +164,7 @@ func (r *Replay) TokenizerMismatch() error {
 // tokenizerError puts the evidence and the remedies below the statement of a tokenizer mismatch.
 func tokenizerError(statement, evidence string) *usererr.Error {
 	return usererr.New("%s", statement).
-		Remedy("%s.", human.Capital(evidence)).
+		Remedy("%s.", human.Capitalize(evidence)).
 		Remedy("Use --tokens length, which works on any model.").
 		Remedy("Or convert the trace: reprise trace retokenize TRACE --tokenizer DIR --out FILE")
 }

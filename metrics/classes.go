@@ -138,7 +138,7 @@ func classTable(s *Summary, width int) []string {
 	for i := range s.PerClass {
 		c, met := &s.PerClass[i], "–"
 		if c.Measured.Calls > 0 {
-			met = fmt.Sprint(human.Attained(c.Measured.Attainment()))
+			met = fmt.Sprint(human.AttainmentPercent(c.Measured.Attainment()))
 		}
 		row := []any{
 			ClassName(c.Name), c.Measured.Calls, c.Measured.Lost,

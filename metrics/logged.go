@@ -92,7 +92,7 @@ func (p *AttainmentPair) format(headline float64) string {
 	if p.Partial {
 		text += " on the limits that it measured"
 	}
-	if human.Attained(p.Simulated) != human.Attained(headline) {
+	if human.AttainmentPercent(p.Simulated) != human.AttainmentPercent(headline) {
 		text += " (simulated: " + human.Attainment(p.Simulated) + ")"
 	}
 	return text

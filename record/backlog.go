@@ -29,13 +29,13 @@ func newLookupBacklog(r *Recorder) lookupBacklog {
 }
 
 // put writes a lookup. It returns nil if that fails.
-func (b lookupBacklog) put(lookup *idLookup) *journal.Waiting {
+func (b lookupBacklog) put(lookup *idLookup) *journal.PendingLookup {
 	text, err := json.Marshal(lookup)
 	if err != nil { // the request is not JSON, so it has no ids
 		return nil
 	}
 
-	waiting := &journal.Waiting{Seq: lookup.Seq, Encrypted: b.recorder.opts.Redact || b.recorder.journal.Reveals(lookup.Body) || b.recorder.journal.Reveals(text)}
+	waiting := &journal.PendingLookup{Seq: lookup.Seq, Encrypted: b.recorder.opts.Redact || b.recorder.journal.Reveals(lookup.Body) || b.recorder.journal.Reveals(text)}
 	if waiting.Encrypted {
 		text = b.cipher.Seal(nil, nil, text, nil)
 	}
@@ -50,7 +50,7 @@ func (b lookupBacklog) put(lookup *idLookup) *journal.Waiting {
 }
 
 // get reads a lookup back.
-func (b lookupBacklog) get(w *journal.Waiting) (*idLookup, error) {
+func (b lookupBacklog) get(w *journal.PendingLookup) (*idLookup, error) {
 	f, err := os.Open(journal.BlobPath(b.recorder.opts.Journal))
 	if err != nil {
 		return nil, err

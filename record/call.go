@@ -22,7 +22,7 @@ type call struct {
 	api               wire.API
 	path              string // relative to the server's root
 	seq               int64
-	identity          journal.Who
+	identity          journal.Identity
 	attempt           int32
 	startMs           float64
 	body              []byte       // decoded, once the request is parsed

@@ -104,7 +104,7 @@ func writeCallLog(path string, j *journal.Journal, recording *graph.Recording, r
 		if !start.Redacted {
 			// The exchange is most of the log and is JSON already, so it is spliced into the encoded row.
 			line = append(line[:len(line)-len("}\n")], `,"exchange":`...)
-			line = append(cassette.Append(line, c.Call, tape), "}\n"...)
+			line = append(cassette.AppendExchange(line, c.Call, tape), "}\n"...)
 		}
 		_, err = out.Write(checksummer.Line(line))
 		onRow()

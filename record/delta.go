@@ -71,7 +71,7 @@ func (k *deltaEncoder) encodeIDs(ids *tokenIDs) *journal.IDs {
 
 	return &journal.IDs{
 		InputFrom: ids.inputFrom, OutputFrom: ids.outputFrom, Placeholders: placeholders,
-		Base: base, Keep: int32(keep), Own: journal.Pack(input[keep:]), Output: journal.Pack(ids.output),
+		Base: base, Keep: int32(keep), Own: journal.PackIDs(input[keep:]), Output: journal.PackIDs(ids.output),
 	}
 }
 
@@ -102,7 +102,7 @@ func (k *deltaEncoder) trackImages(request *wire.Request, reply *wire.Reply) pro
 }
 
 // encodeHistory encodes a conversation relative to earlier ones.
-func (k *deltaEncoder) encodeHistory(request *wire.Request, reply *wire.Reply) *journal.Talk {
+func (k *deltaEncoder) encodeHistory(request *wire.Request, reply *wire.Reply) *journal.ChatHistory {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.histories.Entry(request, reply)

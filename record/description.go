@@ -150,11 +150,11 @@ func parseCapabilities(doc gjson.Result) *capabilities {
 	schemas := doc.Get("components.schemas").Map()
 	doc.Get("paths").ForEach(func(path, item gjson.Result) bool {
 		if apiPath, ok := strings.CutSuffix(path.Str, renderPath); ok {
-			caps.canRender[wire.Of(http.MethodPost, apiPath)] = true
+			caps.canRender[wire.APIOf(http.MethodPost, apiPath)] = true
 			return true
 		}
 
-		api, schema := wire.Of(http.MethodPost, path.Str), item.Get(`post.requestBody.content.application/json.schema`)
+		api, schema := wire.APIOf(http.MethodPost, path.Str), item.Get(`post.requestBody.content.application/json.schema`)
 		if api == "" {
 			return true
 		}

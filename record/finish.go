@@ -124,7 +124,7 @@ func summarize(recording *graph.Recording) *Result {
 	}
 
 	if recording.Doubt != "" {
-		result.Notes = append(result.Notes, "the tasks are in doubt: "+tasks.Doubt(recording.Doubt))
+		result.Notes = append(result.Notes, "the tasks are in doubt: "+tasks.TaskSplitWarning(recording.Doubt))
 	}
 	if numMultiChoice > 0 {
 		result.Notes = append(result.Notes, multipleChoicesNote(numMultiChoice))

@@ -66,7 +66,7 @@ func (h heldStyle) record(t *testing.T) (path string, said map[string][]string) 
 }
 
 func TestAConversationOnTheServerIsFollowed(t *testing.T) {
-	target, err := retokenize.Open("../examples/tokenizer", "", retokenize.Day())
+	target, err := retokenize.Open("../examples/tokenizer", "", retokenize.TemplateDate())
 	if err != nil {
 		t.Fatal(err)
 	}

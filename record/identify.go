@@ -36,8 +36,8 @@ var sessionHeaders = []struct {
 }
 
 // parseIdentity reads a call's identity and attempt number from its headers and path.
-func parseIdentity(h http.Header, pathSession string) (identity journal.Who, attempt int32) {
-	identity = journal.Who{
+func parseIdentity(h http.Header, pathSession string) (identity journal.Identity, attempt int32) {
+	identity = journal.Identity{
 		Task: h.Get(headerTask), Parent: h.Get(headerParent), Call: h.Get(headerCall),
 		After: splitHeaderList(h.Values(headerAfter)),
 	}

@@ -51,7 +51,7 @@ func (l llamaLookup) outputIDs() []uint32 {
 	// cut out what lies between the prompt and the end token.
 	prompt := l.render(wire.TokenizePrompt(lookup.API, lookup.Body, false))
 	for _, reply := range lookup.Replies {
-		withReply := wire.TokenizeWhole(lookup.API, lookup.Body, reply, false)
+		withReply := wire.TokenizeWithReply(lookup.API, lookup.Body, reply, false)
 		for _, request := range [][]byte{wire.WithToolResult(withReply), withReply} {
 			text, extendsPrompt := strings.CutPrefix(l.render(request), prompt)
 			text, _, _ = strings.Cut(text, endToken)
@@ -141,7 +141,7 @@ func (l llamaLookup) tokenize(text string, addSpecial bool) []uint32 {
 	if text == "" {
 		return nil
 	}
-	return wire.Tokens([]byte(l.postJSON(tokenizePath, map[string]any{"content": text, "add_special": addSpecial}).Raw))
+	return wire.ParseTokenIDs([]byte(l.postJSON(tokenizePath, map[string]any{"content": text, "add_special": addSpecial}).Raw))
 }
 
 // render returns the text of a chat request, or "".

@@ -151,7 +151,7 @@ func (o Output) finalPath(r *Result) string {
 
 	wouldLoseData := r.Calls == 0 || len(r.Incomplete) > 0 && !isIncomplete(o.Path)
 	if wouldLoseData {
-		return atomicfile.Beside(o.Path)
+		return atomicfile.UnfinishedPath(o.Path)
 	}
 	return o.Path
 }

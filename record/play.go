@@ -42,7 +42,7 @@ type Player struct {
 func NewPlayer(path string) (*Player, error) {
 	if f, err := os.Open(path + CallsSuffix); err == nil {
 		defer f.Close()
-		c, err := cassette.FromCalls(f)
+		c, err := cassette.FromCallLog(f)
 		if err != nil {
 			return nil, invalid.InFile(f.Name(), err)
 		}
@@ -90,7 +90,7 @@ func (p *Player) Tolerated() int { return int(p.numInexact.Load()) }
 // ServeHTTP implements [http.Handler].
 func (p *Player) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	identity, _ := parseIdentity(req.Header, stripPathSession(req.URL))
-	switch api, path := wire.Of(req.Method, req.URL.Path), req.URL.Path; {
+	switch api, path := wire.APIOf(req.Method, req.URL.Path), req.URL.Path; {
 	case api != "":
 		p.serveCall(w, req, api, identity.Session)
 	case path == controlPathPrefix+"marks":

@@ -38,7 +38,7 @@ type idResolver struct {
 // queuedLookup is a lookup in the queue: in memory or in the journal.
 type queuedLookup struct {
 	lookup      *idLookup
-	parked      *journal.Waiting
+	parked      *journal.PendingLookup
 	credentials http.Header // never written to disk
 }
 
@@ -192,7 +192,7 @@ func (r *idResolver) runLookup(queued queuedLookup) (settled bool) {
 
 	encoded.Seq = lookup.Seq
 	encoded.OutputFrom = ids.outputFrom
-	encoded.Output = journal.Pack(ids.output)
+	encoded.Output = journal.PackIDs(ids.output)
 	if r.recorder.appendEntry(&journal.Entry{IDs: &encoded}) && hasNewIDs && ids.inputFrom != "" {
 		deltas.indexIDs(lookup.Seq, &ids)
 	}
@@ -210,7 +210,7 @@ func (r *idResolver) logLoss() {
 // findIDs returns a call's ids, and whether any of them are new.
 func (r *idResolver) findIDs(lookup *idLookup) (ids tokenIDs, hasNewIDs bool) {
 	ids = tokenIDs{
-		input: lookup.Prompt, output: journal.Unpack(lookup.Known.Output),
+		input: lookup.Prompt, output: journal.UnpackIDs(lookup.Known.Output),
 		inputFrom: lookup.Known.InputFrom, outputFrom: lookup.Known.OutputFrom, images: lookup.Images,
 	}
 

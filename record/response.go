@@ -141,7 +141,7 @@ func (c *call) handleEvent(name, data []byte) {
 		return
 	}
 	if data, ok := c.forTape(data); ok {
-		c.tape.Add(c.lastByteMs, cassette.Event(name, data))
+		c.tape.Add(c.lastByteMs, cassette.EncodeEvent(name, data))
 	}
 }
 

@@ -37,7 +37,7 @@ func (r *Recorder) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	// Keep net/http from adding headers that the upstream did not send.
 	w.Header()["Date"], w.Header()["Content-Type"] = nil, nil
 
-	api := wire.Of(req.Method, req.URL.Path)
+	api := wire.APIOf(req.Method, req.URL.Path)
 	if wire.Unsupported(req.Method, req.URL.Path) {
 		api = wire.Completions // for the journal, which counts the call as lost
 	}

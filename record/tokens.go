@@ -106,7 +106,7 @@ func (t *tokenizers) outputIDs(lookup *idLookup, prompt []uint32) (ids []uint32,
 			break
 		}
 		conversation, from := t.tokenizeConversation(lookup, func(systemFirst bool) []byte {
-			return wire.TokenizeWhole(lookup.API, lookup.Body, message, systemFirst)
+			return wire.TokenizeWithReply(lookup.API, lookup.Body, message, systemFirst)
 		})
 		if ids := extractOutput(conversation, prompt, t.templateSuffix(lookup), lookup.AtLimit); matchesCount(ids, lookup.OutputTokens) {
 			return ids, from
@@ -177,7 +177,7 @@ func (t *tokenizers) tokenizeOnServer(lookup *idLookup, path string, body []byte
 	if t.isLlamaCpp() {
 		return nil
 	}
-	ids := wire.Tokens(t.post(lookup, path, body))
+	ids := wire.ParseTokenIDs(t.post(lookup, path, body))
 	if ids != nil && len(ids) == 0 { // the server reads other fields, and finds nothing to tokenize
 		t.observeStatus(path, http.StatusNoContent)
 		return nil

@@ -31,7 +31,7 @@ func (e *CellError) Message() *usererr.Error {
 
 // RequestReader reads the lines of per_request.csv.
 type RequestReader struct {
-	csv            *table.Resaved
+	csv            *table.ResavedReader
 	fileName       string
 	buckets        []string
 	columns        []*column // in file order; nil for an unknown column
@@ -148,7 +148,7 @@ func parseCell(h *table.Header, cell string, field any) (want string) {
 		}
 		return parseInt(h, cell, (*int32)(v))
 	case *string:
-		*v = table.UnescapeFormula(string(textfile.UTF8([]byte(cell))))
+		*v = table.UnescapeFormula(string(textfile.ToUTF8([]byte(cell))))
 	case *metrics.Status:
 		var ok bool
 		*v, ok = metrics.ParseStatus(strings.ToLower(strings.TrimSpace(cell)))
@@ -156,13 +156,13 @@ func parseCell(h *table.Header, cell string, field any) (want string) {
 			return "a known word such as completed"
 		}
 	case *metrics.Match:
-		i := slices.Index(matchNames[:], table.Truth(cell))
+		i := slices.Index(matchNames[:], table.NormalizeBool(cell))
 		if i < 0 {
 			return "true, false or empty"
 		}
 		*v = metrics.Match(i)
 	case *Verdict:
-		i := slices.Index(verdictNames[:], table.Truth(cell))
+		i := slices.Index(verdictNames[:], table.NormalizeBool(cell))
 		if i < 0 {
 			return "true, false or empty"
 		}

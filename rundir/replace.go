@@ -97,7 +97,7 @@ func unfinishedPaths(dir string, n int) (beside, inside string) {
 	if base := filepath.Base(named); base == "." || base == ".." {
 		named, _ = filepath.Abs(named) // if this fails, so does the rename
 	}
-	return named + "." + atomicfile.Unfinished(n), filepath.Join(dir, atomicfile.Unfinished(n))
+	return named + "." + atomicfile.UnfinishedLabel(n), filepath.Join(dir, atomicfile.UnfinishedLabel(n))
 }
 
 func exists(path string) bool {

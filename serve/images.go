@@ -62,15 +62,15 @@ func (s *Server) parseWithImages(body []byte, field string, into any) (images []
 		_, data, _ := strings.Cut(cmp.Or(part.Get("image_url.url").Str, part.Get("image_url").Str), ";base64,")
 		data = cmp.Or(data, part.Get("source.data").Str)
 		header, _, err := image.DecodeConfig(base64.NewDecoder(base64.StdEncoding, strings.NewReader(data)))
-		if err != nil || min(header.Width, header.Height) < 1 || max(header.Width, header.Height) > imagesize.LongestSide {
+		if err != nil || min(header.Width, header.Height) < 1 || max(header.Width, header.Height) > imagesize.MaxSide {
 			return nil, badRequest(field, "Image %d of %s must be a PNG, JPEG or GIF in base64, with sides of at most %s pixels.",
-				len(images)+1, field, human.Count(imagesize.LongestSide))
+				len(images)+1, field, human.Count(imagesize.MaxSide))
 		}
 
 		img := promptImage{digest: xxh3.HashString(data), numTokens: s.options.ImageTokens(header.Width, header.Height)}
 		images = append(images, img)
-		if len(images) > imagesize.MostImages {
-			return nil, badRequest(field, "%s may hold at most %s images.", field, human.Count(imagesize.MostImages))
+		if len(images) > imagesize.MaxImages {
+			return nil, badRequest(field, "%s may hold at most %s images.", field, human.Count(imagesize.MaxImages))
 		}
 
 		rewritten = fmt.Appendf(rewritten, `%s{"type":"text","text":%q}`, body[copiedBytes:part.Index], img.placeholder())

@@ -9,4 +9,4 @@ func Nearest(word string, names []string) []string { return spelling.Nearest(wor
 // Meant suggests a correction for a misspelt name: a name that starts with it, or else the nearest
 // by edit distance. It returns "" if all letters would have to change, or more than two and more
 // than a third of them.
-func Meant(misspelt string, names []string) string { return spelling.Meant(misspelt, names) }
+func Meant(misspelt string, names []string) string { return spelling.Suggest(misspelt, names) }

@@ -89,12 +89,12 @@ func (s Spec) buildDistributions() (distributions, error) {
 	problems.Check(s.BlockSize >= 1 && s.BlockSize <= maxBlockSize, "block_size", s.BlockSize, "from 1 to "+human.Count(maxBlockSize))
 	s.checkPrefixes(&problems)
 
-	invalid.CheckRange(&problems, "images", s.Images, 0, imagesize.MostImages)
+	invalid.CheckRange(&problems, "images", s.Images, 0, imagesize.MaxImages)
 	if s.Images > 0 && s.TokensPerImage == 0 {
 		problems.Add(neededByError("images", "tokens_per_image", s.TokensPerImage, 1000))
 	} else {
-		hasSize := s.TokensPerImage >= min(1, s.Images) && s.TokensPerImage <= imagesize.MostTokens
-		problems.Check(hasSize, "tokens_per_image", s.TokensPerImage, "from 1 to "+human.Count(imagesize.MostTokens))
+		hasSize := s.TokensPerImage >= min(1, s.Images) && s.TokensPerImage <= imagesize.MaxTokens
+		problems.Check(hasSize, "tokens_per_image", s.TokensPerImage, "from 1 to "+human.Count(imagesize.MaxTokens))
 	}
 	if s.Images <= 0 && s.TokensPerImage != 0 {
 		problems.Add(neededByError("tokens_per_image", "images", s.Images, 1))

@@ -23,8 +23,8 @@ type Input struct {
 	scope      uint64 // hash of the digest
 	dataOffset int64  // lines that start before it are the header
 	rowCut     linefile.Cut
-	checksum   *checksum.Check // nil if the format has none; filled by validation
-	firstMs    float64         // earliest task release, set by validation
+	checksum   *checksum.Verifier // nil if the format has none; filled by validation
+	firstMs    float64            // earliest task release, set by validation
 
 	// Several readers look at the head in turn. A weak pointer keeps a corpus from holding
 	// the heads of all its files.
@@ -42,7 +42,7 @@ type fileHead struct {
 func OpenInput(path string) (*Input, error) {
 	f, err := linefile.Open(path)
 	if err != nil {
-		return nil, atomicfile.NameUnfinished(path, err)
+		return nil, atomicfile.HintAtUnfinished(path, err)
 	}
 	return &Input{file: f}, nil
 }
@@ -62,7 +62,7 @@ func OpenInputs(paths ...string) ([]*Input, error) {
 
 // Plain decompresses gzip or zstd data, detected by content, and returns other data unchanged. It
 // serves files that are not traces, and fails only on corrupt compression.
-func Plain(stored []byte) ([]byte, error) { return linefile.Plain(stored) }
+func Plain(stored []byte) ([]byte, error) { return linefile.Decompress(stored) }
 
 // Path returns the path passed to [OpenInput].
 func (in *Input) Path() string { return in.file.Path() }
@@ -121,7 +121,7 @@ func (in *Input) readHead() (head []byte, skipped int32, err error) {
 		// Skip to the first line with content. If the chunk has none, go on with the next chunk.
 		head = bytes.TrimPrefix(chunk, []byte("\ufeff"))
 		for line := range bytes.Lines(head) {
-			if !linefile.Blank(line) {
+			if !linefile.IsBlank(line) {
 				if rest := bytes.TrimLeft(head, " \t\r"); rest[0] == '{' || rest[0] == '[' {
 					head = rest // in a table, a leading tab ends an empty cell
 				}

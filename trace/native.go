@@ -65,7 +65,7 @@ func (f *nativeFormat) Begin(first []byte, place Place) (bool, error) {
 	var s jsonrow.Scanner
 	s.Reset(first)
 	h, rows := readHeader(&s)
-	place.File.checksum = &checksum.Check{Rows: rows}
+	place.File.checksum = &checksum.Verifier{Rows: rows}
 	if fault := s.Fault(); fault != nil {
 		return false, &Refusal{Faults: []*Fault{place.Fault(fault.Field, fault.Value, fault.Want).Worded(fault.Wording())}}
 	}

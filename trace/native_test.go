@@ -184,7 +184,7 @@ func save(t *rapid.T, path string, h trace.Header, tasks []*trace.Task) []byte {
 	}
 	for _, task := range tasks {
 		if err := w.Write(task); err != nil {
-			t.Fatalf("%v\n%s", err, tracetest.Story([]*trace.Task{task}))
+			t.Fatalf("%v\n%s", err, tracetest.FormatTasks([]*trace.Task{task}))
 		}
 	}
 	if err := w.Close(); err != nil {
@@ -223,10 +223,10 @@ func TestNativeFormatRoundTrips(t *testing.T) {
 		want := map[string]string{}
 		for _, task := range tasks {
 			normalize(task)
-			want[task.ID] = tracetest.Story([]*trace.Task{task})
+			want[task.ID] = tracetest.FormatTasks([]*trace.Task{task})
 		}
 		for _, task := range back {
-			if got := tracetest.Story([]*trace.Task{task}); got != want[task.ID] {
+			if got := tracetest.FormatTasks([]*trace.Task{task}); got != want[task.ID] {
 				r.Fatalf("%s\nwritten:\n%s\nread back:\n%s", first, want[task.ID], got)
 			}
 		}

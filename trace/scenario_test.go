@@ -39,7 +39,7 @@ func TestScenarios(t *testing.T) {
 			tracetest.Check(t, tr)
 			switch d.Cmd {
 			case "load":
-				return tracetest.Report(tr.Report()) + tracetest.Story(tracetest.Tasks(t, tr))
+				return tracetest.FormatReport(tr.Report()) + tracetest.FormatTasks(tracetest.Tasks(t, tr))
 			case "write":
 				text, err := written(t, tr)
 				if err != nil {

@@ -178,7 +178,7 @@ func TestScatteredRowsAreGroupedByTask(t *testing.T) {
 			row(&gathered, task, turn)
 		}
 	}
-	want := tracetest.Story(tracetest.Tasks(t, mustOpen(t, gathered.String())))
+	want := tracetest.FormatTasks(tracetest.Tasks(t, mustOpen(t, gathered.String())))
 	dir := t.TempDir()
 	for _, name := range []string{"t.jsonl", "t.jsonl.gz", "t.jsonl.zst"} {
 		path := filepath.Join(dir, name)
@@ -192,7 +192,7 @@ func TestScatteredRowsAreGroupedByTask(t *testing.T) {
 			t.Fatal(err)
 		}
 		tracetest.Check(t, tr)
-		if got := tracetest.Story(tracetest.Tasks(t, tr)); got != want {
+		if got := tracetest.FormatTasks(tracetest.Tasks(t, tr)); got != want {
 			t.Errorf("%s:\n%s\nwant:\n%s", name, got, want)
 		}
 	}

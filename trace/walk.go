@@ -42,9 +42,9 @@ type fileWalker[R any] struct {
 	places       []rowPosition
 	lastLabel    Label
 	hasLookahead bool
-	slabs        [2]*Slab        // for this group and the next; identical unless recycling
-	numBytes     int             // bytes of rows read
-	checksum     *checksum.Check // receives every line; nil except in validation
+	slabs        [2]*Slab           // for this group and the next; identical unless recycling
+	numBytes     int                // bytes of rows read
+	checksum     *checksum.Verifier // receives every line; nil except in validation
 }
 
 // newFileWalker starts at the first row of in. If recycle is set, a group is valid only until the next read.

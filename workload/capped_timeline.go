@@ -109,7 +109,7 @@ type cappedTimelines struct {
 
 // newCappedTimelines returns the timelines of a trace's tasks. The runs of a study may share them.
 func newCappedTimelines(t trace.Trace, capMs float64) (*cappedTimelines, error) {
-	return transform.Once(t, fmt.Sprint("timelines ", capMs), func() (*cappedTimelines, error) { return readTimelines(t, capMs) })
+	return transform.Memoize(t, fmt.Sprint("timelines ", capMs), func() (*cappedTimelines, error) { return readTimelines(t, capMs) })
 }
 
 func readTimelines(t trace.Trace, capMs float64) (*cappedTimelines, error) {

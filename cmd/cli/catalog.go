@@ -100,7 +100,7 @@ func matchingEntries(entries []catalogEntry, words []string) []catalogEntry {
 
 // printEntries prints a table for each configuration key.
 func printEntries(w io.Writer, columns []string, entries []catalogEntry) error {
-	out := screen.Writer{Out: w, Width: cmp.Or(screen.Width(w), screen.Standard)}
+	out := screen.Writer{Out: w, Width: cmp.Or(screen.Width(w), screen.DefaultWidth)}
 	for len(entries) > 0 {
 		key := entries[0].Key
 		if key != "" {

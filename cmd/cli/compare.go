@@ -58,7 +58,7 @@ func (f *verdictFlags) compareOptions() (opts compare.Options, err error) {
 	}
 
 	for _, name := range f.primary {
-		key, err := compare.Key(name)
+		key, err := compare.FigureKey(name)
 		if err != nil {
 			return opts, blameFlag("--primary", err)
 		}
@@ -214,11 +214,11 @@ func (f *compareFlags) run(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
-	return f.compareSides(cmd, paths, opts, reports.Compared.Tables)
+	return f.compareSides(cmd, paths, opts, reports.Comparisons.Tables)
 }
 
 // compareSides compares two sides and prints the result, with layOut if it is text.
-func (f *compareFlags) compareSides(cmd *cobra.Command, paths [][]string, opts compare.Options, layOut func(c reports.Compared, showAll bool) []page.Table) error {
+func (f *compareFlags) compareSides(cmd *cobra.Command, paths [][]string, opts compare.Options, layOut func(c reports.Comparisons, showAll bool) []page.Table) error {
 	defer debug.SetGCPercent(debug.SetGCPercent(15)) // columns hold no pointers, so collecting often is cheap
 
 	logs := logruns.Set{Tool: toolInfo()}
@@ -246,7 +246,7 @@ func (f *compareFlags) compareSides(cmd *cobra.Command, paths [][]string, opts c
 		}
 
 		// CSV has no place for warnings, so they go to standard error.
-		differs := "work differs: " + human.Printable(reports.Differences(r.Work...))
+		differs := "work differs: " + human.Printable(reports.FormatDifferences(r.Work...))
 		if !r.SameWork && f.strict {
 			return usererr.New("--strict refuses these runs, because their %s", differs).Remedy("Remove --strict to compare them anyway.")
 		} else if !r.SameWork && f.csv {
@@ -325,7 +325,7 @@ func (f *compareFlags) compareVariation(w, stderr io.Writer, paths [][]string) e
 		}
 	}
 
-	variation, err := compare.Vary(sides[0], sides[1])
+	variation, err := compare.CompareVariation(sides[0], sides[1])
 	if err != nil {
 		return err
 	}
@@ -336,7 +336,7 @@ func (f *compareFlags) compareVariation(w, stderr io.Writer, paths [][]string) e
 	if f.csv {
 		return asRunFailure(reports.WriteVariationCSV(w, variation))
 	}
-	return asRunFailure(printResult(w, f.json, f.markdown, variation, reports.Variation(variation)))
+	return asRunFailure(printResult(w, f.json, f.markdown, variation, reports.VariationTable(variation)))
 }
 
 // readTotals returns the totals of each repetition in a run folder, or of a recording.

@@ -113,7 +113,7 @@ func withLayout(err error, builder *sweep.TrialBuilder, base *config.Base, grid 
 
 // addRemedies says in a sweep what would help servers that do not start, or that reject requests.
 func addRemedies(s *study.Sweep, builder *sweep.TrialBuilder, base *config.Base, grid sweep.Grid) {
-	if slo.OfFindings(s.Findings...).NoStart {
+	if slo.FactsOfFindings(s.Findings...).NoStart {
 		s.Repairs = space.Repairs(builder, base, grid)
 	} else if !s.Findings.Has("rejected") {
 		return
@@ -212,10 +212,10 @@ func flagInLocation(location string) string {
 func shortageOf(s *capacity.Shortage) *study.Shortage {
 	// A value of 0 means that the shortage suggests nothing for that key. Such entries are dropped below.
 	fits := []study.Fit{
-		{Key: tunable.TensorParallel, Value: study.Literal(fmt.Sprint(s.TP)), GPUs: s.GPUs},
-		{Key: tunable.Weights, Value: study.Literal(cmp.Or(s.Weights, "0"))},
-		{Key: tunable.MemoryShare, Value: study.Literal(fmt.Sprint(s.Utilization))},
-		{Key: tunable.Sequences, Value: study.Literal(fmt.Sprint(s.MaxSeqs))},
+		{Key: tunable.TensorParallel, Value: study.LabelJSON(fmt.Sprint(s.TP)), GPUs: s.GPUs},
+		{Key: tunable.Weights, Value: study.LabelJSON(cmp.Or(s.Weights, "0"))},
+		{Key: tunable.GPUMemoryUtilization, Value: study.LabelJSON(fmt.Sprint(s.Utilization))},
+		{Key: tunable.MaxNumSeqs, Value: study.LabelJSON(fmt.Sprint(s.MaxSeqs))},
 	}
 	return &study.Shortage{
 		Model: s.Model, GPU: s.GPU, Memory: deploy.MemoryOf(&s.Memory, 0), Needs: s.Needs, Excess: s.Needs - s.Memory.Usable,

@@ -204,9 +204,9 @@ func (f *fitFlags) runPassLogs(ctx context.Context, w io.Writer, runs []string) 
 	if predict.Hardware(f.settings) {
 		card.Settings, card.Deployment = &f.settings, &f.deployment
 	} else {
-		card.Hardware = fitting.Hardware(runs, f.configFile)
+		card.Hardware = fitting.HardwareOfRuns(runs, f.configFile)
 	}
-	frontEndSummary, err := fitting.Front(ctx, card, runs, f.configFile)
+	frontEndSummary, err := fitting.FitFrontEnd(ctx, card, runs, f.configFile)
 	if err != nil {
 		return err
 	}

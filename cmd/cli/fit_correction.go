@@ -140,7 +140,7 @@ func mediansTable(outcome *fitting.Outcome) (table page.Table) {
 	}
 
 	// A metric gets a column only if some load has measured it.
-	columns := slices.DeleteFunc(slices.Clone(fitting.Figures), func(c fitting.Figure) bool {
+	columns := slices.DeleteFunc(slices.Clone(fitting.LatencyMetrics), func(c fitting.LatencyMetric) bool {
 		return !slices.ContainsFunc(points, func(p fit.PointCard) bool { return c.Of(p.Measured) > 0 })
 	})
 	for _, c := range columns {
@@ -205,7 +205,7 @@ func findingsTable(outcome *fitting.Outcome) page.Table {
 // cardNotes says in sentences what was fitted.
 func cardNotes(c *fit.Card) []string {
 	requests, factor := c.Requests, c.Weights[0]
-	notes := []string{fmt.Sprintf("Your forward passes take %s times as long as predicted.", fitting.Factor(factor))}
+	notes := []string{fmt.Sprintf("Your forward passes take %s times as long as predicted.", fitting.FormatFactor(factor))}
 	if t := terms.Of(c); t != terms.None {
 		notes[0] = fmt.Sprintf("On your servers, %s.", t.Times(factor))
 	}
@@ -269,7 +269,7 @@ func loadNotes(outcome *fitting.Outcome) (notes []string) {
 			notes = append(notes, fmt.Sprintf("The %d instances of %s are simulated one by one.", load.Instances, name))
 		}
 		if p := &requests.Points[i]; p.LeftOut > 0 {
-			notes = append(notes, fmt.Sprintf("The fit leaves out %s of %s (%s).", human.Plural(p.LeftOut, "row"), name, measurement.Reasons(p.Reasons)))
+			notes = append(notes, fmt.Sprintf("The fit leaves out %s of %s (%s).", human.Plural(p.LeftOut, "row"), name, measurement.FormatReasons(p.Reasons)))
 		}
 	}
 	return notes

@@ -53,7 +53,7 @@ func checkNotURL(path string) error {
 	if !traffic.IsURL(path) {
 		return nil
 	}
-	return usererr.New("%s is a URL, but a server's speed is read from a run, a log or a benchmark's result", traffic.Public(path)).
+	return usererr.New("%s is a URL, but a server's speed is read from a run, a log or a benchmark's result", traffic.RedactURL(path)).
 		Remedy("Give the server's log, or measure it with reprise fit --target URL.").
 		Remedy("To read the traffic from a Prometheus, give its URL to simulate, sweep or recommend.")
 }

@@ -46,7 +46,7 @@ func (f *fitFlags) runTarget(cmd *cobra.Command, args []string) error {
 		return err
 	}
 
-	server, err := livefit.Ask(ctx, f.targetURL, &o.Live)
+	server, err := livefit.QueryServer(ctx, f.targetURL, &o.Live)
 	if err != nil {
 		return asRunFailure(err)
 	}

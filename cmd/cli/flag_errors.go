@@ -98,7 +98,7 @@ func closestFlag(cmd *cobra.Command, name string) *pflag.Flag {
 			flagNames = append(flagNames, flag.Name)
 		}
 	})
-	return cmd.Flags().Lookup(synonyms.Misspelt(strings.ToLower(name), flagNames))
+	return cmd.Flags().Lookup(synonyms.SuggestForTypo(strings.ToLower(name), flagNames))
 }
 
 // plainFlag matches an argument that can only be a flag's name, and so holds no secret.

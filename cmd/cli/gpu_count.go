@@ -19,7 +19,7 @@ import (
 // limit, or 0 if neither flag gives one.
 func takeGPUCount(flags *pflag.FlagSet, gpus []string, maxGPUsFlag *int) (gpuCount int, err error) {
 	for i, text := range gpus {
-		name, count := deploy.CutCount(text)
+		name, count := deploy.CutGPUCount(text)
 		if i > 0 && count != gpuCount {
 			return 0, usererr.New("--gpu must give every GPU the same count, but that of %s differs", text).OfFlag("--gpu").
 				Remedy("Use one count, which is the limit for all, or run the command once for each GPU.")

@@ -14,14 +14,14 @@ import (
 
 // layoutFlagsByKey names the flags of `reprise latency show` that a remedy may change.
 var layoutFlagsByKey = map[string]string{
-	tunable.TensorParallel:   "--tp",
-	tunable.DataParallel:     "--dp",
-	tunable.PipelineParallel: "--pp",
-	tunable.ExpertParallel:   "--ep",
-	deploy.DCPKey:            "--dcp",
-	tunable.Weights:          "--weights",
-	tunable.MemoryShare:      "--gpu-memory-utilization",
-	tunable.Sequences:        "--max-num-seqs",
+	tunable.TensorParallel:       "--tp",
+	tunable.DataParallel:         "--dp",
+	tunable.PipelineParallel:     "--pp",
+	tunable.ExpertParallel:       "--ep",
+	deploy.DCPKey:                "--dcp",
+	tunable.Weights:              "--weights",
+	tunable.GPUMemoryUtilization: "--gpu-memory-utilization",
+	tunable.MaxNumSeqs:           "--max-num-seqs",
 }
 
 // withRemedies adds flags with which the server starts to an error that depends on the layout.
@@ -50,11 +50,11 @@ func (f *latencyShowFlags) retry(valuesByKey map[string]any) ([]deploy.RetriedPo
 	takeValue(&changed.settings.ExpertGPUs, valuesByKey[tunable.ExpertParallel])
 	takeValue(&changed.deployment.DecodeContextParallel, valuesByKey[deploy.DCPKey])
 	takeValue(&changed.settings.Weights, valuesByKey[tunable.Weights])
-	takeValue(&changed.memory.Utilization, valuesByKey[tunable.MemoryShare])
-	takeValue(&changed.memory.MaxSeqs, valuesByKey[tunable.Sequences])
+	takeValue(&changed.memory.Utilization, valuesByKey[tunable.GPUMemoryUtilization])
+	takeValue(&changed.memory.MaxSeqs, valuesByKey[tunable.MaxNumSeqs])
 
 	d, err := changed.resolve(new(predict.Loader))
-	if valuesByKey[tunable.Context] != nil {
+	if valuesByKey[tunable.MaxModelLen] != nil {
 		d.Memory = nil
 		err = errors.New("this command has no flag for the context")
 	}

@@ -152,7 +152,7 @@ func (f *latencyShowFlags) validate(isSet func(flag string) bool) error {
 			Remedy("Add their number, such as --drafts 2.")
 	}
 
-	name, gpuCount := deploy.CutCount(f.settings.GPU)
+	name, gpuCount := deploy.CutGPUCount(f.settings.GPU)
 	if gpuCount > 1 {
 		return usererr.New("--gpu %s has a count, but latency show takes the layout of one instance", f.settings.GPU).
 			Remedy("Use a layout such as --gpu %q --tp %d.", name, gpuCount)
@@ -322,7 +322,7 @@ func parseCounts(flag, text string) (n, m int64, err error) {
 
 func (f *latencyShowFlags) print(out io.Writer, report *latencyReport) error {
 	w := screen.Fit(out)
-	width := screen.Within(w, screen.Standard)
+	width := screen.WidthUpTo(w, screen.DefaultWidth)
 	for _, line := range report.Findings.Opening(width) {
 		fmt.Fprintln(w, line)
 	}

@@ -121,7 +121,7 @@ func (s unusualServer) probe(t *testing.T, dir string) {
 	defer network.Serve("server", pages)()
 
 	o := livefit.Options{Live: live.Options{Dial: network.Dial, Key: planted}, Say: func(string) {}}
-	server, err := livefit.Ask(ctx, "http://server", &o.Live)
+	server, err := livefit.QueryServer(ctx, "http://server", &o.Live)
 	expect.NoError(t, err)
 	base, err := config.LoadBase(config.Sources{Traceless: true, Set: gpu})
 	expect.NoError(t, err)

@@ -41,9 +41,9 @@ func layOutError(message string, width int) string {
 			margin = messagePrefix
 		}
 
-		isTooWide := width > 0 && screen.Columns(margin+text) > width
+		isTooWide := width > 0 && screen.TextWidth(margin+text) > width
 		if isTooWide && !mayBePasted(text, isStatement) {
-			lines = append(lines, human.Hang(margin, text, width)...)
+			lines = append(lines, human.HangingIndent(margin, text, width)...)
 		} else {
 			lines = append(lines, margin+text)
 		}

@@ -71,7 +71,7 @@ func TestAProblemKeepsItsFlagAndGainsOuterRemedies(t *testing.T) {
 	conflict := usererr.Conflict(usererr.This, usererr.Sibling("users")).
 		Remedy("Add %s %s.", usererr.Sibling("process").To("gamma"), usererr.Key("arrival.smoothness").To(2))
 	flags := newSimulate().Flags()
-	named := withFlagNames(flags, withFlagNames(flags, invalid.In("arrival", invalid.Setting("rate", 3, conflict))))
+	named := withFlagNames(flags, withFlagNames(flags, invalid.InSection("arrival", invalid.Setting("rate", 3, conflict))))
 	got := describeFailure(usererr.Of(named).Advise("seed", "Or wait."), exitBadInput)
 
 	const text = "--rate cannot be used with --users.\n  Add --arrival gamma --set arrival.smoothness=2.\n  Or wait."

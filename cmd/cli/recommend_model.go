@@ -48,7 +48,7 @@ func (f *recommendFlags) readBase(cmd *cobra.Command, args []string) (err error)
 
 	for _, gpu := range question.GPUs {
 		if _, err := question.Base.Loader().GPU(gpu); err != nil {
-			return &footprint.Refusal{Cause: invalid.FileOfFlag("--gpu", gpu, err), Question: mingpus.SizeOf(question.Base)}
+			return &footprint.Refusal{Cause: invalid.FileOfFlag("--gpu", gpu, err), Question: mingpus.SizeQuestion(question.Base)}
 		}
 	}
 	return nil
@@ -92,7 +92,7 @@ func (f *recommendFlags) sizeModel(ctx context.Context, cmd *cobra.Command) erro
 	if out := cmd.OutOrStdout(); f.json {
 		err = printJSON(out, result)
 	} else {
-		_, err = fmt.Fprintln(out, strings.Join(mingpus.Lines(result, cmp.Or(screen.Width(out), screen.Standard)), "\n"))
+		_, err = fmt.Fprintln(out, strings.Join(mingpus.Lines(result, cmp.Or(screen.Width(out), screen.DefaultWidth)), "\n"))
 		remarkOnFindings(cmd, slices.Concat(result.Findings.Of(metrics.Void), result.Findings.Of(metrics.Caution)))
 	}
 

@@ -28,7 +28,7 @@ func checkNotAnInput(cmd *cobra.Command, flag, path string) error {
 		info, err := os.Stat(other)
 		return err == nil && os.SameFile(info, out)
 	}
-	if slices.ContainsFunc(append(namedInputs(cmd, flag), input.Seen()...), isOutput) {
+	if slices.ContainsFunc(append(namedInputs(cmd, flag), input.SeenPaths()...), isOutput) {
 		return replacesInputError(flag, path)
 	}
 	return nil

@@ -151,7 +151,7 @@ func (d *againstRun) compareResults(results [2]*live.Result) error {
 	d.comparison.json = d.json
 	d.comparison.showAll = d.verbose
 	opts.SameWorkload = true
-	layOut := func(c reports.Compared, showAll bool) []page.Table {
+	layOut := func(c reports.Comparisons, showAll bool) []page.Table {
 		return c.ServerTables(addressOf(results[0]), addressOf(results[1]), showAll)
 	}
 

@@ -36,7 +36,7 @@ func expectHeight(t *testing.T, output string, maxRows int) {
 	t.Helper()
 	rows := 0
 	for line := range strings.Lines(warningParagraphs.ReplaceAllString(output, "")) {
-		rows += 1 + (screen.Columns(strings.TrimRight(line, "\n"))-1)/screen.Standard
+		rows += 1 + (screen.TextWidth(strings.TrimRight(line, "\n"))-1)/screen.DefaultWidth
 	}
 
 	if rows > maxRows {

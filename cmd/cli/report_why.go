@@ -37,9 +37,9 @@ func (f *reportFlags) explainMiss(cmd *cobra.Command, view reportView) {
 		}
 	}
 
-	why := &reports.Why{Cause: diagnosis.Text, Notes: diagnosis.Notes}
+	why := &reports.Diagnosis{Cause: diagnosis.Text, Notes: diagnosis.Notes}
 	for _, t := range diagnosis.Tables() {
-		changes := reports.Changes{Head: t.Head}
+		changes := reports.ChangeTable{Head: t.Head}
 		for _, r := range t.Rows {
 			changes.Rows = append(changes.Rows, reports.Change{Flags: r.Flags, Price: r.Price, Cells: r.Cells, Meets: r.Meets})
 		}

@@ -283,7 +283,7 @@ func (f *serveFlags) serve(
 	server := serve.NewServer(backend, serve.Options{
 		Model: f.model, Tokenizer: tokenizer, Vocabulary: f.vocabulary, ContextTokens: serving.ContextTokens(), OutputTokens: f.outputTokens,
 		Seed: uint64(cfg.Seed), Version: currentBuild().String(), ImageTokens: imageTokens,
-		Checkpoint: checkpoint.Given(firstPool.Latency.ModelName, firstPool.Checkpoint()), MemoryShare: memoryUtilization,
+		Checkpoint: checkpoint.NamedBy(firstPool.Latency.ModelName, firstPool.Checkpoint()), MemoryShare: memoryUtilization,
 		BlockSize: engineCfg.BlockSize, Blocks: engineCfg.NumGPUBlocks, Caching: engineCfg.EnablePrefixCaching,
 		Tiered: cfg.Cluster.Cache.Host() || cfg.Cluster.Cache.Store.On(), Events: events,
 		CacheTokens: engineCfg.Layout.Tokens(engineCfg.NumGPUBlocks, engineCfg.BlockSize),

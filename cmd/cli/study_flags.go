@@ -212,7 +212,7 @@ func (f *studyFlags) newTrialBuilder(cmd *cobra.Command, files, gpus []string) (
 
 	folder, err := sweep.NewFolder(f.outDir, files, f.overwrite)
 	if err == nil && !f.overwrite {
-		err = loadtest.Absent(f.outDir)
+		err = loadtest.CheckNoLiveResults(f.outDir)
 	}
 	if err == nil {
 		builder.Runner = trial.NewRunner(f.jobs, folder.Store())

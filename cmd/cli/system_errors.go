@@ -121,7 +121,7 @@ func suggestPath(missing *usererr.Error, path string) *usererr.Error {
 		}
 	}
 
-	if closest := spelling.Meant(name, neighbours); closest != "" {
+	if closest := spelling.Suggest(name, neighbours); closest != "" {
 		return missing.Remedy("Did you mean %s?", human.Printable(folder+closest))
 	}
 	return missing

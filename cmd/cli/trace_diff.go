@@ -38,7 +38,7 @@ the first node and field that differ in each other task. The exit status is 0 ei
 			if asJSON {
 				return asRunFailure(printJSON(cmd.OutOrStdout(), d))
 			}
-			printDifference(cmd.OutOrStdout(), d, traffic.Public(args[0]), traffic.Public(args[1]))
+			printDifference(cmd.OutOrStdout(), d, traffic.RedactURL(args[0]), traffic.RedactURL(args[1]))
 			return nil
 		},
 	}

@@ -134,7 +134,7 @@ func (f *generateFlags) applyImageSize(cmd *cobra.Command) error {
 
 	size, valid := imagesize.Parse(f.imageSize)
 	if !valid {
-		return usererr.Invalid("--image-size", f.imageSize, imagesize.Want)
+		return usererr.Invalid("--image-size", f.imageSize, imagesize.ValidSizes)
 	}
 	tokens := size.In(arch.Vision{}.ImageTokens)
 	if size.Tokens == 0 {

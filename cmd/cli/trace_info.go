@@ -156,7 +156,7 @@ func printStats(w screen.Writer, s *stats.Stats, verbose bool) {
 	}
 	for _, h := range []distributionRow{{"prompt tokens", s.Input}, {"output tokens", s.Output}} {
 		if h.distribution != nil && verbose {
-			fmt.Fprintf(w, "\n%s\n%s", h.name, h.distribution.Bars(max(1, screen.Within(w, barLabelWidth+barWidth)-barLabelWidth)))
+			fmt.Fprintf(w, "\n%s\n%s", h.name, h.distribution.Bars(max(1, screen.WidthUpTo(w, barLabelWidth+barWidth)-barLabelWidth)))
 		}
 	}
 
@@ -179,7 +179,7 @@ func printStats(w screen.Writer, s *stats.Stats, verbose bool) {
 
 // printSparkline prints a sparkline, in pieces if it is wider than the screen.
 func printSparkline(w screen.Writer, spark string) {
-	for piece := range slices.Chunk([]rune(spark), max(1, screen.Within(w, math.MaxInt)-2)) {
+	for piece := range slices.Chunk([]rune(spark), max(1, screen.WidthUpTo(w, math.MaxInt)-2)) {
 		fmt.Fprintf(w.Out, "|%s|\n", string(piece))
 	}
 }

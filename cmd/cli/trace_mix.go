@@ -44,7 +44,7 @@ tokenizer; --ids file keeps them apart.`,
 
 			labels := make([]string, len(args))
 			for i, path := range args {
-				labels[i], _, _ = strings.Cut(filepath.Base(traffic.Public(path)), ".")
+				labels[i], _, _ = strings.Cut(filepath.Base(traffic.RedactURL(path)), ".")
 			}
 			mixed, err := transform.Mix(traces, labels, transform.MixOptions{Aligned: origin == "first", Apart: ids == trace.IDsFile})
 			if err != nil {

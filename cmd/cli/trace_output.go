@@ -72,7 +72,7 @@ func (f *traceOutputFlags) writeTrace(ctx context.Context, cmd *cobra.Command, t
 	}
 
 	old := f.path
-	f.path = atomicfile.Beside(old)
+	f.path = atomicfile.UnfinishedPath(old)
 	return cmp.Or(f.save(ctx, cmd, t, peeked), notReplacedError(old, f.path, "has no tasks"))
 }
 

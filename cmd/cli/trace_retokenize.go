@@ -79,7 +79,7 @@ func (f *retokenizeFlags) convert(cmd *cobra.Command, paths []string) (*retokeni
 		return nil, err
 	}
 
-	day := retokenize.Day(f.date, source.Header().Date, time.Now().Format(time.DateOnly))
+	day := retokenize.TemplateDate(f.date, source.Header().Date, time.Now().Format(time.DateOnly))
 	target, err := retokenize.Open(f.in.settings.Tokenizer, f.template, day)
 	if err != nil {
 		return nil, err
@@ -128,7 +128,7 @@ func (f *retokenizeFlags) run(cmd *cobra.Command, args []string) error {
 // printTokenCounts prints each task's token counts, with dashes for unknown source counts.
 func printTokenCounts(w io.Writer, r *retokenize.Result) error {
 	t := screen.NewTable("task", "calls", "source input", "source output", "target input", "target output", "<")
-	addRow := func(name string, a *retokenize.Account) {
+	addRow := func(name string, a *retokenize.TaskStats) {
 		row := []any{name, a.Calls, a.SourceInput, a.SourceOutput, a.TargetInput, a.TargetOutput}
 		if a.SourceInput == 0 {
 			row[2], row[3] = "–", "–"

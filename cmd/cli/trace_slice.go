@@ -81,7 +81,7 @@ func (f *sliceFlags) run(cmd *cobra.Command, args []string) error {
 		}
 	}
 
-	src, err := transform.Named(t, f.taskIDs, f.sessions)
+	src, err := transform.SelectByName(t, f.taskIDs, f.sessions)
 	if err != nil {
 		return err
 	}

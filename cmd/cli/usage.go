@@ -76,7 +76,7 @@ func unknownCommand(parent *cobra.Command, arg string) *usererr.Error {
 		}
 	}
 
-	closest := cmp.Or(usererr.Or(nestedMatches), spelling.Meant(strings.ToLower(arg), names))
+	closest := cmp.Or(usererr.Or(nestedMatches), spelling.Suggest(strings.ToLower(arg), names))
 	return usererr.New("unknown command %q for %q%s", arg, parent.CommandPath(), didYouMean(closest)).
 		Remedy("Use %s.", usererr.Or(names))
 }

@@ -36,7 +36,7 @@ func Parse(name string, text []byte) (*Document, error) {
 		return nil, newProblem(name, "", usererr.New("the configuration is not UTF-8 text").Remedy("Save the file as UTF-8."))
 	}
 
-	text = textfile.YAML(text)
+	text = textfile.RepairYAML(text)
 	file, err := parseYAML(text)
 	if err != nil {
 		return nil, d.source.fileSyntaxProblem(text, err)

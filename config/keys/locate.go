@@ -92,7 +92,7 @@ func (r *Reading) nameOf(key string) (name usererr.Name, isGiven bool) {
 
 // isClearedBy reports whether the flag of another key has only emptied this one, as --users does with the rate.
 func (r *Reading) isClearedBy(origin Origin, key string) bool {
-	if origin.Kind != Flag || isKeyValueFlag(origin.At) || tunable.StandsFor(origin.At, key) {
+	if origin.Kind != Flag || isKeyValueFlag(origin.At) || tunable.IsFlagForKey(origin.At, key) {
 		return false
 	}
 	value, exists := Lookup(r.settings.Addr().Interface(), key)
@@ -126,12 +126,12 @@ func (r *Reading) nameAt(origin Origin, key string) usererr.Name {
 		return usererr.Name{Text: name.Text, Setter: flag + " " + typedKey + "="}
 	case flag == "--vary" && hasValues && !isBelow(key, axis) && r.Wrote(key):
 		return usererr.Name{Text: flag + " " + axis, Setter: flag + " " + axis + "="}
-	case flag == tunable.FlagNamedAfter(key) || flag == "--"+tunable.Of(key).Flag:
+	case flag == tunable.FlagNamedAfter(key) || flag == "--"+tunable.Lookup(key).Flag:
 		name.Text = flag
 		if value, _ := Lookup(r.settings.Addr().Interface(), key); value.IsValid() && !isSection(value.Type()) {
 			name.Setter = flag + " "
 		}
-	case flag == r.Flags[key] || tunable.StandsFor(flag, key):
+	case flag == r.Flags[key] || tunable.IsFlagForKey(flag, key):
 		name.Text = flag
 	default: // the flag only implies the key
 		name.Place = flag
@@ -147,7 +147,7 @@ func nameInServer(location, key string) (text, place string) {
 
 	// The value of a negated flag is the opposite of its key's.
 	isNegated := strings.HasPrefix(words[last], "--no-") || strings.HasPrefix(words[last], "--disable-")
-	if last > 0 && tunable.StandsFor(location, key) && !isNegated {
+	if last > 0 && tunable.IsFlagForKey(location, key) && !isNegated {
 		text = words[last]
 		words = words[:last]
 	}

@@ -360,7 +360,7 @@ func (r *Reading) suggestKey(section reflect.Value, path, key string) string {
 	if other := firstKeyNamed(allKeys, func(name string) bool { return name == underscoredKey }); other != "" {
 		return cmp.Or(flagKey, other)
 	}
-	if near := synonyms.Misspelt(key, keyNames(section)); near != "" {
+	if near := synonyms.SuggestForTypo(key, keyNames(section)); near != "" {
 		return withBrackets(joinPath(path, near))
 	}
 	if flagKey != "" && flagKey != path {

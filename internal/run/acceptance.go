@@ -45,5 +45,5 @@ func (p *Pool) AssumedAcceptance() (rates []float64, measured bool) {
 
 // MayLackDrafts reports whether a pool that speculates relies on layers that its model is not known to have.
 func (p *Pool) MayLackDrafts() bool {
-	return p.Engine.Speculative.Method == "mtp" && p.Sharded != nil && !checkpoint.HasOwnDrafts(p.Checkpoint())
+	return p.Engine.Speculative.Method == "mtp" && p.Sharded != nil && !checkpoint.HasMTPLayers(p.Checkpoint())
 }

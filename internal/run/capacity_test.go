@@ -10,7 +10,7 @@ import (
 
 // onePerSecond returns the plan of a server that takes a second for each request, under an SLO that allows long waits.
 func onePerSecond(t *testing.T) *Plan {
-	p := Of(plain(t, 1, func(p *Pool) {
+	p := SingleBucketPlan(plain(t, 1, func(p *Pool) {
 		p.Engine.MaxNumSeqs = 1
 		p.Latency.PrefillMs = new(1000.0)
 		p.Latency.DecodeMs = new(0.0)

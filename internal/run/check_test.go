@@ -19,7 +19,7 @@ func withDetails(task *trace.Task, d trace.Details) *trace.Task {
 }
 
 func TestACallMayPreferOnlyARankThatEveryPoolHas(t *testing.T) {
-	plan := Of(plain(t, 1, ranks(4)), plain(t, 1, ranks(2)))
+	plan := SingleBucketPlan(plain(t, 1, ranks(4)), plain(t, 1, ranks(2)))
 	expect.NoError(t, checkRanks(plan, &trace.Report{MaxDPRank: 1}))
 	expect.Says(t, "rank 2", checkRanks(plan, &trace.Report{MaxDPRank: 2}), "below the engine.dp_size of 2")
 }
@@ -52,13 +52,13 @@ func TestRecordedAcceptanceNeedsRecords(t *testing.T) {
 		{named(t, "vllm h200 deepseek-v3 8", drafting("mtp", 1)), nil, "", "to be 81 %"},
 	} {
 		var found metrics.Findings
-		expect.Says(t, i, checkAcceptance(Of(c.pool), c.calls, &found), c.refusal)
+		expect.Says(t, i, checkAcceptance(SingleBucketPlan(c.pool), c.calls, &found), c.refusal)
 		expect.Says(t, i, textOf(found), c.finding)
 	}
 }
 
 func TestRequestsBetweenBucketsAreListedByLine(t *testing.T) {
-	plan := Of(plain(t, 1))
+	plan := SingleBucketPlan(plain(t, 1))
 	plan.Buckets = []routing.Bucket{{Min: 0, Max: 9}, {Min: 10, Max: 19}, {Min: 30, Max: 39}}
 	expect.Same(t, "gaps", gapsBetween(plan.Buckets), []routing.Bucket{{Min: 20, Max: 29}, {Min: 40, Max: routing.Unlimited}})
 	expect.Same(t, "no gaps", len(gapsBetween([]routing.Bucket{{Max: routing.Unlimited}})), 0)
@@ -79,7 +79,7 @@ func TestTheBacklogIsWhatTheFastestPassesCouldNotServe(t *testing.T) {
 	pool := named(t, llama, ranks(2), func(p *Pool) { p.Instances, p.Engine.MaxNumSeqs, p.Latency.Speedup = 5, 10, 1 })
 	// In 1 s, 100 slots yield at most 100,000 tokens, which is a quarter of those asked for.
 	r := trace.Report{Tasks: 4e6, Calls: 4e6, FirstMs: 500, LastMs: 1500, InputTokens: 8e9, OutputTokens: 400_000}
-	expect.Near(t, "backlog", minBacklog(Of(pool), &r), 3e6)
+	expect.Near(t, "backlog", minBacklog(SingleBucketPlan(pool), &r), 3e6)
 	for name, change := range map[string]func(*Plan){
 		"closed loop": func(p *Plan) { p.Arrival.Mode = workload.ModeConcurrency },
 		"speed-up":    func(p *Plan) { p.Arrival.Speedup = 2 },
@@ -89,7 +89,7 @@ func TestTheBacklogIsWhatTheFastestPassesCouldNotServe(t *testing.T) {
 		"faster":      func(p *Plan) { p.Pools[0].Latency.Speedup = 2 },
 		"enough":      func(p *Plan) { p.Pools[0].Instances = 100 },
 	} {
-		plan := Of(pool)
+		plan := SingleBucketPlan(pool)
 		change(plan)
 		expect.Near(t, name, minBacklog(plan, &r), 0)
 	}
@@ -97,10 +97,10 @@ func TestTheBacklogIsWhatTheFastestPassesCouldNotServe(t *testing.T) {
 	// A waiting call takes 600 bytes, and half a byte for each of 2,000 tokens that may be shared.
 	for depth, need := range map[trace.Depth]float64{trace.Lengths: 3e6 * 600, trace.Blocks: 3e6 * 1600} {
 		calls := &tasks.Derived{Head: trace.Header{Depth: depth}, Counts: r}
-		expect.NoError(t, checkMemory(Of(pool), calls, memory.Limit{Bytes: need}))
-		expect.Says(t, depth, checkMemory(Of(pool), calls, memory.Limit{Bytes: need - 1}), fmt.Sprintf("3,000,000 requests*more than %.1f GiB", need/(1<<30)))
+		expect.NoError(t, checkMemory(SingleBucketPlan(pool), calls, memory.Limit{Bytes: need}))
+		expect.Says(t, depth, checkMemory(SingleBucketPlan(pool), calls, memory.Limit{Bytes: need - 1}), fmt.Sprintf("3,000,000 requests*more than %.1f GiB", need/(1<<30)))
 	}
-	users := Of(pool)
+	users := SingleBucketPlan(pool)
 	users.Arrival.Users = new(1000)
 	calls := &tasks.Derived{Head: trace.Header{Depth: trace.Lengths}, Counts: r}
 	expect.NoError(t, checkMemory(users, calls, memory.Limit{Bytes: 2.1e6}))
@@ -109,7 +109,7 @@ func TestTheBacklogIsWhatTheFastestPassesCouldNotServe(t *testing.T) {
 
 func TestLikelyMemoryFollowsTheCallsThatRun(t *testing.T) {
 	calls := logOf(evenCalls(10, 1)...)
-	plan := Of(plain(t, 1))
+	plan := SingleBucketPlan(plain(t, 1))
 	expect.Near(t, "as given", plan.LikelyBytes(calls, Variation{}), 10*600)
 	plan.Arrival.Scale = new(2.0)
 	plan.Limits.Requests = new(1000)
@@ -119,7 +119,7 @@ func TestLikelyMemoryFollowsTheCallsThatRun(t *testing.T) {
 }
 
 func TestCallsAreCountedByLengthAndBucket(t *testing.T) {
-	plan := Of(named(t, "vllm h100 llama-2-7b 1")) // a context of 4,096 tokens
+	plan := SingleBucketPlan(named(t, "vllm h100 llama-2-7b 1")) // a context of 4,096 tokens
 	c := newCallStats(plan)
 	for range 9 {
 		c.add(&metrics.Row{InputTokens: 1024, OutputTokens: 3072})

@@ -66,10 +66,10 @@ func TestACorrectionSaysHowFarItApplies(t *testing.T) {
 	} {
 		expect.Same(t, c.described, c.pool.describeCorrection(), c.described)
 		expect.Says(t, c.described, textOf(c.pool.CorrectionFindings()), c.finding)
-		d := Of(c.pool).Deployments()[0]
+		d := SingleBucketPlan(c.pool).Deployments()[0]
 		expect.Same(t, c.described, fmt.Sprint(d.Correction, d.CorrectionAssumed), fmt.Sprint(c.factor, c.assumed))
 	}
-	expect.Says(t, "system", DescribeSystem(Of(named(t, llama, slower))), "; corrected by mine.json")
+	expect.Says(t, "system", DescribeSystem(SingleBucketPlan(named(t, llama, slower))), "; corrected by mine.json")
 }
 
 func TestEveryDoubtIsRepeatedUnderOneOpening(t *testing.T) {
@@ -92,14 +92,14 @@ func TestOnlyWhatTheUserMeasuredCountsAsCorrected(t *testing.T) {
 		"false false": {named(t, "vllm h200 llama-3.1-8b 1", fitted), named(t, "vllm h100 qwen3-8b 1", fitted), named(t, llama, onlyTTFT)},
 	} {
 		for i, pool := range pools {
-			d := calibratedPools(Of(pool), 1000)[0]
+			d := calibratedPools(SingleBucketPlan(pool), 1000)[0]
 			expect.Same(t, i, fmt.Sprint(d.hasCorrection, d.isCarriedOver), want)
 		}
 	}
-	expect.Says(t, "huge prompts on a measured server", textOf(Unmeasured(Of(named(t, llama, fitted)), 1e6)), "")
-	beyond := calibratedPools(Of(named(t, "vllm h100 llama-3.1-8b 2", fitted)), 1e6)[0]
+	expect.Says(t, "huge prompts on a measured server", textOf(Unmeasured(SingleBucketPlan(named(t, llama, fitted)), 1e6)), "")
+	beyond := calibratedPools(SingleBucketPlan(named(t, "vllm h100 llama-3.1-8b 2", fitted)), 1e6)[0]
 	expect.Same(t, "huge prompts in another layout", beyond.rangeOf(calibration.TPOT), beyond.Range(calibration.TPOT))
-	short := Of(named(t, llama))
+	short := SingleBucketPlan(named(t, llama))
 	short.Buckets[0].Max = 1000
 	expect.Says(t, "huge prompts in another bucket", textOf(Unmeasured(short, 1e6)), "")
 }

@@ -48,7 +48,7 @@ func TestRoutersAreRefusedWhatARunLacks(t *testing.T) {
 		return s.Close()
 	}
 	lengths := logOf(call(0, 0, 50, 1))
-	short := Of(plain(t, 1))
+	short := SingleBucketPlan(plain(t, 1))
 	short.Buckets[0].Max = 49
 	expect.Says(t, "too long", refusal(short, lengths), "1 request fits no bucket")
 	short.RejectUnroutable = true
@@ -56,7 +56,7 @@ func TestRoutersAreRefusedWhatARunLacks(t *testing.T) {
 
 	lacksRank := logOf(call(0, 0, 1, 1))
 	lacksRank.Report().MaxDPRank = 1
-	expect.Says(t, "a rank", refusal(Of(plain(t, 1)), lacksRank), "dp_rank")
+	expect.Says(t, "a rank", refusal(SingleBucketPlan(plain(t, 1)), lacksRank), "dp_rank")
 }
 
 func TestMisfitsOfSeveralFilesAreNamedByTheirRequests(t *testing.T) {
@@ -69,7 +69,7 @@ func TestMisfitsOfSeveralFilesAreNamedByTheirRequests(t *testing.T) {
 
 func TestOnlyAClassThatNoRequestHasIsNamed(t *testing.T) {
 	for mode, want := range map[string]string{kvrouter.Mode: `The class "silver"`, "round_robin": ""} {
-		plan := Of(plain(t, 1))
+		plan := SingleBucketPlan(plain(t, 1))
 		plan.Pools[0].Router.Mode = mode
 		plan.Pools[0].Router.PolicyClasses = &[]routing.Class{{Name: "gold"}, {Name: "silver"}, {Name: routing.DefaultClass}}
 		var found metrics.Findings
@@ -86,12 +86,12 @@ func TestTheSettingsOfAnotherEngineAreNotJudged(t *testing.T) {
 	sglang := plain(t, 1, underSGLang)
 	sglang.Engine.VLLM.Policy = "priority"
 	var found metrics.Findings
-	expect.NoError(t, missingFieldFindings(Of(vllm, sglang), logOf(evenCalls(2, 1)...), &found))
+	expect.NoError(t, missingFieldFindings(SingleBucketPlan(vllm, sglang), logOf(evenCalls(2, 1)...), &found))
 	expect.Says(t, "findings", textOf(found), "")
 }
 
 func TestCachesAndSessionsThatATraceCanUseAreNotCalledIdle(t *testing.T) {
-	plan := Of(plain(t, 1))
+	plan := SingleBucketPlan(plain(t, 1))
 	plan.Pools[0].Router.Mode = "session_affinity"
 	plan.Cache.L1Blocks = 10
 	plan.Cache.Store = &cluster.StoreSettings{GiB: new(1.0)}
@@ -105,7 +105,7 @@ func TestCachesAndSessionsThatATraceCanUseAreNotCalledIdle(t *testing.T) {
 func TestASmallStoreSaysWhatItEvictedAndSGLangWhatTookTooLong(t *testing.T) {
 	// Prompts of 32 blocks of 16 MB take turns on two instances, so the second A is not on its GPU.
 	findings := func(pool Pool, store cluster.StoreSettings, prompts string) string {
-		plan := Of(pool)
+		plan := SingleBucketPlan(pool)
 		plan.Pools[0].Router.Mode = "round_robin"
 		plan.Cache.Store = &store
 		plan.Cache.L1Blocks = 40
@@ -126,7 +126,7 @@ func TestASmallStoreSaysWhatItEvictedAndSGLangWhatTookTooLong(t *testing.T) {
 
 func TestAJobHoldsAllItsCallsInSlots(t *testing.T) {
 	calls := logOf(evenCalls(10, 1)...)
-	plan := Of(plain(t, 1))
+	plan := SingleBucketPlan(plain(t, 1))
 	plan.Arrival.Process = "burst"
 	plan.Limits.Requests = new(50)
 	expect.Near(t, "a log has no more", plan.LikelyBytes(calls, Variation{}), 10*2100)
@@ -151,14 +151,14 @@ func TestOnlySlotsThatStayFullAreHeldAgainstTheMemory(t *testing.T) {
 }
 
 func TestAPrefillIsPricedInChunksOfTheBudget(t *testing.T) {
-	plan := Of(plain(t, 1, func(p *Pool) { p.Engine.MaxNumBatchedTokens = 512 }))
+	plan := SingleBucketPlan(plain(t, 1, func(p *Pool) { p.Engine.MaxNumBatchedTokens = 512 }))
 	expect.NoError(t, plan.BuildModels())
 	ms, _ := plan.Pools[0].prefillPredictor()(3 * 512)
 	expect.Near(t, "three passes", ms, 300)
 }
 
 func TestAFleetOfTwoBucketsNamesItsGlobalRouter(t *testing.T) {
-	plan := Of(plain(t, 1, func(p *Pool) { p.Name = "short" }))
+	plan := SingleBucketPlan(plain(t, 1, func(p *Pool) { p.Name = "short" }))
 	plan.Pools = append(plan.Pools, plain(t, 1, drafting("mtp", 1), func(p *Pool) { p.Name, p.Bucket = "long", 1 }))
 	plan.Buckets = make([]routing.Bucket, 2)
 	expect.Says(t, "system", DescribeSystem(plan), ", buckets by "+plan.GlobalRouter.Mode+"; long: 1 MTP draft token")

@@ -29,5 +29,5 @@ func inPool(pool int, section string, err error) error {
 	if err == nil {
 		return nil
 	}
-	return &PoolError{pool, invalid.In(section, err)}
+	return &PoolError{pool, invalid.InSection(section, err)}
 }

@@ -57,7 +57,7 @@ func TestExpertIDsAreUsedRefusedOrNamed(t *testing.T) {
 		{plain(t, 1, ids(true)), tenth, false, "", "only latency.model roofline"},
 		{named(t, mixtral, ids(true)), logOf(call(0, 0, 1, 1)), false, "", "no expert ids were found"},
 	} {
-		s := &service{plan: Of(c.pool), expertIDsByPool: map[*Pool]*moe.Recording{}}
+		s := &service{plan: SingleBucketPlan(c.pool), expertIDsByPool: map[*Pool]*moe.Recording{}}
 		expect.Says(t, i, s.countExperts(c.calls), c.refusal)
 		expect.Says(t, i, textOf(s.findings), c.finding)
 		expect.Same(t, i, s.expertIDsByPool[&s.plan.Pools[0]] != nil, c.used)
@@ -81,7 +81,7 @@ func (a *activations) Cost(p *latency.Pass) (latency.Duration, error) {
 }
 
 func TestEachPassCarriesTheIDsOfItsOwnTokens(t *testing.T) {
-	s, err := New(Of(named(t, mixtral)), routed(t, 1, 8), Options{})
+	s, err := New(SingleBucketPlan(named(t, mixtral)), routed(t, 1, 8), Options{})
 	expect.NoError(t, err)
 	seen := &activations{Model: s.plan.Pools[0].Model}
 	s.plan.Pools[0].Model = seen
@@ -92,8 +92,8 @@ func TestEachPassCarriesTheIDsOfItsOwnTokens(t *testing.T) {
 }
 
 func TestAPromptThatUsesFewerExpertsReadsFewerWeights(t *testing.T) {
-	few, _ := timesOf(t, Of(named(t, mixtral)), routed(t, 1, 2))
-	all, _ := timesOf(t, Of(named(t, mixtral)), routed(t, 1, 8))
+	few, _ := timesOf(t, SingleBucketPlan(named(t, mixtral)), routed(t, 1, 2))
+	all, _ := timesOf(t, SingleBucketPlan(named(t, mixtral)), routed(t, 1, 8))
 	if few[0][0] > 0.8*all[0][0] {
 		t.Errorf("TTFT of %v ms with 2 experts, and of %v ms with 8", few[0][0], all[0][0])
 	}

@@ -52,13 +52,13 @@ func TestAPlanIsToldWhereItDiffersFromRealServers(t *testing.T) {
 		{named(t, "vllm h100 qwen3.5-9b 1", older), "approximate_cache", "blocks have 16 tokens instead of vLLM's"},
 		{named(t, "vllm h100 mistral-7b-v0.1 1"), "approximate_cache", ""},
 	} {
-		plan := Of(c.pool)
+		plan := SingleBucketPlan(c.pool)
 		expect.NoError(t, plan.BuildModels())
 		expect.Says(t, i, textOf(planFindings(plan), c.code), c.want)
 	}
 	for what, want := range map[string]string{windows: "the remote hit rate may be too high", "vllm h100 mistral-7b-v0.1 1": "has no full attention", llama: ""} {
 		var found metrics.Findings
-		plan := Of(named(t, what))
+		plan := SingleBucketPlan(named(t, what))
 		plan.Cache.RemoteGBps = 1
 		layoutFindings(plan, &plan.Pools[0], &found)
 		expect.Says(t, what, textOf(found), want)
@@ -104,7 +104,7 @@ func TestSettingsThatATraceGivesNothingToActOnAreNamed(t *testing.T) {
 		"schedule_policy=lpm":        sglang(func(s *engine.SGLang) { s.SchedulePolicy = "lpm" }),
 		"schedule_policy=dfs-weight": sglang(func(s *engine.SGLang) { s.SchedulePolicy = "dfs-weight" }),
 	} {
-		plan := Of(plain(t, 1))
+		plan := SingleBucketPlan(plain(t, 1))
 		change(plan)
 		var idle, used metrics.Findings
 		expect.NoError(t, traceFindings(plan, single, &idle))
@@ -123,7 +123,7 @@ func TestNotesOnArrivalsMatterOnlyAtTheLoggedTimes(t *testing.T) {
 		"":          {func(a *workload.Settings) { a.Rate = new(1.0) }, func(a *workload.Settings) { a.Mode = workload.ModeConcurrency }},
 	} {
 		for i := range change {
-			plan := Of(plain(t, 1))
+			plan := SingleBucketPlan(plain(t, 1))
 			change[i](&plan.Arrival)
 			var found metrics.Findings
 			expect.NoError(t, traceFindings(plan, calls, &found))
@@ -140,7 +140,7 @@ func TestSettingsThatARunDidNotUseAreNamed(t *testing.T) {
 		"cluster.cache.storage":    func(p *Plan) { p.Cache.Store = &cluster.StoreSettings{GiB: new(1.0)} },
 		"1 item of cluster.faults": func(p *Plan) { p.Faults = []fleet.Fault{{AtMs: new(1e9), Kind: fleet.Crash, Instance: new(0)}} },
 	} {
-		plan := Of(plain(t, 1))
+		plan := SingleBucketPlan(plain(t, 1))
 		change(plan)
 		expect.Says(t, want, textOf(simulated(t, plan, logOf(evenCalls(2, 1)...), Options{}).Summary.Findings, "no_effect"), want)
 	}
@@ -178,32 +178,32 @@ func TestSeparatePoolsOfSGLangAreNamedWhereTheyDecide(t *testing.T) {
 		{with(windows, func(p *Pool) { p.Engine.SGLang.WindowRatio = 0.5 }), metrics.Summary{Preemptions: 1}, ""},
 		{with(windows, func(p *Pool) { p.Engine.EnablePrefixCaching = false }), metrics.Summary{}, "sized by its ratio"},
 	} {
-		(&service{plan: Of(c.pool)}).separatePoolFindings(&c.pool, &c.summary)
+		(&service{plan: SingleBucketPlan(c.pool)}).separatePoolFindings(&c.pool, &c.summary)
 		expect.Says(t, i, textOf(c.summary.Findings), c.want)
 	}
 }
 
 func TestRangesCoverOnlyPoolsWithTheCalibratedRoofline(t *testing.T) {
 	one := named(t, llama)
-	r, ok := RangeOf(Of(one), calibration.TPOT, 1000, false)
+	r, ok := RangeOf(SingleBucketPlan(one), calibration.TPOT, 1000, false)
 	if !ok || r.Low >= 1 || r.High <= 1 {
 		t.Errorf("%v, %v", r, ok)
 	}
-	_, ok = RangeOf(Of(one, plain(t, 1)), calibration.TPOT, 1000, false)
+	_, ok = RangeOf(SingleBucketPlan(one, plain(t, 1)), calibration.TPOT, 1000, false)
 	expect.Same(t, "beside a fixed model", ok, false)
-	expect.Says(t, "a usual run", textOf(Unmeasured(Of(one), 1000)), "")
-	expect.Says(t, "a pair", textOf(Unmeasured(Of(named(t, llama, prefilling), named(t, llama, decoding)), 1000)), "P/D disaggregation")
-	expect.Says(t, "huge prompts", textOf(Unmeasured(Of(one), 1e6)), "This run has")
+	expect.Says(t, "a usual run", textOf(Unmeasured(SingleBucketPlan(one), 1000)), "")
+	expect.Says(t, "a pair", textOf(Unmeasured(SingleBucketPlan(named(t, llama, prefilling), named(t, llama, decoding)), 1000)), "P/D disaggregation")
+	expect.Says(t, "huge prompts", textOf(Unmeasured(SingleBucketPlan(one), 1e6)), "This run has")
 
-	plan := Of(one)
+	plan := SingleBucketPlan(one)
 	expect.Same(t, "traits", plan.Traits(&one), calibration.Traits(0))
 	plan.Cache.L1Blocks = 1
 	expect.Same(t, "traits", plan.Traits(&one), calibration.Offload)
 
-	published := calibratedPools(Of(one), 1000)[0]
+	published := calibratedPools(SingleBucketPlan(one), 1000)[0]
 	own := published
 	own.hasCorrection = true
-	expect.Same(t, "measured by the user", own.rangeOf(calibration.TPOT), calibration.Corrected(false))
+	expect.Same(t, "measured by the user", own.rangeOf(calibration.TPOT), calibration.CorrectedRange(false))
 	expect.Same(t, "but not its TTFT", own.rangeOf(calibration.TTFT), published.rangeOf(calibration.TTFT))
 	for _, list := range [][]calibratedPool{{own, published}, {published, own}} {
 		expect.Same(t, "the wider one", widestRange(list, calibration.TPOT), r)
@@ -212,10 +212,10 @@ func TestRangesCoverOnlyPoolsWithTheCalibratedRoofline(t *testing.T) {
 		list := []calibratedPool{own}
 		list[0].measuredWithImages = withImages
 		widenForImages(list)
-		expect.Same(t, "narrow for images", widestRange(list, calibration.TPOT) == calibration.Corrected(false), withImages)
+		expect.Same(t, "narrow for images", widestRange(list, calibration.TPOT) == calibration.CorrectedRange(false), withImages)
 	}
 	own.isCarriedOver = true
-	expect.Same(t, "in another layout", own.rangeOf(calibration.TPOT), calibration.Corrected(true))
+	expect.Same(t, "in another layout", own.rangeOf(calibration.TPOT), calibration.CorrectedRange(true))
 
 	expect.Same(t, "calibrated as", one.calibratedAs(), "vllm")
 	one.Latency.Calibration = "off"
@@ -223,7 +223,7 @@ func TestRangesCoverOnlyPoolsWithTheCalibratedRoofline(t *testing.T) {
 }
 
 func TestOnlyALinkOverPCIeIsNamedAsAssumed(t *testing.T) {
-	f := Unmeasured(Of(named(t, "vllm 3090 llama-3.1-8b 2")), 1000)[0]
+	f := Unmeasured(SingleBucketPlan(named(t, "vllm 3090 llama-3.1-8b 2")), 1000)[0]
 	expect.Says(t, "two cards", f.Text, "PCIe at 16 GB/s*link_gbps*reprise fit")
 	_, end, _ := strings.Cut(f.Advice.RemoveFrom(f.Text), "less certain. ")
 	expect.Same(t, "without advice", end, "PCIe at 16 GB/s is assumed between the GPUs, and your host may be faster or slower.")

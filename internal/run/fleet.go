@@ -58,7 +58,7 @@ func newFleet(plan *Plan, newPolicy func(string, fleet.Setup) (fleet.Policy, err
 
 	f.faults, err = fleet.Plan(plan.Faults, f.pools)
 	if err != nil {
-		return nil, invalid.In("cluster.faults", err)
+		return nil, invalid.InSection("cluster.faults", err)
 	}
 	f.faults = faultsOnReplicas(f.faults, plan.Pools, f.pools)
 

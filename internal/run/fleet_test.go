@@ -40,7 +40,7 @@ func TestAPolicyStaysWithinTheBoundsOfItsPool(t *testing.T) {
 
 func TestGPUTimeCoversOnlyTheLifeOfEachInstance(t *testing.T) {
 	gpus := func(n int) func(*Pool) { return func(p *Pool) { p.Engine.TensorParallelSize = n } }
-	f, err := newFleet(Of(plain(t, 1, prefilling, gpus(4)), plain(t, 2, decoding, gpus(2))), fleet.New)
+	f, err := newFleet(SingleBucketPlan(plain(t, 1, prefilling, gpus(4)), plain(t, 2, decoding, gpus(2))), fleet.New)
 	expect.NoError(t, err)
 	facts := metrics.Run{Uses: []metrics.Use{
 		{Pool: metrics.PrefillPool}, {Pool: metrics.DecodePool, FromMs: 4000}, {Pool: metrics.DecodePool, Instance: 1, Gone: true, GoneMs: 3000},
@@ -77,7 +77,7 @@ func TestIndependentRanksRunAsInstances(t *testing.T) {
 	pool.Router.Mode = routing.VLLMDP
 	pool.Scaling.Min = 1
 	pool.Scaling.Max = new(3)
-	plan := Of(pool)
+	plan := SingleBucketPlan(pool)
 	split, err := plan.withReplicas(logOf(evenCalls(1, 0)...))
 	expect.NoError(t, err)
 	p := &split.Pools[0]
@@ -105,7 +105,7 @@ func TestIndependentRanksRunAsInstances(t *testing.T) {
 }
 
 func TestPoolsWithEqualSettingsShareAModel(t *testing.T) {
-	plan := Of(named(t, llama), named(t, "vllm h100 llama-3.1-8b 2"), named(t, "vllm h200 llama-3.1-8b 1"), named(t, llama))
+	plan := SingleBucketPlan(named(t, llama), named(t, "vllm h100 llama-3.1-8b 2"), named(t, "vllm h200 llama-3.1-8b 1"), named(t, llama))
 	expect.NoError(t, plan.BuildModels())
 	for i, want := range []bool{true, false, false, true} {
 		expect.Same(t, i, plan.Pools[i].Model == plan.Pools[0].Model, want)
@@ -115,7 +115,7 @@ func TestPoolsWithEqualSettingsShareAModel(t *testing.T) {
 func TestAPairHasThePrefillsBlocksAndTheDecodesSequences(t *testing.T) {
 	decode := plain(t, 5, decoding, ranks(2), func(p *Pool) { p.Engine.MaxNumSeqs, p.Engine.BlockSize, p.Scaling.Policy = 7, 64, "queue" })
 	decode.Router.Mode = "least_tokens"
-	plan := Of(plain(t, 1, prefilling), decode)
+	plan := SingleBucketPlan(plain(t, 1, prefilling), decode)
 	expect.Same(t, "bucket", fmt.Sprint(plan.Buckets[0].MaxSeqs, plan.Buckets[0].BlockSize), "14 16")
 	infos := plan.PoolInfos()
 	expect.Same(t, "infos", fmt.Sprint(infos[0].Scaled, infos[1].Scaled, infos[1].Initial, infos[1].MaxSeqs, infos[1].GPUs), "false true 5 14 2")
@@ -144,12 +144,12 @@ func TestAFleetIsDescribedByWhatItsPoolsShare(t *testing.T) {
 		"5 instances (prefill 2, decode 3); " + rules + router:        {plain(t, 2, prefilling), plain(t, 3, decoding)},
 		"2 × llama-3.1-8b on h100-sxm TP2, 4 GPUs; " + rules + router: {twice(named(t, "vllm h100 llama-3.1-8b 2"))},
 	} {
-		expect.Same(t, "fleet", DescribeSystem(Of(pools...)), want)
+		expect.Same(t, "fleet", DescribeSystem(SingleBucketPlan(pools...)), want)
 	}
-	plan := Of(named(t, llama, prefilling), twice(named(t, "vllm h100 llama-3.1-8b 2", decoding)))
+	plan := SingleBucketPlan(named(t, llama, prefilling), twice(named(t, "vllm h100 llama-3.1-8b 2", decoding)))
 	plan.Cache = cluster.CacheSettings{L1Blocks: 1, L1GBps: 1, Store: &cluster.StoreSettings{GiB: new(1.0)}}
 	expect.Says(t, "pair", DescribeSystem(plan), "prefill: 1 × llama*; decode: 2 × llama*, 5 GPUs;*; CPU offload; shared KV store; KV transfers: prefill: 50 GB/s per instance; decode: 100 GB/s")
-	expect.Same(t, "names", fmt.Sprintf("%q %q", plan.Deployments()[0].Name, Of(plan.Pools[0]).Deployments()[0].Name), `"prefill" ""`)
+	expect.Same(t, "names", fmt.Sprintf("%q %q", plan.Deployments()[0].Name, SingleBucketPlan(plan.Pools[0]).Deployments()[0].Name), `"prefill" ""`)
 }
 
 func TestTheCacheOfARankHoldsEachTokenOnce(t *testing.T) {
@@ -161,11 +161,11 @@ func TestTheCacheOfARankHoldsEachTokenOnce(t *testing.T) {
 	if times := float64(divided.cacheTokens()) / float64(whole.cacheTokens()); times < 7 || times > 8.1 {
 		t.Errorf("%.1f times the tokens, want about 8", times)
 	}
-	expect.Says(t, "engine", divided.describeEngine(Of(divided)), "checked against*except for*decode context parallelism")
+	expect.Says(t, "engine", divided.describeEngine(SingleBucketPlan(divided)), "checked against*except for*decode context parallelism")
 	staged := named(t, llama, func(p *Pool) { p.Latency.Pipeline = 2 })
-	expect.Says(t, "engine", staged.describeEngine(Of(staged)), "except for*pipeline stages")
+	expect.Says(t, "engine", staged.describeEngine(SingleBucketPlan(staged)), "except for*pipeline stages")
 	one := named(t, llama, func(p *Pool) { p.Latency.Pipeline = 1 })
-	expect.Same(t, "all checked", strings.Contains(one.describeEngine(Of(one)), "except"), false)
+	expect.Same(t, "all checked", strings.Contains(one.describeEngine(SingleBucketPlan(one)), "except"), false)
 	windows := named(t, "vllm h100 gpt-oss-20b 1")
 	expect.Same(t, "layers that differ", windows.cacheTokens(), 0)
 }
@@ -178,7 +178,7 @@ func TestAServerTakesWhatItsLargestDecodingPoolHolds(t *testing.T) {
 		10 * 16: {plain(t, 1, prefilling, blocks(999)), plain(t, 1, decoding, blocks(11), ranks(2))}, // one block is reserved
 		131072:  {named(t, llama)},
 	} {
-		s, err := NewServer(Of(pools...), Options{})
+		s, err := NewServer(SingleBucketPlan(pools...), Options{})
 		expect.NoError(t, err)
 		expect.Same(t, "context", s.ContextTokens(), want)
 		expect.Same(t, "changes", s.Changes(), false)

@@ -21,7 +21,7 @@ const llama = "vllm h100 llama-3.1-8b 1"
 // named returns one instance of "BACKEND GPU MODEL TP", with blocks of 16 tokens, after some changes.
 func named(t *testing.T, what string, changes ...func(*Pool)) Pool {
 	t.Helper()
-	p := Fixed(1, engine.Defaults(), nil)
+	p := FixedPool(1, engine.Defaults(), nil)
 	p.Engine.BlockSize = 16
 	p.Latency = latency.Defaults()
 	p.Latency.Model = "roofline"
@@ -39,7 +39,7 @@ func named(t *testing.T, what string, changes ...func(*Pool)) Pool {
 // A token has 1 MB of KV.
 func plain(t *testing.T, n int, changes ...func(*Pool)) Pool {
 	t.Helper()
-	p := Fixed(n, engine.Defaults(), nil)
+	p := FixedPool(n, engine.Defaults(), nil)
 	p.Engine.BlockSize = 16
 	p.Latency = latency.Defaults()
 	p.Latency.Model = "fixed"

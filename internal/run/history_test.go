@@ -69,7 +69,7 @@ func TestHistoriesFromBeforeTheLogHitIfLaterTurnsDo(t *testing.T) {
 		}
 		calls := trace.Of(trace.Header{Depth: trace.Tokens}, tasks...)
 		calls.Report().OpeningMs = 10_000
-		plan := Of(plain(t, 1))
+		plan := SingleBucketPlan(plain(t, 1))
 		if c.drawn {
 			plan.Arrival.Rate = new(1.0)
 		}

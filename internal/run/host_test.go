@@ -44,7 +44,7 @@ func TestOnlyPoolsThatReusePrefixesHaveLowerTiers(t *testing.T) {
 		"false false": {plain(t, 1, decoding, underSGLang), plain(t, 1, decoding, uncached)},
 	} {
 		for i, p := range pools {
-			plan := Of(p)
+			plan := SingleBucketPlan(p)
 			plan.Cache = cluster.CacheSettings{L1Blocks: 10, L1GBps: 1, Store: &cluster.StoreSettings{GiB: new(1.0)}}
 			cache := p.cacheSettings(plan)
 			expect.Same(t, i, fmt.Sprint(cache.Host(), cache.Store.On()), want)
@@ -54,7 +54,7 @@ func TestOnlyPoolsThatReusePrefixesHaveLowerTiers(t *testing.T) {
 
 func TestTheHostsLinkSetsTheTimeOfLoadsAndStores(t *testing.T) {
 	p := named(t, llama)
-	plan := Of(p)
+	plan := SingleBucketPlan(p)
 	plan.Cache.L1GBps = 10
 	plan.Cache.L1StoreGBps = 4
 	expect.Near(t, "a store without host memory", p.StoreMs(plan), 0)
@@ -68,14 +68,14 @@ func TestTheHostsLinkSetsTheTimeOfLoadsAndStores(t *testing.T) {
 	}
 	sglang := plain(t, 1, underSGLang)
 	expect.Near(t, "16 MB at 10 GB/s", sglang.LoadMs(plan), 1.6)
-	expect.Near(t, "no host memory", sglang.LoadMs(Of(sglang)), 0)
+	expect.Near(t, "no host memory", sglang.LoadMs(SingleBucketPlan(sglang)), 0)
 	plan.DerivesHostGBps = true
 	expect.Near(t, "75 % of 64 GB/s", float64(p.cacheSettings(plan).L1GBps), 48)
 }
 
 func TestAWriteBackCacheAddsToThatOfTheGPU(t *testing.T) {
 	p := plain(t, 1, func(p *Pool) { p.Engine.NumGPUBlocks = 30 })
-	plan := Of(p)
+	plan := SingleBucketPlan(p)
 	for _, c := range []struct {
 		blocks int
 		write  string
@@ -188,7 +188,7 @@ func TestOnlyTiersThatWereComparedCountAsChecked(t *testing.T) {
 		{named(t, "vllm h100 gpt-oss-20b 1"), through, "sliding-window and Mamba layers in KV transfers and cache tiers"},
 		{named(t, "vllm h100 gpt-oss-20b 1", rules("vllm-0.32")), through, "this model's sliding-window or Mamba layers"},
 	} {
-		plan := Of(c.pool)
+		plan := SingleBucketPlan(c.pool)
 		plan.Cache = c.cache
 		expect.Same(t, i, c.pool.uncheckedCache(plan), c.want)
 	}

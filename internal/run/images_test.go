@@ -101,7 +101,7 @@ func TestIdleSettingsForImagesAreNamed(t *testing.T) {
 		{func(p *Plan) { p.Pools[0].Latency.FeatureTransport, p.Pools[0].Engine.Backend = "cpu", "sglang" }, 1, ""},
 		{flags("--a", "--b"), 1, "does not model --a, --b"}, {flags("--a"), 0, ""}, {flags(), 1, ""},
 	} {
-		plan := Of(plain(t, 1))
+		plan := SingleBucketPlan(plain(t, 1))
 		c.change(plan)
 		var found metrics.Findings
 		imageSettingFindings(plan, &trace.Report{ImageCalls: c.images}, &found)
@@ -110,7 +110,7 @@ func TestIdleSettingsForImagesAreNamed(t *testing.T) {
 }
 
 func TestImagesGetTheRangesOfUnmeasuredDeployments(t *testing.T) {
-	plan := Of(named(t, vision))
+	plan := SingleBucketPlan(named(t, vision))
 	var ranges []calibration.Range
 	for images, calls := range []trace.Trace{logOf(call(0, 0, 900, 4)), logOf(call(0, 0, 900, 4))} {
 		calls.Report().ImageCalls = images

@@ -24,7 +24,7 @@ func TestEveryRouterTakesLengthsForPromptsThatShareNothing(t *testing.T) {
 
 	for _, router := range routing.Policies() {
 		route := func(calls trace.Trace) (instances []int32, saysNoSharing bool) {
-			plan := Of(named(t, llama))
+			plan := SingleBucketPlan(named(t, llama))
 			plan.Pools[0].Instances = 4
 			plan.Pools[0].Router.Mode = router.Mode
 			noteInstance := func(r *metrics.Row) { instances = append(instances, r.Instance) }

@@ -30,14 +30,14 @@ func servedRow(arrivalMs, waitMs, prefillMs, decodeMs float64) *metrics.Row {
 
 func TestPressureCountsWhatEachPoolProvides(t *testing.T) {
 	decode := roomy(t, decoding, ranks(3))
-	expect.Same(t, "a pair", newLoadPressure(Of(roomy(t, prefilling), decode)).buckets[0], bucketPressure{prefillRanks: 2, maxSeqs: 30, cacheTokens: 3000})
+	expect.Same(t, "a pair", newLoadPressure(SingleBucketPlan(roomy(t, prefilling), decode)).buckets[0], bucketPressure{prefillRanks: 2, maxSeqs: 30, cacheTokens: 3000})
 	decode.Instances = 0
 	decode.Role = metrics.Aggregated
-	expect.Same(t, "scaled from none", newLoadPressure(Of(decode)).buckets[0], bucketPressure{prefillRanks: 3, maxSeqs: 15, cacheTokens: 1500})
+	expect.Same(t, "scaled from none", newLoadPressure(SingleBucketPlan(decode)).buckets[0], bucketPressure{prefillRanks: 3, maxSeqs: 15, cacheTokens: 1500})
 }
 
 func TestPressureIsTheShareOfTheBucketThatRequestsTake(t *testing.T) {
-	p := newLoadPressure(Of(roomy(t)))
+	p := newLoadPressure(SingleBucketPlan(roomy(t)))
 	// Each takes one of two ranks for 2 s, and a tenth of the sequences and of the cache for 10 s: 3 s of the bucket.
 	p.add(servedRow(5_000, 500, 2000, 8000))
 	expect.Near(t, "a short window counts as 10 s", p.buckets[0].windowUtilization(), 0.3)
@@ -63,7 +63,7 @@ func TestARunIsHopelessIfManyWouldStillWaitOnFasterServers(t *testing.T) {
 		admitMs      float64
 		want         bool
 	}{{1, 20, 45_000, true}, {1, 19, 45_000, false}, {1, 20, 43_000, false}, {1, 20, 1e9, true}, {400, 20, 45_000, false}, {400, 21, 45_000, true}} {
-		p := newLoadPressure(Of(roomy(t)))
+		p := newLoadPressure(SingleBucketPlan(roomy(t)))
 		for range c.prompt {
 			p.add(servedRow(7000, 0, 1, 1))
 		}
@@ -82,7 +82,7 @@ func TestTheBusiestStretchIsASixthOfALongFixedRun(t *testing.T) {
 			shares[3+i] = 0.5 // more in sum, but lower
 		}
 		shares[windows-1] = 0.9
-		plan := Of(plain(t, 1))
+		plan := SingleBucketPlan(plain(t, 1))
 		change(plan)
 		s := &Simulation{service: &service{plan: plan, observer: &observer{pressure: &loadPressure{utilizationByWindow: shares}}}, trace: logOf(evenCalls(2, 1)...)}
 		var seconds []float64
@@ -120,7 +120,7 @@ func TestAVerdictIsOpenOnlyIfItFlipsWithinTheModelsError(t *testing.T) {
 		{1000, 1600, ""},
 	} {
 		pool := plain(t, 1, func(p *Pool) { p.Engine.MaxNumSeqs, p.Latency.PrefillMs, p.Latency.DecodeMs = 1, new(1000.0), new(0.0) })
-		s, err := New(Of(pool), logOf(evenCalls(c.calls, c.gapMs)...), Options{RangeCheck: true, Workers: 1})
+		s, err := New(SingleBucketPlan(pool), logOf(evenCalls(c.calls, c.gapMs)...), Options{RangeCheck: true, Workers: 1})
 		expect.NoError(t, err)
 		r, err := s.Run(t.Context())
 		expect.NoError(t, err)
@@ -145,7 +145,7 @@ func TestOneSmallPeakDoesNotRepeatTheWholeRun(t *testing.T) {
 			}
 		}
 		pool := plain(t, 1, func(p *Pool) { p.Engine.MaxNumSeqs, p.Latency.PrefillMs, p.Latency.DecodeMs = 1, new(1000.0), new(0.0) })
-		s, err := New(Of(pool), logOf(calls...), Options{RangeCheck: true, Workers: 1})
+		s, err := New(SingleBucketPlan(pool), logOf(calls...), Options{RangeCheck: true, Workers: 1})
 		expect.NoError(t, err)
 		r, err := s.Run(t.Context())
 		expect.NoError(t, err)

@@ -55,7 +55,7 @@ func (c *calibratedPool) measuredByUser() bool { return c.hasCorrection && !c.is
 func (c *calibratedPool) rangeOf(metric string) calibration.Range {
 	correctionHolds := c.measuredByUser() || c.hasCorrection && c.Unmeasured() == ""
 	if metric == calibration.TPOT && correctionHolds {
-		return calibration.Corrected(c.isCarriedOver)
+		return calibration.CorrectedRange(c.isCarriedOver)
 	}
 
 	deployment := c.Deployment

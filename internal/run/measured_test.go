@@ -13,15 +13,15 @@ const (
 )
 
 func TestAThinlyMeasuredModelGetsAFindingInsideTheMeasuredRegion(t *testing.T) {
-	single := Of(named(t, sparseMoE))
-	pair := Of(named(t, sparseMoE, prefilling), named(t, sparseMoE, decoding))
+	single := SingleBucketPlan(named(t, sparseMoE))
+	pair := SingleBucketPlan(named(t, sparseMoE, prefilling), named(t, sparseMoE, decoding))
 	for name, c := range map[string]struct {
 		plan     *Plan
 		prompt   int64
 		finding  string
 		inRegion bool
 	}{
-		"other attention": {Of(named(t, ordinaryMoE)), 1000, "", true},
+		"other attention": {SingleBucketPlan(named(t, ordinaryMoE)), 1000, "", true},
 		"one pool":        {single, 1000, "Few measurements cover*engine's version: benchmark", true},
 		"huge prompts":    {single, 1e6, "prompts of*Few measurements cover", false},
 		"a pair":          {pair, 1000, "Few measurements cover*P/D disaggregation", false},
@@ -32,14 +32,14 @@ func TestAThinlyMeasuredModelGetsAFindingInsideTheMeasuredRegion(t *testing.T) {
 }
 
 func TestAFitGivesAThinlyMeasuredModelTheRangesOfOthers(t *testing.T) {
-	ordinary := calibratedPools(Of(named(t, ordinaryMoE)), 1000)
+	ordinary := calibratedPools(SingleBucketPlan(named(t, ordinaryMoE)), 1000)
 	for _, carried := range []bool{false, true} {
-		pools := calibratedPools(Of(named(t, sparseMoE)), 1000)
+		pools := calibratedPools(SingleBucketPlan(named(t, sparseMoE)), 1000)
 		pools[0].hasCorrection = true
 		pools[0].isCarriedOver = carried
 
 		expect.Says(t, "finding", textOf(unmeasuredFindings(pools)), "")
-		expect.Equal(t, "TPOT", widestRange(pools, calibration.TPOT), calibration.Corrected(carried))
+		expect.Equal(t, "TPOT", widestRange(pools, calibration.TPOT), calibration.CorrectedRange(carried))
 		expect.Equal(t, "TTFT", widestRange(pools, calibration.TTFT), widestRange(ordinary, calibration.TTFT))
 	}
 }

@@ -35,7 +35,7 @@ func (s *Simulation) measureTurn(ctx context.Context) (turnS, rejected float64) 
 	hasDuration := p.Arrival.Profile != nil && p.Arrival.Profile.DurationS != nil
 	hasWindow := p.Window.WarmUp != nil && p.Window.Seconds != nil
 	// A later window could lie beyond a limit, or beyond the faults that it is meant to show.
-	endsEarly := p.Limits.Requests != nil && (p.Arrival.Users == nil || *p.Limits.Requests < frommeans.LeastClosedCalls(slots))
+	endsEarly := p.Limits.Requests != nil && (p.Arrival.Users == nil || *p.Limits.Requests < frommeans.MinClosedLoopCalls(slots))
 	hasFixedTimes := p.Limits.MaxSimTimeMs != nil || endsEarly || len(p.Faults) > 0
 	if slots == 0 || hasDuration || hasWindow || hasFixedTimes {
 		return 0, 0
@@ -73,7 +73,7 @@ func (p *Plan) applyPilot(turnS, rejectedFraction float64) {
 
 	// A rejected call takes no time, so a duration does not bound a loop of such calls.
 	const nearlyAll = 0.9
-	callLimit := workload.Limits{Requests: new(frommeans.LeastClosedCalls(p.assumedSlots()))}
+	callLimit := workload.Limits{Requests: new(frommeans.MinClosedLoopCalls(p.assumedSlots()))}
 	if rejectedFraction > nearlyAll && frommeans.IsBenchmark(&p.Arrival, p.Window, callLimit) {
 		p.Limits.Requests = callLimit.Requests
 	}

@@ -38,7 +38,7 @@ func TestASlowClosedLoopIsMeasuredForManyTurns(t *testing.T) {
 
 func TestAClosedLoopOfRejectedCallsEndsByTheirNumber(t *testing.T) {
 	for _, spread := range []float64{0, 0.5} { // none fits, or a few do
-		p := Of(plain(t, 1, func(p *Pool) { p.Engine.NumGPUBlocks = 320 / p.Engine.BlockSize }))
+		p := SingleBucketPlan(plain(t, 1, func(p *Pool) { p.Engine.NumGPUBlocks = 320 / p.Engine.BlockSize }))
 		p.Assumed = &frommeans.Traffic{Input: 1000, Output: 2, Spread: spread}
 		p.Arrival.Mode = workload.ModeConcurrency
 		p.Arrival.Concurrency = new(5)

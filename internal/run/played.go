@@ -8,8 +8,8 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// Playing is what a run makes of its trace.
-type Playing struct {
+// PlayedWorkload is what a run makes of its trace.
+type PlayedWorkload struct {
 	Trace trace.Trace               // with drawn traffic, copies and rounds, under the names that the run's rows have
 	Alone func(task string) float64 // its unloaded makespan in ms; nil unless the slowdown has a bound
 	Runs  int                       // the simulations that it took to find out
@@ -17,7 +17,7 @@ type Playing struct {
 
 // Play returns what a run of the plan plays. It simulates only if the slowdown has a bound, or if the
 // run repeats its trace, because the number of rounds then depends on its speed.
-func Play(ctx context.Context, p *Plan, t trace.Trace) (played Playing, err error) {
+func Play(ctx context.Context, p *Plan, t trace.Trace) (played PlayedWorkload, err error) {
 	s, err := NewContext(ctx, p, t, Options{Workers: 1, rowsOnly: true})
 	if err != nil {
 		return played, err

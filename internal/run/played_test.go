@@ -8,7 +8,7 @@ import (
 )
 
 // tasksAlone counts the tasks whose unloaded makespan is known.
-func tasksAlone(t *testing.T, played Playing) (n int) {
+func tasksAlone(t *testing.T, played PlayedWorkload) (n int) {
 	expect.NoError(t, trace.Each(played.Trace, func(task *trace.Task) error {
 		if played.Alone(task.ID) > 0 {
 			n++

@@ -42,7 +42,7 @@ func TestAnEngineMustObeyThePrioritiesOfAProgram(t *testing.T) {
 }
 
 func TestAProgramIsRefusedWhatARunLacksOnlyWhereItRoutes(t *testing.T) {
-	plan := Of(plain(t, 1))
+	plan := SingleBucketPlan(plain(t, 1))
 	plan.Program = declaring(t, `"prefixes","prices"`, "")
 	pool := &plan.Pools[0]
 	expect.Same(t, "it only scales", plan.RoutesByProgram(), false)
@@ -60,7 +60,7 @@ func TestAProgramIsRefusedWhatARunLacksOnlyWhereItRoutes(t *testing.T) {
 func TestAProgramDecidesOnlyWhereItIsNamed(t *testing.T) {
 	program := declaring(t, "", `{"instance":1}`)
 	for mode, want := range map[string][]int32{routing.Program: {1, 1}, "round_robin": {0, 1}} {
-		plan := Of(plain(t, 2))
+		plan := SingleBucketPlan(plain(t, 2))
 		plan.Pools[0].Router.Mode = mode
 		plan.Program = program
 		plan.ProgramKeys = program.DefaultKeys()

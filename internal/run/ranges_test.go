@@ -71,7 +71,7 @@ func TestACacheHoldsSoManyRequestsOfTheMeanLength(t *testing.T) {
 	for i := range pools {
 		small(&pools[i])
 	}
-	plan := Of(pools...)
+	plan := SingleBucketPlan(pools...)
 	s := &metrics.Summary{Deployments: plan.Deployments(), PerBucket: make([]metrics.BucketSummary, 1)}
 	describeCaches(plan, s)
 	expect.Same(t, "no request completed", s.Deployments[0].Holds == nil, true)

@@ -34,7 +34,7 @@ func (p *Plan) withReplicas(t trace.Trace) (*Plan, error) {
 			err = errors.Join(err, pool.splitRanks())
 		}
 	}
-	split.Buckets = Sized(slices.Clone(p.Buckets), split.Pools)
+	split.Buckets = SizeBuckets(slices.Clone(p.Buckets), split.Pools)
 	return split, err
 }
 

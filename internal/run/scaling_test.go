@@ -39,7 +39,7 @@ func TestSchedulesMayGrowAllPoolsToTheLimitOfRanks(t *testing.T) {
 		{[]Pool{pool(8, 1), pool(2, 8)}, ""},
 		{[]Pool{pool(8, 1), pool(2, 9)}, "the target of 9"},
 	} {
-		_, err := newFleet(Of(c.pools...), fleet.New)
+		_, err := newFleet(SingleBucketPlan(c.pools...), fleet.New)
 		expect.Says(t, i, err, c.want)
 	}
 }
@@ -55,13 +55,13 @@ func TestAStartInNoTimeIsNamedOnlyForRealHardware(t *testing.T) {
 		{named(t, llama, scheduled(t, "10,1")), ""},
 		{plain(t, 1, grows), ""},
 	} {
-		r := simulated(t, Of(c.pool), logOf(evenCalls(2, 100)...), Options{})
+		r := simulated(t, SingleBucketPlan(c.pool), logOf(evenCalls(2, 100)...), Options{})
 		expect.Says(t, i, textOf(r.Summary.Findings, "instant_startup"), c.want)
 	}
 }
 
 func TestEachPoolIsBilledForItsOwnInstances(t *testing.T) {
-	plan := Of(plain(t, 1, prefilling), plain(t, 2, decoding))
+	plan := SingleBucketPlan(plain(t, 1, prefilling), plain(t, 2, decoding))
 	plan.Tasks = setting.On
 	r := simulated(t, plan, logOf(call(0, 0, 32, 4)), Options{})
 	s := r.Summary
@@ -71,11 +71,11 @@ func TestEachPoolIsBilledForItsOwnInstances(t *testing.T) {
 }
 
 func TestAServerWithAScheduleChanges(t *testing.T) {
-	faulty := Of(plain(t, 1))
+	faulty := SingleBucketPlan(plain(t, 1))
 	faulty.Faults = []fleet.Fault{{AtMs: new(1.0), Kind: fleet.Crash, Instance: new(0)}}
-	both := Of(plain(t, 1, scheduled(t, "10,2")))
+	both := SingleBucketPlan(plain(t, 1, scheduled(t, "10,2")))
 	both.Faults = faulty.Faults
-	for i, plan := range []*Plan{faulty, both, Of(both.Pools...)} {
+	for i, plan := range []*Plan{faulty, both, SingleBucketPlan(both.Pools...)} {
 		s, err := NewServer(plan, Options{})
 		expect.NoError(t, err)
 		expect.Same(t, i, s.Changes(), true)
@@ -84,7 +84,7 @@ func TestAServerWithAScheduleChanges(t *testing.T) {
 }
 
 func TestOnlyTasksWithinTheLimitRunAlone(t *testing.T) {
-	plan := Of(plain(t, 1))
+	plan := SingleBucketPlan(plain(t, 1))
 	plan.SLA = &metrics.SLA{Slowdown: new(2.0)}
 	plan.Limits.Requests = new(2)
 	played, err := Play(t.Context(), plan, logOf(evenCalls(5, 1000)...))

@@ -58,8 +58,8 @@ type Options struct {
 	// Task, if set, sees each task that is checked against the bounds for tasks.
 	Task func(startMs float64, good bool)
 
-	Variation Variation        // how the traffic is changed
-	Draws     *frommeans.Draws // shares assumed traffic with other runs; it may be nil
+	Variation Variation            // how the traffic is changed
+	Draws     *frommeans.DrawCache // shares assumed traffic with other runs; it may be nil
 
 	aloneOption     workload.Option        // set in the run that measures each task alone
 	isHistoryCached func(*trace.Node) bool // see [Simulation.measureHistories]

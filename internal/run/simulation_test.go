@@ -23,25 +23,25 @@ func timesOf(t *testing.T, p *Plan, calls trace.Trace) (times [][2]float64, r *R
 
 func TestHostAndFrontEndTimesAddToThePasses(t *testing.T) {
 	one := logOf(call(0, 0, 32, 4))
-	base, _ := timesOf(t, Of(plain(t, 1)), one)
+	base, _ := timesOf(t, SingleBucketPlan(plain(t, 1)), one)
 	expect.Near(t, "three more tokens", base[0][1]-base[0][0], 30)
-	front, _ := timesOf(t, Of(plain(t, 1, func(p *Pool) { p.Latency.RequestUs = new(7000.0) })), one)
+	front, _ := timesOf(t, SingleBucketPlan(plain(t, 1, func(p *Pool) { p.Latency.RequestUs = new(7000.0) })), one)
 	expect.Near(t, "the front end", front[0][0]-base[0][0], 7)
-	host, _ := timesOf(t, Of(plain(t, 1, func(p *Pool) { p.Latency.HostUs, p.Engine.VLLM.AsyncScheduling = 2000, false })), one)
+	host, _ := timesOf(t, SingleBucketPlan(plain(t, 1, func(p *Pool) { p.Latency.HostUs, p.Engine.VLLM.AsyncScheduling = 2000, false })), one)
 	expect.Near(t, "three passes with host time", host[0][1]-host[0][0], 36)
 }
 
 func TestALinkThatCarriesKVForMostOfARunIsNamed(t *testing.T) {
 	// 32 MB take 3.2 s at the lower rate, and the passes little more than 0.1 s.
 	for gbps, want := range map[float64]string{0.01: "prefill pool carried KV for 96 % *decode pool", 1: ""} {
-		plan := Of(plain(t, 1, prefilling), plain(t, 1, decoding))
+		plan := SingleBucketPlan(plain(t, 1, prefilling), plain(t, 1, decoding))
 		plan.Transfer.GBps = &gbps
 		expect.Says(t, gbps, textOf(simulated(t, plan, logOf(call(0, 0, 32, 4)), Options{}).Summary.Findings, "link_bound"), want)
 	}
 }
 
 func TestAStoreIsSummarizedInGiB(t *testing.T) {
-	plan := Of(plain(t, 2, func(p *Pool) { p.Engine.KVCacheBytesPerToken = new(float64(1<<30) / 64) })) // four blocks fill a GiB
+	plan := SingleBucketPlan(plain(t, 2, func(p *Pool) { p.Engine.KVCacheBytesPerToken = new(float64(1<<30) / 64) })) // four blocks fill a GiB
 	plan.Pools[0].Router.Mode = "round_robin"
 	plan.Cache.Store = &cluster.StoreSettings{GiB: new(3.0), TotalGBps: new(setting.Rate(1 << 30 / 1e9))}
 	ids := make([]uint32, 33)
@@ -60,7 +60,7 @@ func TestAStoreIsSummarizedInGiB(t *testing.T) {
 func TestASlowdownIsMeasuredAgainstEachTaskAlone(t *testing.T) {
 	// One at a time, three equal calls take one, two and three times as long as alone.
 	for slowdown, want := range map[float64]int{1: 1, 2: 2, 3: 3} {
-		plan := Of(plain(t, 1, func(p *Pool) { p.Engine.MaxNumSeqs, p.Engine.VLLM.AsyncScheduling = 1, false }))
+		plan := SingleBucketPlan(plain(t, 1, func(p *Pool) { p.Engine.MaxNumSeqs, p.Engine.VLLM.AsyncScheduling = 1, false }))
 		plan.SLA = &metrics.SLA{Slowdown: &slowdown}
 		calls := logOf(evenCalls(3, 0)...)
 		good := 0
@@ -77,13 +77,13 @@ func TestASlowdownIsMeasuredAgainstEachTaskAlone(t *testing.T) {
 		expect.NoError(t, err)
 		expect.Same(t, "runs and tasks alone", fmt.Sprint(played.Runs, tasksAlone(t, played)), "1 3")
 	}
-	played, err := Play(t.Context(), Of(plain(t, 1)), logOf(evenCalls(3, 0)...))
+	played, err := Play(t.Context(), SingleBucketPlan(plain(t, 1)), logOf(evenCalls(3, 0)...))
 	expect.NoError(t, err)
 	expect.Same(t, "runs without a slowdown", played.Runs, 0)
 }
 
 func TestProgressComesEvery512CallsAndAtTheEnd(t *testing.T) {
-	plan := Of(plain(t, 1))
+	plan := SingleBucketPlan(plain(t, 1))
 	plan.Limits.Requests = new(600)
 	var told [][2]int
 	r := simulated(t, plan, logOf(evenCalls(700, 100)...), Options{Progress: func(ended, calls int) { told = append(told, [2]int{ended, calls}) }})
@@ -92,7 +92,7 @@ func TestProgressComesEvery512CallsAndAtTheEnd(t *testing.T) {
 }
 
 func TestARunOnANamedGPUStatesItsRanges(t *testing.T) {
-	plan := Of(named(t, llama))
+	plan := SingleBucketPlan(named(t, llama))
 	r := simulated(t, plan, logOf(evenCalls(2, 1000)...), Options{})
 	ttft, _ := RangeOf(plan, calibration.TTFT, 1024, false)
 	expect.Says(t, "in brief", r.Info.ExpectedInBrief, "TTFT of "+formatTimeRange(ttft, r.Summary.Latencies.TTFT.Mean)+",")
@@ -101,7 +101,7 @@ func TestARunOnANamedGPUStatesItsRanges(t *testing.T) {
 }
 
 func TestAssumedTrafficReplacesTheTrace(t *testing.T) {
-	plan := Of(plain(t, 1))
+	plan := SingleBucketPlan(plain(t, 1))
 	plan.Assumed = &frommeans.Traffic{Input: 64, Output: 4}
 	plan.Arrival.Rate = new(1.0)
 	plan.Limits.Requests = new(30)

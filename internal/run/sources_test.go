@@ -22,7 +22,7 @@ func (m partlyMeasured) Shares(*latency.Pass) latency.Shares {
 }
 
 func runOnPartlyMeasured(t *testing.T, m partlyMeasured, o Options) *Result {
-	plan := Of(plain(t, 2))
+	plan := SingleBucketPlan(plain(t, 2))
 	expect.NoError(t, plan.BuildModels())
 	m.Model = plan.Pools[0].Model
 	plan.Pools[0].Model = m
@@ -41,12 +41,12 @@ func TestARunStatesWhereItsPricesComeFrom(t *testing.T) {
 	expect.Same(t, "source", r.Info.LatencySource, "a GPU; 75 % of the forward-pass time is measured; 25 % of the forward-pass time lies beyond what was measured")
 	expect.Says(t, "operators", textOf(r.Summary.Findings, "without_table"), "do not cover attention, norm in")
 
-	r = simulated(t, Of(named(t, llama)), logOf(evenCalls(1, 1)...), Options{NoSources: true})
+	r = simulated(t, SingleBucketPlan(named(t, llama)), logOf(evenCalls(1, 1)...), Options{NoSources: true})
 	expect.Same(t, "uncounted", strings.Contains(r.Info.LatencySource, "forward-pass time"), false)
 }
 
 func TestSourcesCountForTheirOwnModel(t *testing.T) {
-	plan := Of(plain(t, 1))
+	plan := SingleBucketPlan(plain(t, 1))
 	expect.NoError(t, plan.BuildModels())
 	m := plan.Pools[0].Model
 	all := []*sourceCounter{

@@ -65,7 +65,7 @@ func TestTheWindowFollowsTheWarmUp(t *testing.T) {
 		"2000 5000 true": {WarmUp: &metrics.WarmUp{Seconds: new(2.0)}, Seconds: new(3.0)},
 		"0 0 false":      {WarmUp: &metrics.WarmUp{Tasks: new(1)}},
 	} {
-		plan := Of(plain(t, 1))
+		plan := SingleBucketPlan(plain(t, 1))
 		plan.Window = w
 		plan.Arrival.Speedup = 2
 		s, err := New(plan, logOf(call(0, 1000, 1, 1), call(1, 17_000, 1, 1)), Options{})

@@ -25,7 +25,7 @@ func TestTheRequestsFileHasTheColumnsOfWhatARunUses(t *testing.T) {
 	optional := []string{"prefill_instance", "verifications", "lost_at_ms", "reload_wait_ms", "prefetch_ms", "image_queue_ms", "class"}
 	for want, change := range map[string]func(*Plan, *trace.Report){
 		"[]":                 func(*Plan, *trace.Report) {},
-		"[prefill_instance]": func(p *Plan, _ *trace.Report) { *p = *Of(plain(t, 1, prefilling), plain(t, 1, decoding)) },
+		"[prefill_instance]": func(p *Plan, _ *trace.Report) { *p = *SingleBucketPlan(plain(t, 1, prefilling), plain(t, 1, decoding)) },
 		"[verifications]":    func(p *Plan, _ *trace.Report) { p.Pools[0] = plain(t, 1, drafting("mtp", 1)) },
 		"[lost_at_ms]": func(p *Plan, _ *trace.Report) {
 			p.Faults = []fleet.Fault{{AtMs: new(1e9), Kind: fleet.Crash, Instance: new(0)}}
@@ -34,7 +34,7 @@ func TestTheRequestsFileHasTheColumnsOfWhatARunUses(t *testing.T) {
 		"[image_queue_ms]":             func(_ *Plan, r *trace.Report) { r.ImageCalls = 1 },
 		"[class]":                      func(_ *Plan, r *trace.Report) { r.Classes = map[string]int{"a": 0} },
 	} {
-		plan, calls := Of(plain(t, 1)), logOf(evenCalls(1, 0)...)
+		plan, calls := SingleBucketPlan(plain(t, 1)), logOf(evenCalls(1, 0)...)
 		change(plan, calls.Report())
 		plan.Output.PerRequest = true
 		dir := filepath.Join(t.TempDir(), "run")
@@ -56,10 +56,10 @@ func TestTheRequestsFileHasTheColumnsOfWhatARunUses(t *testing.T) {
 func TestTheTimesOfTokensAreKeptOnlyOnRequestAndForServers(t *testing.T) {
 	for asked, want := range map[bool]int{false: 0, true: 4} {
 		kept := -1
-		simulated(t, Of(plain(t, 1)), logOf(evenCalls(1, 0)...), Options{TokenMs: asked, Row: func(r *metrics.Row) { kept = len(r.TokenMs) }})
+		simulated(t, SingleBucketPlan(plain(t, 1)), logOf(evenCalls(1, 0)...), Options{TokenMs: asked, Row: func(r *metrics.Row) { kept = len(r.TokenMs) }})
 		expect.Same(t, asked, kept, want)
 	}
-	s, err := NewServer(Of(plain(t, 1)), Options{})
+	s, err := NewServer(SingleBucketPlan(plain(t, 1)), Options{})
 	expect.NoError(t, err)
 	expect.Same(t, "a server keeps them, and may be scaled", s.ledger.KeepTokens && s.fleet.controller != nil, true)
 	r, err := s.Finish(simulate.End{ClockMs: 1})
@@ -70,14 +70,14 @@ func TestTheTimesOfTokensAreKeptOnlyOnRequestAndForServers(t *testing.T) {
 func TestARequestPassesTheFrontEndOfAPairOnce(t *testing.T) {
 	ttftMs := func(us float64) float64 {
 		front := func(p *Pool) { p.Latency.RequestUs = &us }
-		times, _ := timesOf(t, Of(plain(t, 1, prefilling, front), plain(t, 1, decoding, front)), logOf(call(0, 0, 32, 4)))
+		times, _ := timesOf(t, SingleBucketPlan(plain(t, 1, prefilling, front), plain(t, 1, decoding, front)), logOf(call(0, 0, 32, 4)))
 		return times[0][1]
 	}
 	expect.Near(t, "7 ms", ttftMs(7000)-ttftMs(0), 7)
 }
 
 func TestAFailedInstanceIsStillBilled(t *testing.T) {
-	plan := Of(plain(t, 2))
+	plan := SingleBucketPlan(plain(t, 2))
 	plan.Faults = []fleet.Fault{{AtMs: new(1000.0), Kind: fleet.Crash, Instance: new(1), ForMs: new(2000.0)}}
 	r := simulated(t, plan, logOf(evenCalls(2, 9000)...), Options{})
 	expect.Near(t, "two GPUs for the whole run", r.Summary.GPUHours(), 2*r.ClockMs/3.6e6)
@@ -110,7 +110,7 @@ func TestASharedBeginningIsNoEvidenceThatHistoriesHit(t *testing.T) {
 		calls := trace.Of(trace.Header{Depth: trace.Tokens}, list...)
 		calls.Report().OpeningMs = 10_000
 		hits := 0
-		simulated(t, Of(plain(t, 1)), calls, Options{Row: func(r *metrics.Row) {
+		simulated(t, SingleBucketPlan(plain(t, 1)), calls, Options{Row: func(r *metrics.Row) {
 			if strings.HasPrefix(r.Request, "old") && r.CachedTokens == 64 {
 				hits++
 			}
@@ -139,10 +139,10 @@ func TestAnApproximatedCacheStatesWhatIsSetAside(t *testing.T) {
 	hybrid.Engine.Backend = "sglang"
 	expect.Same(t, "vLLM's blocks and its newer rules concern only vLLM", strings.Contains(words(hybrid), "vLLM"), false)
 
-	plan := Of(named(t, "vllm h100 gpt-oss-20b 1", prefilling))
+	plan := SingleBucketPlan(named(t, "vllm h100 gpt-oss-20b 1", prefilling))
 	expect.Says(t, "a pair", plan.Pools[0].uncheckedCache(plan), "in KV transfers")
 	for mode, want := range map[string]string{"round_robin": "", "ttl_aware": "has no full attention"} {
-		plan = Of(named(t, "vllm h100 mistral-7b-v0.1 1"))
+		plan = SingleBucketPlan(named(t, "vllm h100 mistral-7b-v0.1 1"))
 		plan.Pools[0].Router.Mode = mode
 		var found metrics.Findings
 		layoutFindings(plan, &plan.Pools[0], &found)
@@ -152,11 +152,11 @@ func TestAnApproximatedCacheStatesWhatIsSetAside(t *testing.T) {
 
 func TestALongRunIsRepeatedInPartOnlyForAWeekOfSingleCalls(t *testing.T) {
 	const week = 7 * 24 * 3600e3 / pressureWindowMs
-	p := newLoadPressure(Of(roomy(t)))
+	p := newLoadPressure(SingleBucketPlan(roomy(t)))
 	p.add(servedRow(0, 0, 1, 1))
 	p.add(servedRow(1e12, 0, 1, 1))
 	expect.Same(t, "all that is later shares one window", len(p.utilizationByWindow), week+1)
-	s := &Simulation{service: &service{plan: Of(plain(t, 1)), observer: &observer{pressure: p}}, trace: logOf(evenCalls(2, 1)...)}
+	s := &Simulation{service: &service{plan: SingleBucketPlan(plain(t, 1)), observer: &observer{pressure: p}}, trace: logOf(evenCalls(2, 1)...)}
 	expect.Same(t, "longer than a week", len(s.busiestPeriods()), 0)
 	p.utilizationByWindow = slices.Repeat([]float64{1}, 36)
 	s.trace = &tasks.Derived{}

@@ -67,7 +67,7 @@ func TestUsersSendAtMostHalfAgainAsFastAsInTheirBusiestMinute(t *testing.T) {
 
 func TestARunnerRunsScoresAndStoresEachTrialOnce(t *testing.T) {
 	// A prompt takes 100 ms and a decode 10, on each of two instances at $1.50 an hour.
-	pool := run.Fixed(2, engine.Defaults(), latency.Fixed{PrefillMs: 100, DecodeMs: 10})
+	pool := run.FixedPool(2, engine.Defaults(), latency.Fixed{PrefillMs: 100, DecodeMs: 10})
 	pool.USDPerGPUHour = new(1.5)
 	expect.NoError(t, engine.Resolve(&pool.Engine))
 	var calls []*trace.Task
@@ -76,7 +76,7 @@ func TestARunnerRunsScoresAndStoresEachTrialOnce(t *testing.T) {
 		calls = append(calls, &trace.Task{ID: id, ReleaseMs: 1000 * float64(i), Nodes: []trace.Node{{ID: id, InputTokens: 8, OutputTokens: 2, Extends: -1}}})
 	}
 	spec := func(digest string, n int, sla metrics.SLA) Spec {
-		plan := run.Of(pool)
+		plan := run.SingleBucketPlan(pool)
 		plan.SLA = &sla
 		return Spec{Plan: plan, Trace: trace.Of(trace.Header{Depth: trace.Lengths}, calls[:n]...), Target: &study.Target{Attain: 0.99}, Abort: true, Digest: digest}
 	}

@@ -36,8 +36,8 @@ type Runner struct {
 	rankSlots     *semaphore.Weighted // limits both the running trials and their memory
 	store         *Store
 	memoryLimit   memory.Limit
-	sharedTraffic *frommeans.Draws // the assumed traffic that the trials share
-	lookahead     *lookahead       // nil outside [Runner.LookAhead]
+	sharedTraffic *frommeans.DrawCache // the assumed traffic that the trials share
+	lookahead     *lookahead           // nil outside [Runner.LookAhead]
 
 	numCalls atomic.Int64 // see [Runner.Calls]
 
@@ -60,7 +60,7 @@ func NewRunner(jobs int, store *Store) *Runner {
 	limit := memory.Available()
 	return &Runner{
 		jobs: jobs, rankSlots: semaphore.NewWeighted(cluster.MaxRanks), store: store, memoryLimit: limit,
-		sharedTraffic:  &frommeans.Draws{MostBytes: trafficMemoryFraction * limit.Bytes},
+		sharedTraffic:  &frommeans.DrawCache{MostBytes: trafficMemoryFraction * limit.Bytes},
 		trialsByDigest: map[string]func() (*study.Trial, error){},
 	}
 }
@@ -124,7 +124,7 @@ func (r *Runner) Rows(ctx context.Context, p *run.Plan, t trace.Trace, row func(
 	defer r.Count()
 
 	end, err := run.Rows(ctx, p, t, run.Options{Workers: 1, Row: row, Task: task, Draws: r.sharedTraffic})
-	return end.ClockMs, cmp.Or(ctx.Err(), input.Unchanged(), err)
+	return end.ClockMs, cmp.Or(ctx.Err(), input.CheckUnchanged(), err)
 }
 
 // Spec describes a trial.
@@ -187,11 +187,11 @@ func (r *Runner) Outcome(ctx context.Context, spec Spec) (*study.Trial, error) {
 
 func (r *Runner) loadOrSimulate(ctx context.Context, spec *Spec) (*study.Trial, error) {
 	if t := r.store.Get(spec.Digest); t != nil {
-		return t, input.Unchanged()
+		return t, input.CheckUnchanged()
 	}
 
 	t, err := r.simulateOnce(ctx, spec)
-	if err := cmp.Or(input.Unchanged(), err); err != nil { // a change is the cause of any other error
+	if err := cmp.Or(input.CheckUnchanged(), err); err != nil { // a change is the cause of any other error
 		return nil, err
 	}
 	if t.Status == study.Refused { // a missing file may be there next time
@@ -295,9 +295,9 @@ func runCost(p *run.Plan, r *run.Result) (gpus, usdPerHour *float64) {
 	if s := r.Summary.Scaling; s.Started+s.Stopped > 0 {
 		hours := r.ClockMs / 3.6e6
 		if s.USD != nil {
-			usdPerHour = study.Known(Round(*s.USD / hours))
+			usdPerHour = study.FiniteOrNil(RoundUSD(*s.USD / hours))
 		}
-		return study.Known(Round(s.GPUHours / hours)), usdPerHour
+		return study.FiniteOrNil(RoundUSD(s.GPUHours / hours)), usdPerHour
 	}
 	return Cost(p.Pools)
 }

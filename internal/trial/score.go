@@ -13,8 +13,8 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// WindowCalls is the minimum number of arrivals with which a window of a target counts.
-const WindowCalls = 100
+// MinWindowCalls is the minimum number of arrivals with which a window of a target counts.
+const MinWindowCalls = 100
 
 // missSet is a set of the ways in which a call can miss its SLA.
 type missSet uint8
@@ -122,7 +122,7 @@ func (s *Scorer) Trial(digest string, summary *metrics.Summary) (t *study.Trial,
 	}
 
 	t.MostlyTPOT = t.Misses.TPOT > t.Misses.TTFT
-	t.SpanMs, t.Attainment = max(0, lastMs-firstMs), study.Known(summary.Attainment())
+	t.SpanMs, t.Attainment = max(0, lastMs-firstMs), study.FiniteOrNil(summary.Attainment())
 	if t.Attainment == nil || len(calls) == 0 {
 		return t, nil
 	}
@@ -142,7 +142,7 @@ func (s *Scorer) Trial(digest string, summary *metrics.Summary) (t *study.Trial,
 		t.WorstWindow = worstWindow(calls, firstMs, t.SpanMs/4, 3, 1)
 	default:
 		for _, arrivals := range [][]scoredCall{calls, s.tasks} {
-			worst := worstWindow(arrivals, 0, *windowMs, math.Inf(1), WindowCalls)
+			worst := worstWindow(arrivals, 0, *windowMs, math.Inf(1), MinWindowCalls)
 			if worst != nil && (t.WorstWindow == nil || worst.Attainment < t.WorstWindow.Attainment) {
 				t.WorstWindow, lowest = worst, min(lowest, worst.Attainment)
 			}
@@ -252,8 +252,8 @@ func Cost(pools []run.Pool) (gpus, usdPerHour *float64) {
 		totalGPUs += poolGPUs
 		usd += float64(poolGPUs * price)
 	}
-	return &totalGPUs, study.Known(Round(usd))
+	return &totalGPUs, study.FiniteOrNil(RoundUSD(usd))
 }
 
-// Round removes the rounding errors from a sum of prices, so that equal costs compare as equal.
-func Round(usd float64) float64 { return math.Round(usd*1e9) / 1e9 }
+// RoundUSD removes the rounding errors from a sum of prices, so that equal costs compare as equal.
+func RoundUSD(usd float64) float64 { return math.Round(usd*1e9) / 1e9 }

@@ -28,8 +28,8 @@ func TestTheWorstWindowFollowsTheTargetAndTheSpan(t *testing.T) {
 		{3601e3, new(1e9), "&{0 1e+09 0.75} 0.75"}, // that of the tasks
 	} {
 		s := NewScorer(&metrics.SLA{TTFTMs: new(100.0)}, &study.Target{WindowMs: c.windowMs})
-		for i := range WindowCalls {
-			at := c.spanMs * float64(i) / (WindowCalls - 1)
+		for i := range MinWindowCalls {
+			at := c.spanMs * float64(i) / (MinWindowCalls - 1)
 			s.Add(&metrics.Row{Status: metrics.Completed, ArrivalMs: at, FirstMs: at, LastMs: at, EndMs: at, OutputTokens: 1})
 			s.Task(at, i%4 > 0)
 		}
@@ -47,7 +47,7 @@ func TestLostAndClippedCallsAndLateTasksAreCountedAsMisses(t *testing.T) {
 	expect.NoError(t, err)
 	expect.Same(t, "misses, saturation and span", fmt.Sprint(got.Misses, got.Saturated, got.SpanMs), fmt.Sprint(study.Misses{NotCompleted: 5, Tasks: 1}, false, 0))
 	expect.Same(t, "a clipped call", missesOf(nil, &metrics.Row{Status: metrics.Completed, Reason: metrics.ContextClipped}), notCompleted)
-	expect.Near(t, "prices to nine digits", Round(1.0000000014), 1.000000001)
+	expect.Near(t, "prices to nine digits", RoundUSD(1.0000000014), 1.000000001)
 }
 
 func TestATrialWeighsAtLeastItsRanks(t *testing.T) {

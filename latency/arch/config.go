@@ -194,7 +194,7 @@ var notFinite = regexp.MustCompile(`([:,\[]\s*)(?:-?Infinity|NaN)\b`)
 
 // decodeJSON decodes one JSON value and rejects trailing data.
 func decodeJSON(text []byte, v any) error {
-	text = notFinite.ReplaceAll(textfile.JSON(text), []byte("${1}null"))
+	text = notFinite.ReplaceAll(textfile.RepairJSON(text), []byte("${1}null"))
 	d := json.NewDecoder(bytes.NewReader(text))
 	if err := d.Decode(v); err != nil {
 		if syntaxErr := (*json.SyntaxError)(nil); errors.As(err, &syntaxErr) {

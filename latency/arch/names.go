@@ -27,7 +27,7 @@ func Find(name string) (*Model, error) {
 	if m := findWithSuffixes(want[strings.LastIndexByte(want, '/')+1:]); m != nil {
 		return m, nil
 	}
-	return nil, &invalid.Name{Name: name, Wording: unknownModelError(name)}
+	return nil, &invalid.NameError{Name: name, Wording: unknownModelError(name)}
 }
 
 // Match returns the name under which [Find] knows the model in a text such as "Qwen 2.5 7B" or

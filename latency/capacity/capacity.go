@@ -273,7 +273,7 @@ func weightBytes(d *work.Deployment, padding float64) float64 {
 func componentBytes(d *work.Deployment) func(c arch.Component, numGPUs int) float64 {
 	params := d.Model.Params()
 	return func(c arch.Component, numGPUs int) float64 {
-		return checkpoint.Bytes(d.Model, &d.Weights, c, params[c]) / float64(numGPUs)
+		return checkpoint.ComponentBytes(d.Model, &d.Weights, c, params[c]) / float64(numGPUs)
 	}
 }
 

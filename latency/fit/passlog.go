@@ -65,7 +65,7 @@ func ReadPassLog(file string, r io.Reader) ([]Logged, error) {
 	lines := bufio.NewScanner(r)
 	lines.Buffer(nil, maxLineBytes)
 	for lineNum := 1; lines.Scan(); lineNum++ {
-		text := bytes.TrimSpace(textfile.JSON(lines.Bytes()))
+		text := bytes.TrimSpace(textfile.RepairJSON(lines.Bytes()))
 		if len(text) == 0 || textfile.IsFence(text) {
 			continue
 		}

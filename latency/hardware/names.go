@@ -31,7 +31,7 @@ func Find(name string) (GPU, error) {
 	parsed := parseName(name)
 	matches := lists.Filter(catalogueEntries(), func(entry catalogueEntry) bool { return entry.matches(parsed) })
 	if matches == nil {
-		return GPU{}, &invalid.Name{Name: name, Wording: unknownGPUError(name, parsed.product)}
+		return GPU{}, &invalid.NameError{Name: name, Wording: unknownGPUError(name, parsed.product)}
 	}
 
 	// Among several variants, prefer the one that the bare product name stands for.

@@ -353,7 +353,7 @@ func (t *Tables) Collective(o *work.Op, gpu *hardware.GPU, custom bool) (Message
 		law.LaunchMs *= 1.5 // the growth from 4 to 8 ranks
 	}
 	if support.JoinedByPCIe(gpu) && o.Method == work.Gather {
-		law.Efficiency = support.PCIeShare
+		law.Efficiency = support.PCIeEfficiency
 	}
 
 	passesCPUs := gpu.Link <= gpu.Host && gpu.Domain <= 2*gpusPerSocket

@@ -77,7 +77,7 @@ func Find(name string) (Format, error) {
 
 	unknown := usererr.Unknown("", "number format", name, nil).Remedy("Use %s.", usererr.Or(Names())).
 		Remedy("You can also write awq or gptq for int4, and fp16 for bf16.")
-	return Format{}, &invalid.Name{Name: name, Wording: unknown}
+	return Format{}, &invalid.NameError{Name: name, Wording: unknown}
 }
 
 // Names lists the formats.

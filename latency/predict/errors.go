@@ -18,14 +18,14 @@ func settingError(field string, value any, err error) error {
 		return invalid.Setting(field, value, unreadable.Wrap(err))
 	}
 
-	if unknown, ok := errors.AsType[*invalid.Name](err); ok && unknown.Name == value {
+	if unknown, ok := errors.AsType[*invalid.NameError](err); ok && unknown.Name == value {
 		named := invalid.Setting(field, value, usererr.New("%s: %w", usererr.This, err))
 		named.Want = unknown.Wording.Expectation()
 		return named
 	}
 
 	// The key of a layout error may lie in another section, so the caller needs the error's type.
-	if layoutErr, ok := errors.AsType[*invalid.Layout](err); ok {
+	if layoutErr, ok := errors.AsType[*invalid.LayoutError](err); ok {
 		_, name, _ := strings.Cut(layoutErr.Key, ".")
 		return invalid.Setting(name, nil, layoutErr.Wording.Wrap(err))
 	}

@@ -109,7 +109,7 @@ func readJSON(path string, into any, example string) error {
 	if err != nil {
 		return err
 	}
-	text = textfile.JSON(text)
+	text = textfile.RepairJSON(text)
 	if len(bytes.TrimSpace(text)) == 0 {
 		return usererr.New("the file is empty").Remedy("Write JSON such as %s", example)
 	}
@@ -122,7 +122,7 @@ func readJSON(path string, into any, example string) error {
 		return invalid.OnLine(line, withExample(err))
 	}
 
-	err = jsonfield.Named(decoder.Decode(into), text, into)
+	err = jsonfield.WithFieldPath(decoder.Decode(into), text, into)
 	if e, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		return atOffset(e.Offset, usererr.New("%s cannot be a JSON %s", cmp.Or(e.Field, "the file"), e.Value))
 	}

@@ -105,7 +105,7 @@ func validateCheckpointSize(m *arch.Model, s latency.Settings) error {
 	if size == 0 {
 		return nil
 	}
-	if minBytes, maxBytes := checkpoint.Sizes(m); size < minBytes || size > maxBytes {
+	if minBytes, maxBytes := checkpoint.SizeRange(m); size < minBytes || size > maxBytes {
 		valid := fmt.Sprintf("from %s to %s bytes for %s", human.Count(float64(minBytes)), human.Count(float64(maxBytes)), m.Name)
 		return invalid.Setting("checkpoint_bytes", size, usererr.Invalid(usererr.This, size, valid).
 			Remedy("Give the size of all weight files in bytes, or remove the setting."))

@@ -55,7 +55,7 @@ func (s *Setup) Weigh(terms []calibration.Term, scope calibration.Scope) {
 	}
 	s.adaptToH20()
 
-	s.FrontMs = FrontMs * calibration.Factor(terms, calibration.Front, scope)
+	s.FrontMs = FrontMs * calibration.Factor(terms, calibration.FrontEnd, scope)
 	if s.Front != nil {
 		s.Front = new(*s.Front)
 		s.Front.Ms = s.FrontMs

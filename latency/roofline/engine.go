@@ -86,7 +86,7 @@ func FindEngine(name string) (Engine, error) {
 		names = append(names, e.Name)
 	}
 	unknown := usererr.Unknown("", "engine", name, names).Remedy("For what they stand for, run: reprise help config latency.engine")
-	return Engine{}, &invalid.Name{Name: name, Wording: unknown}
+	return Engine{}, &invalid.NameError{Name: name, Wording: unknown}
 }
 
 // readEngines reads presets in the format of the embedded engines.csv.

@@ -40,11 +40,11 @@ func (s *Setup) layoutKind() string {
 	case l.PP > 1:
 		return calibration.Pipeline
 	case hasCoupledRanks && spansNodes:
-		return calibration.Wide
+		return calibration.WideEP
 	case hasCoupledRanks:
-		return calibration.Ranks
+		return calibration.AttentionDP
 	case spansNodes:
-		return calibration.Nodes
+		return calibration.MultiNode
 	}
 	return calibration.Tensor
 }

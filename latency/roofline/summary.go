@@ -63,7 +63,7 @@ func summarize(s calibration.Scope, experts bool) (Calibration, bool) {
 	for g := range Groups {
 		c.Factors[g] = calibration.Factor(calibration.Terms(), g.String(), s)
 	}
-	c.FrontMs = FrontMs * calibration.Factor(calibration.Terms(), calibration.Front, s)
+	c.FrontMs = FrontMs * calibration.Factor(calibration.Terms(), calibration.FrontEnd, s)
 
 	tpot, measured := calibration.FindErrors(calibration.TPOT, s)
 	ttft, _ := calibration.FindErrors(calibration.TTFT, s)

@@ -171,7 +171,7 @@ func TestADeploymentIsDescribedByWhatMayNotHaveBeenMeasured(t *testing.T) {
 	l.DCP = 2
 	s = setup(t, "llama-3.1-70b", "h200-sxm", "", "vllm", l)
 	s.Draft.Tokens = 1
-	expect.Same(t, "divided", fmt.Sprint(s.Describe(0).Traits, s.layoutKind()), fmt.Sprint(calibration.Speculative|calibration.DividedContext, calibration.Nodes))
+	expect.Same(t, "divided", fmt.Sprint(s.Describe(0).Traits, s.layoutKind()), fmt.Sprint(calibration.Speculative|calibration.DividedContext, calibration.MultiNode))
 }
 
 func TestConvertingWeightsSlowsLargeProductsOnTheA100(t *testing.T) {

@@ -122,7 +122,7 @@ func New(d Deployment) (*Deployment, error) {
 // parallelSizeError returns the error for an invalid parallel size. The format continues "KEY must".
 func parallelSizeError(key string, size int, format string, args ...any) error {
 	rule := fmt.Sprintf(format, args...)
-	return &invalid.Layout{Key: key, Wording: usererr.New("%s must %s, but is %d", usererr.This, rule, size)}
+	return &invalid.LayoutError{Key: key, Wording: usererr.New("%s must %s, but is %d", usererr.This, rule, size)}
 }
 
 // validateRanges rejects a parallel size that no model can have.

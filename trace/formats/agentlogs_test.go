@@ -36,7 +36,7 @@ func FuzzAgentLogs(f *testing.F) {
 		if err == nil {
 			tracetest.Check(t, tr)
 			written, _ := os.ReadFile(rewritten(t, tr, trace.Native).Report().Files[0].Path)
-			shown = string(written) + tracetest.Report(tr.Report())
+			shown = string(written) + tracetest.FormatReport(tr.Report())
 		}
 		if seeds[content] && strings.Contains(shown, "SECRET") {
 			t.Errorf("text is shown: %s", shown)

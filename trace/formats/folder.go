@@ -103,13 +103,13 @@ func noteFolders(t trace.Trace, skipped []string) {
 	models := map[string]bool{}
 	for _, f := range r.Files {
 		for _, p := range readerkit.PartitionsOf(f.Path) {
-			if readerkit.LookOf(p.Name) == readerkit.LikeModel {
+			if readerkit.GuessFieldKind(p.Name) == readerkit.LikeModel {
 				models[p.Name+"="+p.Value] = true
 			}
 		}
 	}
 
 	if len(r.Files) > 1 && len(models) > 1 {
-		r.Notes = append(r.Notes, readerkit.SeveralModels+readerkit.Brief(slices.Sorted(maps.Keys(models)), ", ")+"; give the folder of one")
+		r.Notes = append(r.Notes, readerkit.SeveralModels+readerkit.JoinTruncated(slices.Sorted(maps.Keys(models)), ", ")+"; give the folder of one")
 	}
 }

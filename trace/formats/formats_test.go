@@ -164,7 +164,7 @@ func TestWritableFormatsRoundTrip(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got, want := tracetest.Story(tracetest.Tasks(t, back)), tracetest.Story(want[:50]); got != want {
+		if got, want := tracetest.FormatTasks(tracetest.Tasks(t, back)), tracetest.FormatTasks(want[:50]); got != want {
 			t.Errorf("%s:\n%s\nwant\n%s", name, got, want)
 		}
 	}

@@ -24,7 +24,7 @@ func init() {
 
 // openNative rejects options that the file's header already defines.
 func openNative(inputs []*trace.Input, o Options) (trace.Trace, error) {
-	if err := readerkit.RefuseBlockOptions(o.BlockSize, o.IDs, o.IDsCover, "the header of a native trace defines it"); err != nil {
+	if err := readerkit.RejectBlockOptions(o.BlockSize, o.IDs, o.IDsCover, "the header of a native trace defines it"); err != nil {
 		return nil, err
 	}
 	t, err := trace.OpenNative(inputs)
@@ -43,7 +43,7 @@ var nativeFields = regexp.MustCompile(`^(session|model|tokenizer|source|server|d
 
 // unreadFieldNotes returns the warnings about fields that another program added to the first rows.
 func unreadFieldNotes(inputs []*trace.Input) []trace.Note {
-	unread := readerkit.Unread{Known: nativeFields, Sampled: true}
+	unread := readerkit.UnreadFields{Known: nativeFields, Sampled: true}
 	numRows := 0
 	for _, in := range inputs {
 		head, _ := in.Head() // validation has reported any error

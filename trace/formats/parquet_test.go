@@ -39,7 +39,7 @@ func TestParquetGivesTheTasksOfTheSameRowsAsText(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			story := tracetest.Story(tracetest.Tasks(t, tr))
+			story := tracetest.FormatTasks(tracetest.Tasks(t, tr))
 			if tr.Header().Format == "mooncake" { // a JSON file has no line of column names
 				story = strings.ReplaceAll(story, "request_1", "request_2")
 			}

@@ -37,7 +37,7 @@ func TestScenarios(t *testing.T) {
 			tracetest.Check(t, tr)
 			checkWriters(t, tr)
 			checkCopies(t, tr)
-			return tr.Header().Format + ", " + tracetest.Report(tr.Report()) + tracetest.Story(tracetest.Tasks(t, tr))
+			return tr.Header().Format + ", " + tracetest.FormatReport(tr.Report()) + tracetest.FormatTasks(tracetest.Tasks(t, tr))
 		})
 	})
 }
@@ -67,7 +67,7 @@ func checkWriters(t *testing.T, tr trace.Trace) {
 	}
 	for _, name := range names {
 		if got, want := rewritten(t, tr, name).Report(), tr.Report(); got.Calls != want.Calls || got.InputTokens != want.InputTokens || got.OutputTokens != want.OutputTokens {
-			t.Errorf("%s: %swant %s", name, tracetest.Report(got), tracetest.Report(want))
+			t.Errorf("%s: %swant %s", name, tracetest.FormatReport(got), tracetest.FormatReport(want))
 		}
 	}
 }

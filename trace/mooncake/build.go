@@ -283,7 +283,7 @@ func (r *reader) Describe(h *trace.Header, report *trace.Report) error {
 // with seconds, such as guidellm in its replay traces, and then mostly without block ids.
 func warnAboutTimeUnit(r *trace.Report, withIDs bool) {
 	// The rate that counts as suspicious is lower without block ids, and lower still with a fractional last timestamp.
-	perSecond := float64(readerkit.TooFast)
+	perSecond := float64(readerkit.MaxPlausibleRate)
 	if !withIDs {
 		perSecond = 100
 	}
@@ -296,7 +296,7 @@ func warnAboutTimeUnit(r *trace.Report, withIDs bool) {
 	case trace.IsUnixMs(1000 * r.FirstMs):
 		text := fmt.Sprintf("timestamps look like Unix seconds, but this format has milliseconds: they span %.6g ms %s", spanMs, secondsAdvice)
 		r.AddNote(trace.Note{Text: text, Advice: secondsAdvice, OnArrivals: true})
-	case readerkit.Crowded(r, perSecond):
+	case readerkit.ArrivesTooFast(r, perSecond):
 		text := fmt.Sprintf("timestamps are read as milliseconds, so %d tasks arrive within %.6g ms %s", r.Tasks-r.Untimed, spanMs, timeUnitAdvice)
 		r.AddNote(trace.Note{Text: text, Advice: timeUnitAdvice, OnArrivals: true})
 	}

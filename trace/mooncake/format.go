@@ -44,7 +44,7 @@ func Open(inputs []*trace.Input, o Options) (trace.Trace, error) {
 		return nil, usererr.Invalid("time_unit", o.TimeUnit, "s, ms, us or ns")
 	}
 
-	var declared mooncaketable.Declared
+	var declared mooncaketable.DeclaredBlockSize
 	for _, in := range inputs {
 		if err := f.peekFirstRow(in, &declared); err != nil {
 			return nil, err
@@ -83,7 +83,7 @@ func Open(inputs []*trace.Input, o Options) (trace.Trace, error) {
 
 // peekFirstRow detects a table and reads block_size and ids_cover from the first row. Options take
 // precedence; a row that contradicts them is rejected later.
-func (f *rowFormat) peekFirstRow(in *trace.Input, declared *mooncaketable.Declared) error {
+func (f *rowFormat) peekFirstRow(in *trace.Input, declared *mooncaketable.DeclaredBlockSize) error {
 	row, err := f.sheets.Add(in)
 	if isAuto(f.idsCover) && gjson.GetBytes(row, "ids_cover").Str == trace.CoverFull {
 		f.idsCover = trace.CoverFull
@@ -93,7 +93,7 @@ func (f *rowFormat) peekFirstRow(in *trace.Input, declared *mooncaketable.Declar
 
 // checkUnused returns a setting error for each block id option, for a trace without ids.
 func (o *Options) checkUnused() error {
-	return readerkit.RefuseBlockOptions(o.BlockSize, o.IDs, o.IDsCover, "no row has hash_ids")
+	return readerkit.RejectBlockOptions(o.BlockSize, o.IDs, o.IDsCover, "no row has hash_ids")
 }
 
 func isAuto(option string) bool { return option == "" || option == "auto" }
@@ -156,7 +156,7 @@ func Sniff(head []byte) bool {
 			case "output_length", "output_tokens":
 				hasOutput = true
 			default:
-				if slices.Contains(mooncaketable.Foreign, name) {
+				if slices.Contains(mooncaketable.ForeignFields, name) {
 					return false
 				}
 			}

@@ -71,7 +71,7 @@ func checkRows(t *testing.T, path string) {
 		l := n.Input.Leaf()
 		if task.ReleaseMs != want.Timestamp || n.InputTokens != want.InputLength || n.OutputTokens != want.OutputLength ||
 			!slices.Equal(l.BlockIDs, want.HashIDs) || l.BlockSize != 512 || l.Scope != 0 || n.Line != int32(i+1) {
-			t.Fatalf("%s:%d: read %s", path, i+1, tracetest.Story(tasks[i:i+1]))
+			t.Fatalf("%s:%d: read %s", path, i+1, tracetest.FormatTasks(tasks[i:i+1]))
 		}
 	}
 	if h := tr.Header(); h.Depth != trace.Blocks || h.BlockSize != 512 || h.IDs != trace.IDsGlobal || h.Format != "mooncake" {
@@ -114,7 +114,7 @@ func TestFactsOfTheFullTraces(t *testing.T) {
 				t.Errorf("file %+v", r.Files[0])
 			}
 			if r.Tasks != c.tasks || r.FirstMs != 0 || r.LastMs != c.lastMs || r.OutOfOrder != 0 || !r.Independent {
-				t.Errorf("report %s", tracetest.Report(r))
+				t.Errorf("report %s", tracetest.FormatReport(r))
 			}
 			if in, out := float64(r.InputTokens)/float64(r.Calls), float64(r.OutputTokens)/float64(r.Calls); math.Abs(in-c.inMean) > 0.005 || math.Abs(out-c.outMean) > 0.005 {
 				t.Errorf("mean lengths %v and %v", in, out)
@@ -212,7 +212,7 @@ func describe(t testing.TB, dir string, lines []string, suffix string) string {
 			task.ID = "request"
 		}
 	}
-	return tracetest.Story(tasks)
+	return tracetest.FormatTasks(tasks)
 }
 
 func TestOrderOfRowsDoesNotMatter(t *testing.T) {
@@ -258,7 +258,7 @@ func TestWrittenTraceRoundTrips(t *testing.T) {
 				r.Fatalf("written twice, with different bytes")
 			}
 			second := load(t, path+".zst")
-			if a, b := tracetest.Story(unnamed(t, first)), tracetest.Story(unnamed(t, second)); a != b {
+			if a, b := tracetest.FormatTasks(unnamed(t, first)), tracetest.FormatTasks(unnamed(t, second)); a != b {
 				r.Fatalf("written:\n%s\nread back:\n%s", a, b)
 			}
 			first, want = second, got

@@ -210,9 +210,9 @@ func (r *reader) skipUnknown(name string, request *row) {
 	s := &r.scanner
 	switch value := s.Raw(); name {
 	case "chat_id", "parent_chat_id":
-		s.Refuse("", jsonrow.Excerpt(value), "no such field", readerkit.OfOtherFormat("bailian"))
+		s.Refuse("", jsonrow.Excerpt(value), "no such field", readerkit.OtherFormatError("bailian"))
 	case "wait_for", "dependencies":
-		s.Refuse("", jsonrow.Excerpt(value), "no such field", readerkit.OfOtherFormat("agentic-mooncake"))
+		s.Refuse("", jsonrow.Excerpt(value), "no such field", readerkit.OtherFormatError("agentic-mooncake"))
 	case "context_mode", "message_mode":
 		request.declaresWholePrompt = true
 		if !bytes.HasPrefix(value, []byte(`"message_array`)) && string(value) != `"history"` {
@@ -309,7 +309,7 @@ type reader struct {
 	turnOrder    []int
 	turnTimesMs  []float64
 	stats        readStats
-	unreadFields readerkit.Unread
+	unreadFields readerkit.UnreadFields
 	deltas       deltaEvidence
 	sizeSearch   sizeSearch
 }

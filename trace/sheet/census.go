@@ -49,7 +49,7 @@ func (f *logFormat) filterDuplicate(row *logRow) error {
 // logStats counts what the optional columns say of the requests, during validation.
 type logStats struct {
 	identityHashes, sessionHashes []uint64 // a hash for each row that has one
-	models                        readerkit.Models
+	models                        readerkit.ModelCounts
 	evidenceByModel               map[string]*usage.Evidence
 	traceIDs                      []uint64 // the first different ones, up to manyTraces
 	overlaps                      overlapCounts
@@ -75,7 +75,7 @@ type logStats struct {
 const manyTraces = 3
 
 func newLogStats() logStats {
-	return logStats{exports: exportsByFile{}, models: readerkit.Models{}, evidenceByModel: map[string]*usage.Evidence{},
+	return logStats{exports: exportsByFile{}, models: readerkit.ModelCounts{}, evidenceByModel: map[string]*usage.Evidence{},
 		ticks: fileTicks{}, firstHits: firstHits{bySession: map[uint64]firstHit{}, sessionlessByHit: map[int32]int{}}, pendingLenders: newLenders(),
 		overlaps: overlapCounts{countedTwice: map[string]int{}, totalTooLow: map[string]int{}}}
 }

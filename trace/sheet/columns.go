@@ -319,7 +319,7 @@ func (c *columnSet) joinNames(separator string) string {
 			names = append(names, name)
 		}
 	}
-	return readerkit.Brief(table.Shown(names), separator)
+	return readerkit.JoinTruncated(table.QuotableNames(names), separator)
 }
 
 // describeColumns names the columns in a sentence.
@@ -349,7 +349,7 @@ func Sniff(head []byte) bool {
 // validateHeader rejects a header that lacks token counts or is ambiguous.
 func (c *columnSet) validateHeader(place trace.Place, head []byte) error {
 	if c.Column("hash_ids") >= 0 && !c.options.timesOnly {
-		return place.Fault("hash_ids", "block ids", "no such column").Worded(readerkit.OfOtherFormat("mooncake"))
+		return place.Fault("hash_ids", "block ids", "no such column").Worded(readerkit.OtherFormatError("mooncake"))
 	}
 
 	for r := range numRoles {

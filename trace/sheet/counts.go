@@ -44,8 +44,8 @@ func (c *columnSet) findUsageColumns() {
 }
 
 var (
-	plainPromptField = usage.Named("promptTokenCount") // a plain count, whose name implies no rule
-	outputField      = usage.Named("completion_tokens")
+	plainPromptField = usage.FieldAt("promptTokenCount") // a plain count, whose name implies no rule
+	outputField      = usage.FieldAt("completion_tokens")
 )
 
 // inputField returns the provider's field that a column of input tokens is named after.
@@ -53,9 +53,9 @@ func inputField(key string) usage.Field {
 	switch {
 	case strings.Contains(key, "genai"): // OpenTelemetry's count includes cached tokens
 	case strings.HasSuffix(key, "prompttokens"):
-		return usage.Named("prompt_tokens")
+		return usage.FieldAt("prompt_tokens")
 	case strings.HasSuffix(key, "inputtokens"), strings.HasSuffix(key, "inputtokencount"):
-		return usage.Named("input_tokens")
+		return usage.FieldAt("input_tokens")
 	}
 	return plainPromptField
 }
@@ -66,19 +66,19 @@ func usageField(m columnMeaning, key string) usage.Field {
 	isSeparate := strings.Contains(key, "cachereadinput") || strings.Contains(key, "cachecreationinput") || strings.Contains(key, "cachewriteinput")
 	switch {
 	case m == colCacheRead && isSeparate:
-		return usage.Named("cache_read_input_tokens")
+		return usage.FieldAt("cache_read_input_tokens")
 	case m == colCacheRead:
-		return usage.Named("prompt_tokens_details.cached_tokens")
+		return usage.FieldAt("prompt_tokens_details.cached_tokens")
 	case m == colCacheWrite && isSeparate:
-		return usage.Named("cache_creation_input_tokens")
+		return usage.FieldAt("cache_creation_input_tokens")
 	case m == colCacheWrite:
-		return usage.Named("prompt_tokens_details.cache_write_tokens")
+		return usage.FieldAt("prompt_tokens_details.cache_write_tokens")
 	case m == colReasoning && strings.Contains(key, "thoughts"):
-		return usage.Named("thoughtsTokenCount")
+		return usage.FieldAt("thoughtsTokenCount")
 	case m == colReasoning:
-		return usage.Named("completion_tokens_details.reasoning_tokens")
+		return usage.FieldAt("completion_tokens_details.reasoning_tokens")
 	}
-	return usage.Named("total_tokens")
+	return usage.FieldAt("total_tokens")
 }
 
 // readCounts reads a row's token counts. They are 0 if it has none, which hasCounts reports.

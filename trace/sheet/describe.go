@@ -131,7 +131,7 @@ func (f *fileLayout) noteTimeGuesses(report *trace.Report, isUnitKnown bool) {
 	if f.clock.unit != nil && !isUnitKnown && report.LastMs > report.FirstMs {
 		readAs := fmt.Sprintf("read as %v, which spans %s", f.clock, formatDuration(report.LastMs-report.FirstMs))
 		switch {
-		case f.explicitUnit != nil && readerkit.Crowded(report, readerkit.TooFast):
+		case f.explicitUnit != nil && readerkit.ArrivesTooFast(report, readerkit.MaxPlausibleRate):
 			text := fmt.Sprintf("%s is %s for %d requests %s", f.roleColumnName(roleArrival), readAs, report.Tasks, correctUnitAdvice)
 			report.AddNote(trace.Note{Text: text, Advice: correctUnitAdvice, OnArrivals: true})
 		case f.explicitUnit != nil:
@@ -155,7 +155,7 @@ func plausibleSeconds(r *trace.Report) bool {
 	if math.Mod(r.LastMs, 1000) != 0 {
 		maxGapMs = 10e3
 	}
-	return gapMs <= maxGapMs && !readerkit.Crowded(r, readerkit.TooFast)
+	return gapMs <= maxGapMs && !readerkit.ArrivesTooFast(r, readerkit.MaxPlausibleRate)
 }
 
 func (f *logFormat) reading() trace.Reading {

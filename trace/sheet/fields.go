@@ -155,7 +155,7 @@ func (c *columnSet) readEmbeddedObject(text string, f *jsonField, state *rowSpli
 	}
 
 	state.textBufs[f.depth] = append(state.textBufs[f.depth][:0], text...)
-	if read(state.textBufs[f.depth]) || read(fromPython(textfile.UTF8(state.textBufs[f.depth]))) || !state.discoversFields || f.malformedHasCounts {
+	if read(state.textBufs[f.depth]) || read(fromPython(textfile.ToUTF8(state.textBufs[f.depth]))) || !state.discoversFields || f.malformedHasCounts {
 		return
 	}
 

@@ -24,7 +24,7 @@ func mustRead(t *testing.T, o Options, text string) trace.Trace {
 
 func opposite(t *testing.T, tr trace.Trace, assumption string) trace.Trace {
 	t.Helper()
-	other, err := tasks.Opposite(tr, assumption)
+	other, err := tasks.WithOppositeAssumption(tr, assumption)
 	if err != nil || other == tr {
 		t.Fatalf("no opposite of %s in %v: %v", assumption, tr.Report().Assumptions, err)
 	}

@@ -245,7 +245,7 @@ func TestASurplusOfEarlySessionsIsUnderWayInTheOpposite(t *testing.T) {
 			lines(20, func(i int) string { return fmt.Sprintf("%d.5,s%d,900,1\n%d.5,s%d,950,1", i, i, i+20, i) })+
 			lines(later, func(i int) string { return fmt.Sprintf("%d.7,new%d,900,1", i+21, i) }))
 		expect.Equal(t, "the log itself starts cold", tr.Report().OpeningMs, 0)
-		warm, err := tasks.Opposite(tr, tasks.NewSessions)
+		warm, err := tasks.WithOppositeAssumption(tr, tasks.NewSessions)
 		expect.NoError(t, err)
 		underWay := 0
 		for _, task := range tracetest.Tasks(t, warm) {

@@ -224,7 +224,7 @@ func (r *rowReader) noteUnknownCacheStatus(file *fileLayout) {
 	if text == "" || file.exporter != genericExporter || file.options.Logged || r.stats.unknownCacheStatus != "" {
 		return
 	}
-	if !isTrue(text) && !missPattern.MatchString(table.Truth(text)) && !hitPattern.MatchString(text) {
+	if !isTrue(text) && !missPattern.MatchString(table.NormalizeBool(text)) && !hitPattern.MatchString(text) {
 		r.stats.unknownCacheStatus = quoteCell(text)
 	}
 }
@@ -245,7 +245,7 @@ func (f *fileLayout) isResponseHit(row *logRow, cells []string) bool {
 }
 
 func isTrue(cell string) bool {
-	return cell != "" && slices.Contains([]string{"true", "t", "yes", "1", "hit"}, strings.ToLower(table.Truth(cell)))
+	return cell != "" && slices.Contains([]string{"true", "t", "yes", "1", "hit"}, strings.ToLower(table.NormalizeBool(cell)))
 }
 
 // addNote adds a note to the report once. Unless noteList is nil, it also adds the note to that list, such as

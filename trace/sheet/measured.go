@@ -346,7 +346,7 @@ func (r *rowReader) readServingResult(file *fileLayout, row *logRow, slab *trace
 
 	result.finish = m.finishReason(r.cells)
 	if m.has(measureInstance) && !slices.Contains(nullSpellings, r.cells[m.columns[measureInstance][0]]) {
-		result.instance = slab.Text(textfile.UTF8([]byte(lastUpstream(r.cells[m.columns[measureInstance][0]]))))
+		result.instance = slab.Text(textfile.ToUTF8([]byte(lastUpstream(r.cells[m.columns[measureInstance][0]]))))
 	}
 }
 

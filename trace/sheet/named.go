@@ -170,7 +170,7 @@ func (f *fileLayout) unknownColumnError(field, name string) *setting.Error {
 
 // unitOfName returns the unit that ends the name of a column, as in elapsed_ms, or nil.
 func unitOfName(name string) *timeUnit {
-	if words := readerkit.Words(name); len(words) > 1 {
+	if words := readerkit.SplitWords(name); len(words) > 1 {
 		return unitNamed(words[len(words)-1])
 	}
 	return nil
@@ -216,7 +216,7 @@ var shellSafePattern = regexp.MustCompile(`^[\w.-]+$`)
 // flagFor returns the flag that names a column, as it is typed.
 func flagFor(settingKey, name string) string {
 	if !shellSafePattern.MatchString(name) {
-		name = "'" + strings.ReplaceAll(readerkit.Brief([]string{name}, ""), "'", `'\''`) + "'"
+		name = "'" + strings.ReplaceAll(readerkit.JoinTruncated([]string{name}, ""), "'", `'\''`) + "'"
 	}
 	return "--column " + settingKey + "=" + name
 }
@@ -225,7 +225,7 @@ func flagFor(settingKey, name string) string {
 func (c *columnSet) guessColumn(r columnRole, values []string) int {
 	best, bestScore := -1, 0
 	for i, name := range c.Names {
-		words := strings.Join(readerkit.Words(name), " ")
+		words := strings.Join(readerkit.SplitWords(name), " ")
 		_, isInteger := c.Whole(values[i], i)
 		_, isNumber := c.numberSyntax(i).Number(values[i])
 		_, isDate := table.Date(values[i], table.DayFirst)
@@ -269,7 +269,7 @@ func (c *columnSet) firstValues(head []byte) []string {
 // line break. It returns "" for fewer than two columns.
 func Found(head []byte) string {
 	c := findColumns(head, &Options{}, nil)
-	if c == nil || len(table.Shown(c.Names)) < 2 {
+	if c == nil || len(table.QuotableNames(c.Names)) < 2 {
 		return ""
 	}
 

@@ -41,7 +41,7 @@ func (o *Options) fillsGaps() bool { return !o.Plain && !o.Logged && !o.timesOnl
 
 // Idle returns a setting error for each block id option that is set: tables have no ids.
 func Idle(blockSize int, ids, cover string) error {
-	return readerkit.RefuseBlockOptions(blockSize, ids, cover, "a table has no block ids")
+	return readerkit.RejectBlockOptions(blockSize, ids, cover, "a table has no block ids")
 }
 
 // validateFor returns a setting error for each option that a file gives nothing to act on.

@@ -109,7 +109,7 @@ func finishOf(measure measureKind, cell string) string {
 		return trace.FinishCancelled
 	case measure == measureSucceeded && !isTrue(cell):
 		return trace.FinishFailed
-	case measure == measureError && slices.Contains(noErrorValues, strings.ToLower(table.Truth(cell))):
+	case measure == measureError && slices.Contains(noErrorValues, strings.ToLower(table.NormalizeBool(cell))):
 	case measure == measureStatus || measure == measureError:
 		code := leadingStatusCode(cell)
 		if code == statusClientClosed || cancelledPattern.MatchString(cell) {

@@ -120,7 +120,7 @@ func (r *rowReader) Parse(line []byte, place trace.Place, row *logRow, slab *tra
 	row.place = place
 	row.timeMs = trace.Untimed()
 	row.hasTotalLabel = table.IsTotal(file.cellsInRow(cells))
-	if r.format.keepIDs && file.resultIDColumn >= 0 && !table.Shortened(cells[file.resultIDColumn]) {
+	if r.format.keepIDs && file.resultIDColumn >= 0 && !table.IsRounded(cells[file.resultIDColumn]) {
 		row.id = trace.CurrentID(cellAsName(cells[file.resultIDColumn], slab))
 	}
 	if file.hasMeaning(colModel) {
@@ -159,7 +159,7 @@ const reasonRowOfTotals = "a row of totals"
 
 // cellAsName returns a cell as the name of something.
 func cellAsName(cell string, slab *trace.Slab) string {
-	return table.UnescapeFormula(slab.Text(textfile.UTF8([]byte(cell))))
+	return table.UnescapeFormula(slab.Text(textfile.ToUTF8([]byte(cell))))
 }
 
 // readCall reads a row's counts, and leaves it out if they are not those of a call.
@@ -198,7 +198,7 @@ func (r *rowReader) readCall(file *fileLayout, row *logRow, line []byte) error {
 func (r *rowReader) readIdentity(file *fileLayout, row *logRow, slab *trace.Slab) error {
 	if file.hasMeaning(colSession) {
 		row.session = cellAsName(file.cellFor(colSession, r.cells), slab)
-		if table.Shortened(row.session) {
+		if table.IsRounded(row.session) {
 			return row.place.Fault(file.meaningColumnName(colSession), quoteCell(row.session), table.WantDigits).Worded(table.RoundedNumber(row.session))
 		}
 	}
@@ -234,7 +234,7 @@ func (r *rowReader) readArrival(file *fileLayout, row *logRow) error {
 		return nil
 	}
 	text := file.timeText(r.cells)
-	if table.Shortened(text) {
+	if table.IsRounded(text) {
 		return row.place.Fault(file.roleColumnName(roleArrival), quoteCell(text), table.WantDigits).Worded(table.RoundedNumber(text))
 	}
 

@@ -94,7 +94,7 @@ type logFormat struct {
 	firstRowByIdentity map[uint64]trace.Place // the first row of each identity that several rows have
 	crossFileCopies    map[trace.Place]bool   // the rows that another file has too; nil until they are known
 	numIDCollisions    int                    // rows with the id and the counts of a row in another file, at another time
-	otherModels        readerkit.Models
+	otherModels        readerkit.ModelCounts
 	spans              spanTree
 	inputLacksCached   map[string]bool // the models whose input counts lack the cached tokens
 	hasLowTotals       map[string]bool // the models whose totals lack some parts of the usage
@@ -204,7 +204,7 @@ func (f logFormat) open(order table.DateOrder) (trace.Trace, error) {
 	for {
 		f.needsReread = false
 		f.hasFirstReader = false
-		f.otherModels = readerkit.Models{}
+		f.otherModels = readerkit.ModelCounts{}
 		f.filler = gapFiller{}
 		f.failures = nil
 		rows, err := trace.OpenRows(f.inputs, &f)

@@ -76,7 +76,7 @@ func TestColumnsAreFoundByNameAndFailedRequestsCounted(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got, want := tracetest.Report(tr.Report()), "left out: 1 rows, no input tokens\nleft out: 1 rows, no output tokens\n"; !strings.HasPrefix(got, "5 rows: 3 tasks") || !strings.Contains(got, want) {
+		if got, want := tracetest.FormatReport(tr.Report()), "left out: 1 rows, no input tokens\nleft out: 1 rows, no output tokens\n"; !strings.HasPrefix(got, "5 rows: 3 tasks") || !strings.Contains(got, want) {
 			t.Error(got)
 		}
 	}

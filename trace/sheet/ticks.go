@@ -206,7 +206,7 @@ func (s *spreadSource) spreadGroup() {
 	slices.Sort(times)
 
 	for i, task := range moved {
-		tasks.Move(task, times[i]-task.ReleaseMs)
+		tasks.ShiftTimes(task, times[i]-task.ReleaseMs)
 		task.ReleaseMs = times[i] // Move rounds, which could swap equal times
 	}
 	slices.SortStableFunc(s.group, func(a, b *trace.Task) int { return cmp.Compare(a.ReleaseMs, b.ReleaseMs) })

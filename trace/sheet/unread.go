@@ -16,11 +16,11 @@ import (
 // suspectColumn is an unread column whose name suggests that it would change a result.
 type suspectColumn struct {
 	column int
-	look   readerkit.Look
+	look   readerkit.FieldKind
 }
 
 // meaningByLook holds the meaning that a column of each look would have.
-var meaningByLook = map[readerkit.Look]columnMeaning{
+var meaningByLook = map[readerkit.FieldKind]columnMeaning{
 	readerkit.LikeCached: colCacheRead, readerkit.LikeReasoning: colReasoning,
 	readerkit.LikeModel: colModel, readerkit.LikeSession: colSession,
 }
@@ -32,12 +32,12 @@ func (c *columnSet) isPromising(name string) bool {
 	measure, measureRank, _ := measureOf(key)
 	isOutcome := measureRank >= 0 && measure >= measureInstance
 	return rank >= 0 || isOutcome || isRoleKey(key) || c.exporter.knowsKey(key) || c.options.namesColumn(name) ||
-		readerkit.LookOf(name) != readerkit.LikeNothing
+		readerkit.GuessFieldKind(name) != readerkit.LikeNothing
 }
 
 // watchIfSuspect makes validation watch the values of an unread column, if its name gives a reason.
 func (c *columnSet) watchIfSuspect(column int) {
-	look, key := readerkit.LookOf(c.Names[column]), c.Keys[column]
+	look, key := readerkit.GuessFieldKind(c.Names[column]), c.Keys[column]
 	m, hasMeaning := meaningByLook[look]
 	sharingChosen := c.options.Sharing != "" && (m == colSession || m == colCacheRead)
 	_, rank := meaningOf(key)
@@ -126,7 +126,7 @@ func (f *fileLayout) unreadNames() (names []string) {
 // warnOfUnreadColumns notes the unread columns that look as if they would change a result.
 func (f *fileLayout) warnOfUnreadColumns(report *trace.Report) {
 	var warnings, workWarnings, flags []string
-	proposed := map[readerkit.Look]bool{}
+	proposed := map[readerkit.FieldKind]bool{}
 	for _, s := range f.suspectColumns {
 		if !f.confirmedSuspects[s.column] {
 			continue
@@ -151,7 +151,7 @@ func (f *fileLayout) warnOfUnreadColumns(report *trace.Report) {
 		remedy = advice.On("trace.column", "(use %s, or none in place of a name)", strings.Join(flags, " "))
 	}
 	if warnings != nil {
-		text := fmt.Sprintf("some columns are not read: %s %s", readerkit.Brief(warnings, ", "), remedy)
+		text := fmt.Sprintf("some columns are not read: %s %s", readerkit.JoinTruncated(warnings, ", "), remedy)
 		report.AddNote(trace.Note{Text: text, Advice: remedy})
 	}
 

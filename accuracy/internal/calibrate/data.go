@@ -22,7 +22,7 @@ const numGroups = int(roofline.Groups) + 1
 
 func groupName(g int) string {
 	if g == numGroups-1 {
-		return calibration.Front
+		return calibration.FrontEnd
 	}
 	return roofline.Group(g).String()
 }
@@ -95,7 +95,7 @@ func (d *fitData) simulateCases(cases []*accuracy.Case, terms []calibration.Term
 		s.Weigh(terms, scope)
 	}})
 	if d.Rows == nil {
-		d.Rows = results.Of(outcomes)
+		d.Rows = results.NewRows(outcomes)
 	}
 
 	byID := map[string]*accuracy.Outcome{}

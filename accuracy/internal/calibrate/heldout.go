@@ -23,7 +23,7 @@ func (d *fitData) recordPredictions(fitVariant int, fitOf func(*timeSample) *joi
 		}
 		outcomes = append(outcomes, accuracy.Outcome{Value: accuracy.Value{ID: row.ID, Value: s.Value}, Predicted: ratio * s.Value})
 	}
-	results.Enter(d.Rows, fitVariant, outcomes)
+	results.RecordRatios(d.Rows, fitVariant, outcomes)
 }
 
 // crossValidateDeployments cross-validates by folds of deployments.
@@ -58,6 +58,6 @@ func (d *fitData) crossValidatePublishers(fullFit *jointFit, cases []*accuracy.C
 	outcomes, err := accuracy.Predict(context.Background(), cases, accuracy.Options{Weigh: func(c *accuracy.Case, s *roofline.Setup) {
 		s.Weigh(fits[c.Origin()].terms(), s.Scope())
 	}})
-	results.Enter(d.Rows, results.WithoutPublisher, outcomes)
+	results.RecordRatios(d.Rows, results.WithoutPublisher, outcomes)
 	return err
 }

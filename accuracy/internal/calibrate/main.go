@@ -44,7 +44,7 @@ func run(d *fitData, rounds int, cache string, quick, allowMissing bool) error {
 		return err
 	}
 	lastRows, _ := results.Read(results.File) // there need be no earlier fit
-	if missing := results.Lacking(lastRows, cases); missing != "" && !allowMissing {
+	if missing := results.DescribeMissing(lastRows, cases); missing != "" && !allowMissing {
 		return fmt.Errorf("%s; -fewer fits without them", missing)
 	}
 

@@ -20,7 +20,7 @@ func regionTable(measured []calibration.Deployment) []byte {
 		largest[key] = kind
 	}
 
-	text := results.Generated("calibrate", "Deployment", calibration.DeploymentColumns)
+	text := results.GeneratedHeader("calibrate", "Deployment", calibration.DeploymentColumns)
 	for _, key := range slices.Sorted(maps.Keys(largest)) {
 		text = fmt.Appendln(text, largest[key].Cells())
 	}

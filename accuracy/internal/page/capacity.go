@@ -84,7 +84,7 @@ func metricOf(c *accuracy.Case, rowsByID map[string]*results.Row, metric string)
 // [candidates], they need no price, and a TTFT only if that is the metric. The table of AMD's GPUs has to be made
 // separately, and is left out so that the results do not depend on whether it is there.
 func closedLoops(cases []*accuracy.Case, rows []results.Row, metric string) (list []candidate) {
-	rowsByID := indexByID(results.Held(rows))
+	rowsByID := indexByID(results.HeldOutRows(rows))
 	loops := map[loadedDeployment]map[int][2]loopTimes{} // by clients: measured and predicted
 	for _, c := range cases {
 		tpot, predictedTPOT, r := metricOf(c, rowsByID, calibration.TPOT)

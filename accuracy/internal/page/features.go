@@ -95,7 +95,7 @@ func medianCells(rows []*results.Row, ratio func(*results.Row, int) float64) str
 // directionCells formats two cells: how many pairs have the right direction as shipped, and with the publisher left
 // out.
 func directionCells(pairs []*results.Row) string {
-	var numRight [results.Ways]int
+	var numRight [results.NumFitVariants]int
 	numClear := 0
 	for _, r := range pairs {
 		if r.Verdicts[results.Shipped] != 0 {

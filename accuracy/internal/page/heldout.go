@@ -28,7 +28,7 @@ func bundledOutcomes(cases []*accuracy.Case, rows []results.Row) (outcomes []acc
 			if r := rowsByID[v.ID]; r != nil {
 				outcomes = append(outcomes, accuracy.Outcome{
 					Case: c, Value: v, Predicted: r.Ratios[results.Shipped] * v.Value,
-					Experts: r.Kind == calibration.Mixture, LeftOut: r.LeftOut,
+					Experts: r.Kind == calibration.MoE, LeftOut: r.LeftOut,
 				})
 			}
 		}
@@ -38,7 +38,7 @@ func bundledOutcomes(cases []*accuracy.Case, rows []results.Row) (outcomes []acc
 
 // summaryRowName names the row of the summary that a value belongs to.
 func summaryRowName(r *results.Row) string {
-	models := map[string]string{calibration.Dense: "dense", calibration.Mixture: "MoE"}[r.Kind]
+	models := map[string]string{calibration.Dense: "dense", calibration.MoE: "MoE"}[r.Kind]
 	name, served := map[string]string{calibration.TPOT: "TPOT", calibration.TTFT: "TTFT", calibration.Run: "duration of a benchmark"}[r.Figure]
 	switch {
 	case !served:
@@ -134,7 +134,7 @@ func rankingAccuracy(outcomes []accuracy.Outcome, heldOut []results.Row) string 
 	rowsByID, outcomesByLoad := indexByID(heldOut), map[string][]*accuracy.Outcome{}
 	setup := func(c *accuracy.Case) string { return fmt.Sprint(c.Hardware, c.Weights, c.TP, c.DP, c.PP, c.ExpertEP) }
 	var numPairs float64
-	var numRight [results.Ways]float64
+	var numRight [results.NumFitVariants]float64
 
 	for i := range outcomes {
 		a, c := &outcomes[i], outcomes[i].Case

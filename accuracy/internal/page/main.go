@@ -92,7 +92,7 @@ func resimulate(rows []results.Row, keep func(n int, c *accuracy.Case) bool) err
 	if err != nil {
 		return err
 	}
-	if missing := results.Lacking(rows, allCases); missing != "" {
+	if missing := results.DescribeMissing(rows, allCases); missing != "" {
 		fmt.Printf("accuracy: skipped: %s: their errors stand as they were last simulated\n", missing)
 	}
 
@@ -104,13 +104,13 @@ func resimulate(rows []results.Row, keep func(n int, c *accuracy.Case) bool) err
 	}
 
 	outcomes, err := accuracy.Predict(context.Background(), cases, accuracy.Options{Calibrated: true})
-	results.Renew(rows, outcomes)
+	results.UpdateShipped(rows, outcomes)
 	return err
 }
 
 // updateResults simulates all cases and rewrites the table.
 func updateResults(rows []results.Row) ([]results.Row, error) {
-	if err := resimulate(rows, func(_ int, c *accuracy.Case) bool { return !results.StandsIn(c) }); err != nil {
+	if err := resimulate(rows, func(_ int, c *accuracy.Case) bool { return !results.IsStandIn(c) }); err != nil {
 		return nil, err
 	}
 	rows, err := withStandIns(rows)
@@ -127,13 +127,13 @@ func withStandIns(rows []results.Row) ([]results.Row, error) {
 		return nil, err
 	}
 
-	cases = slices.DeleteFunc(cases, func(c *accuracy.Case) bool { return !results.StandsIn(c) })
+	cases = slices.DeleteFunc(cases, func(c *accuracy.Case) bool { return !results.IsStandIn(c) })
 	outcomes, err := accuracy.Predict(context.Background(), cases, accuracy.Options{Calibrated: true})
-	fresh := results.Of(outcomes)
+	fresh := results.NewRows(outcomes)
 
 	// These runs are in no fit, so all fit variants get the same prediction.
-	for fitVariant := range results.Ways {
-		results.Enter(fresh, fitVariant, outcomes)
+	for fitVariant := range results.NumFitVariants {
+		results.RecordRatios(fresh, fitVariant, outcomes)
 	}
 
 	renewed := indexByID(fresh)
@@ -213,7 +213,7 @@ func generateFiles(docs string, rows []results.Row) ([]generatedFile, error) {
 		{"accuracy/errors.md", details},
 		{"accuracy/dense.svg", plotTPOT(outcomes, false)},
 		{"accuracy/experts.svg", plotTPOT(outcomes, true)},
-		{results.TableFolder + "ranges.csv", results.RangeTable(results.Ranged(rows))},
-		{results.TableFolder + "errors.csv", results.ErrorTable(results.Held(rows))},
+		{results.TableFolder + "ranges.csv", results.RangeTable(results.SplitByRegion(rows))},
+		{results.TableFolder + "errors.csv", results.ErrorTable(results.HeldOutRows(rows))},
 	}, err
 }

@@ -68,7 +68,7 @@ func scoreMemory(folder string, knowsSizes bool) (*memoryScore, error) {
 	s := &memoryScore{publishers: map[string]bool{}}
 	for r := range t.Rows() {
 		planned, err := planStart(r, dir, knowsSizes)
-		if errors.As(err, new(*invalid.Name)) { // the catalogue lacks its model
+		if errors.As(err, new(*invalid.NameError)) { // the catalogue lacks its model
 			s.numUnknownModel++
 			continue
 		}

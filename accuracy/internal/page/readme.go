@@ -41,13 +41,13 @@ func addHeadlines(parts map[string]string, plain []results.Row) {
 		parts[name] = fmt.Sprintf("%.0f %%", fit.Median(publisherMedians(rows)))
 	}
 
-	corrected := calibration.Corrected(false)
+	corrected := calibration.CorrectedRange(false)
 	parts["Corrected"] = fmt.Sprintf("%.2f to %.2f", corrected.Low, corrected.High)
 
 	for name, source := range map[string]string{"LongSpotChecks": "vllm-spot-checks", "LongGPUStack": "gpustack"} {
 		var ratios []float64
 		for _, r := range filterRows(plain, func(r *results.Row) bool { return summaryRowName(r) == "prompts above 8,192 tokens: TTFT" }) {
-			if r.Source == source && r.Kind == calibration.Mixture && r.Generation == "hopper" {
+			if r.Source == source && r.Kind == calibration.MoE && r.Generation == "hopper" {
 				ratios = append(ratios, r.Slower(results.WithoutPublisher))
 			}
 		}

@@ -34,8 +34,8 @@ func renderTemplate(name string, parts map[string]string) ([]byte, error) {
 
 // templateParts returns the generated parts of both pages.
 func templateParts(rows []results.Row, outcomes []accuracy.Outcome) (map[string]string, error) {
-	report, heldOut := accuracy.Summarize(outcomes), results.Held(rows)
-	inRegion, _ := results.Ranged(rows)
+	report, heldOut := accuracy.Summarize(outcomes), results.HeldOutRows(rows)
+	inRegion, _ := results.SplitByRegion(rows)
 	plain := slices.DeleteFunc(slices.Clone(heldOut), func(r results.Row) bool { return r.Feature != "" })
 	parts := map[string]string{
 		"HeldOut": summaryTable(plain), "Ordered": rankingAccuracy(outcomes, heldOut), "Features": featureTable(rows), "Gains": gainTable(rows),

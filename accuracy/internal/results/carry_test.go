@@ -59,7 +59,7 @@ func (a *loop) sameTraffic(others []*loop) []*loop {
 
 func closedLoops(cases []*accuracy.Case, rows []Row) (loops []*loop) {
 	held := map[string]Row{}
-	for _, r := range Held(rows) {
+	for _, r := range HeldOutRows(rows) {
 		held[r.ID] = r
 	}
 	for _, c := range cases {
@@ -137,7 +137,7 @@ func TestACorrectionCarriesAsFarAsThePageSays(t *testing.T) {
 	}
 	// This table has to be made separately, and the figures must not depend on whether it is there.
 	rows = slices.DeleteFunc(rows, func(r Row) bool { return r.Table == "inferencex-amd" })
-	if lacking := Lacking(rows, cases); lacking != "" {
+	if lacking := DescribeMissing(rows, cases); lacking != "" {
 		t.Skip(lacking)
 	}
 	page, err := os.ReadFile("accuracy/errors.md")
@@ -153,7 +153,7 @@ func TestACorrectionCarriesAsFarAsThePageSays(t *testing.T) {
 	}
 	loops := closedLoops(cases, rows)
 	printed := map[string]calibration.Range{
-		"load or lengths": calibration.Corrected(false), "layout": calibration.Corrected(true), "number format": calibration.Corrected(true),
+		"load or lengths": calibration.CorrectedRange(false), "layout": calibration.CorrectedRange(true), "number format": calibration.CorrectedRange(true),
 	}
 	for _, difference := range differences {
 		c := carry(loops, difference)

@@ -8,18 +8,18 @@ import (
 	"github.com/reprise-sim/reprise/latency/fit"
 )
 
-// Held returns the rows that stand for their run and have errors out of sample. Machines of trust C may
+// HeldOutRows returns the rows that stand for their run and have errors out of sample. Machines of trust C may
 // be slow as a whole, so only runs of features count among those.
-func Held(rows []Row) []Row {
+func HeldOutRows(rows []Row) []Row {
 	return slices.DeleteFunc(slices.Clone(rows), func(r Row) bool {
 		mayBeSlow := r.Trust == "C" && r.Feature == ""
 		return r.Figure == "" || r.Ratios[WithoutPublisher] == 0 || mayBeSlow
 	})
 }
 
-// Ranged returns the [Held] rows inside the region that the other publishers have measured, and those
+// SplitByRegion returns the [HeldOutRows] rows inside the region that the other publishers have measured, and those
 // outside it.
-func Ranged(rows []Row) (inside, outside []Row) {
+func SplitByRegion(rows []Row) (inside, outside []Row) {
 	isOutside := map[calibration.Deployment]bool{} // a deployment's scope names its publisher
 	for i := range rows {
 		if rows[i].Figure != "" {
@@ -33,7 +33,7 @@ func Ranged(rows []Row) (inside, outside []Row) {
 		isOutside[d] = calibration.Region(others).Lacks(d) != ""
 	}
 
-	for _, r := range Held(rows) {
+	for _, r := range HeldOutRows(rows) {
 		if isOutside[r.Deployment] {
 			outside = append(outside, r)
 		} else {
@@ -57,7 +57,7 @@ func tailFraction(metric string, publishers int) float64 {
 	return max(0, 0.1-0.4/float64(publishers))
 }
 
-// RangeOf returns the range of a class from [Ranged] rows. A class with too few publishers is widened step
+// RangeOf returns the range of a class from [SplitByRegion] rows. A class with too few publishers is widened step
 // by step, and its range spans those of all steps.
 func RangeOf(rows []Row, metric string, class calibration.Class) calibration.Range {
 	r := calibration.Range{Figure: metric, Class: class, Low: 1, High: 1}

@@ -49,8 +49,8 @@ func Cases() ([]*accuracy.Case, error) {
 	return append(cases, slices.DeleteFunc(external, func(c *accuracy.Case) bool { return isBundled[c.Values[0].ID] })...), err
 }
 
-// Lacking says which predicted values of the rows are not among the cases, or returns "" if all are.
-func Lacking(rows []Row, cases []*accuracy.Case) string {
+// DescribeMissing says which predicted values of the rows are not among the cases, or returns "" if all are.
+func DescribeMissing(rows []Row, cases []*accuracy.Case) string {
 	hasID, missingByTable := map[string]bool{}, map[string]int{}
 	for _, c := range cases {
 		for _, v := range c.Values {
@@ -79,7 +79,7 @@ const (
 	Shipped           = iota // as a user's run
 	WithoutDeployment        // by a fit to the other deployments, with its publisher's own terms
 	WithoutPublisher         // by a fit to the other publishers
-	Ways
+	NumFitVariants
 )
 
 // Saturation is the Figure of maximum-throughput runs.
@@ -92,11 +92,11 @@ type Row struct {
 	// Figure is set for the values that stand for their run: TPOT, TTFT, Run or Saturation.
 	Figure   string
 	Feature  string
-	Baseline string        // ID of the same value without the feature
-	Ratios   [Ways]float64 // predicted / measured; 0: unknown
+	Baseline string                  // ID of the same value without the feature
+	Ratios   [NumFitVariants]float64 // predicted / measured; 0: unknown
 	// Verdicts is 1 if the prediction says rightly whether the feature helps, -1 if wrongly, and 0 if
 	// the measured gain is within 5 % of none.
-	Verdicts [Ways]int
+	Verdicts [NumFitVariants]int
 	LeftOut  string
 }
 
@@ -111,8 +111,8 @@ func (r *Row) Slower(fitVariant int) float64 {
 	return r.Ratios[fitVariant]
 }
 
-// Of describes the values of some outcomes, without their errors.
-func Of(outcomes []accuracy.Outcome) []Row {
+// NewRows describes the values of some outcomes, without their errors.
+func NewRows(outcomes []accuracy.Outcome) []Row {
 	// Index the IDs by run, metric and stage, to find each value's baseline.
 	rows, ids := make([]Row, len(outcomes)), map[[3]string]string{}
 	for i := range outcomes {
@@ -134,7 +134,7 @@ func Of(outcomes []accuracy.Outcome) []Row {
 
 		r.Deployment = o.Deployments[len(o.Deployments)-1]
 		r.Source = c.Origin()
-		if o.Calibrated && !StandsIn(c) {
+		if o.Calibrated && !IsStandIn(c) {
 			r.Figure = representedMetric(c, &o.Value)
 		}
 		if c.Baseline != "" {
@@ -144,9 +144,9 @@ func Of(outcomes []accuracy.Outcome) []Row {
 	return rows
 }
 
-// StandsIn reports whether a run's load and settings are partly guessed. Such a run is in no fit and no
+// IsStandIn reports whether a run's load and settings are partly guessed. Such a run is in no fit and no
 // range, so its errors are the same in all fit variants.
-func StandsIn(c *accuracy.Case) bool { return c.Extra["stand_in"] != "" }
+func IsStandIn(c *accuracy.Case) bool { return c.Extra["stand_in"] != "" }
 
 // representedMetric returns the metric that v stands for, or "" if another value of its run does.
 func representedMetric(c *accuracy.Case, v *accuracy.Value) string {
@@ -176,9 +176,9 @@ func representedMetric(c *accuracy.Case, v *accuracy.Value) string {
 	return ""
 }
 
-// Enter records predicted / measured for the rows of some outcomes. An outcome's baseline must be
+// RecordRatios records predicted / measured for the rows of some outcomes. An outcome's baseline must be
 // among them.
-func Enter(rows []Row, fitVariant int, outcomes []accuracy.Outcome) {
+func RecordRatios(rows []Row, fitVariant int, outcomes []accuracy.Outcome) {
 	byID := map[string]*accuracy.Outcome{}
 	for i := range outcomes {
 		byID[outcomes[i].Value.ID] = &outcomes[i]
@@ -196,11 +196,11 @@ func Enter(rows []Row, fitVariant int, outcomes []accuracy.Outcome) {
 	}
 }
 
-// Renew enters new predictions as [Shipped]. The fits that leave something out are not kept, so their
+// UpdateShipped enters new predictions as [Shipped]. The fits that leave something out are not kept, so their
 // predictions move by the same factor, as if their terms stayed too.
-func Renew(rows []Row, outcomes []accuracy.Outcome) {
+func UpdateShipped(rows []Row, outcomes []accuracy.Outcome) {
 	before := slices.Clone(rows)
-	Enter(rows, Shipped, outcomes)
+	RecordRatios(rows, Shipped, outcomes)
 
 	reasons := map[string]string{}
 	for i := range outcomes {
@@ -212,7 +212,7 @@ func Renew(rows []Row, outcomes []accuracy.Outcome) {
 		if oldRatio == 0 || oldRatio == r.Ratios[Shipped] {
 			continue
 		}
-		for fitVariant := Shipped + 1; fitVariant < Ways; fitVariant++ {
+		for fitVariant := Shipped + 1; fitVariant < NumFitVariants; fitVariant++ {
 			r.Ratios[fitVariant] = math.Round(1000*r.Ratios[fitVariant]*r.Ratios[Shipped]/oldRatio) / 1000
 		}
 		r.LeftOut = reasons[r.ID]
@@ -233,7 +233,7 @@ func directionVerdict(measured, predicted float64) int {
 	return -1
 }
 
-var fitVariantColumns = [Ways]string{"shipped", "without_deployment", "without_publisher"}
+var fitVariantColumns = [NumFitVariants]string{"shipped", "without_deployment", "without_publisher"}
 
 // Format returns the table as a file. Writes to a buffer cannot fail.
 func Format(rows []Row) []byte {
@@ -247,7 +247,7 @@ func Format(rows []Row) []byte {
 
 	for _, r := range rows {
 		fmt.Fprint(w, strings.Join([]string{r.ID, r.Table, r.Group, r.Metric, r.Trust, r.Cells(), r.Figure, r.Feature, r.Baseline}, ","))
-		for fitVariant := range Ways {
+		for fitVariant := range NumFitVariants {
 			fmt.Fprintf(w, ",%g,%d", r.Ratios[fitVariant], r.Verdicts[fitVariant])
 		}
 		fmt.Fprintf(w, ",\"%s\"\n", strings.ReplaceAll(r.LeftOut, `"`, `""`))

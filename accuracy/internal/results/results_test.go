@@ -31,7 +31,7 @@ func TestTheTableIsReadAsWritten(t *testing.T) {
 // One publisher has most of the values, so the test counts both by publisher and by value. The ranges weigh
 // publishers equally, and that one's errors are small, so more than eight of ten values lie inside.
 func TestRangesHoldForNewPublishers(t *testing.T) {
-	held, _ := Ranged(committed(t))
+	held, _ := SplitByRegion(committed(t))
 	for _, figure := range []string{calibration.TPOT, calibration.TTFT} {
 		counts, all, inside, mean := Coverage(held, figure), 0, 0, 0.0
 		for _, n := range counts {
@@ -47,10 +47,10 @@ func TestRangesHoldForNewPublishers(t *testing.T) {
 func TestAClassWithFewPublishersGetsTheRangeOfAWiderOne(t *testing.T) {
 	var rows []Row
 	add := func(publisher, layout string, ratio float64) {
-		scope := calibration.Scope{Vendor: calibration.NVIDIA, Kind: calibration.Mixture, Layout: layout, Source: publisher}
-		rows = append(rows, slices.Repeat([]Row{{Figure: calibration.TPOT, Deployment: calibration.Deployment{Scope: scope}, Ratios: [Ways]float64{WithoutPublisher: ratio}}}, 10)...)
+		scope := calibration.Scope{Vendor: calibration.NVIDIA, Kind: calibration.MoE, Layout: layout, Source: publisher}
+		rows = append(rows, slices.Repeat([]Row{{Figure: calibration.TPOT, Deployment: calibration.Deployment{Scope: scope}, Ratios: [NumFitVariants]float64{WithoutPublisher: ratio}}}, 10)...)
 	}
-	add("a", calibration.Ranks, 1)
+	add("a", calibration.AttentionDP, 1)
 	for i, ratio := range []float64{0.5, 1, 1, 2} {
 		add(fmt.Sprint(i), calibration.Tensor, ratio)
 	}
@@ -58,7 +58,7 @@ func TestAClassWithFewPublishersGetsTheRangeOfAWiderOne(t *testing.T) {
 		t.Errorf("%+v", r)
 	}
 	for i := range minPublishers {
-		add(fmt.Sprint(i), calibration.Ranks, 0.8)
+		add(fmt.Sprint(i), calibration.AttentionDP, 0.8)
 	}
 	if r := RangeOf(rows, calibration.TPOT, rows[0].Class()); r.Low != 1 || r.High != 1.25 {
 		t.Errorf("%+v", r)
@@ -68,10 +68,10 @@ func TestAClassWithFewPublishersGetsTheRangeOfAWiderOne(t *testing.T) {
 func TestAValueThatOnlyItsPublisherMeasuredSetsNoRange(t *testing.T) {
 	row := func(publisher, gpu string) Row {
 		scope := calibration.Scope{Engine: "vllm", Vendor: calibration.NVIDIA, GPU: gpu, Layout: calibration.Tensor, Source: publisher}
-		return Row{Figure: calibration.TPOT, Deployment: calibration.Deployment{Scope: scope, GPUs: 1}, Ratios: [Ways]float64{WithoutPublisher: 1}}
+		return Row{Figure: calibration.TPOT, Deployment: calibration.Deployment{Scope: scope, GPUs: 1}, Ratios: [NumFitVariants]float64{WithoutPublisher: 1}}
 	}
 	rows := []Row{row("a", "h100-sxm"), row("b", "h100-sxm"), row("b", "h20")}
-	if got, outside := Ranged(rows); !slices.Equal(got, rows[:2]) || !slices.Equal(outside, rows[2:]) {
+	if got, outside := SplitByRegion(rows); !slices.Equal(got, rows[:2]) || !slices.Equal(outside, rows[2:]) {
 		t.Errorf("%+v", got)
 	}
 }
@@ -79,7 +79,7 @@ func TestAValueThatOnlyItsPublisherMeasuredSetsNoRange(t *testing.T) {
 func TestMissingSourcesAreNamed(t *testing.T) {
 	rows := []Row{{ID: "1", Table: "here"}, {ID: "2", Table: "gone"}, {ID: "3", Table: "gone"}, {ID: "4", Table: "unused", LeftOut: "why"}}
 	cases := []*accuracy.Case{{Values: []accuracy.Value{{ID: "1"}}}}
-	if got := Lacking(rows, cases); !strings.Contains(got, "values of gone (2), whose") || Lacking(rows[:1], cases) != "" {
+	if got := DescribeMissing(rows, cases); !strings.Contains(got, "values of gone (2), whose") || DescribeMissing(rows[:1], cases) != "" {
 		t.Error(got)
 	}
 }

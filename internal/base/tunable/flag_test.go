@@ -16,7 +16,7 @@ func TestAFlagStandsOnlyForItsOwnKey(t *testing.T) {
 		{place: "--tp", key: tunable.TensorParallel, want: true},
 		{place: "--limit", key: "limits.requests", want: true},
 		{place: "--slo", key: "sla.ttft_ms", want: true},
-		{place: "--server-command --mem-fraction-static", key: tunable.MemoryShare, want: true},
+		{place: "--server-command --mem-fraction-static", key: tunable.GPUMemoryUtilization, want: true},
 		{place: "--server-command --speculative-config", key: "engine.speculative.method"},
 		{place: "--server-command", key: tunable.Model},
 		{place: "--gpu", key: tunable.TensorParallel},
@@ -25,6 +25,6 @@ func TestAFlagStandsOnlyForItsOwnKey(t *testing.T) {
 		{place: "a.yaml:1:2", key: "arrival.rate"},
 		{place: "", key: "arrival.rate"},
 	} {
-		expect.Equal(t, c, tunable.StandsFor(c.place, c.key), c.want)
+		expect.Equal(t, c, tunable.IsFlagForKey(c.place, c.key), c.want)
 	}
 }

@@ -10,31 +10,31 @@ import (
 	"strings"
 )
 
-// The keys that apply to all pools. [In] gives those of one pool.
+// The keys that apply to all pools. [PoolKey] gives those of one pool.
 const (
-	GPU               = "latency.gpu"
-	Model             = "latency.model_name"
-	Engine            = "engine.backend"
-	Instances         = "cluster.num_instances"
-	Price             = "cluster.usd_per_gpu_hour"
-	Router            = "cluster.router.mode"
-	TensorParallel    = "engine.tensor_parallel_size"
-	DataParallel      = "engine.dp_size"
-	ExpertParallel    = "latency.expert_parallel_size"
-	AllExpertParallel = "latency.enable_expert_parallel"
-	PipelineParallel  = "latency.pipeline_parallel_size"
-	Sequences         = "engine.max_num_seqs"
-	Context           = "engine.max_model_len"
-	MemoryShare       = "engine.gpu_memory_utilization"
-	Blocks            = "engine.num_gpu_blocks"
-	BlockSize         = "engine.block_size"
-	Weights           = "latency.weights"
-	KVCache           = "latency.kv_cache_dtype"
-	Drafts            = "engine.speculative"
-	HostRatio         = "cluster.cache.l1_ratio"
-	HostGiB           = "cluster.cache.l1_gib"
-	Store             = "cluster.cache.storage"
-	Seed              = "seed"
+	GPU                  = "latency.gpu"
+	Model                = "latency.model_name"
+	Engine               = "engine.backend"
+	Instances            = "cluster.num_instances"
+	Price                = "cluster.usd_per_gpu_hour"
+	Router               = "cluster.router.mode"
+	TensorParallel       = "engine.tensor_parallel_size"
+	DataParallel         = "engine.dp_size"
+	ExpertParallel       = "latency.expert_parallel_size"
+	AllExpertParallel    = "latency.enable_expert_parallel"
+	PipelineParallel     = "latency.pipeline_parallel_size"
+	MaxNumSeqs           = "engine.max_num_seqs"
+	MaxModelLen          = "engine.max_model_len"
+	GPUMemoryUtilization = "engine.gpu_memory_utilization"
+	Blocks               = "engine.num_gpu_blocks"
+	BlockSize            = "engine.block_size"
+	Weights              = "latency.weights"
+	KVCache              = "latency.kv_cache_dtype"
+	Drafts               = "engine.speculative"
+	HostRatio            = "cluster.cache.l1_ratio"
+	HostGiB              = "cluster.cache.l1_gib"
+	Store                = "cluster.cache.storage"
+	Seed                 = "seed"
 )
 
 // Setting says what people call a key. Any name may be "".
@@ -78,8 +78,8 @@ var settings = []Setting{
 	{"reprise", "", "", "the version of Reprise", ""},
 }
 
-// Of returns the names of a key for all pools, or of the rest that [Split] returns. Most keys have none.
-func Of(key string) Setting {
+// Lookup returns the names of a key for all pools, or of the rest that [Split] returns. Most keys have none.
+func Lookup(key string) Setting {
 	i := slices.IndexFunc(settings, func(s Setting) bool { return s.Key == key || s.Key == "cluster."+key })
 	if i < 0 {
 		return Setting{Key: key}
@@ -97,7 +97,7 @@ func Split(key string) (bucket, role, rest string) {
 
 // PoolKey returns the key that overrides a key for all pools in the pool of one section, such as cluster.prefill. The
 // only pool of a cluster has the section "cluster", and no keys of its own.
-func In(section, key string) string {
+func PoolKey(section, key string) string {
 	if section == "cluster" {
 		return key
 	}
@@ -116,5 +116,5 @@ func TokenBudget(backend string) (key string, shared bool) {
 // TokenBudgets returns the budgets for one rank that are worth a trial, in ascending order.
 func TokenBudgets() []int { return []int{512, 2048, 8192} }
 
-// Search is the origin of the values that a search assigns.
-const Search = "the search"
+// SearchOrigin is the origin of the values that a search assigns.
+const SearchOrigin = "the search"

@@ -6,10 +6,10 @@ func TestAPoolsKeySplitsIntoItsPlaceAndItsSetting(t *testing.T) {
 	for section, want := range map[string][2]string{
 		"cluster": {}, "cluster.prefill": {"", "prefill"}, "cluster.buckets.2": {"2", ""}, "cluster.buckets.10.decode": {"10", "decode"},
 	} {
-		for _, key := range []string{GPU, Router, Instances, TensorParallel, Context} {
-			bucket, role, rest := Split(In(section, key))
-			if [2]string{bucket, role} != want || Of(rest).Key != key {
-				t.Errorf("%s: bucket %q, role %q, key %q", In(section, key), bucket, role, Of(rest).Key)
+		for _, key := range []string{GPU, Router, Instances, TensorParallel, MaxModelLen} {
+			bucket, role, rest := Split(PoolKey(section, key))
+			if [2]string{bucket, role} != want || Lookup(rest).Key != key {
+				t.Errorf("%s: bucket %q, role %q, key %q", PoolKey(section, key), bucket, role, Lookup(rest).Key)
 			}
 		}
 	}

@@ -132,23 +132,23 @@ type rewordedError struct {
 func (e rewordedError) Error() string { return e.text }
 func (e rewordedError) Unwrap() error { return e.error }
 
-// Unfinished returns the label of the nth result, from 1, that was not allowed to replace another.
-func Unfinished(n int) string {
+// UnfinishedLabel returns the label of the nth result, from 1, that was not allowed to replace another.
+func UnfinishedLabel(n int) string {
 	if n == 1 {
 		return "unfinished"
 	}
 	return "unfinished-" + strconv.Itoa(n)
 }
 
-// Beside returns a free path for a result that must not replace the file at path. It keeps the
+// UnfinishedPath returns a free path for a result that must not replace the file at path. It keeps the
 // extensions, which select the format: a.jsonl.zst gives a.unfinished.jsonl.zst.
-func Beside(path string) string {
+func UnfinishedPath(path string) string {
 	_, free := unfinishedPaths(path)
 	return free
 }
 
 // HintAtUnfinished adds a hint to the error for a missing file, if a result was left at its [UnfinishedPath].
-func NameUnfinished(path string, err error) error {
+func HintAtUnfinished(path string, err error) error {
 	latest, _ := unfinishedPaths(path)
 	if latest == "" || !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -162,7 +162,7 @@ func unfinishedPaths(path string) (latest, free string) {
 	stem = strings.TrimSuffix(stem, filepath.Ext(stem))
 
 	for n := 1; ; n++ {
-		free = stem + "." + Unfinished(n) + path[len(stem):]
+		free = stem + "." + UnfinishedLabel(n) + path[len(stem):]
 		if !exists(free) {
 			return latest, free
 		}

@@ -42,7 +42,7 @@ func TestANameBesideKeepsTheFormat(t *testing.T) {
 	t.Chdir(t.TempDir())
 	WriteFile("b.unfinished.jsonl", nil)
 	for path, want := range map[string]string{"a.v2.jsonl.zst": "a.v2.unfinished.jsonl.zst", "x.y/a": "x.y/a.unfinished", "b.jsonl": "b.unfinished-2.jsonl"} {
-		if got := Beside(path); got != want {
+		if got := UnfinishedPath(path); got != want {
 			t.Errorf("%s: %s, want %s", path, got, want)
 		}
 	}

@@ -28,7 +28,7 @@ func (s *Set) Publish(path string, suffixes ...string) error {
 		}
 	}
 
-	sparePath := Beside(path)
+	sparePath := UnfinishedPath(path)
 	for _, run := range s.publishSteps(path, sparePath, suffixes) {
 		err := run()
 		if err != nil && exists(sparePath) {

@@ -63,7 +63,7 @@ func readRecording(path string) recording {
 func publishUnderWatch(t *testing.T, newFiles recording) {
 	t.Helper()
 	oldFiles := readRecording(tracePath)
-	freePath := Beside(tracePath)
+	freePath := UnfinishedPath(tracePath)
 
 	for i, run := range newFiles.draft(t).publishSteps(tracePath, freePath, companions) {
 		expect.NoError(t, run())
@@ -118,13 +118,13 @@ func TestTheNextRecordingAdoptsNoFileOfAKilledOne(t *testing.T) {
 
 func TestAMissingFilePointsToItsLatestSpare(t *testing.T) {
 	t.Chdir(t.TempDir())
-	expect.Same(t, "without a spare", NameUnfinished(tracePath, fs.ErrNotExist), fs.ErrNotExist)
+	expect.Same(t, "without a spare", HintAtUnfinished(tracePath, fs.ErrNotExist), fs.ErrNotExist)
 
 	for _, path := range []string{sparePath, "t.unfinished-2.jsonl"} {
 		expect.NoError(t, WriteFile(path, nil))
-		expect.Says(t, "error", NameUnfinished(tracePath, fs.ErrNotExist).Error(), path)
+		expect.Says(t, "error", HintAtUnfinished(tracePath, fs.ErrNotExist).Error(), path)
 	}
-	expect.Same(t, "another error", NameUnfinished(tracePath, fs.ErrPermission), fs.ErrPermission)
+	expect.Same(t, "another error", HintAtUnfinished(tracePath, fs.ErrPermission), fs.ErrPermission)
 }
 
 func TestAFileThatCannotBeLinkedIsCopied(t *testing.T) {

@@ -45,8 +45,8 @@ func (w *Writer) Line(line []byte) []byte {
 	return fmt.Appendf(unclosed, "%s%08x\"}\n", checksumPrefix, crc32.Update(w.crc, castagnoli, unclosed))
 }
 
-// Check verifies the lines of a file.
-type Check struct {
+// Verifier verifies the lines of a file.
+type Verifier struct {
 	Rows                         int // as the first line states; 0 if it does not
 	numLines                     int
 	crc                          uint32
@@ -54,7 +54,7 @@ type Check struct {
 }
 
 // Add takes the next line, without its end.
-func (c *Check) Add(line []byte) {
+func (c *Verifier) Add(line []byte) {
 	c.numLines++
 	c.checksumMatches = false
 	if end := len(line) - trailerLen; end > 0 && bytes.HasPrefix(line[end:], []byte(checksumPrefix)) {
@@ -65,11 +65,11 @@ func (c *Check) Add(line []byte) {
 }
 
 // Cut reports whether rows are missing.
-func (c *Check) Cut() bool { return c.numLines-1 < c.Rows }
+func (c *Verifier) Cut() bool { return c.numLines-1 < c.Rows }
 
 // Problem says how the file differs from what was written, or returns "". A file without a checksum has
 // no problem.
-func (c *Check) Problem() string {
+func (c *Verifier) Problem() string {
 	switch rows := c.numLines - 1; {
 	case c.checksumMatches || c.Rows == 0 && !c.hasChecksum:
 		return ""

@@ -22,9 +22,9 @@ func (confinedError) Error() string { return "an uploaded file cannot name anoth
 
 func (confinedError) Is(target error) bool { return target == fs.ErrNotExist }
 
-// Check returns an error for a path or a URL that a confined process may not read. It does not touch the file. This
+// CheckAllowed returns an error for a path or a URL that a confined process may not read. It does not touch the file. This
 // package's functions call it, and so must a reader that opens an input by other means.
-func Check(path string) error {
+func CheckAllowed(path string) error {
 	list, confined := os.LookupEnv(allowedPathsEnv)
 	if !confined {
 		return nil

@@ -68,7 +68,7 @@ func readOnce[T any](cache *sync.Map, path string, read func(string) (T, error))
 
 // Stat is [os.Stat].
 func Stat(path string) (fs.FileInfo, error) {
-	if err := Check(path); err != nil {
+	if err := CheckAllowed(path); err != nil {
 		return nil, err
 	}
 	if s := currentSnapshot(); s != nil {
@@ -79,7 +79,7 @@ func Stat(path string) (fs.FileInfo, error) {
 
 // ReadDir is [os.ReadDir]. The caller must not modify the list.
 func ReadDir(path string) ([]fs.DirEntry, error) {
-	if err := Check(path); err != nil {
+	if err := CheckAllowed(path); err != nil {
 		return nil, err
 	}
 	if s := currentSnapshot(); s != nil {
@@ -90,7 +90,7 @@ func ReadDir(path string) ([]fs.DirEntry, error) {
 
 // Open is [os.Open].
 func Open(path string) (io.ReadCloser, error) {
-	if err := Check(path); err != nil {
+	if err := CheckAllowed(path); err != nil {
 		return nil, err
 	}
 
@@ -138,7 +138,7 @@ func ReadFile(path string) ([]byte, error) {
 
 // Exists reports whether there is a file or a folder at a path.
 func Exists(path string) bool {
-	if Check(path) != nil {
+	if CheckAllowed(path) != nil {
 		return false
 	}
 	_, err := os.Stat(path)

@@ -49,10 +49,10 @@ func TestEveryChangeOfAWatchedFileIsNamed(t *testing.T) {
 		write(t, "b", "two")
 		thaw := Freeze()
 		Watch("a")
-		before := Unchanged()
+		before := CheckUnchanged()
 		change()
 		Watch("a")
-		if e, ok := errors.AsType[*ChangedError](Unchanged()); before != nil || !ok || e.Path != "a" {
+		if e, ok := errors.AsType[*ChangedError](CheckUnchanged()); before != nil || !ok || e.Path != "a" {
 			t.Errorf("%s: %v before, %v after", name, before, e)
 		}
 		thaw()

@@ -25,7 +25,7 @@ func Stream(path string) (io.ReadCloser, error) {
 	if path == "-" {
 		return io.NopCloser(os.Stdin), nil
 	}
-	if err := Check(path); err != nil {
+	if err := CheckAllowed(path); err != nil {
 		return nil, err
 	}
 	return os.Open(path)

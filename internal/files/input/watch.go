@@ -32,7 +32,7 @@ func (s Stamp) Changed() bool {
 	return !os.SameFile(before, now) || before.Size() != now.Size() || !before.ModTime().Equal(now.ModTime())
 }
 
-// Watch makes [Unchanged] compare the file with the stamp, unless it is watched already. It does nothing
+// Watch makes [CheckUnchanged] compare the file with the stamp, unless it is watched already. It does nothing
 // without [Freeze].
 func (s Stamp) Watch() {
 	if snapshot := currentSnapshot(); snapshot != nil {
@@ -44,9 +44,9 @@ func (s Stamp) Watch() {
 // the file is first read.
 func Watch(path string) { StampOf(path).Watch() }
 
-// Unchanged returns a [*ChangedError] if a watched file has changed. Otherwise all that was read since
+// CheckUnchanged returns a [*ChangedError] if a watched file has changed. Otherwise all that was read since
 // [Freeze] belongs to one state of each file.
-func Unchanged() (err error) {
+func CheckUnchanged() (err error) {
 	if s := currentSnapshot(); s != nil {
 		s.stamps.Range(func(_, getStamp any) bool {
 			if stamp, _ := getStamp.(func() (Stamp, error))(); stamp.Changed() {
@@ -58,8 +58,8 @@ func Unchanged() (err error) {
 	return err
 }
 
-// Seen returns the paths of the files that have been read or watched since [Freeze], in no order.
-func Seen() (paths []string) {
+// SeenPaths returns the paths of the files that have been read or watched since [Freeze], in no order.
+func SeenPaths() (paths []string) {
 	collect := func(path, _ any) bool {
 		paths = append(paths, path.(string))
 		return true

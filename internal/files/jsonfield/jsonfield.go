@@ -14,12 +14,14 @@ import (
 	"github.com/tidwall/gjson"
 )
 
-// Unmarshal is [json.Unmarshal], with the field of a type error as [Named] gives it.
-func Unmarshal(text []byte, into any) error { return Named(json.Unmarshal(text, into), text, into) }
+// Unmarshal is [json.Unmarshal], with the field of a type error as [WithFieldPath] gives it.
+func Unmarshal(text []byte, into any) error {
+	return WithFieldPath(json.Unmarshal(text, into), text, into)
+}
 
-// Named returns the error of decoding text into a value. The field of a type error is then the keys that
+// WithFieldPath returns the error of decoding text into a value. The field of a type error is then the keys that
 // lead to the wrong value, joined by dots.
-func Named(err error, text []byte, into any) error {
+func WithFieldPath(err error, text []byte, into any) error {
 	if typeErr, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		root := jsonPosition{rootType: reflect.TypeOf(into).Elem(), typeErr: typeErr}
 		typeErr.Field = strings.Join(root.pathToError(gjson.ParseBytes(text)), ".")

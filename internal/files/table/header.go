@@ -51,9 +51,9 @@ func Key(name string) string {
 // notAName matches an assignment, a flag, a field with its value, or a URL.
 var notAName = regexp.MustCompile(`=|(^|[\s"'\[])--?[A-Za-z]|:(\s+\S|["'/])`)
 
-// Shown returns the cells of a header that a message may quote. A line of a script or a log may pass for a header and
+// QuotableNames returns the cells of a header that a message may quote. A line of a script or a log may pass for a header and
 // hold a secret, so they end at the first cell that is no name: the next may be the rest of its value.
-func Shown(names []string) []string {
+func QuotableNames(names []string) []string {
 	if i := slices.IndexFunc(names, notAName.MatchString); i >= 0 {
 		return append(names[:i:i], "…")
 	}
@@ -98,9 +98,9 @@ func FindHeader(head []byte, known func(key string) bool) *Header {
 	return best
 }
 
-// Unnamed describes a table without a header, whose columns the format fixes. Its rows
+// FixedHeader describes a table without a header, whose columns the format fixes. Its rows
 // start at the first record that has all columns and a number.
-func Unnamed(text []byte, names ...string) *Header {
+func FixedHeader(text []byte, names ...string) *Header {
 	for line, record := range Records(text) {
 		for _, separator := range []byte(separators) {
 			cells, _ := Split(record, separator, nil)
@@ -121,7 +121,7 @@ func Unnamed(text []byte, names ...string) *Header {
 
 func newHeader(record []byte, line int, separator byte) *Header {
 	h := &Header{Line: line, LastLine: line, Separator: separator}
-	if names, ok := Split(textfile.UTF8(record), separator, nil); ok {
+	if names, ok := Split(textfile.ToUTF8(record), separator, nil); ok {
 		h.Names = names
 	}
 	for _, name := range h.Names {
@@ -159,7 +159,7 @@ func (h *Header) findUnits(head []byte) {
 			if strings.ContainsFunc(cell, unicode.IsDigit) {
 				return
 			}
-			units[i] = Key(string(textfile.UTF8([]byte(cell))))
+			units[i] = Key(string(textfile.ToUTF8([]byte(cell))))
 			if !unitPattern.MatchString(units[i]) {
 				numNonUnits++
 			}

@@ -162,9 +162,9 @@ func (h *Header) Whole(cell string, column int) (int64, bool) {
 	return int64(v), true
 }
 
-// Shortened reports whether a cell is a number of ten digits or more that a spreadsheet
+// IsRounded reports whether a cell is a number of ten digits or more that a spreadsheet
 // saved as it displayed it, like 1.70001E+12.
-func Shortened(cell string) bool {
+func IsRounded(cell string) bool {
 	exponentStart := len(cell) - len("E+12")
 	return exponentStart > 0 && exponentStart <= len("1.23457") && cell[exponentStart:exponentStart+2] == "E+" && cell[exponentStart+2:] >= "09" && looksNumeric(cell)
 }

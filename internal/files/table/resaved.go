@@ -16,9 +16,9 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
-// Resaved streams a CSV file that Reprise wrote and that a spreadsheet may have saved
+// ResavedReader streams a CSV file that Reprise wrote and that a spreadsheet may have saved
 // again. Unlike [Table], it keeps the space in a cell, which may be part of a name.
-type Resaved struct {
+type ResavedReader struct {
 	*Header
 	file      string
 	text      *bufio.Reader
@@ -30,7 +30,7 @@ type Resaved struct {
 }
 
 // OpenResaved finds a header with at least one of the columns. file names the input in errors.
-func OpenResaved(file string, r io.Reader, columns ...string) (*Resaved, error) {
+func OpenResaved(file string, r io.Reader, columns ...string) (*ResavedReader, error) {
 	r, err := textfile.NewReader(r)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", file, err)
@@ -60,12 +60,12 @@ func OpenResaved(file string, r io.Reader, columns ...string) (*Resaved, error) 
 	csvReader.FieldsPerRecord = -1
 	csvReader.ReuseRecord = true
 	csvReader.TrimLeadingSpace = h.Separator != '\t' && strings.Contains(lastHeaderLine, string(h.Separator)+" ")
-	return &Resaved{Header: h, file: file, text: text, csvReader: csvReader}, nil
+	return &ResavedReader{Header: h, file: file, text: text, csvReader: csvReader}, nil
 }
 
 // Next returns the next row with one cell for each column, or [io.EOF]. The slice is
 // valid until the next call.
-func (t *Resaved) Next() ([]string, error) {
+func (t *ResavedReader) Next() ([]string, error) {
 	t.lastRowWasPlain = false
 	for numColumns := len(t.Names); ; {
 		cells, err := t.csvReader.Read()
@@ -92,9 +92,9 @@ func (t *Resaved) Next() ([]string, error) {
 	}
 }
 
-// NextBytes is [Resaved.Next] without an allocation for an ordinary row. The cells are valid until
+// NextBytes is [ResavedReader.Next] without an allocation for an ordinary row. The cells are valid until
 // the next call.
-func (t *Resaved) NextBytes() ([][]byte, error) {
+func (t *ResavedReader) NextBytes() ([][]byte, error) {
 	buffered, _ := t.text.Peek(t.text.Buffered())
 	line, _, complete := bytes.Cut(buffered, []byte("\n"))
 	if complete && !t.csvReader.TrimLeadingSpace && bytes.IndexByte(line, '"') < 0 {
@@ -139,7 +139,7 @@ func splitCells(cells [][]byte, line []byte, separator byte) [][]byte {
 }
 
 // LineOf returns the line on which a cell of the last row starts.
-func (t *Resaved) LineOf(cell int) int {
+func (t *ResavedReader) LineOf(cell int) int {
 	line := t.csvLines
 	if !t.lastRowWasPlain {
 		line, _ = t.csvReader.FieldPos(cell)
@@ -153,8 +153,8 @@ var localizedBools = map[string]string{
 	"FALSE": "false", "FALSCH": "false", "FAUX": "false", "FALSO": "false", "ONWAAR": "false", "FAŁSZ": "false", "ЛОЖЬ": "false",
 }
 
-// Truth returns "true" or "false" for a spreadsheet's spelling of them, and any other cell unchanged.
-func Truth(cell string) string {
+// NormalizeBool returns "true" or "false" for a spreadsheet's spelling of them, and any other cell unchanged.
+func NormalizeBool(cell string) string {
 	if word, ok := localizedBools[strings.ToUpper(strings.TrimSpace(cell))]; ok {
 		return word
 	}

@@ -124,7 +124,7 @@ func Embedded[T any](file string, text []byte, read func(file string, text []byt
 func (t *Table) Header() []string { return t.columnNames }
 
 // ShownHeader returns the column names for a message.
-func (t *Table) ShownHeader() []string { return Shown(t.header.Names) }
+func (t *Table) ShownHeader() []string { return QuotableNames(t.header.Names) }
 
 // Has reports whether the column exists.
 func (t *Table) Has(column string) bool { return t.columnIndex(column) >= 0 }
@@ -229,7 +229,7 @@ func (r *Row) OptionalInt(column string) int {
 
 // Flag parses a cell as a boolean. An empty cell or a missing column is false.
 func (r *Row) Flag(column string) bool {
-	switch strings.ToLower(Truth(r.Word(column))) {
+	switch strings.ToLower(NormalizeBool(r.Word(column))) {
 	case "yes", "true", "1":
 		return true
 	case "no", "false", "0", "":

@@ -97,8 +97,8 @@ var binaryFormats = []struct {
 	{0, "version https://git-lfs", "a Git LFS pointer", "Fetch its content: git lfs pull"},
 }
 
-// Binary returns an error that names the format if head starts a known non-text file.
-func Binary(head []byte) error {
+// CheckNotBinary returns an error that names the format if head starts a known non-text file.
+func CheckNotBinary(head []byte) error {
 	for _, b := range binaryFormats {
 		if len(head) > b.offset && bytes.HasPrefix(head[b.offset:], []byte(b.magic)) {
 			return usererr.New("this is %s, which Reprise cannot read", b.name).Remedy("%s", b.fix)

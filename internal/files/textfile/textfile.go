@@ -30,7 +30,7 @@ const byteOrderMark = "\ufeff"
 const maxBytes = 1 << 30
 
 // NewReader streams the text of r as UTF-8 without a byte order mark. Lines end
-// in LF or CRLF. Parquet becomes CSV. It rejects binary formats that [Binary] knows.
+// in LF or CRLF. Parquet becomes CSV. It rejects binary formats that [CheckNotBinary] knows.
 func NewReader(r io.Reader) (io.Reader, error) {
 	buffered := bufio.NewReaderSize(r, HeadSize)
 	magic, _ := buffered.Peek(4) // a read error comes back with the next Read
@@ -49,7 +49,7 @@ func NewReader(r io.Reader) (io.Reader, error) {
 	if parquetcsv.Is(head) {
 		return parquetText(buffered)
 	}
-	if err := Binary(head); err != nil {
+	if err := CheckNotBinary(head); err != nil {
 		return nil, err
 	}
 
@@ -89,12 +89,12 @@ func ReadAll(r io.Reader) ([]byte, error) {
 	return Clean(text), nil
 }
 
-// Clean turns CRLF into LF, applies [UTF8], and blanks a Markdown code fence around the text.
+// Clean turns CRLF into LF, applies [ToUTF8], and blanks a Markdown code fence around the text.
 func Clean(text []byte) []byte {
 	if bytes.IndexByte(text, '\r') >= 0 {
 		text = bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n"))
 	}
-	return stripFences(UTF8(text))
+	return stripFences(ToUTF8(text))
 }
 
 // Decode is [ReadAll] for bytes in memory.
@@ -115,9 +115,9 @@ func ReadFile(path string) ([]byte, error) {
 	return text, err
 }
 
-// UTF8 returns valid UTF-8 unchanged and decodes anything else as Windows-1252,
+// ToUTF8 returns valid UTF-8 unchanged and decodes anything else as Windows-1252,
 // the encoding of Excel's plain "CSV" in western locales.
-func UTF8(text []byte) []byte {
+func ToUTF8(text []byte) []byte {
 	if utf8.Valid(text) {
 		return text
 	}
@@ -133,9 +133,9 @@ func UTF8(text []byte) []byte {
 	return decoded
 }
 
-// JSON replaces comments, trailing commas and fractions of zeros with spaces, so that
+// RepairJSON replaces comments, trailing commas and fractions of zeros with spaces, so that
 // 12.0 is a whole number. Offsets stay the same.
-func JSON(text []byte) []byte {
+func RepairJSON(text []byte) []byte {
 	text = pretty.Spec(text)
 	for i, inString := 0, false; i < len(text); i++ {
 		switch c := text[i]; {
@@ -154,9 +154,9 @@ func JSON(text []byte) []byte {
 	return text
 }
 
-// YAML repairs text that was pasted from a web page: it blanks code fences and replaces
+// RepairYAML repairs text that was pasted from a web page: it blanks code fences and replaces
 // no-break spaces in indentation and after a key.
-func YAML(text []byte) []byte {
+func RepairYAML(text []byte) []byte {
 	if !bytes.ContainsAny(text, "`\u00a0") {
 		return text
 	}

@@ -48,7 +48,7 @@ func TestSGLangHasTheTermsOfVLLMWhereRunsAreFew(t *testing.T) {
 	if own := (Scope{Engine: "sglang", Generation: "ada"}); own.Pooled("launches") != own {
 		t.Error("the launches of prompts are pooled")
 	}
-	if got := Factor(terms, "", Scope{Engine: "sglang", Generation: "ada", Kind: Mixture}); got != 3 {
+	if got := Factor(terms, "", Scope{Engine: "sglang", Generation: "ada", Kind: MoE}); got != 3 {
 		t.Errorf("a mixture of experts: %v, want SGLang's own 3", got)
 	}
 	for generation, want := range map[string]float64{"ampere": 2, "ada": 2, "blackwell-consumer": 2, "hopper": 3, "blackwell": 3} {
@@ -60,10 +60,10 @@ func TestSGLangHasTheTermsOfVLLMWhereRunsAreFew(t *testing.T) {
 
 func TestOnlyMoEModelsGetWiderRangesForNewerAttention(t *testing.T) {
 	scope := Scope{Vendor: NVIDIA, Generation: "hopper", GPU: "h200-sxm", Engine: "vllm", Layout: Tensor}
-	for _, kind := range []string{Dense, Mixture} {
+	for _, kind := range []string{Dense, MoE} {
 		scope.Kind = kind
 		reference := Deployment{Scope: scope, GPUs: 1}
-		if kind == Mixture {
+		if kind == MoE {
 			reference.GPU = "an unmeasured GPU"
 		}
 

@@ -33,9 +33,9 @@ func (d Deployment) Class() Class {
 		c.Layout = Disaggregated.String()
 	case d.Traits&Speculative != 0:
 		c.Layout = Speculative.String()
-	case d.Layout == Wide:
-		c.Layout = Ranks
-	case d.Layout == Nodes:
+	case d.Layout == WideEP:
+		c.Layout = AttentionDP
+	case d.Layout == MultiNode:
 		c.Layout = Tensor
 	}
 	return c
@@ -44,8 +44,8 @@ func (d Deployment) Class() Class {
 // Classes lists all narrowest classes.
 func Classes() (list []Class) {
 	for _, vendor := range []string{NVIDIA, AMD} {
-		for _, kind := range []string{Dense, Mixture} {
-			for _, layout := range []string{Tensor, Ranks, Pipeline, Disaggregated.String(), Speculative.String()} {
+		for _, kind := range []string{Dense, MoE} {
+			for _, layout := range []string{Tensor, AttentionDP, Pipeline, Disaggregated.String(), Speculative.String()} {
 				list = append(list, Class{vendor, kind, layout, false}, Class{vendor, kind, layout, true})
 			}
 		}
@@ -133,10 +133,10 @@ func rangeOf(metric string, class Class) Range {
 	return ranges[slices.IndexFunc(ranges, func(r Range) bool { return r.Figure == metric && r.Class == class })]
 }
 
-// Corrected returns the range of TPOT after a correction by one measured run of the same GPU, model and
+// CorrectedRange returns the range of TPOT after a correction by one measured run of the same GPU, model and
 // engine. otherLayoutOrFormat says that this run had another layout or number format. The ranges cover those of
 // published closed loops, each corrected by the TPOT of another one of its publisher (accuracy/errors.md).
-func Corrected(otherLayoutOrFormat bool) Range {
+func CorrectedRange(otherLayoutOrFormat bool) Range {
 	if otherLayoutOrFormat {
 		return Range{Figure: TPOT, Low: 0.82, High: 1.23, Like: "corrected by a run with another layout or format"}
 	}

@@ -17,18 +17,18 @@ const (
 
 // Kinds of layouts.
 const (
-	Tensor   = "tensor"   // one GPU, or tensor and expert parallelism in a node
-	Nodes    = "nodes"    // the same over more than a node's GPUs
-	Ranks    = "ranks"    // attention data parallelism in a node
-	Wide     = "wide"     // the same over more than a node's GPUs
-	Pipeline = "pipeline" // any layout with stages
+	Tensor      = "tensor"   // one GPU, or tensor and expert parallelism in a node
+	MultiNode   = "nodes"    // the same over more than a node's GPUs
+	AttentionDP = "ranks"    // attention data parallelism in a node
+	WideEP      = "wide"     // the same over more than a node's GPUs
+	Pipeline    = "pipeline" // any layout with stages
 )
 
 // displayNames holds the names of vendors, kinds and layouts in a sentence.
 var displayNames = map[string]string{
-	NVIDIA: "NVIDIA GPUs", AMD: "AMD GPUs", Dense: "dense models", Mixture: "MoE models",
-	Tensor: "tensor parallelism", Nodes: "tensor parallelism across nodes", Ranks: "attention data parallelism",
-	Wide: "wide expert parallelism", Pipeline: "pipeline parallelism",
+	NVIDIA: "NVIDIA GPUs", AMD: "AMD GPUs", Dense: "dense models", MoE: "MoE models",
+	Tensor: "tensor parallelism", MultiNode: "tensor parallelism across nodes", AttentionDP: "attention data parallelism",
+	WideEP: "wide expert parallelism", Pipeline: "pipeline parallelism",
 }
 
 // Traits is a set of features of a deployment or its model.
@@ -127,7 +127,7 @@ func (d Deployment) Unmeasured() string { return Region(builtinRegion()).Lacks(d
 
 // IsThinlyMeasured reports whether d has a MoE model with [NewerAttention]. Their kernels change quickly, so the few
 // measured runs say little about another family or engine version, even inside the region.
-func (d Deployment) IsThinlyMeasured() bool { return d.Kind == Mixture && d.Traits&NewerAttention != 0 }
+func (d Deployment) IsThinlyMeasured() bool { return d.Kind == MoE && d.Traits&NewerAttention != 0 }
 
 // Gaps returns the parts of [Deployment.Unmeasured] as a list.
 func (d Deployment) Gaps() []string { return Region(builtinRegion()).gaps(d) }

@@ -27,14 +27,14 @@ type Scope struct {
 
 // Kinds of models.
 const (
-	Dense   = "dense"
-	Mixture = "moe"
+	Dense = "dense"
+	MoE   = "moe"
 )
 
 // Kind returns MoE or Dense.
 func Kind(hasExperts bool) string {
 	if hasExperts {
-		return Mixture
+		return MoE
 	}
 	return Dense
 }
@@ -85,20 +85,20 @@ func (s Scope) Scales(d Scope) bool {
 }
 
 // promptHostGroups hold the host's time for prompts, in which the engines differ on any GPU.
-var promptHostGroups = []string{"eager", "launches", Front}
+var promptHostGroups = []string{"eager", "launches", FrontEnd}
 
 // Pooled returns the deployment whose terms apply to a group of s. On Ampere, Ada and consumer Blackwell, too few runs
 // tell SGLang from vLLM, and separate terms ranked the two against every direct comparison of dense models.
 func (s Scope) Pooled(group string) Scope {
 	fewRuns := s.Generation == "ampere" || s.Generation == "ada" || s.Generation == "blackwell-consumer"
-	if fewRuns && s.Family() == "sglang" && s.Kind != Mixture && !slices.Contains(promptHostGroups, group) {
+	if fewRuns && s.Family() == "sglang" && s.Kind != MoE && !slices.Contains(promptHostGroups, group) {
 		s.Engine = "vllm"
 	}
 	return s
 }
 
-// Front is the group for front-end time (HTTP and tokenizing).
-const Front = "front"
+// FrontEnd is the group for front-end time (HTTP and tokenizing).
+const FrontEnd = "front"
 
 // Term multiplies the time of a group of operators.
 type Term struct {

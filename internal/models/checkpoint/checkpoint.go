@@ -47,8 +47,8 @@ func ID(m *arch.Model) string {
 	return ""
 }
 
-// Matched returns the result of [arch.Match] if that is how a name led to the model m, which may be nil. Otherwise it returns "".
-func Matched(name string, m *arch.Model) (spelling string, exact bool) {
+// MatchedName returns the result of [arch.Match] if that is how a name led to the model m, which may be nil. Otherwise it returns "".
+func MatchedName(name string, m *arch.Model) (spelling string, exact bool) {
 	if m == nil || m.Name == name {
 		return "", false
 	}
@@ -68,14 +68,14 @@ func Title(name string, m *arch.Model) string {
 	if alias, err := arch.Find(name); err == nil && alias.Name == m.Name { // several checkpoints share a catalogue entry
 		return filepath.Base(name)
 	}
-	spelling, _ := Matched(name, m)
+	spelling, _ := MatchedName(name, m)
 	return cmp.Or(spelling, m.Name)
 }
 
-// Inferred reports whether a server's model was found by a loose match or by its repository. A --model beside it
+// IsInferred reports whether a server's model was found by a loose match or by its repository. A --model beside it
 // may then describe that checkpoint instead of replacing it.
-func Inferred(name string, m *arch.Model) bool {
-	spelling, _ := Matched(name, m)
+func IsInferred(name string, m *arch.Model) bool {
+	spelling, _ := MatchedName(name, m)
 	return spelling != "" || ID(m) != ""
 }
 
@@ -123,9 +123,9 @@ func convertIntegerConfig(text []byte) []byte {
 	return fmt.Appendf(nil, "{\"quantization\": %s\n}", strings.Replace(renamed, "{", `{"quant_method": "gptq",`, 1))
 }
 
-// Given returns the checkpoint that a value of latency.model_name names, or "" if it only describes a model.
+// NamedBy returns the checkpoint that a value of latency.model_name names, or "" if it only describes a model.
 // m is that model, or nil.
-func Given(name string, m *arch.Model) string {
+func NamedBy(name string, m *arch.Model) string {
 	info, err := input.Stat(name)
 	switch {
 	case err == nil && info.IsDir():
@@ -147,9 +147,9 @@ func holdsWeights(dir string) bool {
 	})
 }
 
-// Published returns the Hugging Face id of the catalogue's model m, which the user called name, with its
+// PublishedID returns the Hugging Face id of the catalogue's model m, which the user called name, with its
 // weights in some formats. It is "" if no such checkpoint is known.
-func Published(name string, m *arch.Model, weights arch.Weights) string {
+func PublishedID(name string, m *arch.Model, weights arch.Weights) string {
 	spelling, exact := arch.Match(name)
 	if !exact { // such as a fine-tuned copy
 		return ""

@@ -29,7 +29,7 @@ func TestEachPublishedCheckpointIsTheModelOfItsNames(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if got := Published(name, m, m.Weights); got != words[0] {
+			if got := PublishedID(name, m, m.Weights); got != words[0] {
 				t.Errorf("%s: %q, want %s", name, got, words[0])
 			}
 		}
@@ -45,7 +45,7 @@ func TestANameThatDoesNotChooseGetsTheInstructionTunedModel(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := Published(name, m, m.Weights); got != want {
+		if got := PublishedID(name, m, m.Weights); got != want {
 			t.Errorf("%s: %q, want %s", name, got, want)
 		}
 	}

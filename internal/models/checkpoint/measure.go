@@ -45,7 +45,7 @@ func isFloat32(config []byte) bool {
 }
 
 func isPossibleSize(m *arch.Model, size int64) bool {
-	minBytes, maxBytes := Sizes(m)
+	minBytes, maxBytes := SizeRange(m)
 	return minBytes <= size && size <= maxBytes
 }
 
@@ -54,7 +54,7 @@ func isPossibleSize(m *arch.Model, size int64) bool {
 func isUnquantizedSize(m *arch.Model, size int64) bool {
 	bf16 := arch.Uniform(precision.BF16)
 	layers, rest := estimateBytes(m, bf16)
-	return !Describes(m, bf16) && math.Abs(float64(size)/(layers+rest)-1) <= sizeTolerance
+	return !SizeApplies(m, bf16) && math.Abs(float64(size)/(layers+rest)-1) <= sizeTolerance
 }
 
 // weightFile matches the names that Transformers gives to weight files, and captures the number of shards. A folder

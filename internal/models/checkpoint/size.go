@@ -12,7 +12,7 @@ import (
 const sizeTolerance = 0.05
 
 // ComponentBytes returns the size of a component with params parameters in the given formats.
-func Bytes(m *arch.Model, formats *arch.Weights, c arch.Component, params int64) float64 {
+func ComponentBytes(m *arch.Model, formats *arch.Weights, c arch.Component, params int64) float64 {
 	bytesPerParam := formats[c].Bytes
 	if bits := m.Bits[c]; bits > 0 && formats[c] == m.Weights[c] {
 		bytesPerParam = bits / 8
@@ -26,20 +26,20 @@ func estimateBytes(m *arch.Model, formats arch.Weights) (layers, rest float64) {
 	rest = float64(2 * m.Others)
 	for i, params := range m.Params() {
 		if c := arch.Component(i); c == arch.Embedding || c == arch.Head {
-			rest += Bytes(m, &formats, c, params)
+			rest += ComponentBytes(m, &formats, c, params)
 		} else {
-			layers += Bytes(m, &formats, c, params)
+			layers += ComponentBytes(m, &formats, c, params)
 		}
 	}
 
-	if HasOwnDrafts(m) {
+	if HasMTPLayers(m) {
 		layers += layers / float64(m.Depth())
 	}
 	return layers, rest
 }
 
-// Describes reports whether the size of a model's files holds for weights in some formats.
-func Describes(m *arch.Model, formats arch.Weights) bool {
+// SizeApplies reports whether the size of a model's files holds for weights in some formats.
+func SizeApplies(m *arch.Model, formats arch.Weights) bool {
 	for c, params := range m.Params() {
 		if params > 0 && formats[c].Bytes != m.Weights[c].Bytes {
 			return false
@@ -51,7 +51,7 @@ func Describes(m *arch.Model, formats arch.Weights) bool {
 // LayerScale returns the factor on the estimated memory of the layers with which the checkpoint has its true size.
 // It is 1 if that size is unknown, is near the estimate, or belongs to other formats.
 func LayerScale(m *arch.Model, formats arch.Weights) float64 {
-	if m.CheckpointBytes == 0 || !Describes(m, formats) {
+	if m.CheckpointBytes == 0 || !SizeApplies(m, formats) {
 		return 1
 	}
 
@@ -67,8 +67,8 @@ func LayerScale(m *arch.Model, formats arch.Weights) float64 {
 	return (size - rest) / layers
 }
 
-// Sizes returns the range in which the size of a model's files can lie: from 1 to 40 bits for a weight of its layers.
-func Sizes(m *arch.Model) (minBytes, maxBytes int64) {
+// SizeRange returns the range in which the size of a model's files can lie: from 1 to 40 bits for a weight of its layers.
+func SizeRange(m *arch.Model) (minBytes, maxBytes int64) {
 	layers, rest := estimateBytes(m, arch.Uniform(precision.BF16))
 	return int64(rest) + int64(layers)/16, int64(rest+layers) * 40 / 16
 }

@@ -75,7 +75,7 @@ func Cached(address string) *Files {
 
 	cache := pathFromEnv("HF_HUB_CACHE", pathFromEnv("HUGGINGFACE_HUB_CACHE", filepath.Join(hfHome(), "hub")))
 	repository := filepath.Join(cache, "models--"+strings.ReplaceAll(id, "/", "--"))
-	if input.Check(repository) != nil {
+	if input.CheckAllowed(repository) != nil {
 		return nil
 	}
 
@@ -118,8 +118,8 @@ func checkpointRow(id string) []string {
 // IsPublished reports whether an id is that of a checkpoint of the catalogue.
 func IsPublished(id string) bool { return IsID(id) && checkpointRow(id) != nil }
 
-// NeedsCode reports whether a published checkpoint is served with --trust-remote-code.
-func NeedsCode(id string) bool { return slices.Contains(checkpointRow(id), remoteCodeMark) }
+// NeedsRemoteCode reports whether a published checkpoint is served with --trust-remote-code.
+func NeedsRemoteCode(id string) bool { return slices.Contains(checkpointRow(id), remoteCodeMark) }
 
 // IDFor returns the id of a published checkpoint for a name as the catalogue spells it, or "".
 func IDFor(name string) (id string) {

@@ -5,8 +5,8 @@ import "github.com/reprise-sim/reprise/latency/hardware"
 // Some GPUs reach each other through their host's PCIe slots. Lanes, sockets and peer-to-peer transfers decide the speed
 // of that link, so it is a property of the host and not of the card.
 
-// PCIeShare is the fraction of the link's bandwidth that a collective reaches, for every card and number of cards.
-const PCIeShare = 0.5
+// PCIeEfficiency is the fraction of the link's bandwidth that a collective reaches, for every card and number of cards.
+const PCIeEfficiency = 0.5
 
 // JoinedByPCIe reports whether PCIe is the link between the GPUs of a machine.
 func JoinedByPCIe(g *hardware.GPU) bool { return g.Domain > 1 && g.Link <= g.Host }

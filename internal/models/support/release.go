@@ -15,8 +15,8 @@ func VLLMVersion(serverVersion, preset string) int {
 	return cmp.Or(versionNumber(strings.TrimPrefix(serverVersion, "v")), versionNumber(strings.TrimPrefix(preset, "vllm-")))
 }
 
-// IsSerial reports whether the version that [VLLMVersion] returns schedules synchronously by default.
-func IsSerial(serverVersion, preset string) bool {
+// SchedulesSynchronously reports whether the version that [VLLMVersion] returns schedules synchronously by default.
+func SchedulesSynchronously(serverVersion, preset string) bool {
 	version := VLLMVersion(serverVersion, preset)
 	return version > 0 && version < firstAsyncVersion
 }

@@ -17,7 +17,7 @@ func TestTheServersOwnVersionStandsAboveThePresets(t *testing.T) {
 		{preset: "vllm-eager"},
 		{preset: "sglang-0.4"},
 	} {
-		if version, serial := VLLMVersion(c.own, c.preset), IsSerial(c.own, c.preset); version != c.version || serial != c.serial {
+		if version, serial := VLLMVersion(c.own, c.preset), SchedulesSynchronously(c.own, c.preset); version != c.version || serial != c.serial {
 			t.Errorf("%+v: version %d, serial %v", c, version, serial)
 		}
 	}

@@ -38,8 +38,8 @@ func Of(c *fit.Card) Terms {
 	return t
 }
 
-// In reports whether a correction was fitted with terms.
-func In(c *fit.Card) bool { return len(c.Weights) > 1 }
+// PresentIn reports whether a correction was fitted with terms.
+func PresentIn(c *fit.Card) bool { return len(c.Weights) > 1 }
 
 // AddTo stores the terms in a correction that has only its factor.
 func (t Terms) AddTo(c *fit.Card) {

@@ -109,13 +109,13 @@ func idlePlan(plan *run.Plan, bucket int32) (*run.Plan, error) {
 			return nil, err
 		}
 
-		idlePool := run.Fixed(1, deployment.Engine, nil)
+		idlePool := run.FixedPool(1, deployment.Engine, nil)
 		idlePool.Deployment = deployment
 		idlePool.Role = p.Role
 		pools = append(pools, idlePool)
 	}
 
-	idle := run.Of(pools...)
+	idle := run.SingleBucketPlan(pools...)
 	idle.Transfer = plan.Transfer
 	idle.Seed = plan.Seed
 	idle.Arrival.Mode = workload.ModeConcurrency

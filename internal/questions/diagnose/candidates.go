@@ -45,7 +45,7 @@ type tunablePool struct {
 }
 
 // scopedKey turns a key for all pools into the key that sets the same for this pool alone.
-func (p *tunablePool) scopedKey(name string) string { return tunable.In(p.section, name) }
+func (p *tunablePool) scopedKey(name string) string { return tunable.PoolKey(p.section, name) }
 
 // modelContextLen returns the context length of the pool's model, or the largest int if that is unknown.
 func (p *tunablePool) modelContextLen() int {
@@ -133,9 +133,9 @@ func (p *tunablePool) schedulerCandidates() (list []candidate) {
 	const usualSeqs, minChunk = 256, 256
 	engine := &p.Engine
 	if engine.MaxNumSeqs < usualSeqs {
-		list = append(list, newCandidate(newSetting(p.scopedKey(tunable.Sequences), usualSeqs)))
+		list = append(list, newCandidate(newSetting(p.scopedKey(tunable.MaxNumSeqs), usualSeqs)))
 	} else if p.heldBack {
-		list = append(list, newCandidate(newSetting(p.scopedKey(tunable.Sequences), 2*engine.MaxNumSeqs)))
+		list = append(list, newCandidate(newSetting(p.scopedKey(tunable.MaxNumSeqs), 2*engine.MaxNumSeqs)))
 	}
 
 	if p.Role == metrics.DecodePool {
@@ -180,7 +180,7 @@ func (p *tunablePool) kvCacheCandidates() (list []candidate) {
 
 	const usualUtilization = 0.9
 	if e.GPUMemoryUtilization < usualUtilization && p.UnderVLLM() {
-		list = append(list, newCandidate(newSetting(p.scopedKey(tunable.MemoryShare), usualUtilization)))
+		list = append(list, newCandidate(newSetting(p.scopedKey(tunable.GPUMemoryUtilization), usualUtilization)))
 	}
 
 	// The cache is well below what fits. If SGLang's max_total_tokens is what caps the cache, raise that key instead.
@@ -333,7 +333,7 @@ func (d *diagnoser) contextCandidates(pools []*tunablePool) []candidate {
 		limit := p.Engine.MaxModelLen
 		longest := d.maxTokensByBucket[p.Bucket]
 		modelContextLen := p.modelContextLen()
-		switch key := p.scopedKey(tunable.Context); {
+		switch key := p.scopedKey(tunable.MaxModelLen); {
 		case limit == nil || *limit >= min(longest, modelContextLen):
 		case longest > modelContextLen:
 			c.settings = append(c.settings, newSetting(key, modelContextLen))

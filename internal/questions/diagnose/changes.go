@@ -146,7 +146,7 @@ func (d *diagnoser) deployableChanges(candidates []candidate) (list []*Change) {
 		var flags []string
 		for _, s := range settings {
 			change.Settings = append(change.Settings, s.key+"="+s.value)
-			if flag := tunable.Of(s.key).Flag; flag != "" {
+			if flag := tunable.Lookup(s.key).Flag; flag != "" {
 				flags = append(flags, "--"+flag+" "+s.value)
 			} else {
 				flags = append(flags, "--set "+s.key+"="+s.value)
@@ -232,10 +232,10 @@ func (d *diagnoser) refitBlocks(after, before *tunablePool) []setting {
 func (d *diagnoser) repairSettings(settings []setting, i int, p *tunablePool) []setting {
 	limits := func(sequences, context int) (list []setting) {
 		if sequences > 0 {
-			list = append(list, newSetting(p.scopedKey(tunable.Sequences), sequences))
+			list = append(list, newSetting(p.scopedKey(tunable.MaxNumSeqs), sequences))
 		}
 		if context > 0 {
-			list = append(list, newSetting(p.scopedKey(tunable.Context), context))
+			list = append(list, newSetting(p.scopedKey(tunable.MaxModelLen), context))
 		}
 		return list
 	}
@@ -243,8 +243,8 @@ func (d *diagnoser) repairSettings(settings []setting, i int, p *tunablePool) []
 		return slices.ContainsFunc(settings, func(s setting) bool { return s.key == p.scopedKey(key) })
 	}
 
-	r := sweep.Repair{FixedSequences: setsKey(tunable.Sequences), Context: p.modelContextLen(), LongestCall: d.maxTokensByBucket[p.Bucket]}
-	if p.Engine.MaxModelLen != nil && !setsKey(tunable.Context) {
+	r := sweep.Repair{FixedSequences: setsKey(tunable.MaxNumSeqs), Context: p.modelContextLen(), LongestCall: d.maxTokensByBucket[p.Bucket]}
+	if p.Engine.MaxModelLen != nil && !setsKey(tunable.MaxModelLen) {
 		r.Context = *p.Engine.MaxModelLen
 	}
 	r.Start = func(sequences, context int) *run.Pool {

@@ -130,7 +130,7 @@ func (d *diagnoser) setVerdict() {
 		return
 	}
 
-	facts := slo.Of(&d.run.Summary)
+	facts := slo.FactsOf(&d.run.Summary)
 	facts.Lowest = *cmp.Or(d.Lowest, d.Attainment, new(math.NaN()))
 	verdict := facts.Judge(d.Attain)
 	if isPartial := d.run.Unjudged() > 0 || d.run.Info.Interrupted; !isPartial {
@@ -249,7 +249,7 @@ func (d *diagnoser) addVerdictNotes() {
 }
 
 // restoreRun loads the run's configuration and trace as far as that is possible, and notes what is missing.
-func (d *diagnoser) restoreRun(ctx context.Context) (played run.Playing, err error) {
+func (d *diagnoser) restoreRun(ctx context.Context) (played run.PlayedWorkload, err error) {
 	if !d.run.Live() {
 		d.loadConfig()
 	}
@@ -267,7 +267,7 @@ func (d *diagnoser) restoreRun(ctx context.Context) (played run.Playing, err err
 	d.playedTrace = played.Trace
 	if errors.Is(err, context.Canceled) {
 		d.addNote("The interrupt came before it was known which prefixes were computed again, so causes in the cache were not examined.")
-		return run.Playing{}, nil
+		return run.PlayedWorkload{}, nil
 	}
 	return played, err
 }
@@ -297,7 +297,7 @@ func (d *diagnoser) loadConfig() {
 		d.runPoint, err = d.trialBuilder.Point(base)
 	}
 	if err != nil {
-		d.addNote("Nothing was simulated, because the run cannot be repeated: %s.", sweep.Reason(err))
+		d.addNote("Nothing was simulated, because the run cannot be repeated: %s.", sweep.ReasonOf(err))
 		return
 	}
 
@@ -313,7 +313,7 @@ func (d *diagnoser) loadConfig() {
 
 // findRepeats finds the prompt tokens that the fleet had computed before, if there is a played trace. It adds a
 // note if that trace has the prompts of less than 90 % of the requests.
-func (d *diagnoser) findRepeats(played *run.Playing) error {
+func (d *diagnoser) findRepeats(played *run.PlayedWorkload) error {
 	if played.Trace == nil {
 		return nil
 	}

@@ -104,7 +104,7 @@ func (d *Diagnosis) Limits() *Limits {
 		limits.Text = "The limit is the time of a forward pass: most of the latency would remain on an idle server."
 	case misses.Load, misses.Burst:
 		limits.Text = "The limit is the load: requests slow each other down."
-		if i := slices.IndexFunc(d.Simulated.Findings, slo.OfStrain); i >= 0 {
+		if i := slices.IndexFunc(d.Simulated.Findings, slo.DescribesStrain); i >= 0 {
 			limits.Text = d.Simulated.Findings[i].Text
 		}
 	default:
@@ -126,7 +126,7 @@ func (d *Diagnosis) Limits() *Limits {
 
 // WriteText prints the limits within 80 columns.
 func (l *Limits) WriteText(w io.Writer) error {
-	width := screen.Within(screen.Fit(w), screen.Standard)
+	width := screen.WidthUpTo(screen.Fit(w), screen.DefaultWidth)
 	lines := human.Wrap(l.Text, width)
 	if parts := l.E2E.Lines(); parts != nil {
 		text := fmt.Sprintf("%s The slowest %s took %s on average:", l.Text, human.Counted(l.E2E.Missed, "request"), human.Duration(l.E2E.MeanMs))
@@ -149,7 +149,7 @@ func (l *Limits) WriteChanges(w io.Writer) error {
 				human.Change(c.OutputRate / none.OutputRate),
 			}})
 		}
-		table = t.lines(screen.Within(screen.Fit(w), screen.Standard))
+		table = t.lines(screen.WidthUpTo(screen.Fit(w), screen.DefaultWidth))
 	}
 
 	_, err := fmt.Fprintln(w, strings.Join(table, "\n"))

@@ -74,7 +74,7 @@ func (d *Diagnosis) table(heading string, changes []*Change) Table {
 		} else if c.verdict == slo.Unreached {
 			meets = "load not reached"
 		}
-		t.Rows = append(t.Rows, Row{c, append(cells, fmt.Sprintf("%.1f %%", human.Attained(c.Lowest)), meets)})
+		t.Rows = append(t.Rows, Row{c, append(cells, fmt.Sprintf("%.1f %%", human.AttainmentPercent(c.Lowest)), meets)})
 	}
 
 	// Explain a row that says "no" although its attainment is high enough.
@@ -110,7 +110,7 @@ func (d *Diagnosis) Advice(dir string) (text, command string) {
 
 // WriteText prints the diagnosis within 80 columns. Flags that are longer stay on one line, so that they can be pasted.
 func (d *Diagnosis) WriteText(w io.Writer) error {
-	width := screen.Within(screen.Fit(w), screen.Standard)
+	width := screen.WidthUpTo(screen.Fit(w), screen.DefaultWidth)
 	wrap := func(texts ...string) (lines []string) {
 		for _, text := range texts {
 			lines = append(lines, human.Wrap(human.EscapeControls(text), width)...)
@@ -124,7 +124,7 @@ func (d *Diagnosis) WriteText(w io.Writer) error {
 		lines := l.Lines()
 		blocks[1] = append(blocks[1], wrap(lines[0])...)
 		for _, line := range lines[1:] {
-			blocks[1] = append(blocks[1], human.Hang(line[:misses.TimeColumns], line[misses.TimeColumns:], width)...)
+			blocks[1] = append(blocks[1], human.HangingIndent(line[:misses.TimeColumns], line[misses.TimeColumns:], width)...)
 		}
 	}
 
@@ -181,7 +181,7 @@ func (t *Table) lines(width int) (lines []string) {
 		}
 		lines = append(lines, gridLines[i+1])
 		if r.Price != "" {
-			lines = append(lines, human.Hang("  ", "Trade-off: "+r.Price+".", width)...)
+			lines = append(lines, human.HangingIndent("  ", "Trade-off: "+r.Price+".", width)...)
 		}
 	}
 	return lines

@@ -106,7 +106,7 @@ func (c *Check) batchLimitConfigs() (configs []similarConfig) {
 	for _, n := range []int{1, 2, 3, 4, 5, 6, 8, 10, 12, 16, 20, 24, 32, 40, 48, 64, 80, 96, 128, 192, 256, 384, 512, 1024} {
 		ruledOut := float64(n) < 0.8*decodingPerRank || float64(n) > 2*decodingPerRank
 		if !ruledOut && n != pool.Engine.MaxNumSeqs {
-			configs = append(configs, similarConfig{name: fmt.Sprint("max_num_seqs ", n), key: tunable.Sequences, value: n})
+			configs = append(configs, similarConfig{name: fmt.Sprint("max_num_seqs ", n), key: tunable.MaxNumSeqs, value: n})
 		}
 	}
 	return configs

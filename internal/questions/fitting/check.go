@@ -76,7 +76,7 @@ func (c *Check) addLoadFindings(s *Speed) {
 	if l.Doubt.Text != "" {
 		c.Findings.Add("times_in_doubt", "In %s, %s", l.Name, l.Doubt.Message().OneLine())
 	}
-	if c.servers.speculativeConfig() == nil && l.Drafts.ChunkTokens > measurement.SeveralTokens {
+	if c.servers.speculativeConfig() == nil && l.Drafts.ChunkTokens > measurement.SpeculativeChunkTokens {
 		c.Findings.Add("description_in_doubt", "The tokens of %s came %.1f at a time. If its server used speculative decoding, %s.", l.Name, l.Drafts.ChunkTokens, describeDraftsAdvice)
 	}
 	if s.TTFT.hasPosition(Below) && !l.Shares && c.servers.plan.Pools[0].Engine.EnablePrefixCaching {

@@ -113,7 +113,7 @@ func TestAVerdictIsLimitedByWhatItsLoadShows(t *testing.T) {
 	}{
 		{caching, measurement.Load{Drafts: measurement.Drafts{ChunkTokens: 1.2}}, Above, ""},
 		{caching, measurement.Load{Drafts: measurement.Drafts{ChunkTokens: 1.3}}, Within, "came 1.3 at a time"},
-		{caching, measurement.Load{Name: "a", Doubt: measurement.Doubt{Text: "odd"}}, Within, "In a, odd."},
+		{caching, measurement.Load{Name: "a", Doubt: measurement.TimingWarning{Text: "odd"}}, Within, "In a, odd."},
 		{caching, measurement.Load{}, Below, "reuse_differs"},
 		{caching, measurement.Load{Shares: true}, Below, ""},
 		{serversOf(t, "engine.enable_prefix_caching=false"), measurement.Load{}, Below, ""},
@@ -164,11 +164,11 @@ func TestFiguresOverruleTheTPOTOnlyFarOutsideTheirRanges(t *testing.T) {
 
 func TestTheFrontEndNeedsARunWithRequests(t *testing.T) {
 	dir := t.TempDir()
-	line, err := Front(t.Context(), &fit.Card{}, []string{dir}, "")
+	line, err := FitFrontEnd(t.Context(), &fit.Card{}, []string{dir}, "")
 	want.Says(t, "no requests", fmt.Sprint(line, err), "not fitted: it needs the folder of a run with*<nil>")
 	broken := filepath.Dir(file(t, rundir.RequestsFile, ""))
-	line, err = Front(t.Context(), &fit.Card{}, []string{broken, dir}, "")
+	line, err = FitFrontEnd(t.Context(), &fit.Card{}, []string{broken, dir}, "")
 	want.Says(t, "no description", fmt.Sprint(line, err), "not fitted: *(--config)<nil>")
-	_, err = Front(t.Context(), &fit.Card{}, []string{broken}, filepath.Join(dir, "absent.yaml"))
+	_, err = FitFrontEnd(t.Context(), &fit.Card{}, []string{broken}, filepath.Join(dir, "absent.yaml"))
 	want.Says(t, "a bad description", err, "absent.yaml")
 }

@@ -61,7 +61,7 @@ func (f *measuredFleet) validateDrafts(l *measurement.Load) error {
 func (f *measuredFleet) warnOfDrafts(l *measurement.Load, findings *metrics.Findings) {
 	configured := f.speculativeConfig()
 	switch {
-	case configured == nil && l.Drafts.ChunkTokens > measurement.SeveralTokens:
+	case configured == nil && l.Drafts.ChunkTokens > measurement.SpeculativeChunkTokens:
 		findings.Add("description_in_doubt", "The tokens of %s came %.1f at a time. If its server used speculative decoding, the fit mistakes that for speed: %s.", l.Name, l.Drafts.ChunkTokens, describeDraftsAdvice)
 	case configured != nil && acceptanceLength(configured, l.Drafts) == 0 && configured.Acceptance.Rates == nil:
 		findings.Add("description_in_doubt", "%s does not say how many draft tokens were accepted, so a wrong guess distorts the fitted speed: set engine.speculative.acceptance.", l.Name)
@@ -106,7 +106,7 @@ func (f *fitter) saveAcceptance() (err error) {
 // acceptance. A length that the file states replaces the configured one. If neither states any, the number of
 // tokens in a chunk of the stream stands in for it.
 func acceptanceLength(configured *engine.Speculative, d measurement.Drafts) float64 {
-	if configured.Acceptance.Rates != nil || d.ChunkTokens <= measurement.SeveralTokens {
+	if configured.Acceptance.Rates != nil || d.ChunkTokens <= measurement.SpeculativeChunkTokens {
 		return d.AcceptanceLength
 	}
 	return cmp.Or(d.AcceptanceLength, d.ChunkTokens)

@@ -16,9 +16,9 @@ import (
 	"github.com/reprise-sim/reprise/rundir"
 )
 
-// Front fits the front-end time to the first run that has request times, stores it in card and
+// FitFrontEnd fits the front-end time to the first run that has request times, stores it in card and
 // returns a one-line summary. configFile describes their servers, or is "" for simulations.
-func Front(ctx context.Context, card *fit.Card, runs []string, configFile string) (string, error) {
+func FitFrontEnd(ctx context.Context, card *fit.Card, runs []string, configFile string) (string, error) {
 	const notFitted = "time in front of the engine: not fitted: "
 	i := slices.IndexFunc(runs, func(run string) bool {
 		_, err := os.Stat(filepath.Join(run, rundir.RequestsFile))
@@ -54,8 +54,8 @@ func Front(ctx context.Context, card *fit.Card, runs []string, configFile string
 	return fmt.Sprintf("time in front of the engine: %.1f ms + %.2f µs per prompt token", card.Front.Ms, 1000*card.Front.TokenMs), nil
 }
 
-// Hardware names the model and the GPUs of runs, or returns "" unless all have the same. configFile is as for [Front].
-func Hardware(runs []string, configFile string) string {
+// HardwareOfRuns names the model and the GPUs of runs, or returns "" unless all have the same. configFile is as for [FitFrontEnd].
+func HardwareOfRuns(runs []string, configFile string) string {
 	var names []string
 	for _, run := range runs {
 		c, err := config.Load(config.Sources{File: cmp.Or(configFile, filepath.Join(run, rundir.InfoFile))})

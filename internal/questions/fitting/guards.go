@@ -58,8 +58,8 @@ func factorNeedsWarning(factor float64, inRange bool) bool {
 	return deviatesBeyond(factor, rareFactor) || (deviatesBeyond(factor, warningFactor) && !inRange)
 }
 
-// Factor formats a factor on the passes.
-func Factor(factor float64) string { return strconv.FormatFloat(factor, 'f', 2, 64) }
+// FormatFactor formats a factor on the passes.
+func FormatFactor(factor float64) string { return strconv.FormatFloat(factor, 'f', 2, 64) }
 
 const checkConfigAdvice = "Check the GPU, the layout and the number of instances"
 
@@ -97,18 +97,18 @@ func (f *fitter) validateFit(ctx context.Context) (findings metrics.Findings, re
 		// A factor at the end of the search range is only a bound, so it is not returned as a FactorError.
 		switch {
 		case symmetricRatio(factor) < maxSearchFactor:
-			return findings, &FactorError{factor, f.implausibleFactorError(factor, Factor(factor), checkAdvice, hitsExplain)}
+			return findings, &FactorError{factor, f.implausibleFactorError(factor, FormatFactor(factor), checkAdvice, hitsExplain)}
 		case factor < 1:
-			return findings, f.implausibleFactorError(factor, "at most "+Factor(factor), checkAdvice, hitsExplain)
+			return findings, f.implausibleFactorError(factor, "at most "+FormatFactor(factor), checkAdvice, hitsExplain)
 		}
-		return findings, f.implausibleFactorError(factor, "at least "+Factor(factor), checkAdvice, hitsExplain)
+		return findings, f.implausibleFactorError(factor, "at least "+FormatFactor(factor), checkAdvice, hitsExplain)
 	}
 
 	if l, relativeError := f.worstLoad(); relativeError > maxMedianError {
 		if f.params.terms != terms.None {
 			return findings, misfitError(l, "curve", relativeError)
 		}
-		return findings, &FactorError{factor, misfitError(l, "factor, "+Factor(factor), relativeError)}
+		return findings, &FactorError{factor, misfitError(l, "factor, "+FormatFactor(factor), relativeError)}
 	}
 
 	if factorNeedsWarning(factor, f.inRange) && !hitsExplain {
@@ -255,7 +255,7 @@ func (f *fitter) warnOfLoad(i int, findings *metrics.Findings) {
 	if speedChanges && !load.Findings.Has("rows_left_out") { // Rows that are missing explain the change better.
 		findings.Add("times_in_doubt", "The speed of the servers changes within %s, as in a warm-up or a stall: its five periods would need correction factors from %s to %s, the first %s. Choose a steady part with --set metrics.warm_up.seconds and metrics.window_s. "+
 			"If it was steady, check the number of instances, and that the timestamps are starts.",
-			load.Name, Factor(fastest*f.params.factor), Factor(slowest*f.params.factor), Factor(ratios[0]*f.params.factor))
+			load.Name, FormatFactor(fastest*f.params.factor), FormatFactor(slowest*f.params.factor), FormatFactor(ratios[0]*f.params.factor))
 	}
 
 	// The TTFT is an independent check only if the factor was fitted to the TPOT.
@@ -392,9 +392,9 @@ func formatNeededFactors(better []similarConfig) string {
 	if better == nil {
 		return ""
 	}
-	text := fmt.Sprintf(": %s would need a factor of %s", better[0].name, Factor(better[0].factor))
+	text := fmt.Sprintf(": %s would need a factor of %s", better[0].name, FormatFactor(better[0].factor))
 	for _, similar := range better[1:] {
-		text += fmt.Sprintf(", %s of %s", similar.name, Factor(similar.factor))
+		text += fmt.Sprintf(", %s of %s", similar.name, FormatFactor(similar.factor))
 	}
 	return text
 }

@@ -55,7 +55,7 @@ func (c *Check) ImageAdvice() string {
 	if len(c.Alternatives) == 0 || c.Alternatives[0].imageTokens == 0 {
 		return ""
 	}
-	return human.Capital(c.unstatedImagesError().OneLine())
+	return human.Capitalize(c.unstatedImagesError().OneLine())
 }
 
 // unstatedImagesError says that images, which are the first alternative, would explain the speed.

@@ -21,8 +21,8 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// Logged is the server of an engine's log.
-type Logged struct {
+// LoggedServer is the server of an engine's log.
+type LoggedServer struct {
 	Speed    *LogSpeed
 	NoSpeed  error // why Speed is nil
 	Findings metrics.Findings
@@ -31,8 +31,8 @@ type Logged struct {
 	servers *measuredFleet
 }
 
-// CompletedByLog is [MergeServerReport] for an engine's log. It asks for what a log may lack.
-func CompletedByLog(base *config.Base, log *enginelog.Log) (*config.Base, error) {
+// MergeEngineLog is [MergeServerReport] for an engine's log. It asks for what a log may lack.
+func MergeEngineLog(base *config.Base, log *enginelog.Log) (*config.Base, error) {
 	namesModel := base.Fleet() != nil || base.Written().Latency.ModelName != ""
 	base, err := MergeServerReport(base, serverinfo.OfLog(log))
 	if err != nil {
@@ -44,7 +44,7 @@ func CompletedByLog(base *config.Base, log *enginelog.Log) (*config.Base, error)
 	case c.Latency.GPU == "":
 		lacking := ""
 		if !namesModel {
-			lacking = AlsoLacking(log)
+			lacking = MissingModelHint(log)
 		}
 		return nil, usererr.New("no GPU was given, and the server's log does not name it").OfFlag("--gpu").
 			Remedy("Add the server's GPU, such as --gpu %s%s.", example.GPU, lacking)
@@ -53,13 +53,13 @@ func CompletedByLog(base *config.Base, log *enginelog.Log) (*config.Base, error)
 			Remedy("Describe the server with --server-command or --deployment, or at least add --model.")
 	case c.Latency.ModelName == "":
 		return nil, usererr.New("the model of %s is neither in the catalogue nor on this machine", log.Name).OfFlag("--model").
-			Remedy(AddModel)
+			Remedy(AddModelRemedy)
 	}
 	return base, nil
 }
 
-// AlsoLacking continues a request for the GPU with the flags for a model that a log does not tell.
-func AlsoLacking(log *enginelog.Log) string {
+// MissingModelHint continues a request for the GPU with the flags for a model that a log does not tell.
+func MissingModelHint(log *enginelog.Log) string {
 	if log.Model() == "" {
 		return ", and --server-command or --deployment"
 	}
@@ -71,8 +71,8 @@ func AlsoLacking(log *enginelog.Log) string {
 
 // ReadLog compares an engine's log with the prediction for its server. base supplies the settings that the log lacks.
 // It classifies the samples by that server's cache.
-func ReadLog(base *config.Base, log *enginelog.Log) (*Logged, error) {
-	base, err := CompletedByLog(base, log)
+func ReadLog(base *config.Base, log *enginelog.Log) (*LoggedServer, error) {
+	base, err := MergeEngineLog(base, log)
 	if err != nil {
 		return nil, err
 	}
@@ -81,12 +81,12 @@ func ReadLog(base *config.Base, log *enginelog.Log) (*Logged, error) {
 		return nil, err
 	}
 
-	l := &Logged{log: log, servers: s, Findings: slices.Concat(s.plan.Findings, LogFindings(log))}
+	l := &LoggedServer{log: log, servers: s, Findings: slices.Concat(s.plan.Findings, LogFindings(log))}
 	differences, err := s.resolvedConfig.Differences(serverinfo.OfLog(log))
 	WarnOfDifferences(log.Name, differences, &l.Findings)
 	if limit := l.Pool().Stated().MaxNumSeqs; log.MostRunning > float64(limit) && s.featureHidingSpeed(log) == "" {
 		l.Findings.Add("description_in_doubt", "%s shows %.0f running requests, but the configuration allows %d: %s.",
-			log.Name, log.MostRunning, limit, advice.On(tunable.Sequences, "check the GPU, and set engine.max_num_seqs"))
+			log.Name, log.MostRunning, limit, advice.On(tunable.MaxNumSeqs, "check the GPU, and set engine.max_num_seqs"))
 	}
 
 	log.Classify(cmp.Or(log.CacheTokens, float64(l.Pool().Longest())), float64(l.Pool().Engine.BlockSize))
@@ -117,10 +117,10 @@ func LogFindings(log *enginelog.Log) (findings metrics.Findings) {
 }
 
 // Pool returns the server as it was understood.
-func (l *Logged) Pool() *run.Pool { return &l.servers.plan.Pools[0] }
+func (l *LoggedServer) Pool() *run.Pool { return &l.servers.plan.Pools[0] }
 
 // Alone describes the server of one engine, at its logged speed if that is known.
-func (l *Logged) Alone(engine *enginelog.Source) (*config.Base, error) {
+func (l *LoggedServer) Alone(engine *enginelog.Source) (*config.Base, error) {
 	speedup := cmp.Or(l.Pool().Latency.Speedup, 1)
 	if l.Speed != nil {
 		speedup /= l.Speed.Of(engine).Factor
@@ -138,8 +138,8 @@ func (l *Logged) Alone(engine *enginelog.Source) (*config.Base, error) {
 	return base.Without("cluster.router").With(assignments...)
 }
 
-// Check judges the TPOT, of any engine that is [Logged.Slowest]. It has no load if the log does not show the speed.
-func (l *Logged) Check() (*Check, error) {
+// Check judges the TPOT, of any engine that is [LoggedServer.Slowest]. It has no load if the log does not show the speed.
+func (l *LoggedServer) Check() (*Check, error) {
 	c := &Check{Server: l.Pool().DescribeServer(), Loads: []*Speed{}, Alternatives: []Alternative{}, Findings: l.Findings}
 	if l.Speed == nil {
 		return c, nil
@@ -169,7 +169,7 @@ func (l *Logged) Check() (*Check, error) {
 }
 
 // compareWithRange compares a logged speed with the range of real servers. It returns nil if none is known.
-func (l *Logged) compareWithRange(s *measuredFleet, logged *LogSpeed) *Speed {
+func (l *LoggedServer) compareWithRange(s *measuredFleet, logged *LogSpeed) *Speed {
 	passRange, hasRange := run.RangeOf(s.plan, calibration.TPOT, int64(logged.meanContextTokens), false)
 	if !hasRange {
 		return nil
@@ -180,15 +180,15 @@ func (l *Logged) compareWithRange(s *measuredFleet, logged *LogSpeed) *Speed {
 	return speed
 }
 
-// isInRange reports whether [Logged.Check] finds the speed normal.
-func (l *Logged) isInRange() bool {
+// isInRange reports whether [LoggedServer.Check] finds the speed normal.
+func (l *LoggedServer) isInRange() bool {
 	speed := l.compareWithRange(l.servers, l.Speed.Of(l.Slowest()))
 	return speed != nil && speed.TPOT.hasPosition(Within)
 }
 
 // betterFittingConfigs returns the nearby configurations that explain the speed better, and that the log does not rule
 // out.
-func (l *Logged) betterFittingConfigs() []similarConfig {
+func (l *LoggedServer) betterFittingConfigs() []similarConfig {
 	return l.servers.betterFittingConfigs(nil, l.Speed.Factor, func(other *measuredFleet) (float64, bool) {
 		speed, err := other.logSpeed(l.log)
 
@@ -202,7 +202,7 @@ func (l *Logged) betterFittingConfigs() []similarConfig {
 }
 
 // Fit returns the correction with the factor of the log.
-func (l *Logged) Fit() (*Outcome, error) {
+func (l *LoggedServer) Fit() (*Outcome, error) {
 	if l.Speed == nil {
 		return nil, fmt.Errorf("%s: %w", l.log.Name, l.NoSpeed)
 	}
@@ -211,7 +211,7 @@ func (l *Logged) Fit() (*Outcome, error) {
 	factor := l.Speed.Factor
 	outcome := &Outcome{Card: l.servers.cardWith(onlyFactor(factor))}
 	if isImplausibleFactor(factor) {
-		outcome.Refusal = l.servers.implausibleFactorError(factor, Factor(factor), checkAdvice+formatNeededFactors(l.betterFittingConfigs()), false)
+		outcome.Refusal = l.servers.implausibleFactorError(factor, FormatFactor(factor), checkAdvice+formatNeededFactors(l.betterFittingConfigs()), false)
 	} else if factorNeedsWarning(factor, l.isInRange()) {
 		outcome.Findings.Add("description_in_doubt", "Few servers are this far off. %s%s.", checkAdvice, formatNeededFactors(l.betterFittingConfigs()))
 	}

@@ -102,7 +102,7 @@ func (p *passTimer) speedOf(batches []*sampledBatch, engine string) *LogSpeed {
 func (s *LogSpeed) Of(engine *enginelog.Source) *LogSpeed { return cmp.Or(s.byEngine[engine], s) }
 
 // Slowest returns the slowest engine if its factor exceeds the pooled one by 10 %, or else nil. Speed must be known.
-func (l *Logged) Slowest() (slowest *enginelog.Source) {
+func (l *LoggedServer) Slowest() (slowest *enginelog.Source) {
 	factor := 1.1 * l.Speed.Factor
 	for _, engine := range l.log.Engines {
 		if engineSpeed := l.Speed.Of(engine); engineSpeed.Factor > factor {

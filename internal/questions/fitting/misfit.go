@@ -10,14 +10,14 @@ import (
 	"github.com/reprise-sim/reprise/latency/fit"
 )
 
-// Figure is one of the latencies that a card stores for each load.
-type Figure struct {
+// LatencyMetric is one of the latencies that a card stores for each load.
+type LatencyMetric struct {
 	Name string
 	Of   func(fit.Medians) float64 // 0 if it is unknown
 }
 
-// Figures lists them all.
-var Figures = []Figure{
+// LatencyMetrics lists them all.
+var LatencyMetrics = []LatencyMetric{
 	{"TTFT", func(m fit.Medians) float64 { return m.TTFTMs }},
 	{"TPOT", func(m fit.Medians) float64 { return m.TPOTMs }},
 	{"E2E", func(m fit.Medians) float64 { return m.E2EMs }},
@@ -29,7 +29,7 @@ func (o *Outcome) Misfit() (text string) {
 	const tolerance = 0.25
 	worst, numMisfits := tolerance, 0
 	for _, point := range slices.Concat(o.Card.Requests.Points, o.HeldOut) {
-		for _, metric := range Figures {
+		for _, metric := range LatencyMetrics {
 			measuredMs, predictedMs := metric.Of(point.Measured), metric.Of(point.Predicted)
 			relativeError := math.Abs(predictedMs/measuredMs - 1)
 			if o.Refusal != nil || measuredMs == 0 || predictedMs == 0 || relativeError <= tolerance {

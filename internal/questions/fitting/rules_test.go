@@ -90,7 +90,7 @@ func TestAFitIsDoubtedOrRefusedBeyondItsLimits(t *testing.T) {
 		{1, func(_ *fitter, l *measurement.Load) { l.Compared = 19 }, "only 19 requests", ""},
 		{1, func(_ *fitter, l *measurement.Load) { l.Doubt.Text = "odd" }, "In log, odd.", ""},
 		{4, func(_ *fitter, l *measurement.Load) { l.Doubt.Text = "odd" }, "", "log: odd"},
-		{4, func(_ *fitter, l *measurement.Load) { l.Doubt = measurement.Doubt{Text: "odd", Coarse: true} }, "In log, odd.", "4.00 times"},
+		{4, func(_ *fitter, l *measurement.Load) { l.Doubt = measurement.TimingWarning{Text: "odd", Coarse: true} }, "In log, odd.", "4.00 times"},
 		{1, func(f *fitter, _ *measurement.Load) { f.simulatedLoads[0].medians.TPOTMs = 11.4 }, "", ""},
 		{1, func(f *fitter, _ *measurement.Load) { f.simulatedLoads[0].medians.TPOTMs = 8 }, "", "best factor, 1.00, the median TPOT is still off by 20 %"},
 		{1, func(f *fitter, _ *measurement.Load) { f.simulatedLoads[0].medians.TPOTMs, f.params.terms[0] = 12, 1.1 }, "", "with the best curve"},

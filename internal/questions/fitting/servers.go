@@ -79,7 +79,7 @@ func resolveFleetWithReport(base *config.Base, report *serverinfo.Report) (*meas
 	for i := range s.plan.Pools {
 		p := &s.plan.Pools[i]
 		if p.Latency.Model != "roofline" || !predict.Hardware(p.Latency) {
-			return nil, RefuseLatencyModel(p.Latency.Model)
+			return nil, LatencyModelError(p.Latency.Model)
 		}
 		if p.GPU.Name != first.GPU.Name || p.Sharded.Model.Name != first.Sharded.Model.Name || p.Engine.Backend != first.Engine.Backend {
 			return nil, usererr.New("the pools %s and %s differ in GPU, model or engine, so one factor cannot correct both", first.Name, p.Name).
@@ -309,11 +309,11 @@ func (f *measuredFleet) simulateLoad(ctx context.Context, plan run.Plan, load *m
 	return result, nil
 }
 
-// AddModel is the remedy for a server that reports an unknown model.
-const AddModel = "Add --model with the path of its config.json, or with its name in reprise catalog models."
+// AddModelRemedy is the remedy for a server that reports an unknown model.
+const AddModelRemedy = "Add --model with the path of its config.json, or with its name in reprise catalog models."
 
-// RefuseLatencyModel returns the error for servers whose latency is not predicted from their hardware.
-func RefuseLatencyModel(name string) error {
+// LatencyModelError returns the error for servers whose latency is not predicted from their hardware.
+func LatencyModelError(name string) error {
 	if name == "roofline" {
 		return usererr.New("a pool of the measured servers has no GPU and model").Remedy("Add --gpu and --model.")
 	}

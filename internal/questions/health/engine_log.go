@@ -54,9 +54,9 @@ func OfEngineLog(ctx context.Context, base *config.Base, log *enginelog.Log) (*H
 		}
 		return nil, fmt.Errorf("%w\n%s", err, h.Text)
 	case base == nil && log.Ready:
-		h.Text += " To learn whether its speed is normal, add --gpu" + fitting.AlsoLacking(log) + "."
+		h.Text += " To learn whether its speed is normal, add --gpu" + fitting.MissingModelHint(log) + "."
 	case base == nil:
-		h.Text += " For estimates of what would fit, add --gpu" + fitting.AlsoLacking(log) + "."
+		h.Text += " For estimates of what would fit, add --gpu" + fitting.MissingModelHint(log) + "."
 	}
 	return h, nil
 }
@@ -111,7 +111,7 @@ func (h *Health) checkAgainstConfig(ctx context.Context, base *config.Base, log 
 }
 
 // reportSpeed says whether the forward passes are as fast as expected, on the slowest engine if one stands out.
-func (h *Health) reportSpeed(server *fitting.Logged, log *enginelog.Log) string {
+func (h *Health) reportSpeed(server *fitting.LoggedServer, log *enginelog.Log) string {
 	if server.Speed == nil {
 		return human.Join(" ", steadyTPOTText(log), "The log does not show whether the speed is normal, because", usererr.Of(server.NoSpeed).OneLine())
 	}
@@ -121,10 +121,10 @@ func (h *Health) reportSpeed(server *fitting.Logged, log *enginelog.Log) string 
 	h.Log.Speed = server.Speed.Of(slowest)
 	h.Normal = new(position == fitting.Within)
 
-	took := fmt.Sprintf("take %s times as long as predicted, which is %s the range expected of real servers.", fitting.Factor(h.Log.Speed.Factor), position)
+	took := fmt.Sprintf("take %s times as long as predicted, which is %s the range expected of real servers.", fitting.FormatFactor(h.Log.Speed.Factor), position)
 	switch {
 	case slowest != nil:
-		return fmt.Sprintf("The forward passes%s %s All engines together take %s times as long.", onEngine(log.NameOf(slowest)), took, fitting.Factor(server.Speed.Factor))
+		return fmt.Sprintf("The forward passes%s %s All engines together take %s times as long.", onEngine(log.NameOf(slowest)), took, fitting.FormatFactor(server.Speed.Factor))
 	case position == fitting.Within && longestHang(log) != nil:
 		// Passes of normal speed do not show that a server which may hang is healthy, so give no verdict.
 		h.Normal = nil
@@ -149,7 +149,7 @@ var engineTerms = map[string]struct{ name, sequences, memory, budget string }{
 }
 
 // LogTable says what a log was taken for. server is nil without a configuration.
-func LogTable(log *enginelog.Log, server *fitting.Logged) (t page.Table) {
+func LogTable(log *enginelog.Log, server *fitting.LoggedServer) (t page.Table) {
 	var deployment, cache, requests, engines string
 	if log.CacheTokens > 0 {
 		cache = human.Count(log.CacheTokens) + " tokens, as logged"

@@ -42,7 +42,7 @@ func (h *Health) addRemedy(basis string, changes ...settingChange) {
 	for _, c := range changes {
 		value, _ := json.Marshal(c.value) // finite numbers and words
 		r.Settings = append(r.Settings, fmt.Sprint(c.key, "=", c.value))
-		r.Flags = strings.TrimSpace(r.Flags + " " + servercmd.Brief(h.Log.Engine, map[string]json.RawMessage{c.key: value}))
+		r.Flags = strings.TrimSpace(r.Flags + " " + servercmd.DescribeSettings(h.Log.Engine, map[string]json.RawMessage{c.key: value}))
 	}
 	h.WouldFit = append(h.WouldFit, r)
 }
@@ -59,16 +59,16 @@ func (h *Health) explainFailedStart(base *config.Base, log *enginelog.Log) error
 
 	// The engine's own error may name a context length or a number of sequences that would fit.
 	if memory.Context > 0 {
-		h.addRemedy("logged", settingChange{tunable.Context, int(memory.Context)})
+		h.addRemedy("logged", settingChange{tunable.MaxModelLen, int(memory.Context)})
 	}
 	if memory.Sequences > 0 {
-		h.addRemedy("logged", settingChange{tunable.Sequences, int(memory.Sequences)})
+		h.addRemedy("logged", settingChange{tunable.MaxNumSeqs, int(memory.Sequences)})
 	}
 
 	if base == nil {
 		return nil
 	}
-	base, err := fitting.CompletedByLog(base, log)
+	base, err := fitting.MergeEngineLog(base, log)
 	if err != nil {
 		return err
 	}
@@ -175,14 +175,14 @@ func (s *failedStart) deploymentWith(changes ...settingChange) *deploy.Deploymen
 	var assignments []keys.Assignment
 	for _, c := range changes {
 		assignments = append(assignments, keys.Assign("the log", c.key, fmt.Sprint(c.value)))
-		if c.key == tunable.MemoryShare {
+		if c.key == tunable.GPUMemoryUtilization {
 			utilization = c.value.(float64)
 		}
 	}
 
 	// Shift the utilization by the error of the estimate, so that the estimated cache agrees with the logged one.
 	if s.excessFraction != 0 {
-		assignments = append(assignments, keys.Assign("the log", tunable.MemoryShare, fmt.Sprint(min(1, utilization-s.excessFraction))))
+		assignments = append(assignments, keys.Assign("the log", tunable.GPUMemoryUtilization, fmt.Sprint(min(1, utilization-s.excessFraction))))
 	}
 
 	base, _ := s.base.With(assignments...) // Resolve reports a problem
@@ -212,24 +212,24 @@ func (s *failedStart) contextDiffersFrom(context float64) bool {
 func (s *failedStart) remedies(logged *enginelog.Memory) (remedies [][]settingChange) {
 	tp := s.base.Written().Engine.TensorParallelSize
 	stepsBySetting := [][]settingChange{
-		{{tunable.MemoryShare, maxAdvisedUtilization}}, {{tunable.KVCache, "fp8_e4m3"}}, {{tunable.Weights, "fp8"}},
+		{{tunable.GPUMemoryUtilization, maxAdvisedUtilization}}, {{tunable.KVCache, "fp8_e4m3"}}, {{tunable.Weights, "fp8"}},
 		{{tunable.TensorParallel, 2 * tp}, {tunable.TensorParallel, 4 * tp}, {tunable.TensorParallel, 8 * tp}},
 	}
 
 	// If something else occupied the GPU, the only change to try is a utilization that fits into the free memory.
 	context := int(logged.Context)
 	if logged.FreeShare > 0 {
-		stepsBySetting = [][]settingChange{{{tunable.MemoryShare, math.Floor(100*logged.FreeShare) / 100}}}
+		stepsBySetting = [][]settingChange{{{tunable.GPUMemoryUtilization, math.Floor(100*logged.FreeShare) / 100}}}
 	} else if d := s.deploymentWith(); d != nil && context == 0 && d.ContextThatFits() > 0 {
 		context = d.ContextThatFits()
-		stepsBySetting = append(stepsBySetting, []settingChange{{tunable.Context, context}})
+		stepsBySetting = append(stepsBySetting, []settingChange{{tunable.MaxModelLen, context}})
 	}
 
 	for _, steps := range stepsBySetting {
 		for _, step := range steps {
 			changes := []settingChange{step}
 			if d := s.deploymentWith(step); d != nil && context == 0 && d.ContextThatFits() > 0 {
-				changes = append(changes, settingChange{tunable.Context, d.ContextThatFits()})
+				changes = append(changes, settingChange{tunable.MaxModelLen, d.ContextThatFits()})
 			}
 			if s.fits(changes...) {
 				remedies = append(remedies, changes)

@@ -23,7 +23,7 @@ import (
 
 // simulateLimit simulates the server of an overloaded engine under its logged traffic, and makes a setting the limit
 // only if lifting it helps. An error says why the limit stays untested.
-func (h *Health) simulateLimit(ctx context.Context, server *fitting.Logged, log *enginelog.Log, engine *enginelog.Source) (string, error) {
+func (h *Health) simulateLimit(ctx context.Context, server *fitting.LoggedServer, log *enginelog.Log, engine *enginelog.Source) (string, error) {
 	samples := samplesAroundPeak(log, engine)
 	if log.HandsOver() || slices.ContainsFunc(samples, func(s enginelog.Sample) bool { return s.HandedOver }) {
 		return "", errors.New("a prefill or decode server cannot be simulated alone")
@@ -147,7 +147,7 @@ func (r simulationResult) improvesOn(before simulationResult) bool { return r.ga
 // simulateWithLimits runs a server with a max_num_seqs and a multiple of its KV cache, whether or not its GPU has room
 // for that.
 func simulateWithLimits(ctx context.Context, base *config.Base, t trace.Trace, maxNumSeqs, cacheMultiple int) (result simulationResult, err error) {
-	base, _ = base.With(keys.Assign("the log", tunable.Sequences, fmt.Sprint(maxNumSeqs))) // Resolve reports a problem
+	base, _ = base.With(keys.Assign("the log", tunable.MaxNumSeqs, fmt.Sprint(maxNumSeqs))) // Resolve reports a problem
 	point, err := base.Resolve()
 	if err != nil {
 		return result, fmt.Errorf("the server cannot be simulated with max_num_seqs %d", maxNumSeqs)

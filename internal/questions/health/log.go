@@ -126,7 +126,7 @@ func (l *Log) WriteText(w io.Writer) (err error) {
 
 // writeParagraph prints sentences within 80 columns, and an empty line.
 func writeParagraph(w io.Writer, sentences ...string) error {
-	lines := human.Wrap(human.EscapeControls(strings.Join(sentences, " ")), screen.Within(screen.Fit(w), screen.Standard))
+	lines := human.Wrap(human.EscapeControls(strings.Join(sentences, " ")), screen.WidthUpTo(screen.Fit(w), screen.DefaultWidth))
 	_, err := fmt.Fprintf(w, "%s\n\n", strings.Join(lines, "\n"))
 	return err
 }

@@ -22,7 +22,7 @@ type queueLimits struct {
 
 // statedLimits returns the limits that need no GPU and no model. base may be nil.
 func statedLimits(base *config.Base, log *enginelog.Log) (l queueLimits) {
-	if base != nil && base.Mentions(tunable.Sequences) {
+	if base != nil && base.Mentions(tunable.MaxNumSeqs) {
 		l.maxNumSeqs = base.Written().Engine.MaxNumSeqs
 	}
 	if log.CacheTokens > 0 {

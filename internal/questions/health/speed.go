@@ -113,11 +113,11 @@ func latencyVerdict(c *fitting.Check) string {
 	case focus.Queued && primary.Position != fitting.Above:
 		text += fmt.Sprintf(", but requests wait %s times as long as expected for their first token", human.Short(focus.TTFT.Measured/focus.TTFT.Expected))
 	case primary.Position != fitting.Within:
-		text += fmt.Sprintf(". It is %s times the prediction", fitting.Factor(primary.Measured/primary.Expected))
+		text += fmt.Sprintf(". It is %s times the prediction", fitting.FormatFactor(primary.Measured/primary.Expected))
 	case focus.Outran():
-		text += fmt.Sprintf(", but the throughput is %s times the prediction", fitting.Factor(focus.Throughput.Measured/focus.Throughput.Expected))
+		text += fmt.Sprintf(", but the throughput is %s times the prediction", fitting.FormatFactor(focus.Throughput.Measured/focus.Throughput.Expected))
 	case focus.Early():
-		text += fmt.Sprintf(", but the TTFT is %s times the prediction", fitting.Factor(focus.TTFT.Measured/focus.TTFT.Expected))
+		text += fmt.Sprintf(", but the TTFT is %s times the prediction", fitting.FormatFactor(focus.TTFT.Measured/focus.TTFT.Expected))
 	case focus.Stalled:
 		return text + ", but the run" + stallText(focus)
 	}

@@ -48,13 +48,13 @@ type Fleet struct {
 // Pool holds what a plan does not say about a pool.
 type Pool struct {
 	Settings map[string]json.RawMessage // the keys that are set for it, by their common names
-	Own      Own
+	Own      UserServer
 	// Checkpoint says which checkpoint must replace the one in its command, or is "".
 	Checkpoint string
 }
 
-// Own is the user's server that a pool's servers start from.
-type Own struct {
+// UserServer is the user's server that a pool's servers start from.
+type UserServer struct {
 	Command *servercmd.Command // nil if there is none
 	Role    string
 	Alone   bool // clients reach it directly, so its port is that of the fleet
@@ -184,11 +184,11 @@ func (w *scriptWriter) poolServer(pool int) servercmd.Server {
 	})
 	set := func(key string, value any) { server.Settings[key], _ = json.Marshal(value) } // numbers and texts
 	set(tunable.TensorParallel, p.Engine.TensorParallelSize)
-	SpellOut(w.Plan, p, userServer.Role, server.Settings)
+	AdaptToEngineFlags(w.Plan, p, userServer.Role, server.Settings)
 	w.pinStartupSettings(p, server.Settings)
 
 	server.Model = p.Checkpoint()
-	server.Checkpoint = checkpoint.Given(p.Latency.ModelName, server.Model)
+	server.Checkpoint = checkpoint.NamedBy(p.Latency.ModelName, server.Model)
 	if p.Sharded == nil {
 		return server
 	}
@@ -221,18 +221,18 @@ func (w *scriptWriter) poolServer(pool int) servercmd.Server {
 func (w *scriptWriter) needsPublishedCheckpoint(pool int) bool {
 	p, userServer := &w.Plan.Pools[pool], w.Pools[pool].Own
 	inCommand := userServer.Command != nil && userServer.Command.Value("model") != "" && !userServer.OtherModel
-	return !inCommand && checkpoint.Given(p.Latency.ModelName, p.Checkpoint()) == ""
+	return !inCommand && checkpoint.NamedBy(p.Latency.ModelName, p.Checkpoint()) == ""
 }
 
 // choosePublished gives a server the published checkpoint for its pool's model and weights, if one is known.
 func choosePublished(p *run.Pool, s *servercmd.Server) {
 	weights, err := arch.ParseWeights(p.Latency.Weights)
 	if err != nil || !servercmd.NeedsCheckpoint(s.Model.Weights[arch.Experts], p.Latency.Weights) {
-		s.Checkpoint = checkpoint.Published(p.Latency.ModelName, s.Model, s.Model.Weights)
+		s.Checkpoint = checkpoint.PublishedID(p.Latency.ModelName, s.Model, s.Model.Weights)
 		return
 	}
 
-	s.Checkpoint = checkpoint.Published(p.Latency.ModelName, s.Model, weights)
+	s.Checkpoint = checkpoint.PublishedID(p.Latency.ModelName, s.Model, weights)
 	if s.Checkpoint != "" { // it names its own method, which --quantization could contradict
 		delete(s.Settings, tunable.Weights)
 	}

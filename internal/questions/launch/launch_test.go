@@ -51,7 +51,7 @@ func deployedAs(t *testing.T, f Fleet, script string) Fleet {
 	own, err := fleetcmd.ParseFleet(script, nil)
 	must(t, err)
 	f.Router = own.Router
-	f.Pools[0].Own = Own{Command: own.Pools[0].Command(), Alone: own.Router == nil}
+	f.Pools[0].Own = UserServer{Command: own.Pools[0].Command(), Alone: own.Router == nil}
 	return f
 }
 
@@ -193,7 +193,7 @@ func TestSettingsBecomeThoseThatFlagsCanState(t *testing.T) {
 		plan := fleetOf(t, c.keys).Plan
 		var settings map[string]json.RawMessage
 		must(t, json.Unmarshal([]byte(c.given), &settings))
-		SpellOut(plan, &plan.Pools[len(plan.Pools)-1], c.ownRole, settings)
+		AdaptToEngineFlags(plan, &plan.Pools[len(plan.Pools)-1], c.ownRole, settings)
 		got, err := json.Marshal(settings)
 		if err != nil || string(got) != c.want {
 			t.Errorf("%s: %s, %v: want %s", c.keys, got, err, c.want)
@@ -267,7 +267,7 @@ func TestToolCallsGetTheirFlagsUnlessTheServerIsDescribed(t *testing.T) {
 	} {
 		f := deployedAs(t, fleetOf(t, c.keys), c.own)
 		if c.report {
-			reported, _, err := servercmd.Reported(&trace.Server{Engine: "vllm"})
+			reported, _, err := servercmd.FromReport(&trace.Server{Engine: "vllm"})
 			must(t, err)
 			f.Pools[0].Own.Command = reported
 		}

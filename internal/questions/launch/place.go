@@ -27,7 +27,7 @@ func (in instance) devices() string {
 }
 
 // nodeGPUs returns the GPUs of a usual node for a pool. A user's command for several nodes may show fewer.
-func nodeGPUs(p *run.Pool, userServer Own) int {
+func nodeGPUs(p *run.Pool, userServer UserServer) int {
 	gpus := deploy.NodeGPUs(p.GPU)
 	if c := userServer.Command; c != nil && c.Nodes() > 1 {
 		gpus = max(1, min(gpus, c.GPUs()/c.Nodes()))

@@ -72,7 +72,7 @@ func TestHostMemoryIsRoundedUpForEachRank(t *testing.T) {
 	// Each of two ranks needs 4.3 GiB.
 	plan := fleetOf(t, "cluster.cache.l1_ratio=2;engine.dp_size=2;engine.block_size=16;engine.num_gpu_blocks=1100;engine.max_model_len=4096").Plan
 	settings := map[string]json.RawMessage{}
-	SpellOut(plan, &plan.Pools[0], "", settings)
+	AdaptToEngineFlags(plan, &plan.Pools[0], "", settings)
 	expect.Same(t, "GiB", string(settings[tunable.HostGiB]), "10")
 }
 

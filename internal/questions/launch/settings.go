@@ -16,15 +16,15 @@ import (
 
 const cacheSection = "cluster.cache."
 
-// SpellOut changes the settings of a pool into those that the flags of its engine can state. userRole is the
+// AdaptToEngineFlags changes the settings of a pool into those that the flags of its engine can state. userRole is the
 // role of the user's server that gets them.
-func SpellOut(plan *run.Plan, p *run.Pool, userRole string, settings map[string]json.RawMessage) {
+func AdaptToEngineFlags(plan *run.Plan, p *run.Pool, userRole string, settings map[string]json.RawMessage) {
 	set := func(key string, value any) { settings[key], _ = json.Marshal(value) } // numbers
 	if p.Engine.Backend == "sglang" && p.Engine.Speculative != nil {              // the server's default falls to 48
-		set(tunable.Sequences, p.Engine.MaxNumSeqs)
+		set(tunable.MaxNumSeqs, p.Engine.MaxNumSeqs)
 	}
 	if n := p.SafeSequences(); n > 0 && n < p.ServerSequences() {
-		set(tunable.Sequences, n)
+		set(tunable.MaxNumSeqs, n)
 	}
 
 	if math.IsInf(float64(plan.Cache.L1StoreGBps), 1) { // the engines store in the background
@@ -48,13 +48,13 @@ const usualUtilization = 0.9
 
 // KeysAtUsualUtilization returns the keys with which a pool's command would run if it set no GPU memory utilization,
 // and met a vLLM with the lowest default. It is nil if an input states the utilization, or if none would be written.
-func AtUsualShare(p *run.Pool, settings map[string]json.RawMessage, longestCall int) map[string]any {
-	if settings[tunable.MemoryShare] != nil || !p.AssumesShare() {
+func KeysAtUsualUtilization(p *run.Pool, settings map[string]json.RawMessage, longestCall int) map[string]any {
+	if settings[tunable.GPUMemoryUtilization] != nil || !p.AssumesShare() {
 		return nil
 	}
 
-	changed := map[string]any{tunable.MemoryShare: usualUtilization}
-	for key, limit := range map[string]int{tunable.Context: p.SafeContext(longestCall), tunable.Sequences: p.SafeSequences()} {
+	changed := map[string]any{tunable.GPUMemoryUtilization: usualUtilization}
+	for key, limit := range map[string]int{tunable.MaxModelLen: p.SafeContext(longestCall), tunable.MaxNumSeqs: p.SafeSequences()} {
 		if limit > 0 {
 			changed[key] = limit
 		}
@@ -71,8 +71,8 @@ func (w *scriptWriter) pinStartupSettings(p *run.Pool, settings map[string]json.
 
 	// State the simulated GPU memory utilization, unless the fleet also meets its SLO at vLLM's lowest default.
 	anyDefaultSuffices := w.HoldsAtUsualShare && p.AssumesShare()
-	if utilization := p.MemoryShare(); utilization > 0 && settings[tunable.MemoryShare] == nil && !anyDefaultSuffices {
-		set(tunable.MemoryShare, utilization)
+	if utilization := p.MemoryShare(); utilization > 0 && settings[tunable.GPUMemoryUtilization] == nil && !anyDefaultSuffices {
+		set(tunable.GPUMemoryUtilization, utilization)
 		note := "The fleet needs a GPU memory utilization above 0.9, and relies on the default of " + p.Engine.Rules + ". An older version may not start with it: size the fleet again with its engine.rules."
 		if utilization > maxLegacyUtilization && p.AssumesShare() && !slices.Contains(w.fleetNotes, note) {
 			w.fleetNotes = append(w.fleetNotes, note)
@@ -80,13 +80,13 @@ func (w *scriptWriter) pinStartupSettings(p *run.Pool, settings map[string]json.
 	}
 
 	if context := p.SafeContext(w.LongestCall); context > 0 {
-		set(tunable.Context, context)
-		recordLowered(tunable.Context, context)
+		set(tunable.MaxModelLen, context)
+		recordLowered(tunable.MaxModelLen, context)
 	}
 	if n := p.SafeSequences(); n > 0 {
-		set(tunable.Sequences, n)
+		set(tunable.MaxNumSeqs, n)
 		if n < p.ServerSequences() {
-			recordLowered(tunable.Sequences, n)
+			recordLowered(tunable.MaxNumSeqs, n)
 		}
 	}
 }

@@ -135,12 +135,12 @@ func (f *Folder) matchLoad(load *loadDir, earlier *sweepRecord) error {
 func (f *Folder) Resumes() bool { return f.resumedLoads != nil }
 
 // Begun returns the work with which a resumed sweep began, or nil.
-func (f *Folder) Begun() *work.Begun {
+func (f *Folder) Begun() *work.ResumeState {
 	var dirs []string
 	for _, load := range f.resumedLoads {
 		dirs = append(dirs, load.dir)
 	}
-	return work.FindBegun(dirs...)
+	return work.FindResumeState(dirs...)
 }
 
 // Admit refuses a replay, that of dir, whose servers are not those of the other loads.

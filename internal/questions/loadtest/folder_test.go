@@ -170,8 +170,8 @@ func TestMeasurementsAreNotReplacedUnasked(t *testing.T) {
 	dir := finished(t)
 	_, err := Open(dir, newWork(), false, false)
 	checkError(t, "a second sweep", err, "Add --resume to keep it")
-	checkError(t, "a simulation", Absent(dir), "holds the results of a live sweep")
-	checkError(t, "a simulation elsewhere", Absent(t.TempDir()), "")
+	checkError(t, "a simulation", CheckNoLiveResults(dir), "holds the results of a live sweep")
+	checkError(t, "a simulation elsewhere", CheckNoLiveResults(t.TempDir()), "")
 
 	runs := RunsIn(dir)
 	must(t, os.WriteFile(filepath.Join(runs[0], "notes.txt"), nil, 0o666))

@@ -100,7 +100,7 @@ func findLaterSweep(dir string) (laterDir string) {
 	// Such a folder lies beside dir, with dir's name as a prefix, or inside dir. Each place is a parent folder and a
 	// prefix.
 	for _, place := range [][2]string{{filepath.Join(dir, ".."), filepath.Base(absDir) + "."}, {dir, ""}} {
-		name := regexp.MustCompile("^" + regexp.QuoteMeta(place[1]+atomicfile.Unfinished(1)) + `(-\d+)?$`)
+		name := regexp.MustCompile("^" + regexp.QuoteMeta(place[1]+atomicfile.UnfinishedLabel(1)) + `(-\d+)?$`)
 		entries, _ := os.ReadDir(place[0])
 		for _, e := range entries {
 			if other := filepath.Join(place[0], e.Name()); name.MatchString(e.Name()) && lastWriteTime(other).After(last) {
@@ -121,9 +121,9 @@ func resultsIn(dir string) *study.Sweep {
 	return &s
 }
 
-// Absent refuses a folder with the results of a live sweep, which a simulation must not replace unasked.
+// CheckNoLiveResults refuses a folder with the results of a live sweep, which a simulation must not replace unasked.
 // It reads only the start of sweep.json, which may be that of a large grid.
-func Absent(dir string) error {
+func CheckNoLiveResults(dir string) error {
 	if dir == "" {
 		return nil
 	}

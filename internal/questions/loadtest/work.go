@@ -46,8 +46,8 @@ func NewWork(axis string, s live.Settings, reading config.Trace, t trace.Trace) 
 	return w, err
 }
 
-// Reading returns the settings by which t was read, for [live.Options]. It has no paths.
-func Reading(s config.Trace, t trace.Trace) map[string]string {
+// ReadingSettings returns the settings by which t was read, for [live.Options]. It has no paths.
+func ReadingSettings(s config.Trace, t trace.Trace) map[string]string {
 	s.Path = nil
 	if h := t.Header(); s.Tokenizer != "" {
 		s.Tokenizer = strings.TrimSpace(h.Tokenizer + " " + h.Template)

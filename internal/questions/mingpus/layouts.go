@@ -45,7 +45,7 @@ func newLayoutSearch(b *config.Base) *deploy.LayoutSearch[layout] {
 	search.Mend = func(l layout) (layout, bool) {
 		lowered := maps.Clone(l)
 		start := func(sequences, _ int) *run.Pool {
-			lowered[tunable.Sequences] = sequences
+			lowered[tunable.MaxNumSeqs] = sequences
 			if sequences == 0 || !canStart(search, lowered) {
 				return nil
 			}
@@ -53,8 +53,8 @@ func newLayoutSearch(b *config.Base) *deploy.LayoutSearch[layout] {
 			return s.pool
 		}
 
-		sequences, _, ok := sweep.Repair{Start: start, FixedSequences: b.Mentions(tunable.Sequences)}.Limits()
-		lowered[tunable.Sequences] = sequences
+		sequences, _, ok := sweep.Repair{Start: start, FixedSequences: b.Mentions(tunable.MaxNumSeqs)}.Limits()
+		lowered[tunable.MaxNumSeqs] = sequences
 		return lowered, ok
 	}
 
@@ -100,7 +100,7 @@ func startUserLayout(b *config.Base) (startAttempt, error) {
 	return s, nil
 }
 
-func isLayoutError(err error) bool { return errors.As(err, new(*invalid.Layout)) }
+func isLayoutError(err error) bool { return errors.As(err, new(*invalid.LayoutError)) }
 
 // candidateLayouts lists the layouts to try for a configuration. The user's other parallel sizes stay. weights is the
 // size of the whole model.
@@ -184,7 +184,7 @@ func resolveLayout(b *config.Base, l layout) (startAttempt, error) {
 // [deploy.ContextStep] tokens with which it does.
 func (s *startAttempt) longestContext() int {
 	fits := func(context int) bool {
-		return canStart(newLayoutSearch(withSetting(s.base, tunable.Context, context)), nil)
+		return canStart(newLayoutSearch(withSetting(s.base, tunable.MaxModelLen, context)), nil)
 	}
 	fullContext := cmp.Or(s.pool.Sharded.Model.Positions, s.pool.Longest())
 	if fits(fullContext) {

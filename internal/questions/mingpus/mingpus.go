@@ -41,8 +41,8 @@ func HasWork(b *config.Base) bool {
 // IsAsked reports whether a configuration has a model in one pool, and nothing to size a fleet for.
 func IsAsked(b *config.Base) bool { return !HasWork(b) && space.IsRoofline(b) && !space.HasOwnPools(b) }
 
-// SizeOf asks for the size of a configuration's model.
-func SizeOf(b *config.Base) footprint.Question {
+// SizeQuestion asks for the size of a configuration's model.
+func SizeQuestion(b *config.Base) footprint.Question {
 	c := b.Written()
 	return footprint.Question{Loader: b.Loader(), Latency: c.Latency, Context: c.Engine.MaxModelLen}
 }
@@ -53,7 +53,7 @@ func Find(ctx context.Context, b *config.Base, gpus []string, ownedGPUs int) (*s
 		b = withServersContext(b)
 	}
 
-	r := &study.Recommendation{Schema: study.RecommendationSchema, Version: study.Version, Size: SizeOf(b).Size(), Findings: metrics.Findings{}}
+	r := &study.Recommendation{Schema: study.RecommendationSchema, Version: study.Version, Size: SizeQuestion(b).Size(), Findings: metrics.Findings{}}
 	r.Search.MaxGPUs = ownedGPUs
 	b = b.Without("cluster", "metrics")
 
@@ -79,7 +79,7 @@ func Find(ctx context.Context, b *config.Base, gpus []string, ownedGPUs int) (*s
 // It holds the stated context, or else a request of requestTokens as far as the model allows; 0 stands for a usual one.
 // Sizes that stay at their default of 1 are not among its settings.
 func Layout(b *config.Base, requestTokens int) *study.Instance {
-	size := SizeOf(b).Size()
+	size := SizeQuestion(b).Size()
 	if size == nil || !space.IsRoofline(b) || space.HasOwnPools(b) {
 		return nil
 	}
@@ -110,7 +110,7 @@ func withSetting(b *config.Base, key string, value any) *config.Base {
 // withContext adds a context unless one is stated, and a request that fits it.
 func withContext(b *config.Base, context int) *config.Base {
 	if b.Written().Engine.MaxModelLen == nil {
-		b = withSetting(b, tunable.Context, context)
+		b = withSetting(b, tunable.MaxModelLen, context)
 	}
 	return withOneRequest(b, context)
 }

@@ -79,7 +79,7 @@ func TestEachRowStartsAndTheNextSmallerLayoutDoesNot(t *testing.T) {
 			}
 		}
 		lines := Lines(r, 80)
-		if len(lines) > 15 || slices.ContainsFunc(lines, func(line string) bool { return screen.Columns(line) > 80 }) {
+		if len(lines) > 15 || slices.ContainsFunc(lines, func(line string) bool { return screen.TextWidth(line) > 80 }) {
 			t.Errorf("want 15 lines of 80 columns:\n%s", strings.Join(lines, "\n"))
 		}
 	}

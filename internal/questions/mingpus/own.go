@@ -35,7 +35,7 @@ func withServersContext(b *config.Base) *config.Base {
 	if modelErr != nil || !needsFullContext || model.Positions == 0 {
 		return b
 	}
-	return withSetting(b, tunable.Context, cmp.Or(c.Latency.Positions, model.Positions))
+	return withSetting(b, tunable.MaxModelLen, cmp.Or(c.Latency.Positions, model.Positions))
 }
 
 // parallelSizes returns the parallel sizes of a configuration in a layout, without those of the experts.
@@ -79,7 +79,7 @@ func addRemedies(row *study.Smallest, b *config.Base, layouts []layout) {
 	// The first remedy is a shorter context, on as many GPUs as the layouts allow.
 	mostGPUsFirst := func(x, y layout) int { return parallelSizes(b, y).GPUs() - parallelSizes(b, x).GPUs() }
 	layouts = slices.SortedStableFunc(slices.Values(layouts), mostGPUsFirst)
-	short, _ := startFirstLayout(withSetting(b, tunable.Context, deploy.ContextStep), layouts)
+	short, _ := startFirstLayout(withSetting(b, tunable.MaxModelLen, deploy.ContextStep), layouts)
 	if short.pool == nil {
 		return
 	}

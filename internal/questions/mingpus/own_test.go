@@ -96,14 +96,14 @@ func TestIfOnlyTheContextDoesNotFitTheAnswerSaysWhatDoes(t *testing.T) {
 		{set: "llama-3.1-70b", gpu: "h100", owned: 2, context: 131072, fp8: "An FP8 KV cache is not enough."},
 		{set: "llama-3.1-8b latency.kv_cache_dtype=fp8", gpu: "4090", owned: 1, context: 131072},
 	} {
-		r := find(t, fmt.Sprint(c.set, " ", tunable.Context, "=", c.context), c.owned, c.gpu)
+		r := find(t, fmt.Sprint(c.set, " ", tunable.MaxModelLen, "=", c.context), c.owned, c.gpu)
 		shorter := r.Smallest[0].Shorter
 		set := c.set + " latency.gpu=" + c.gpu
 		for key, value := range shorter.Settings {
 			set += fmt.Sprint(" ", key, "=", value)
 		}
 		startsWith := func(context int) bool {
-			return simulated(t, fmt.Sprint(set, " ", tunable.Context, "=", context)) != nil
+			return simulated(t, fmt.Sprint(set, " ", tunable.MaxModelLen, "=", context)) != nil
 		}
 		expect.Equal(t, c, []bool{Fits(r), startsWith(shorter.LongestContext), startsWith(shorter.LongestContext + 1024)}, []bool{false, true, false})
 		expect.Says(t, c, screenOf(r), fmt.Sprint("The weights fit on ", c.owned, " × "))

@@ -70,7 +70,7 @@ func Remedies(retry *deploy.Retry) (sentences []fmt.Stringer) {
 
 	shortage, lacksMemory := errors.AsType[*capacity.Shortage](s.Cause)
 	if lacksMemory && shortage.Utilization > 0 {
-		offer(s.tryStrategy(singleValueStrategy(tunable.MemoryShare, shortage.Utilization, true)), "")
+		offer(s.tryStrategy(singleValueStrategy(tunable.GPUMemoryUtilization, shortage.Utilization, true)), "")
 	}
 
 	withSameLimits := s.tryStrategy(remedyStrategy{candidates: s.otherLayouts})
@@ -116,7 +116,7 @@ func (s *remedySearch) explainNoRemedy(smallest *remedy, reason string) []fmt.St
 
 // startingSizes lists the values that start in place of a parallel size that cannot shard the model.
 func (s *remedySearch) startingSizes() (sizes []int) {
-	layoutErr, ok := errors.AsType[*invalid.Layout](s.Cause)
+	layoutErr, ok := errors.AsType[*invalid.LayoutError](s.Cause)
 	if !ok {
 		return nil
 	}
@@ -140,7 +140,7 @@ func (r *remedy) assignments() fmt.Stringer {
 	var main, limits []any
 	for _, key := range slices.Sorted(maps.Keys(r.changes)) {
 		assignment := usererr.Key(key).To(r.changes[key])
-		if strings.HasSuffix(key, tunable.Context) || strings.HasSuffix(key, tunable.Sequences) {
+		if strings.HasSuffix(key, tunable.MaxModelLen) || strings.HasSuffix(key, tunable.MaxNumSeqs) {
 			limits = append(limits, assignment)
 		} else {
 			main = append(main, assignment)

@@ -138,7 +138,7 @@ func lowerLimits(search *deploy.LayoutSearch[settingChanges], candidate settingC
 	}
 
 	for ; sequences > 0; sequences /= 2 {
-		fewer := withChange(candidate, tunable.Sequences, sequences)
+		fewer := withChange(candidate, tunable.MaxNumSeqs, sequences)
 		if canStart(search, fewer) {
 			return fewer, true
 		}
@@ -152,7 +152,7 @@ func lowerLimits(search *deploy.LayoutSearch[settingChanges], candidate settingC
 // shortenContext adds the longest power of two below a context that the server surely holds, or returns nil.
 func shortenContext(search *deploy.LayoutSearch[settingChanges], candidate settingChanges, context int) (longest settingChanges) {
 	for tokens := shortestContext; tokens < context; tokens *= 2 {
-		shorter := withChange(candidate, tunable.Context, tokens)
+		shorter := withChange(candidate, tunable.MaxModelLen, tokens)
 		d, err := search.Resolve(shorter)
 		if err != nil || d.Refusals() != nil || d.SurelyHeld() < tokens {
 			break

@@ -135,8 +135,8 @@ func describeRemedies(r *study.Recommendation) string {
 
 // layoutLabel names the layout of an instance, and the limit on its batch if that had to be lowered.
 func layoutLabel(in study.Instance) string {
-	if sequences := in.Settings[tunable.Sequences]; sequences > 0 {
-		return fmt.Sprintf("%s, %s=%d", in.Layout, tunable.Sequences, sequences)
+	if sequences := in.Settings[tunable.MaxNumSeqs]; sequences > 0 {
+		return fmt.Sprintf("%s, %s=%d", in.Layout, tunable.MaxNumSeqs, sequences)
 	}
 	return in.Layout
 }
@@ -145,7 +145,7 @@ func gpuTable(r *study.Recommendation) (t *screen.Table, footnote string) {
 	// A GPU count that needs a lower max_num_seqs gets a star, which the footnote explains.
 	var loweredLimits []int
 	gpuCountCell := func(in study.Instance) string {
-		sequences := in.Settings[tunable.Sequences]
+		sequences := in.Settings[tunable.MaxNumSeqs]
 		if sequences == 0 {
 			return countOrDash(float64(in.GPUs))
 		}
@@ -173,7 +173,7 @@ func gpuTable(r *study.Recommendation) (t *screen.Table, footnote string) {
 	}
 
 	if loweredLimits != nil {
-		footnote = fmt.Sprintf("* only with a smaller batch than the default, such as %s=%d", tunable.Sequences, slices.Min(loweredLimits))
+		footnote = fmt.Sprintf("* only with a smaller batch than the default, such as %s=%d", tunable.MaxNumSeqs, slices.Min(loweredLimits))
 	}
 	return t, footnote
 }

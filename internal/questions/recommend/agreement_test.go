@@ -21,7 +21,7 @@ import (
 
 // unsearched has the words by which the screen says that a key was not searched.
 var unsearched = map[string]string{
-	tunable.Sequences:                          "other engine settings",
+	tunable.MaxNumSeqs:                         "other engine settings",
 	"engine.sglang.enable_mixed_chunk":         "other engine settings",
 	"engine.vllm.long_prefill_token_threshold": "other engine settings",
 }

@@ -161,7 +161,7 @@ func (s *Study) addDetails(ctx context.Context, sel *search.Selection, best *sea
 	}
 
 	steps := []answerStep{func(ctx context.Context) (metrics.Findings, error) {
-		return runBaseline(sweep.For(ctx, study.OfBaseline), sel, answer)
+		return runBaseline(sweep.WithPurpose(ctx, study.OfBaseline), sel, answer)
 	}}
 	if leversMayHelp := !isVoid || answer.Refuted(); leversMayHelp && !answer.Search.Brief {
 		steps = append(steps, func(ctx context.Context) (_ metrics.Findings, err error) {
@@ -180,14 +180,14 @@ func (s *Study) addDetails(ctx context.Context, sel *search.Selection, best *sea
 	}
 
 	runStep := func(ctx context.Context, step answerStep) (metrics.Findings, error) { return step(ctx) }
-	findings, err := search.Each(sweep.For(ctx, study.Checking), s.trialBuilder, steps, runStep)
+	findings, err := search.MapParallel(sweep.WithPurpose(ctx, study.Checking), s.trialBuilder, steps, runStep)
 	if err != nil {
 		return err
 	}
 
 	// This run depends on the headroom, so it cannot be one of the concurrent steps.
 	if answer.Best != nil && s.skipsOffScreenRuns(answer) && oneFewerMayShow(best, answer) {
-		more, err := runOneFewer(sweep.For(ctx, study.Checking), sel, best, answer)
+		more, err := runOneFewer(sweep.WithPurpose(ctx, study.Checking), sel, best, answer)
 		if err != nil {
 			return err
 		}
@@ -209,7 +209,7 @@ func (s *Study) addDetails(ctx context.Context, sel *search.Selection, best *sea
 func (s *Study) robustnessSteps(sel *search.Selection, best *search.Outcome, a *Answer) (steps []answerStep) {
 	if s.Maximize == "" { // the highest load leaves no margin
 		steps = append(steps, func(ctx context.Context) (metrics.Findings, error) {
-			return findHeadroom(sweep.For(ctx, study.OfHeadroom), sel, best, a)
+			return findHeadroom(sweep.WithPurpose(ctx, study.OfHeadroom), sel, best, a)
 		})
 	}
 
@@ -251,5 +251,5 @@ func mixedEngineFindings(a *Answer) metrics.Findings {
 			compared = append(compared, other.Fleet.Deployments...)
 		}
 	}
-	return study.AcrossEngines(compared)
+	return study.WarnOfMixedCalibrations(compared)
 }

@@ -28,7 +28,7 @@ func (s *Study) testAssumptions(ctx context.Context, sel *search.Selection, flee
 		cases = slices.DeleteFunc(cases, func(sensitivity *sweep.SensitivityCase) bool { return sensitivity.Harder })
 	}
 
-	results, err := search.Each(ctx, s.trialBuilder, cases, func(ctx context.Context, sensitivity *sweep.SensitivityCase) (*study.Dependence, error) {
+	results, err := search.MapParallel(ctx, s.trialBuilder, cases, func(ctx context.Context, sensitivity *sweep.SensitivityCase) (*study.Dependence, error) {
 		if s.Maximize == "" || isAnswer && a.MaxLoad == nil {
 			return sel.Moves(ctx, sensitivity, fleet, isAnswer, limit)
 		}
@@ -77,7 +77,7 @@ func (s *Study) sizeVariants(ctx context.Context, sel *search.Selection, best *s
 		return pool.UsesRoofline() && !pool.Corrected() && pool.Latency.Calibration != "off"
 	})
 	sequences := point.Plan.Pools[0].Engine.MaxNumSeqs
-	isCapped := sequences < usualSequences && scope.Base.Mentions(tunable.Sequences) && !scope.IsOwnAxis(tunable.Sequences)
+	isCapped := sequences < usualSequences && scope.Base.Mentions(tunable.MaxNumSeqs) && !scope.IsOwnAxis(tunable.MaxNumSeqs)
 
 	var uncapped *study.Fleet
 	var slower *search.Outcome
@@ -87,7 +87,7 @@ func (s *Study) sizeVariants(ctx context.Context, sel *search.Selection, best *s
 		ifFaster,
 		{true, sel.Uses().Checks, withSpeedup(1 / sensitivity.Factor), sensitivity.Factor, anySize, &sensitivity.Slower},
 		{isCalibrated, sel.Uses().Hints, setInPools("latency.calibration", func(*run.Pool) any { return `"off"` }), 1, anySize, &sensitivity.Uncalibrated},
-		{isCapped, sel.Uses().Checks, setInPools(tunable.Sequences, func(*run.Pool) any { return usualSequences }), 1,
+		{isCapped, sel.Uses().Checks, setInPools(tunable.MaxNumSeqs, func(*run.Pool) any { return usualSequences }), 1,
 			search.UpTo(scope.MaxGPUs).Below(best), &uncapped},
 	}, func(v serverVariant) bool { return !v.applies })
 
@@ -131,7 +131,7 @@ func (s *Study) sizeVariants(ctx context.Context, sel *search.Selection, best *s
 	if uncapped != nil {
 		findings.Add("sequence_cap", "Your limit of %s for a forward pass decides this answer, because with %d the fleet needs only %s: %s.",
 			human.Plural(sequences, "sequence"), usualSequences, human.Plural(int(uncapped.GPUs), "GPU"),
-			advice.On(tunable.Sequences, "if you can raise it, add --also %s=%d,%d", tunable.Sequences, sequences, usualSequences).To(usualSequences))
+			advice.On(tunable.MaxNumSeqs, "if you can raise it, add --also %s=%d,%d", tunable.MaxNumSeqs, sequences, usualSequences).To(usualSequences))
 	}
 	return findings, err
 }

@@ -29,7 +29,7 @@ var baselineFindingCodes = []string{"log_differs", "times_in_doubt", "deployment
 func runBaseline(ctx context.Context, sel *search.Selection, answer *Answer) (findings metrics.Findings, err error) {
 	sp := sel.Space()
 	scope := sp.Scope()
-	if !slices.ContainsFunc(scope.Base.Leaves(), func(leaf keys.Leaf) bool { return space.IsCount(leaf.Path) && string(leaf.Value) != "null" }) {
+	if !slices.ContainsFunc(scope.Base.Leaves(), func(leaf keys.Leaf) bool { return space.IsInstanceCountKey(leaf.Path) && string(leaf.Value) != "null" }) {
 		return nil, nil
 	}
 
@@ -39,7 +39,7 @@ func runBaseline(ctx context.Context, sel *search.Selection, answer *Answer) (fi
 		outcome.Point, err = scope.Lab.Point(today)
 	}
 	if err != nil {
-		outcome.Trial = sweep.Refusal(err)
+		outcome.Trial = sweep.RefusedTrial(err)
 	} else {
 		outcome.Trial, err = scope.Lab.RunToday(ctx, outcome.Point)
 		if err != nil {
@@ -62,13 +62,13 @@ func runBaseline(ctx context.Context, sel *search.Selection, answer *Answer) (fi
 	// Record today's instance counts, and today's value of each key that the search varies.
 	for _, leaf := range today.Leaves() {
 		commonKey := strings.TrimPrefix(strings.TrimPrefix(leaf.Path, space.PrefillSection+"."), space.DecodeSection+".")
-		if space.IsCount(leaf.Path) || sp.Varies(leaf.Path) || sp.Varies(commonKey) {
+		if space.IsInstanceCountKey(leaf.Path) || sp.Varies(leaf.Path) || sp.Varies(commonKey) {
 			answer.Baseline.Settings = append(answer.Baseline.Settings, study.Member{Key: leaf.Path, Value: leaf.Value})
 		}
 	}
 
 	for _, f := range outcome.Findings() {
-		isRelevant := slo.OfFindings(f).NoStart || slices.Contains(baselineFindingCodes, f.Code)
+		isRelevant := slo.FactsOfFindings(f).NoStart || slices.Contains(baselineFindingCodes, f.Code)
 		if isRelevant && !slices.Contains(answer.Findings, f) {
 			findings.Join(f.Reworded("Today's deployment: %s", f.Text).AtMost(metrics.Caution))
 		}

@@ -24,7 +24,7 @@ func cacheLimitingKeys(scope *space.Scope, best *search.Outcome) []string {
 		limitingKeys = append(limitingKeys, tunable.HostRatio)
 	}
 	if best.Point.Plan.Pools[0].Engine.GPUMemoryUtilization < lowUtilization {
-		limitingKeys = append(limitingKeys, tunable.MemoryShare)
+		limitingKeys = append(limitingKeys, tunable.GPUMemoryUtilization)
 	}
 	return slices.DeleteFunc(limitingKeys, func(key string) bool { return best.NumGPUs() == 1 || !scope.Base.Mentions(key) || scope.IsOwnAxis(key) })
 }
@@ -41,8 +41,8 @@ func cacheSettings(file *config.Base, p *sweep.Point) (set []keys.Assignment, ke
 	var sizes, utilizations []keys.Assignment
 	for i, section := range p.Sections {
 		e := p.Plan.Pools[i].Stated()
-		sizes = append(sizes, space.Assign(tunable.In(section, tunable.Blocks), e.NumGPUBlocks),
-			space.Assign(tunable.In(section, tunable.BlockSize), e.BlockSize))
+		sizes = append(sizes, space.Assign(tunable.PoolKey(section, tunable.Blocks), e.NumGPUBlocks),
+			space.Assign(tunable.PoolKey(section, tunable.BlockSize), e.BlockSize))
 	}
 
 	// Nothing is added if the file gives the same caches already, or if even explicit sizes would not.
@@ -52,11 +52,11 @@ func cacheSettings(file *config.Base, p *sweep.Point) (set []keys.Assignment, ke
 
 	for i, pool := range poolsOfKeys(file, sizes) {
 		if utilization, exists := pool.ShareFor(pool.Engine.NumGPUBlocks); exists {
-			utilizations = append(utilizations, space.Assign(tunable.In(p.Sections[i], tunable.MemoryShare), utilization))
+			utilizations = append(utilizations, space.Assign(tunable.PoolKey(p.Sections[i], tunable.GPUMemoryUtilization), utilization))
 		}
 	}
 	if givesSameCaches(utilizations) {
-		return utilizations, tunable.MemoryShare
+		return utilizations, tunable.GPUMemoryUtilization
 	}
 	return sizes, tunable.Blocks
 }

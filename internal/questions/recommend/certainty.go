@@ -95,7 +95,7 @@ func bestFleetFindings(sp *space.Space, best *search.Outcome, confirmation *stud
 	}
 
 	if best.WorstWindow == nil {
-		findings.Join(sweep.IdleWindow(&sp.Scope().Lab.Target)...)
+		findings.Join(sweep.UnusedWindowFinding(&sp.Scope().Lab.Target)...)
 	}
 	return findings
 }

@@ -123,7 +123,7 @@ func (e *deploymentEditor) buildTarget(i int) (manifest.Target, error) {
 	engines := e.chooseEngineCount(i, current.Replicas)
 	target.Servers = (pool.Instances + engines - 1) / engines
 	settings := space.PoolSettings(e.best.Base, e.best.Sections[i])
-	launch.SpellOut(e.best.Plan, pool, userPool.Role, settings)
+	launch.AdaptToEngineFlags(e.best.Plan, pool, userPool.Role, settings)
 	if cache := &e.best.Plan.Cache; pool.Role != metrics.DecodePool {
 		target.HostGiB = float64(engines) * max(cache.L1GiB, pool.HostGiB(cache))
 	}
@@ -133,7 +133,7 @@ func (e *deploymentEditor) buildTarget(i int) (manifest.Target, error) {
 
 	// A setting that equals the default of the user's engine version needs no new flag in the files.
 	atDefault := e.scope.AtEngineDefault(e.best, i)
-	if utilization, differs := servercmd.EarlierShare(pool.Engine.Backend, userPool.Command().Version); differs && string(settings[utilization.Key]) == utilization.Value {
+	if utilization, differs := servercmd.EarlierMemoryUtilization(pool.Engine.Backend, userPool.Command().Version); differs && string(settings[utilization.Key]) == utilization.Value {
 		atDefault = append(atDefault, utilization.Key)
 	}
 	if caching, isOff := servercmd.EarlierCaching(pool.Engine.Backend, userPool.Command().Version, model); isOff && !pool.Engine.EnablePrefixCaching {

@@ -127,7 +127,7 @@ func (f *frontierSearch) answerWithoutSLO(ctx context.Context, modelError float6
 
 // addTo gives an answer its frontier. It returns the runs of whole fleets.
 func (f *frontierSearch) addTo(ctx context.Context, a *Answer) (points []*loadPoint, err error) {
-	pointsByGPU, err := search.Each(ctx, f.scope.Lab, space.GroupBy(f.space.Shapes(), func(shape *space.Shape) string { return shape.GPU }), f.searchGPU)
+	pointsByGPU, err := search.MapParallel(ctx, f.scope.Lab, space.GroupBy(f.space.Shapes(), func(shape *space.Shape) string { return shape.GPU }), f.searchGPU)
 	if err != nil {
 		return nil, err
 	}
@@ -178,7 +178,7 @@ func paretoFront(points []*loadPoint) []*loadPoint {
 // isSweepArtifact reports whether every concurrency sweep raises a warning, such as overload at its highest
 // concurrency. It then says nothing about the question.
 func isSweepArtifact(f metrics.Finding) bool {
-	return slo.OfStrain(f) || slo.OfFindings(f).Unreached ||
+	return slo.DescribesStrain(f) || slo.FactsOfFindings(f).Unreached ||
 		slices.Contains([]string{"common_start", "no_pauses", "idle_instances", "few_tasks", "short_window"}, f.Code)
 }
 
@@ -196,16 +196,16 @@ func (f *frontierSearch) frontierPoint(point *loadPoint) study.FrontierPoint {
 		GPU: point.GPU, Pools: study.OnePool, Model: fleet.Deployments[0].Model,
 		Layout: f.label(point, false), Label: f.label(point, point.Kind != space.OnePool), Settings: fleet.Settings, GPUs: fleet.GPUs,
 		Concurrency: point.numSlots, Pauses: f.scope.Traffic.MultiStep, PerUser: point.userSpeed(), PerGPU: point.tokensPerS / fleet.GPUs,
-		MeanTTFTMs: study.Known(point.Figure(summarykey.MeanTTFTMs)), Digest: point.Digest,
-		InputPerOutput: study.Known(point.Figure(summarykey.TotalInputTokens) / point.Figure(summarykey.TotalOutputTokens)),
-		CachedShare:    study.Known(point.Figure(study.ReuseColumn)),
+		MeanTTFTMs: study.FiniteOrNil(point.Figure(summarykey.MeanTTFTMs)), Digest: point.Digest,
+		InputPerOutput: study.FiniteOrNil(point.Figure(summarykey.TotalInputTokens) / point.Figure(summarykey.TotalOutputTokens)),
+		CachedShare:    study.FiniteOrNil(point.Figure(study.ReuseColumn)),
 	}
 
 	if point.Kind == space.PairedPools {
 		p.Pools = study.SplitPools
 	}
 	if point.USDPerHour != nil {
-		p.USDPerMillion = study.Known(study.PerMillion(*point.USDPerHour, point.tokensPerS))
+		p.USDPerMillion = study.FiniteOrNil(study.PerMillion(*point.USDPerHour, point.tokensPerS))
 	}
 	return p
 }

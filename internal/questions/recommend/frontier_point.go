@@ -25,7 +25,9 @@ type loadPoint struct {
 func (r *loadPoint) userSpeed() float64 { return study.PerUser(r.Figure(summarykey.MeanTPOTMs)) }
 
 // hasSpeed reports whether a run was steady, and had answers of several tokens that took time.
-func (r *loadPoint) hasSpeed() bool { return r.tokensPerS > 0 && study.Known(r.userSpeed()) != nil }
+func (r *loadPoint) hasSpeed() bool {
+	return r.tokensPerS > 0 && study.FiniteOrNil(r.userSpeed()) != nil
+}
 
 // tokenCost returns the cost of an hour divided by the tokens of a second, which is proportional to the cost of a
 // token.
@@ -134,7 +136,7 @@ func (f *frontierSearch) configureLoad(point, similar *loadPoint) error {
 func (f *frontierSearch) runAt(ctx context.Context, c space.Candidate, slots int, similar *loadPoint) (point *loadPoint, err error) {
 	point = &loadPoint{Outcome: &search.Outcome{Candidate: c}, numSlots: slots}
 	if err := f.configureLoad(point, similar); err != nil {
-		point.Trial = sweep.Refusal(err)
+		point.Trial = sweep.RefusedTrial(err)
 		return point, nil
 	}
 

@@ -30,7 +30,7 @@ const (
 // runSplits runs the pairs that promise to cost less than the single pools at their speed.
 func (f *frontierSearch) runSplits(ctx context.Context, pairs []*space.Shape, singles []*loadPoint) ([]*loadPoint, error) {
 	var matches []poolMatch
-	for _, group := range space.Combinable(pairs) {
+	for _, group := range space.CombinableGroups(pairs) {
 		groupMatches, err := f.matchPools(ctx, group)
 		if err != nil {
 			return nil, err
@@ -46,7 +46,7 @@ func (f *frontierSearch) runSplits(ctx context.Context, pairs []*space.Shape, si
 		})
 	})
 
-	return search.Each(ctx, f.scope.Lab, matches, func(ctx context.Context, m poolMatch) (*loadPoint, error) {
+	return search.MapParallel(ctx, f.scope.Lab, matches, func(ctx context.Context, m poolMatch) (*loadPoint, error) {
 		slots := m.Counts[space.Decode] * m.decodeRun.numSlots
 		if !f.scope.Traffic.MultiStep { // some calls are in the prefill pool
 			slots += min(slots/4, m.Counts[space.Prefill]*m.Pools()[space.Prefill].Engine.DPSize)
@@ -60,7 +60,7 @@ func (f *frontierSearch) runSplits(ctx context.Context, pairs []*space.Shape, si
 // doubling its slots lowers the pair's cost by less than 10 %.
 func (f *frontierSearch) matchPools(ctx context.Context, pairs []*space.Shape) (matches []poolMatch, err error) {
 	prefills := f.scope.Isolate(pairs, space.Prefill, nil)
-	sweeps, err := search.Each(ctx, f.scope.Lab, prefills, f.sweepShape)
+	sweeps, err := search.MapParallel(ctx, f.scope.Lab, prefills, f.sweepShape)
 	if err != nil {
 		return nil, err
 	}
@@ -77,7 +77,7 @@ func (f *frontierSearch) matchPools(ctx context.Context, pairs []*space.Shape) (
 	}
 
 	decodes := f.scope.Isolate(pairs, space.Decode, nil)
-	sweeps, err = search.Each(ctx, f.scope.Lab, decodes, func(ctx context.Context, shape *space.Shape) ([]*loadPoint, error) {
+	sweeps, err = search.MapParallel(ctx, f.scope.Lab, decodes, func(ctx context.Context, shape *space.Shape) ([]*loadPoint, error) {
 		return f.sweepUntil(ctx, shape, func(last, point *loadPoint) bool {
 			outrunsPrefill := point.callsPerS > maxRatePerGPU*float64(f.scope.MaxGPUs-point.NumGPUs())
 			gain := (prefillCost + last.Cost()/last.callsPerS) / (prefillCost + point.Cost()/point.callsPerS)

@@ -107,13 +107,13 @@ func (f *frontierSearch) sweepShape(ctx context.Context, shape *space.Shape) ([]
 // last, and end once the others dominate them.
 func (f *frontierSearch) sweepAll(ctx context.Context, shapes []*space.Shape) ([][]*loadPoint, error) {
 	hasDPRanks := func(shape *space.Shape) bool { return shape.Pools()[0].Engine.DPSize > 1 }
-	plainSweeps, err := search.Each(ctx, f.scope.Lab, lists.Filter(shapes, func(shape *space.Shape) bool { return !hasDPRanks(shape) }), f.sweepShape)
+	plainSweeps, err := search.MapParallel(ctx, f.scope.Lab, lists.Filter(shapes, func(shape *space.Shape) bool { return !hasDPRanks(shape) }), f.sweepShape)
 	if err != nil {
 		return nil, err
 	}
 
 	front := paretoFront(slices.Concat(plainSweeps...))
-	dpSweeps, err := search.Each(ctx, f.scope.Lab, lists.Filter(shapes, hasDPRanks), func(ctx context.Context, shape *space.Shape) ([]*loadPoint, error) {
+	dpSweeps, err := search.MapParallel(ctx, f.scope.Lab, lists.Filter(shapes, hasDPRanks), func(ctx context.Context, shape *space.Shape) ([]*loadPoint, error) {
 		return f.sweepUntil(ctx, shape, func(last, point *loadPoint) bool { return isDominated(last, point, front) })
 	})
 	return append(plainSweeps, dpSweeps...), err
@@ -155,7 +155,7 @@ func (f *frontierSearch) runAtRoundSpeeds(ctx context.Context, sweeps [][]*loadP
 	}
 
 	speeds := study.RoundSpeeds(front[len(front)-1].userSpeed())
-	runs, err := search.Each(ctx, f.scope.Lab, speeds, func(ctx context.Context, speed float64) ([]*loadPoint, error) {
+	runs, err := search.MapParallel(ctx, f.scope.Lab, speeds, func(ctx context.Context, speed float64) ([]*loadPoint, error) {
 		cheapest := front[slices.IndexFunc(front, func(point *loadPoint) bool { return point.userSpeed() >= speed })]
 		if b, found := cheapestBracket(sweeps, speed, cheapest.tokenCost()); found {
 			return f.narrowBracket(ctx, b, speed)

@@ -75,9 +75,9 @@ func holdsAtUsualUtilization(ctx context.Context, sel *search.Selection, best *s
 	p := best.Point
 	var change []keys.Assignment
 	for i, section := range p.Sections {
-		values := launch.AtUsualShare(&p.Plan.Pools[i], space.PoolSettings(p.Base, section), sel.Space().Scope().Traffic.LongestCall())
+		values := launch.KeysAtUsualUtilization(&p.Plan.Pools[i], space.PoolSettings(p.Base, section), sel.Space().Scope().Traffic.LongestCall())
 		for _, key := range slices.Sorted(maps.Keys(values)) {
-			change = append(change, space.Assign(tunable.In(section, key), values[key]))
+			change = append(change, space.Assign(tunable.PoolKey(section, key), values[key]))
 		}
 	}
 
@@ -187,10 +187,10 @@ func checkpointStep(b *config.Base, p *sweep.Point, i int) string {
 }
 
 // userServer returns the user's server of a pool's role, or else the one that decodes.
-func userServer(b *config.Base, p *run.Pool) launch.Own {
+func userServer(b *config.Base, p *run.Pool) launch.UserServer {
 	fleet := b.Fleet()
 	if fleet == nil {
-		return launch.Own{}
+		return launch.UserServer{}
 	}
 
 	pool := fleet.Pools[len(fleet.Pools)-1]
@@ -202,11 +202,11 @@ func userServer(b *config.Base, p *run.Pool) launch.Own {
 	// compared by its dimensions instead of its name.
 	served, err := b.Loader().Model(pool.Command().Model())
 	isOtherModel := err == nil && p.Sharded != nil && served.Name != p.Sharded.Model.Name
-	if isOtherModel && checkpoint.Inferred(pool.Command().Model(), served) {
+	if isOtherModel && checkpoint.IsInferred(pool.Command().Model(), served) {
 		isOtherModel = served.Hidden != p.Sharded.Model.Hidden || served.Depth() != p.Sharded.Model.Depth()
 	}
 
-	return launch.Own{
+	return launch.UserServer{
 		Command: pool.Command(), Role: pool.Role,
 		Alone:      pool.Role == "" && (pool.Servers <= 1 || b.Deployment() != nil),
 		OtherModel: isOtherModel,

@@ -33,11 +33,11 @@ func TestAShareIsWrittenOnlyIfItIsStatedOrNeeded(t *testing.T) {
 func TestSmallCachesAreNamedAsUntried(t *testing.T) {
 	trace := requests(t, 20, func(i int) (int, int, int) { return 60_000 * i, 100, 10 })
 	for share, want := range map[string]bool{"0.78": true, "0.9": false} {
-		set := []string{tunable.MemoryShare + "=" + share, "sla.ttft_ms=12000", "latency={gpu: h100-sxm, model_name: qwen3-32b}", tunable.TensorParallel + "=2"}
+		set := []string{tunable.GPUMemoryUtilization + "=" + share, "sla.ttft_ms=12000", "latency={gpu: h100-sxm, model_name: qwen3-32b}", tunable.TensorParallel + "=2"}
 		set = append(set, tunable.HostGiB+"=200", tunable.HostRatio+"=0")
 		_, a := ask{trace: trace, set: set, vary: []string{"seed=1"}}.answer(t)
 		names := func(key string) bool { return slices.Contains(a.Search.NotSearched, key) }
-		if names(tunable.MemoryShare) != want || !names(tunable.HostGiB) || names(tunable.HostRatio) {
+		if names(tunable.GPUMemoryUtilization) != want || !names(tunable.HostGiB) || names(tunable.HostRatio) {
 			t.Errorf("%s: %q", share, a.Search.NotSearched)
 		}
 	}

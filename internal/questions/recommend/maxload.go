@@ -34,7 +34,7 @@ func (s *Study) maximizeLoad(ctx context.Context) (*Answer, error) {
 		sp, err := s.spaceAt(ctx, load)
 		if err != nil && ctx.Err() == nil && first != nil {
 			opening := fmt.Sprintf("A load of %v could not be tried", load)
-			findings.Join(sweep.Refusal(err).FindingOfReason("load_not_reached", opening).AtMost(metrics.Caution))
+			findings.Join(sweep.RefusedTrial(err).FindingOfReason("load_not_reached", opening).AtMost(metrics.Caution))
 			return sweep.Unknown, nil
 		}
 		if err != nil {

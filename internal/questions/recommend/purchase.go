@@ -37,6 +37,6 @@ func countNodes(b *config.Base, plan run.Plan, spares int) (n study.Nodes) {
 		n.GPUs += node.GPUs
 		usd += float64(float64(node.GPUs) * *cmp.Or(plan.Pools[node.Pool].USDPerGPUHour, new(math.NaN())))
 	}
-	n.USDPerHour = study.Known(trial.Round(usd))
+	n.USDPerHour = study.FiniteOrNil(trial.RoundUSD(usd))
 	return n
 }

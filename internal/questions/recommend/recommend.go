@@ -106,11 +106,11 @@ func (s *Study) Run(ctx context.Context) (a *Answer, err error) {
 	}
 
 	if s.space == nil {
-		return s.frontier.answerWithoutSLO(sweep.For(ctx, study.OfFrontier), s.ModelError)
+		return s.frontier.answerWithoutSLO(sweep.WithPurpose(ctx, study.OfFrontier), s.ModelError)
 	}
 	a, err = s.sizeFleet(ctx)
 	if err == nil && s.frontier != nil {
-		_, err = s.frontier.addTo(sweep.For(ctx, study.OfFrontier), a)
+		_, err = s.frontier.addTo(sweep.WithPurpose(ctx, study.OfFrontier), a)
 	}
 	return a, err
 }
@@ -176,7 +176,7 @@ func checkQuestion(q *Question) error {
 	}
 
 	for _, axis := range axes {
-		if space.IsCount(axis.Name) {
+		if space.IsInstanceCountKey(axis.Name) {
 			return sweep.CannotVary(&axis, axis.Name).Because("the search sets the numbers of instances").
 				Remedy("Remove it. To limit the fleet, use --max-gpus.")
 		}

@@ -170,7 +170,7 @@ func TestTheAnswerIsThatOfAnExhaustiveLoop(t *testing.T) {
 		for _, h := range s.space.Shapes() {
 			for c := range search.UpTo(s.MaxGPUs).All(h) {
 				p := pointOf(t, s, c)
-				sources := config.Sources{Trace: []string{a.trace}, Set: slices.Concat(a.set, assignments(sweep.Settings(p.Base, s.space.Scope().Fixed)))}
+				sources := config.Sources{Trace: []string{a.trace}, Set: slices.Concat(a.set, assignments(sweep.ChangedSettings(p.Base, s.space.Scope().Fixed)))}
 				summary := simulate(t, sources)
 				ok := passes(summary, a.attain)
 				trial, err := s.trialBuilder.Run(t.Context(), p, true)

@@ -13,9 +13,9 @@ import (
 func withScheduling(file *config.Base, p *sweep.Point) *config.Base {
 	for i, section := range p.Sections {
 		pool := &p.Plan.Pools[i]
-		versionDecides := support.IsSerial(pool.Facts.Version, pool.Latency.Engine) != support.IsSerial("", pool.Latency.Engine)
+		versionDecides := support.SchedulesSynchronously(pool.Facts.Version, pool.Latency.Engine) != support.SchedulesSynchronously("", pool.Latency.Engine)
 		if versionDecides && pool.Engine.Backend == "vllm" {
-			file, _ = file.With(space.Assign(tunable.In(section, deploy.AsyncKey), pool.Engine.VLLM.AsyncScheduling)) // a valid assignment
+			file, _ = file.With(space.Assign(tunable.PoolKey(section, deploy.AsyncKey), pool.Engine.VLLM.AsyncScheduling)) // a valid assignment
 		}
 	}
 	return file

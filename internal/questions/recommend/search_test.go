@@ -351,7 +351,7 @@ func TestAContextThatTheSearchExtendsGetsAFinding(t *testing.T) {
 		_, got := ask{
 			trace: requests(t, 3, func(i int) (ms, input, output int) { return 200000 * i, 50000, 2 }),
 			vary:  []string{"seed=1"},
-			set:   []string{hardwareOf("h200-sxm", "qwen3-32b"), "sla.ttft_ms=60000", tunable.Context + "=131072", setting},
+			set:   []string{hardwareOf("h200-sxm", "qwen3-32b"), "sla.ttft_ms=60000", tunable.MaxModelLen + "=131072", setting},
 		}.answer(t)
 
 		if got.Findings.Has("beyond_context") != wantFinding {

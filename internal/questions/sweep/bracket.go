@@ -52,13 +52,13 @@ func NewBracket(axis string) *Bracket {
 }
 
 // MaxHeadroomPercent is the highest load, in percent of the given one, up to which headroom is sought.
-const MostPercent = 200
+const MaxHeadroomPercent = 200
 
 // NewHeadroom returns the search for the highest percentage of a load that holds, in steps of so many points.
 func NewHeadroom(step int) *Bracket {
 	b := NewBracket(Scale)
 	b.Meets = 100
-	for percent := 100 + step; percent <= MostPercent; percent += step {
+	for percent := 100 + step; percent <= MaxHeadroomPercent; percent += step {
 		b.Grid = append(b.Grid, float64(percent))
 	}
 	return b

@@ -22,7 +22,7 @@ func TestASeriesEndsAtItsFirstLoadThatMissesOrWasNotReached(t *testing.T) {
 	bad := func(label string) study.Row { return rowWith(label, 0.5, 1) }
 	longer := good("1")
 	longer.Longer = true
-	refused := study.Row{Labels: []string{"2"}, AtLoad: 2, Trial: Refusal(errors.New("no"))}
+	refused := study.Row{Labels: []string{"2"}, AtLoad: 2, Trial: RefusedTrial(errors.New("no"))}
 	for i, c := range []struct {
 		rows []study.Row
 		want string
@@ -32,7 +32,7 @@ func TestASeriesEndsAtItsFirstLoadThatMissesOrWasNotReached(t *testing.T) {
 		{[]study.Row{good("1"), under(bad("2"), metrics.Load{})}, "1 2 0"},
 		{[]study.Row{longer, good("2"), bad("3")}, "1 3 0"},
 	} {
-		expect.Same(t, i, loadsOf(Conclude([]string{Rate}, c.rows, ninetyPercent).Knees[0]), c.want)
+		expect.Same(t, i, loadsOf(Summarize([]string{Rate}, c.rows, ninetyPercent).Knees[0]), c.want)
 	}
 	dead := good("1")
 	dead.Reason = study.WouldNotStart
@@ -103,7 +103,7 @@ func TestFindingsOfOneKindAreGatheredWithAnExample(t *testing.T) {
 		rows []study.Row
 		want []string
 	}{
-		{[]study.Row{saying("1", 1, a), saying("2", 1, a), {Labels: []string{"3"}, Trial: Refusal(errors.New("no"))}}, []string{"A."}},
+		{[]study.Row{saying("1", 1, a), saying("2", 1, a), {Labels: []string{"3"}, Trial: RefusedTrial(errors.New("no"))}}, []string{"A."}},
 		{[]study.Row{saying("1", 1), saying("2", 1, a), saying("3", 1, a)}, []string{"With seed 2, and in 1 other trial: A."}},
 		{[]study.Row{saying("1", 1, a), saying("2", 1, linkBound("B.")), saying("3", 1, a)}, []string{"With seed 1, and in 2 other trials: A."}},
 		{[]study.Row{saying("1", 1, a, linkBound("B.")), saying("2", 1, linkBound("C."))}, []string{"With seed 1, and in 1 other trial: A.", "With seed 1: B."}},
@@ -114,14 +114,14 @@ func TestFindingsOfOneKindAreGatheredWithAnExample(t *testing.T) {
 		{[]study.Row{saying("1", 1, idle), varied}, []string{"With seed 1: Idle."}},
 	} {
 		var texts []string
-		for _, f := range Conclude([]string{"seed"}, c.rows, ninetyPercent).Findings {
+		for _, f := range Summarize([]string{"seed"}, c.rows, ninetyPercent).Findings {
 			texts = append(texts, f.Text)
 		}
 		expect.Same(t, i, texts, c.want)
 	}
 	void := metrics.Finding{Code: "rejected", Text: "A.", Weight: metrics.Void}
 	for want, other := range map[metrics.Weight]study.Row{metrics.Void: saying("2", 1, void), metrics.Caution: saying("2", 1)} {
-		expect.Same(t, "weight", Conclude([]string{"seed"}, []study.Row{saying("1", 1, void), other}, ninetyPercent).Findings[0].Weight, want)
+		expect.Same(t, "weight", Summarize([]string{"seed"}, []study.Row{saying("1", 1, void), other}, ninetyPercent).Findings[0].Weight, want)
 	}
 }
 
@@ -130,9 +130,9 @@ func TestAWindowThatNoTrialFillsIsNamed(t *testing.T) {
 	target.WindowMs = new(1.0)
 	filled := rowWith("2", 1, 1)
 	filled.WorstWindow = &study.Window{}
-	refused := study.Row{Labels: []string{"3"}, Trial: Refusal(errors.New("no"))}
+	refused := study.Row{Labels: []string{"3"}, Trial: RefusedTrial(errors.New("no"))}
 	for i, rows := range [][]study.Row{{rowWith("1", 1, 1), refused}, {rowWith("1", 1, 1), filled}, {refused}} {
-		expect.Same(t, i, Conclude([]string{"seed"}, rows, target).Findings.Has("no_effect"), i == 0)
+		expect.Same(t, i, Summarize([]string{"seed"}, rows, target).Findings.Has("no_effect"), i == 0)
 	}
 }
 
@@ -143,7 +143,7 @@ func TestOnlyASweepOfBatchJobsIsAboutTheirEnds(t *testing.T) {
 		return row
 	}
 	log := under(rowWith("2", 1, 1), metrics.Load{Tasks: 2, SpanS: 1})
-	refused := study.Row{Labels: []string{"3"}, Trial: Refusal(errors.New("no"))}
+	refused := study.Row{Labels: []string{"3"}, Trial: RefusedTrial(errors.New("no"))}
 	for i, c := range []struct {
 		axis       string
 		other      study.Row
@@ -153,7 +153,7 @@ func TestOnlyASweepOfBatchJobsIsAboutTheirEnds(t *testing.T) {
 		{"seed", refused, study.Target{}, true, false}, {"seed", refused, ninetyPercent, true, true},
 		{"seed", log, study.Target{}, false, true}, {Concurrency, refused, study.Target{}, false, true},
 	} {
-		s := Conclude([]string{c.axis}, []study.Row{job(), c.other}, c.target)
+		s := Summarize([]string{c.axis}, []study.Row{job(), c.other}, c.target)
 		expect.Same(t, i, fmt.Sprint(s.Job, s.Rows.Rows[0].Queue != nil), fmt.Sprint(c.job, c.queue))
 	}
 }
@@ -174,7 +174,7 @@ func server(meets func(load float64) bool, failsAt string) func(string) (*study.
 func TestALiveSweepStopsAfterTwoFailuresInARow(t *testing.T) {
 	g := gridOf(t, Rate+"=6,5,4,3,2,1")
 	for failsAt, want := range map[string]string{"": "ok ok ok ok ok skipped false", "3": "ok ok skipped skipped skipped skipped true"} {
-		s, err := Rising(g, ninetyPercent, server(func(load float64) bool { return load == 1 || load == 3 }, failsAt))
+		s, err := RunRising(g, ninetyPercent, server(func(load float64) bool { return load == 1 || load == 3 }, failsAt))
 		got := ""
 		for _, row := range s.Rows.Rows {
 			got += string(row.Status) + " "
@@ -202,17 +202,17 @@ func TestTheKneeOfACapLiesBetweenTooFewSlotsAndIdleOnes(t *testing.T) {
 	}
 	tooFew := capped(2, 90)
 	tooFew.Queue = &metrics.Queue{}
-	s := Conclude([]string{Concurrency}, []study.Row{tooFew, capped(4, 5), capped(8, 0)}, ninetyPercent)
+	s := Summarize([]string{Concurrency}, []study.Row{tooFew, capped(4, 5), capped(8, 0)}, ninetyPercent)
 	expect.Same(t, "knee", loadsOf(s.Knees[0]), "4 0 8")
 	expect.Says(t, "findings", textOf(s.Findings), "concurrency limit of 8")
-	expect.Same(t, "no cap suffices", loadsOf(Conclude([]string{Concurrency}, []study.Row{tooFew}, ninetyPercent).Knees[0]), "0 2 0")
+	expect.Same(t, "no cap suffices", loadsOf(Summarize([]string{Concurrency}, []study.Row{tooFew}, ninetyPercent).Knees[0]), "0 2 0")
 }
 
 func TestTheSLOJudgesEachTrialOfAGridButTheAnswerOfASearch(t *testing.T) {
 	good := rowWith("1", 1, 1)
 	bad := rowWith("2", 0.5, 1)
 	unreached := under(rowWith("1", 1, 1), metrics.Load{})
-	refused := study.Row{Labels: []string{"2"}, AtLoad: 2, Trial: Refusal(errors.New("too large"))}
+	refused := study.Row{Labels: []string{"2"}, AtLoad: 2, Trial: RefusedTrial(errors.New("too large"))}
 
 	for i, c := range []struct {
 		rows             []study.Row
@@ -228,7 +228,7 @@ func TestTheSLOJudgesEachTrialOfAGridButTheAnswerOfASearch(t *testing.T) {
 			for k := range c.rows {
 				c.rows[k].Purpose = purpose
 			}
-			s := Conclude([]string{Rate}, c.rows, ninetyPercent)
+			s := Summarize([]string{Rate}, c.rows, ninetyPercent)
 			s.Knees = nil // as in a shard
 			expect.Says(t, i, fmt.Sprint(CheckSLO(s)), want)
 		}

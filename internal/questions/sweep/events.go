@@ -17,7 +17,7 @@ func pointOf(axes []string, row *study.Row, target *study.Target, slower bool) s
 	p.Labels = row.Labels
 	if last := len(axes) - 1; last >= 0 && IsLoad(axes[last]) {
 		p.Labels = row.Labels[:last]
-		p.Load = study.Known(row.AtLoad)
+		p.Load = study.FiniteOrNil(row.AtLoad)
 	}
 	if slower {
 		return asSlower(p)
@@ -71,7 +71,7 @@ type purposeKey struct{}
 
 // WithPurpose returns a context in which the trials of [TrialBuilder.Run] have a purpose. Without one, they are those
 // of a search.
-func For(ctx context.Context, purpose study.Purpose) context.Context {
+func WithPurpose(ctx context.Context, purpose study.Purpose) context.Context {
 	return context.WithValue(ctx, purposeKey{}, purpose)
 }
 

@@ -26,7 +26,7 @@ func rowWith(label string, attainment, longPrompts float64, codes ...string) stu
 
 func TestOnlyAPassingRowIsSaidToSacrificeLongPrompts(t *testing.T) {
 	for attainment, want := range map[float64]bool{0.95: true, 0.89: false} {
-		s := Conclude([]string{"seed"}, []study.Row{rowWith("1", attainment, 0.1)}, ninetyPercent)
+		s := Summarize([]string{"seed"}, []study.Row{rowWith("1", attainment, 0.1)}, ninetyPercent)
 		if s.Findings.Has("long_prompts") != want {
 			t.Errorf("attainment %v: %v", attainment, s.Findings)
 		}
@@ -77,7 +77,7 @@ func TestASystemThatLosesWithFewerCacheHitsPointsToTheRouter(t *testing.T) {
 		{"variants differ only in the router", "setup", row("by load", 0.8, 0.55, 8), false},
 		{"another load", Users, row("200", 0.8, 0.55, 8), false},
 	} {
-		s := Conclude([]string{c.axis}, []study.Row{row("100", 1, 0.7, 8), c.loser}, ninetyPercent)
+		s := Summarize([]string{c.axis}, []study.Row{row("100", 1, 0.7, 8), c.loser}, ninetyPercent)
 		if s.Findings.Has("reuse_differs") != c.want {
 			t.Errorf("%s: %v", c.name, s.Findings)
 		}
@@ -85,7 +85,7 @@ func TestASystemThatLosesWithFewerCacheHitsPointsToTheRouter(t *testing.T) {
 }
 
 func TestOnlyAPointThatMissesTheTargetExplainsItsMisses(t *testing.T) {
-	s := Conclude([]string{Users}, []study.Row{rowWith("1", 0.95, 1, "long_prompts"), rowWith("2", 0.89, 1, "long_prompts")}, ninetyPercent)
+	s := Summarize([]string{Users}, []study.Row{rowWith("1", 0.95, 1, "long_prompts"), rowWith("2", 0.89, 1, "long_prompts")}, ninetyPercent)
 	if meets, misses := s.Points[0].Findings, s.Points[1].Findings; meets.Has("long_prompts") || !misses.Has("long_prompts") {
 		t.Errorf("the point that meets the target has %v, and the other %v", meets, misses)
 	}

@@ -152,7 +152,7 @@ func (g Grid) Sets(base *config.Base, key string) bool {
 }
 
 // ChangedSettings returns the keys in which a configuration differs from the base that it was made from.
-func Settings(changed, base *config.Base) study.Object {
+func ChangedSettings(changed, base *config.Base) study.Object {
 	settings := study.Object{}
 	for _, leaf := range changed.Changes(base) {
 		settings = append(settings, study.Member{Key: leaf.Path, Value: leaf.Value})
@@ -183,7 +183,7 @@ func CannotVary(axis *keys.Axis, key string) *usererr.Error {
 func (g Grid) checkAxisName(i int) error {
 	axis := &g[i]
 	switch {
-	case slices.Contains(study.OwnColumns, axis.Name), axis.Name == "settings", axis.Name == "findings":
+	case slices.Contains(study.TrialColumns, axis.Name), axis.Name == "settings", axis.Name == "findings":
 		return usererr.New("an axis cannot be named %s, because a column of the results has that name", axis.Name).At(axis.At).
 			Remedy("Choose another name.")
 	case slices.Index(g.Names(), axis.Name) < i:

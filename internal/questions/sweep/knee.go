@@ -16,7 +16,7 @@ func isLoadUnreached(axes []string, t *study.Trial) bool {
 	if t.Status != study.OK || t.Load == nil {
 		return false
 	}
-	return slo.OfFindings(t.Findings()...).Unreached || slices.ContainsFunc(axes, IsLoad) && !t.Reached()
+	return slo.FactsOfFindings(t.Findings()...).Unreached || slices.ContainsFunc(axes, IsLoad) && !t.Reached()
 }
 
 // variesCap reports whether the load of a series is a number of slots that cap drawn arrivals.
@@ -118,7 +118,7 @@ func isTooHigh(r *study.Row, target *study.Target) bool {
 func rowFindings(r *study.Row, target *study.Target) metrics.Findings {
 	findings := r.FindingsUnder(target)
 	if isProbe := r.Purpose != study.Given && r.Saturated; isProbe {
-		findings = slices.DeleteFunc(findings, slo.OfStrain)
+		findings = slices.DeleteFunc(findings, slo.DescribesStrain)
 	}
 	if r.Meets(target) && r.SacrificesLongPrompts(target) {
 		findings.Add("long_prompts", "This fleet meets the SLO by sacrificing its longest prompts: the longest 5 %% have an SLO attainment of only %s. %s.",
@@ -132,7 +132,7 @@ func rowFindings(r *study.Row, target *study.Target) metrics.Findings {
 
 // Shortfall returns why a trial did not reach its load: its own findings, or else a new one.
 func Shortfall(t *study.Trial) metrics.Findings {
-	findings := slices.DeleteFunc(t.Findings(), func(f metrics.Finding) bool { return !slo.OfFindings(f).Unreached && f.Code != "empty_window" })
+	findings := slices.DeleteFunc(t.Findings(), func(f metrics.Finding) bool { return !slo.FactsOfFindings(f).Unreached && f.Code != "empty_window" })
 	switch l := t.Load; {
 	case len(findings) > 0:
 	case l.SpanS == 0:

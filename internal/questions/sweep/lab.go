@@ -137,13 +137,13 @@ func (l *TrialBuilder) runWith(
 ) (*study.Trial, error) {
 	digest, err := l.Digest(p, abort)
 	if err != nil {
-		return Refusal(err), input.Unchanged()
+		return RefusedTrial(err), input.CheckUnchanged()
 	}
 
 	target := l.Target
 	spec := trial.Spec{Plan: p.Plan, Trace: p.trace, Target: &target, Abort: abort, Today: p.Today,
 		RangeCheck: p.RangeCheck, Variation: p.Variation, Digest: digest,
-		NoGaps: p.NoGaps, Refusal: func(err error) *study.Trial { return Refusal(p.resolved.Explain(err)) }}
+		NoGaps: p.NoGaps, Refusal: func(err error) *study.Trial { return RefusedTrial(p.resolved.Explain(err)) }}
 	if p.Inner {
 		spec.CapacityCheck = run.Never
 	} else if p.Longer {
@@ -153,7 +153,7 @@ func (l *TrialBuilder) runWith(
 }
 
 // RefusedTrial returns the trial of an impossible point.
-func Refusal(err error) *study.Trial {
+func RefusedTrial(err error) *study.Trial {
 	remedy := usererr.Of(err).Advice()
 	if problems, ok := err.(keys.Problems); ok {
 		for _, p := range problems {
@@ -166,11 +166,11 @@ func Refusal(err error) *study.Trial {
 		clauses = append(clauses, asClause(line))
 	}
 	remedy.Text = strings.Join(clauses, "\n")
-	return &study.Trial{Status: study.Refused, Reason: Reason(err), ReasonAdvice: remedy}
+	return &study.Trial{Status: study.Refused, Reason: ReasonOf(err), ReasonAdvice: remedy}
 }
 
-// Reason returns an error in one line, without its last full stop and the places where its keys were set.
-func Reason(err error) string {
+// ReasonOf returns an error in one line, without its last full stop and the places where its keys were set.
+func ReasonOf(err error) string {
 	text := err.Error()
 	if problems, ok := err.(keys.Problems); ok {
 		text = ""

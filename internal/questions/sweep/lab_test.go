@@ -21,7 +21,7 @@ import (
 func TestEachFleetOfASweepHasItsOwnKnee(t *testing.T) {
 	set := evenLog(t, 40, 4000) + oneAtATime + "sla.ttft_ms=1500"
 	axes := []string{"cluster.num_instances=1,2", Speedup + "=2,5,10"}
-	s := swept(t, set, Whole, axes...)
+	s := swept(t, set, AllPoints, axes...)
 	expect.Same(t, "knees", []string{loadsOf(s.Knees[0]), loadsOf(s.Knees[1])}, []string{"2 5 0", "5 10 0"})
 	expect.Same(t, "the second fleet", fmt.Sprint(s.Knees[1].Labels, len(s.Knees[1].Settings), s.Knees[1].Searched), "[2] 1 false")
 	expect.Says(t, "the first fleet", s.System, "1 instance;")
@@ -30,7 +30,7 @@ func TestEachFleetOfASweepHasItsOwnKnee(t *testing.T) {
 	s = swept(t, set, Shard{1, 3}, axes...)
 	expect.Same(t, "a shard", fmt.Sprint(s.Rows.Rows[0].Labels, s.Rows.Rows[1].Labels, s.Knees), "[1 5] [2 5] []")
 
-	s = swept(t, set+" arrival.speedup=2", Whole, "engine.block_size=-1,16")
+	s = swept(t, set+" arrival.speedup=2", AllPoints, "engine.block_size=-1,16")
 	expect.Same(t, "an impossible point", fmt.Sprint(s.Rows.Rows[0].Status, " ", s.Rows.Rows[1].Status, s.Load.Speedup, s.Knees), "refused ok2 []")
 	expect.Says(t, "its reason", s.Rows.Rows[0].Reason, "engine.block_size must be ")
 }
@@ -49,7 +49,7 @@ func TestAGridWithoutAPossiblePointIsRefused(t *testing.T) {
 func TestASearchConfirmsItsHighestLoadInALongerRun(t *testing.T) {
 	slow.Skip(t)
 	set := evenLog(t, 60, 1) + oneAtATime + "latency.prefill_ms=10000 sla.e2e_ms=55000"
-	s := swept(t, set, Whole, "cluster.num_instances=1,2", Concurrency+"=max")
+	s := swept(t, set, AllPoints, "cluster.num_instances=1,2", Concurrency+"=max")
 	expect.Same(t, "knees", []string{loadsOf(s.Knees[0]), loadsOf(s.Knees[1])}, []string{"5 6 0", "10 11 0"})
 	var longer, ofTwo []float64
 	for _, row := range s.Rows.Rows {
@@ -70,7 +70,7 @@ func TestASearchConfirmsItsHighestLoadInALongerRun(t *testing.T) {
 // A rate of 0.1 requests a second fills the instance. Twenty requests pass far above it, since they may wait for all others.
 func TestALoadThatPassesOnlyOnFewRequestsIsLowered(t *testing.T) {
 	slow.Skip(t)
-	s := swept(t, evenLog(t, 20, 1)+oneAtATime+"latency.prefill_ms=10000 sla.e2e_ms=120000 engine.enable_prefix_caching=false", Whole, Rate+"=max")
+	s := swept(t, evenLog(t, 20, 1)+oneAtATime+"latency.prefill_ms=10000 sla.e2e_ms=120000 engine.enable_prefix_caching=false", AllPoints, Rate+"=max")
 	held := *s.Knees[0].Meets
 	if held < 0.05 || held > 0.11 {
 		t.Errorf("%v requests a second hold", held)
@@ -83,7 +83,7 @@ func TestALoadThatPassesOnlyOnFewRequestsIsLowered(t *testing.T) {
 }
 
 func TestWithoutALoadThatHoldsOnlyEasierOppositesRun(t *testing.T) {
-	s := swept(t, evenLog(t, 4, 1)+oneAtATime+"sla.e2e_ms=500 engine.enable_prefix_caching=false", Whole, Rate+"=max")
+	s := swept(t, evenLog(t, 4, 1)+oneAtATime+"sla.e2e_ms=500 engine.enable_prefix_caching=false", AllPoints, Rate+"=max")
 	expect.Same(t, "no load meets the SLO", s.Knees[0].Meets == nil, true)
 	expect.Same(t, "opposites", len(s.DependsOn), 1)
 	expect.Same(t, "opposite", fmt.Sprintln(s.DependsOn[0].Assumption, s.DependsOn[0].Moves, s.DependsOn[0].Labels), "shorter_requests false []\n")
@@ -134,7 +134,7 @@ func TestEachTraceOfAGridIsReadAndJudged(t *testing.T) {
 	lab.Judge = func(summary []byte) error { return errors.New(gjson.GetBytes(summary, "num_requests").Raw) }
 	g := gridOf(t, "trace.path="+path(2)+","+path(3))
 	expect.NoError(t, lab.Prepare(base, g))
-	s, err := lab.Sweep(t.Context(), base, g, Whole)
+	s, err := lab.Sweep(t.Context(), base, g, AllPoints)
 	expect.NoError(t, err)
 	expect.Same(t, "requests, and no common digest", fmt.Sprintf("%v %v %q", s.Rows.Rows[0].Held, s.Rows.Rows[1].Held, s.Target.TraceDigest), `2 3 ""`)
 }
@@ -144,7 +144,7 @@ func TestTracesAreSmallUpTo200000RowsAnd32MiB(t *testing.T) {
 		return &tasks.Derived{Counts: trace.Report{Rows: rows, Files: []trace.File{{Path: "a", Bytes: bytes, Digest: digest}}}}
 	}
 	half := of(100_000, 16<<20, "x")
-	expect.Same(t, "small", fmt.Sprint(Small(half, half), Small(half, of(100_001, 0, "")), Small(half, of(0, 16<<20+1, ""))), "true false false")
+	expect.Same(t, "small", fmt.Sprint(AreSmallTraces(half, half), AreSmallTraces(half, of(100_001, 0, "")), AreSmallTraces(half, of(0, 16<<20+1, ""))), "true false false")
 	expect.NoError(t, checkFilesUnchanged([]trace.Trace{half, half}))
 	expect.Same(t, "changed", checkFilesUnchanged([]trace.Trace{half, of(0, 0, "y")}) != nil, true)
 }

@@ -111,7 +111,7 @@ func ParseLoad(label string) float64 {
 func liveRow(axis, label string, purpose study.Purpose) study.Row {
 	return study.Row{
 		Purpose: purpose, Labels: []string{label}, AtLoad: ParseLoad(label),
-		Settings: study.Object{{Key: axis, Value: study.Literal(label)}},
+		Settings: study.Object{{Key: axis, Value: study.LabelJSON(label)}},
 	}
 }
 
@@ -179,13 +179,13 @@ func (l *TrialBuilder) searchKnees(ctx context.Context, base *config.Base, g Gri
 		sweep.DependsOn = append(sweep.DependsOn, searches[i].dependsOn...)
 	}
 
-	if shard != Whole {
+	if shard != AllPoints {
 		sweep.Knees = nil
 	}
 	return sweep, nil
 }
 
-// SearchLive is [Rising] for a grid of one axis that searches.
+// SearchLive is [RunRising] for a grid of one axis that searches.
 func SearchLive(g Grid, target study.Target, try func(label string) (*study.Trial, error)) (*study.Sweep, error) {
 	rows, err := searchMaxLoad(g.Names(), firstLoad(g[0].Name, 1), math.Inf(1), &target, func(load float64) (row study.Row, err error) {
 		row = liveRow(g[0].Name, labelOf(load), study.Searching)
@@ -203,7 +203,7 @@ func SearchLive(g Grid, target study.Target, try func(label string) (*study.Tria
 }
 
 func summarizeSearch(axes []string, rows []study.Row, target study.Target) *study.Sweep {
-	s := Conclude(axes, rows, target)
+	s := Summarize(axes, rows, target)
 	for i := range s.Knees {
 		s.Knees[i].Searched = true
 	}
@@ -228,14 +228,14 @@ func searchFindings(s *study.Sweep) metrics.Findings {
 
 	findings := groupFindings(&shown)
 	if lacksWindows(shown.Rows) {
-		findings.Join(IdleWindow(&s.Target)...)
+		findings.Join(UnusedWindowFinding(&s.Target)...)
 	}
 
 	codes := findings.Codes()
 	for _, f := range s.Findings {
 		switch {
 		case slices.Contains(codes, f.Code):
-		case slo.OfFindings(f).NoStart:
+		case slo.FactsOfFindings(f).NoStart:
 			findings.Join(f)
 		default:
 			findings.Join(f.AtMost(metrics.Note))

@@ -101,7 +101,7 @@ func (c *SensitivityCase) easeTraffic(condition, spelling, key string, value int
 func (p *Point) InPools(key string, value func(*run.Pool) any) (set []keys.Assignment) {
 	for i, section := range p.Sections {
 		if v := value(&p.Plan.Pools[i]); v != nil {
-			set = append(set, newAssignment(tunable.In(section, key), v))
+			set = append(set, newAssignment(tunable.PoolKey(section, key), v))
 		}
 	}
 	return set

@@ -114,7 +114,7 @@ func TestAnOppositeIsSoughtWithinAFactorOf32(t *testing.T) {
 		expect.NoError(t, err)
 		expect.Same(t, harder, fmt.Sprint(tried, d.Moves, d.Trials, d.Load == nil), fmt.Sprint(want, true, 5, harder))
 	}
-	d, _ := new(TrialBuilder).LoadUnder(&SensitivityCase{}, Scale, 100, func(float64) (*study.Trial, error) { return Refusal(errors.New("no")), nil })
+	d, _ := new(TrialBuilder).LoadUnder(&SensitivityCase{}, Scale, 100, func(float64) (*study.Trial, error) { return RefusedTrial(errors.New("no")), nil })
 	expect.Same(t, "it cannot run", d == nil, true)
 }
 

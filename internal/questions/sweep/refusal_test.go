@@ -9,7 +9,7 @@ import (
 
 func TestAFindingOnARefusedTrialKeepsTheAdviceOfItsError(t *testing.T) {
 	err := usererr.New("the calls are text").Advise("trace.tokenizer", "Add --tokenizer DIR.")
-	finding := Refusal(err).FindingOfReason("no_baseline", "It cannot run")
+	finding := RefusedTrial(err).FindingOfReason("no_baseline", "It cannot run")
 
 	expect.Equal(t, "text", finding.Text, "It cannot run: the calls are text. Add --tokenizer DIR.")
 	expect.Equal(t, "key", finding.Advice.Key, "trace.tokenizer")
@@ -17,7 +17,7 @@ func TestAFindingOnARefusedTrialKeepsTheAdviceOfItsError(t *testing.T) {
 }
 
 func TestAReasonCanLoseSeveralRemedies(t *testing.T) {
-	trial := Refusal(usererr.New("it is odd").Advise("", "Add --a.").Remedy("Wait.").Advise("", "Add --b."))
+	trial := RefusedTrial(usererr.New("it is odd").Advise("", "Add --a.").Remedy("Wait.").Advise("", "Add --b."))
 
 	expect.Equal(t, "reason without advice", trial.ReasonAdvice.RemoveFrom(trial.Reason), "it is odd. Wait")
 }

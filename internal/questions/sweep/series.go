@@ -219,7 +219,7 @@ func (s *kneeSearch) runSensitivityCases(ctx context.Context, p *Point, maxLoad 
 			b, _ := s.grid.At(load).Apply(s.base, s.grid.Choice(s.pointIndex)) // valid assignments
 			p, err := s.builder.PointUnder(c, longer, b)
 			if err != nil {
-				return Refusal(err), nil
+				return RefusedTrial(err), nil
 			}
 
 			p.markInner()

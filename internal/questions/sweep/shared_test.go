@@ -32,7 +32,7 @@ func TestSharedTrafficChangesNoRequest(t *testing.T) {
 		{"engine.backend=sglang"}, {"engine.block_size=64"},
 		{"engine.num_gpu_blocks=900", "engine.max_model_len=4096", "cluster.cache.l1_ratio=2", "cluster.cache.storage.gib=8"},
 	}
-	draws := &frommeans.Draws{}
+	draws := &frommeans.DrawCache{}
 	r := rand.New(rand.NewPCG(1, 2))
 	for i := range 20 {
 		set := slices.Concat(loads[i%len(loads)], contents[i%len(contents)], servers[r.IntN(len(servers))], []string{
@@ -51,7 +51,7 @@ func TestSharedTrafficChangesNoRequest(t *testing.T) {
 			input, output, cached, instance int32
 			tiers                           metrics.Tiers
 		}
-		requests := func(d *frommeans.Draws) (list []request) {
+		requests := func(d *frommeans.DrawCache) (list []request) {
 			_, err := run.Rows(t.Context(), p.Plan, p.trace, run.Options{Workers: 1, Draws: d, Row: func(r *metrics.Row) {
 				list = append(list, request{r.ArrivalMs, max(0, r.EndMs), r.InputTokens, r.OutputTokens, r.CachedTokens, r.Instance, r.Tiers})
 			}})

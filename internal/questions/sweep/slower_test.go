@@ -32,7 +32,7 @@ func sweptSlower(t *testing.T, set, axis string) (*study.Sweep, map[string][]flo
 	}
 	g := gridOf(t, axis)
 	expect.NoError(t, lab.Prepare(base, g))
-	s, err := lab.Sweep(t.Context(), base, g, Whole)
+	s, err := lab.Sweep(t.Context(), base, g, AllPoints)
 	expect.NoError(t, err)
 	return s, told
 }

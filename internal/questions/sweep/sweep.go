@@ -22,8 +22,8 @@ import (
 // Shard selects the points whose index mod Of is Index.
 type Shard struct{ Index, Of int }
 
-// Whole is the shard that holds every point.
-var Whole = Shard{0, 1}
+// AllPoints is the shard that holds every point.
+var AllPoints = Shard{0, 1}
 
 // Size returns the number of a grid's points in the shard.
 func (s Shard) Size(g Grid) int { return (g.Size() - s.Index + s.Of - 1) / s.Of }
@@ -53,7 +53,7 @@ func (l *TrialBuilder) Prepare(base *config.Base, g Grid) error {
 			return nil
 		}
 
-		if changedErr := input.Unchanged(); changedErr != nil {
+		if changedErr := input.CheckUnchanged(); changedErr != nil {
 			return changedErr
 		}
 		firstErr = cmp.Or(firstErr, err)
@@ -83,7 +83,7 @@ func (l *TrialBuilder) Sweep(ctx context.Context, base *config.Base, g Grid, sha
 	if err != nil {
 		return nil, err
 	}
-	s := Conclude(g.Names(), rows, l.Target)
+	s := Summarize(g.Names(), rows, l.Target)
 
 	if l.SlowerFactor > 0 {
 		slower, err := l.runRows(ctx, base, g, shard, true)
@@ -94,7 +94,7 @@ func (l *TrialBuilder) Sweep(ctx context.Context, base *config.Base, g Grid, sha
 	}
 
 	// A shard may hold only a part of each series, so it reports no knees.
-	if shard != Whole {
+	if shard != AllPoints {
 		s.Knees = nil
 	}
 	return s, nil
@@ -122,7 +122,7 @@ type rowOptions struct {
 // runRow runs one point of a grid. Pass the result to [TrialBuilder.finishRow].
 func (l *TrialBuilder) runRow(ctx context.Context, base *config.Base, g Grid, choice []int, opts rowOptions) (row study.Row, err error) {
 	b, err := g.Apply(base, choice)
-	row.Labels, row.Settings = g.Labels(choice), Settings(b, base)
+	row.Labels, row.Settings = g.Labels(choice), ChangedSettings(b, base)
 	if len(g) > 0 {
 		row.AtLoad = ParseLoad(row.Labels[len(g)-1])
 	}
@@ -139,7 +139,7 @@ func (l *TrialBuilder) runRow(ctx context.Context, base *config.Base, g Grid, ch
 
 	// An impossible point gets a refused trial, and the sweep goes on.
 	if err != nil {
-		row.Trial = Refusal(err)
+		row.Trial = RefusedTrial(err)
 		l.Runner.Count()
 		l.emitRow(g.Names(), &row, opts.slower)
 		return row, nil
@@ -183,8 +183,8 @@ func describePoint(axes, labels []string) string {
 	return strings.Join(parts, ", ")
 }
 
-// Conclude sums up the rows of a grid.
-func Conclude(axes []string, rows []study.Row, target study.Target) *study.Sweep {
+// Summarize sums up the rows of a grid.
+func Summarize(axes []string, rows []study.Row, target study.Target) *study.Sweep {
 	sweep := &study.Sweep{Schema: study.SweepSchema, Version: study.Version, Target: target, Axes: axes, DependsOn: []study.Dependence{}}
 	sweep.Rows = study.Results{Axes: axes, Rows: rows, Target: &sweep.Target}
 
@@ -227,10 +227,10 @@ func Conclude(axes []string, rows []study.Row, target study.Target) *study.Sweep
 	for i := range rows {
 		pools = append(pools, rows[i].Deployments()...)
 	}
-	sweep.Findings.Join(study.AcrossEngines(pools)...)
+	sweep.Findings.Join(study.WarnOfMixedCalibrations(pools)...)
 	sweep.Findings.Join(hitRateFindings(&sweep.Rows)...)
 	if lacksWindows(rows) {
-		sweep.Findings.Join(IdleWindow(&target)...)
+		sweep.Findings.Join(UnusedWindowFinding(&target)...)
 	}
 	return sweep
 }
@@ -248,12 +248,12 @@ func lacksWindows(rows []study.Row) bool {
 	return slices.ContainsFunc(rows, ran) && !slices.ContainsFunc(rows, func(r study.Row) bool { return r.WorstWindow != nil })
 }
 
-// IdleWindow returns the finding for a target with windows of which none counts.
-func IdleWindow(t *study.Target) metrics.Findings {
+// UnusedWindowFinding returns the finding for a target with windows of which none counts.
+func UnusedWindowFinding(t *study.Target) metrics.Findings {
 	if t.WindowMs == nil {
 		return nil
 	}
-	return metrics.Findings{metrics.NoEffect("--window", fmt.Sprintf("no window has %d arrivals with an SLO", trial.WindowCalls))}
+	return metrics.Findings{metrics.NoEffect("--window", fmt.Sprintf("no window has %d arrivals with an SLO", trial.MinWindowCalls))}
 }
 
 // groupFindings returns one finding for each kind that the trials have, with their number and an example.
@@ -337,10 +337,10 @@ func hidesWorsePeak(r, other *study.Row, target *study.Target) bool {
 	return r.MissedPeak != nil && other.MissedPeak != nil && r.MissedPeak.Attainment < other.MissedPeak.Attainment
 }
 
-// Rising runs the loads of an axis one by one in rising order, for a server that can bear only one at
+// RunRising runs the loads of an axis one by one in rising order, for a server that can bear only one at
 // a time. After two failures in a row it skips the rest. If try returns an error, Rising returns it with
 // the trials so far.
-func Rising(g Grid, target study.Target, try func(label string) (*study.Trial, error)) (s *study.Sweep, err error) {
+func RunRising(g Grid, target study.Target, try func(label string) (*study.Trial, error)) (s *study.Sweep, err error) {
 	var rows []study.Row
 	for _, v := range g[0].Values {
 		rows = append(rows, liveRow(g[0].Name, v.Label, study.Given))
@@ -364,7 +364,7 @@ func Rising(g Grid, target study.Target, try func(label string) (*study.Trial, e
 		}
 	}
 
-	s = Conclude(g.Names(), rows, target)
+	s = Summarize(g.Names(), rows, target)
 	s.Live = true
 	s.Unfinished = err != nil
 	return s, err

@@ -45,7 +45,7 @@ func TestBriefRowsWrittenOneByOneGiveTheSameJSON(t *testing.T) {
 			for i := range rows {
 				rows[i] = study.Row{Labels: []string{"<1>"}, Trial: trial}
 			}
-			return Conclude([]string{"seed"}, rows, study.Target{})
+			return Summarize([]string{"seed"}, rows, study.Target{})
 		}
 		var want, got bytes.Buffer
 		e := json.NewEncoder(&want)
@@ -62,7 +62,7 @@ func TestFindingsNameAxesAsTheTablesDo(t *testing.T) {
 		{Labels: []string{"2", "64"}, Trial: &study.Trial{Status: study.OK, Summary: []byte(`{"findings": [{"code": "c", "text": "So."}]}`)}},
 		{Labels: []string{"4", "64"}, Trial: &study.Trial{Status: study.OK, Summary: []byte(`{}`)}},
 	}
-	found := Conclude([]string{"engine.tensor_parallel_size", "engine.max_num_seqs"}, rows, study.Target{}).Findings
+	found := Summarize([]string{"engine.tensor_parallel_size", "engine.max_num_seqs"}, rows, study.Target{}).Findings
 	if len(found) != 1 || found[0].Text != "With TP 2, max_num_seqs 64: So." {
 		t.Error(found)
 	}

@@ -60,12 +60,12 @@ func (l *TrialBuilder) Open(base *config.Base, g Grid) error {
 		if g.Size() == 1 {
 			entry, err = l.loadOnlyTrace(t, cfg.Written())
 		} else {
-			entry, err = newOpenedTrace(t, Small(opened...))
+			entry, err = newOpenedTrace(t, AreSmallTraces(opened...))
 		}
 		if err != nil {
 			return err
 		}
-		if g.Size() <= maxPooled || Small(opened...) {
+		if g.Size() <= maxPooled || AreSmallTraces(opened...) {
 			entry.trace = transform.Pooled(entry.trace)
 		}
 
@@ -122,8 +122,8 @@ func filesRead(t trace.Trace) []trace.File {
 
 const maxSmallRows = 200_000
 
-// Small reports whether traces may be kept in memory together at little cost.
-func Small(traces ...trace.Trace) bool {
+// AreSmallTraces reports whether traces may be kept in memory together at little cost.
+func AreSmallTraces(traces ...trace.Trace) bool {
 	const maxBytes = 32 << 20
 	var rows, bytes int64
 	for _, t := range traces {

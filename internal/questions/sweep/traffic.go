@@ -25,7 +25,7 @@ type Traffic struct {
 func (t Traffic) Run(ctx context.Context, l *TrialBuilder, b *config.Base, abort bool) (*study.Trial, *Point, error) {
 	p, err := l.PointUnder(t.Opposite, t.Copies, ForExcerpt(b, t.Every))
 	if err != nil {
-		return Refusal(err), nil, nil
+		return RefusedTrial(err), nil, nil
 	}
 
 	p.Variation.AnswerTokens = t.AnswerTokens

@@ -57,7 +57,7 @@ type comparedRun struct {
 	// usesPrefixHitRatio is set if the cached tokens are inferred from the prefixes that the run's prompts share.
 	usesPrefixHitRatio bool
 	// figureValues holds the value of each figure, and its resampled values under Stretches.
-	figureValues map[figureVariant]stats.Drawn
+	figureValues map[figureVariant]stats.Resampled
 }
 
 // figureVariant identifies a figure and its treatment of failures.
@@ -72,9 +72,9 @@ type comparison struct {
 	allRuns        []*comparedRun // base, then new
 	runsBySide     [2][]*comparedRun
 	overlap        workOverlap
-	lostAsInfinite bool         // lost requests count as infinitely slow
-	bootstrap      *stats.Draws // nil unless the method Stretches gives intervals
-	pairsBySample  [][]int      // the pairs of each sample, as indexes of a side; nil unless the runs pair up
+	lostAsInfinite bool             // lost requests count as infinitely slow
+	bootstrap      *stats.Bootstrap // nil unless the method Stretches gives intervals
+	pairsBySample  [][]int          // the pairs of each sample, as indexes of a side; nil unless the runs pair up
 }
 
 // Runs compares two sides. The runs must have been read with [Columns].
@@ -240,7 +240,7 @@ func (r *comparedRun) hasFailures() bool { return r.Lost > r.numCutOff }
 
 // prepareRun pairs a run's requests with those of its reference and collects its workload facts.
 func (c *comparison) prepareRun(r *comparedRun) (err error) {
-	r.referenceRows = runs.Pair(c.referenceRun(r).Run, r.Run)
+	r.referenceRows = runs.PairRequests(c.referenceRun(r).Run, r.Run)
 	for _, row := range r.referenceRows {
 		if row >= 0 {
 			r.numPaired++

@@ -92,7 +92,7 @@ func TestPartsOfAnOlderRunAreMerged(t *testing.T) {
 		t.Fatal(err)
 	}
 	b := r.Parts
-	for k, share := range (Means{partQueue: 1.0 / 12, partOwnPrefill: 3.0 / 12, partDecode: 8.0 / 12}) {
+	for k, share := range (PartMeans{partQueue: 1.0 / 12, partOwnPrefill: 3.0 / 12, partDecode: 8.0 / 12}) {
 		if p := b.Parts[k]; math.Abs(p.Base-share*b.Total.Base)+math.Abs(p.New-2*p.Base) > 1e-5 || b.Note == "" {
 			t.Errorf("%s: %v and %v ms of %v; note %q", p.Key, p.Base, p.New, b.Total.Base, b.Note)
 		}
@@ -100,7 +100,7 @@ func TestPartsOfAnOlderRunAreMerged(t *testing.T) {
 }
 
 func TestVariationHasAFactorOnlyIfBothSidesVary(t *testing.T) {
-	v, err := Vary([]Totals{{Turns: 1, ModelMs: 50}, {Turns: 3, ModelMs: 150}}, []Totals{{Turns: 2, ModelMs: 99}, {Turns: 2, ModelMs: 101}})
+	v, err := CompareVariation([]Totals{{Turns: 1, ModelMs: 50}, {Turns: 3, ModelMs: 150}}, []Totals{{Turns: 2, ModelMs: 99}, {Turns: 2, ModelMs: 101}})
 	if err != nil {
 		t.Fatal(err)
 	}

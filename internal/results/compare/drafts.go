@@ -28,7 +28,7 @@ func (c *comparison) checkDraftReuse() {
 		hasLearnt := slices.ContainsFunc(withDrafts, func(r *comparedRun) bool { return r.acceptedDrafts().Exceeded() != nil })
 		var sum draftreuse.Count
 		for _, r := range withDrafts {
-			d := draftreuse.Run{Count: r.acceptedDrafts().Count, Earlier: []draftreuse.Earlier{{In: first.Name, Count: first.acceptedDrafts().Count}}}
+			d := draftreuse.Run{Count: r.acceptedDrafts().Count, Earlier: []draftreuse.EarlierPass{{In: first.Name, Count: first.acceptedDrafts().Count}}}
 			if !hasLearnt && r.Digest() == first.Digest() && d.Exceeded() != nil {
 				hasLearnt = true
 				d.Examine(&c.Findings, "The "+sideNames[i]+" server")

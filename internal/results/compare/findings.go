@@ -51,7 +51,7 @@ func (c *comparison) collectFindings() {
 	c.warnOfWarmCache()
 	c.warnOfSalt()
 	c.warnOfOneTrace()
-	c.Findings.Join(study.AcrossEngines(append(c.runsBySide[0][0].Deployments(), c.runsBySide[1][0].Deployments()...))...)
+	c.Findings.Join(study.WarnOfMixedCalibrations(append(c.runsBySide[0][0].Deployments(), c.runsBySide[1][0].Deployments()...))...)
 	if c.changesSection("sla.") {
 		c.Findings.Add("targets_differ", "The sides have different SLOs, so attainment and goodput are not comparable; give both the same --slo.")
 	}
@@ -178,7 +178,7 @@ func (c *comparison) warnOfOrder(side int) {
 
 func (c *comparison) warnOfBimodalRuns(side int) {
 	for _, f := range c.Figures {
-		if numLower, found := stats.Groups(f.runValues[side]); f.Primary && found {
+		if numLower, found := stats.SplitBimodal(f.runValues[side]); f.Primary && found {
 			sorted := stats.Sorted(f.runValues[side])
 			c.Findings.Add("two_groups", "The %s runs fall into two groups of %d and %d whose %s is %s apart; find what changed between the runs.",
 				sideNames[side], numLower, len(sorted)-numLower, f.Label, human.Percent(stats.Mean(sorted[numLower:])/stats.Mean(sorted[:numLower])-1))

@@ -28,7 +28,7 @@ func ParseGate(text string) (g Gate, err error) {
 	if !ok {
 		return g, usererr.Invalid("a limit", text, "FIGURE=PERCENT, such as p90_ttft=5%")
 	}
-	g.Key, err = Key(name)
+	g.Key, err = FigureKey(name)
 	if err == nil {
 		g.Limit, err = ParsePercent(limit)
 	}

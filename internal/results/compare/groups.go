@@ -239,7 +239,7 @@ func (c *comparison) bucketGroups() (names []string, groupOf func(*comparedRun) 
 	return append(names, "no bucket of "+sideNames[bucketRun.side]), func(r *comparedRun) []int {
 		groups := slices.Repeat([]int{noBucketGroup}, r.Requests.Len)
 		buckets := bucketRunFor(r).Requests.Texts("bucket")
-		for i, row := range runs.Pair(bucketRunFor(r).Run, r.Run) {
+		for i, row := range runs.PairRequests(bucketRunFor(r).Run, r.Run) {
 			if row < 0 {
 				continue
 			}

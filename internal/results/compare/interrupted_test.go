@@ -66,14 +66,14 @@ func TestAnInterruptedRepetitionIsNoVariation(t *testing.T) {
 		}
 		all = append(all, totals)
 	}
-	v, err := Vary(all[:5], all)
+	v, err := CompareVariation(all[:5], all)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if v.Replayed != 5 || len(v.Interrupted) != 1 || filepath.Base(v.Interrupted[0]) != "repetition-6" {
 		t.Errorf("%d repetitions count, and %q are left out", v.Replayed, v.Interrupted)
 	}
-	if _, err := Vary(all[4:], all); err == nil {
+	if _, err := CompareVariation(all[4:], all); err == nil {
 		t.Error("one complete repetition has a variation")
 	}
 }

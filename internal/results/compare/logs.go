@@ -113,7 +113,7 @@ func (r *comparedRun) trafficFacts() (facts []runFact) {
 // FormatShare formats a fraction in a comparison as a percentage.
 func FormatShare(v float64) string {
 	if v >= 0.1 { // as the attainment of a first screen is rounded
-		v = human.Attained(v) / 100
+		v = human.AttainmentPercent(v) / 100
 	}
 	return human.Percent(v)
 }

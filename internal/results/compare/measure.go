@@ -126,8 +126,8 @@ func allMeasures() (measures []Measure) {
 	return slices.Concat(measures, outcomeMeasures, Rates, perUnitMeasures)
 }
 
-// Key returns the key of a figure. It also accepts the figure's name in summary.json.
-func Key(name string) (string, error) {
+// FigureKey returns the key of a figure. It also accepts the figure's name in summary.json.
+func FigureKey(name string) (string, error) {
 	key := strings.NewReplacer("median_", "p50_", "_latency", "", "_ms", "").Replace(strings.ToLower(strings.TrimSpace(name)))
 	switch key {
 	case "throughput":

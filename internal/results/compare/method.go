@@ -53,7 +53,7 @@ func (c *comparison) chooseMethod(obstacle string) {
 		c.NoVerdict = "the sides have different warm-ups or windows"
 	}
 	if c.Method == Stretches && c.NoVerdict == "" {
-		c.bootstrap = stats.NewDraws(resampleSeed)
+		c.bootstrap = stats.NewBootstrap(resampleSeed)
 	}
 }
 
@@ -117,7 +117,7 @@ func (c *comparison) fewRequestsReason() string {
 func (c *comparison) autocorrelationReason() string {
 	isAutocorrelated := func(r *comparedRun) bool {
 		n := r.numArrived()
-		return stats.Memory(r.sinceStart("arrival_ms")[:n], r.sinceStart("end_ms")[:n]) >= stats.MemoryLimit
+		return stats.CorrelationTime(r.sinceStart("arrival_ms")[:n], r.sinceStart("end_ms")[:n]) >= stats.CorrelationLimit
 	}
 	if !slices.ContainsFunc(c.allRuns, isAutocorrelated) {
 		return ""
@@ -164,7 +164,7 @@ func (c *comparison) segmentsByRow(r *comparedRun) []uint8 {
 		if row := r.referenceRows[i]; row >= 0 {
 			arrivalMs = referenceArrivals[row]
 		}
-		segments[i] = stats.Stretch(arrivalMs, lastArrivalMs)
+		segments[i] = stats.SegmentOf(arrivalMs, lastArrivalMs)
 	}
 	return segments
 }

@@ -114,11 +114,11 @@ func hasAllValues(r *runs.Run, columns ...string) bool {
 	return true
 }
 
-// Means holds the mean of each part over some requests, in ms. Their sum is the mean E2E.
-type Means [partCount]float64
+// PartMeans holds the mean of each part over some requests, in ms. Their sum is the mean E2E.
+type PartMeans [partCount]float64
 
 // Total returns the mean E2E.
-func (m Means) Total() float64 { return lists.Sum(m[:]) }
+func (m PartMeans) Total() float64 { return lists.Sum(m[:]) }
 
 // queuedLoadsNs sums the loads before the first admission, in ns. Later ones belong to the
 // recomputation. For a run without reload_wait_ms, it counts what fits into each request's queue time.
@@ -148,9 +148,9 @@ func queuedLoadsNs(r *runs.Run, rows []int32) (ns int64) {
 	return ns
 }
 
-// Split breaks down the mean E2E of the given rows. It sums integer nanoseconds and assigns the
+// SplitLatency breaks down the mean E2E of the given rows. It sums integer nanoseconds and assigns the
 // remainder to partRest.
-func Split(r *runs.Run, detail Detail, rows []int32) (means Means) {
+func SplitLatency(r *runs.Run, detail Detail, rows []int32) (means PartMeans) {
 	sum := func(column string) (ns int64) { // differences of sums stay right if the sums wrap around
 		if !r.Requests.Has(column) {
 			return 0
@@ -261,10 +261,10 @@ func (c *comparison) breakdown() *Breakdown {
 	}
 
 	detail := DetailOf(runList...)
-	var common, slowest [2]Means
+	var common, slowest [2]PartMeans
 	for i, r := range c.allRuns {
-		means := Split(r.Run, detail, rows[i])
-		slow := Split(r.Run, detail, Slowest(r.Run, 0.1)[0])
+		means := SplitLatency(r.Run, detail, rows[i])
+		slow := SplitLatency(r.Run, detail, Slowest(r.Run, 0.1)[0])
 		n := float64(len(c.runsBySide[r.side]))
 		for k := range means {
 			common[r.side][k] += means[k] / n

@@ -14,7 +14,7 @@ func (c *comparison) effectiveSettings(keys map[string]string) map[*comparedRun]
 		settings := Settings(r.Run)
 		settingsByRun[r] = settings
 		for key := range keys {
-			if commonKey, _ := runs.Overridden(key); commonKey != "" {
+			if commonKey, _ := runs.OverriddenKey(key); commonKey != "" {
 				settings[key] = settings[r.SettingKey(key)]
 				poolDeviates[commonKey] = poolDeviates[commonKey] || settings[key] != settings[r.SettingKey(commonKey)]
 			}
@@ -23,7 +23,7 @@ func (c *comparison) effectiveSettings(keys map[string]string) map[*comparedRun]
 
 	// A pool's key is redundant if no pool deviates from the common value.
 	maps.DeleteFunc(keys, func(key, _ string) bool {
-		commonKey, _ := runs.Overridden(key)
+		commonKey, _ := runs.OverriddenKey(key)
 		return commonKey != "" && !poolDeviates[commonKey]
 	})
 

@@ -289,20 +289,20 @@ func TestE2EIsSplitAsFinelyAsARunAllows(t *testing.T) {
 	for _, c := range []struct {
 		info, header, row string
 		detail            Detail
-		want              Means
+		want              PartMeans
 	}{
 		{"", "arrival_ms,submit_ms,queue_ms,load_wait_ms,reload_wait_ms,prefetch_ms,own_prefill_ms,others_prefill_ms,decode_ms,recompute_ms,reserve_ms,transfer_ms,decode_queue_ms",
-			"1000,1010,50,30,7,3,100,200,400,40,1,2,4", detailFull, Means{7, 30, 23, 100, 200, 7, 400, 40, 193}},
-		{"", "arrival_ms,submit_ms,queue_ms,load_wait_ms,ttft_ms,transfer_ms", "1000,1010,50,60,300,5", detailPhases, Means{10, 0, 50, 235, 0, 5, 700, 0, 0}},
-		{`"kind":"live"`, "lag_ms,server_queue_ms,server_prefill_ms,server_decode_ms", "1,20,300,600", detailPhases, Means{1, 20, 0, 300, 0, 0, 600, 0, 79}},
-		{`"kind":"live"`, "lag_ms,ttft_ms,server_prefill_ms,server_decode_ms", "1,900,50,100", detailPhases, Means{1, 849, 0, 50, 0, 0, 100, 0, 0}},
-		{`"kind":"live"`, "lag_ms,queue_ms,ttft_ms", "1,50,300", detailClient, Means{1, 0, 0, 299, 0, 0, 700, 0, 0}},
-		{`"kind":"live"`, "lag_ms", "1", detailNone, Means{1, 0, 0, 0, 0, 0, 0, 0, 999}},
+			"1000,1010,50,30,7,3,100,200,400,40,1,2,4", detailFull, PartMeans{7, 30, 23, 100, 200, 7, 400, 40, 193}},
+		{"", "arrival_ms,submit_ms,queue_ms,load_wait_ms,ttft_ms,transfer_ms", "1000,1010,50,60,300,5", detailPhases, PartMeans{10, 0, 50, 235, 0, 5, 700, 0, 0}},
+		{`"kind":"live"`, "lag_ms,server_queue_ms,server_prefill_ms,server_decode_ms", "1,20,300,600", detailPhases, PartMeans{1, 20, 0, 300, 0, 0, 600, 0, 79}},
+		{`"kind":"live"`, "lag_ms,ttft_ms,server_prefill_ms,server_decode_ms", "1,900,50,100", detailPhases, PartMeans{1, 849, 0, 50, 0, 0, 100, 0, 0}},
+		{`"kind":"live"`, "lag_ms,queue_ms,ttft_ms", "1,50,300", detailClient, PartMeans{1, 0, 0, 299, 0, 0, 700, 0, 0}},
+		{`"kind":"live"`, "lag_ms", "1", detailNone, PartMeans{1, 0, 0, 0, 0, 0, 0, 0, 999}},
 	} {
 		row := "completed,1000," + c.row
 		r := folder(t, c.info, "", "status,e2e_ms,"+c.header, row, row)
 		expect.Same(t, c.header, DetailOf(r), c.detail)
-		expect.Same(t, c.header, Split(r, c.detail, []int32{0, 1}), c.want)
+		expect.Same(t, c.header, SplitLatency(r, c.detail, []int32{0, 1}), c.want)
 	}
 }
 
@@ -339,7 +339,7 @@ func TestTotalsSumCallsAndTools(t *testing.T) {
 	totals, err = TotalsOfRun(folder(t, "", "", "status,first_admit_ms,last_token_ms", "completed,10,40", "failed,0,99", "completed,5,6").Dir)
 	expect.NoError(t, err)
 	expect.Same(t, "a run", fmt.Sprint(totals.Turns, totals.ModelMs), "2 31")
-	_, err = Vary(make([]Totals, 2), make([]Totals, 1))
+	_, err = CompareVariation(make([]Totals, 2), make([]Totals, 1))
 	expect.Says(t, "one repetition", err, "at least 2")
 }
 

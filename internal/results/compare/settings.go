@@ -49,8 +49,8 @@ func Settings(r *runs.Run) map[string]string {
 // policyKey stands for the policy program among the settings.
 const policyKey = "--policy"
 
-// Choices returns, for each run, the settings that its user chose and in which the runs differ.
-func Choices(runList []*runs.Run) []map[string]string {
+// VaryingUserSettings returns, for each run, the settings that its user chose and in which the runs differ.
+func VaryingUserSettings(runList []*runs.Run) []map[string]string {
 	c := &comparison{}
 	for _, r := range runList {
 		c.allRuns = append(c.allRuns, &comparedRun{Run: r})
@@ -155,7 +155,7 @@ func (r *comparedRun) isDerived(key string) bool {
 // sourceKey returns the common key whose value a pool merely inherits, or else the pool's own key.
 func (r *comparedRun) sourceKey(key string) string {
 	key = r.SettingKey(key)
-	commonKey, _ := runs.Overridden(key)
+	commonKey, _ := runs.OverriddenKey(key)
 	if commonKey != "" && r.listsAsDerived(key) && r.Setting(key).String() == r.Setting(r.SettingKey(commonKey)).String() {
 		return r.sourceKey(commonKey)
 	}

@@ -49,7 +49,7 @@ func TestChangesNameWhatTheUserChose(t *testing.T) {
 		for _, d := range pair.changedSettings() {
 			changed = append(changed, d.What)
 		}
-		if got := fmt.Sprint(Choices(both)); strings.Join(changed, " ") != c.changed || got != c.choices {
+		if got := fmt.Sprint(VaryingUserSettings(both)); strings.Join(changed, " ") != c.changed || got != c.choices {
 			t.Errorf("%s: changed %v, choices %s", name, changed, got)
 		}
 	}
@@ -58,7 +58,7 @@ func TestChangesNameWhatTheUserChose(t *testing.T) {
 func TestAKeyThatAnotherVersionLacksIsNoChange(t *testing.T) {
 	older := &runs.Run{Info: rundir.Info{Config: []byte(`{"cluster":{"faults":null}}`)}}
 	newer := &runs.Run{Info: rundir.Info{Config: []byte(`{"cluster":{"faults":[{"kind":"crash"}],"added":1}}`), Tool: rundir.Tool{Version: "2"}}}
-	if got := fmt.Sprint(Choices([]*runs.Run{older, newer})); got != "[map[] map[cluster.faults.0.kind:crash]]" {
+	if got := fmt.Sprint(VaryingUserSettings([]*runs.Run{older, newer})); got != "[map[] map[cluster.faults.0.kind:crash]]" {
 		t.Error(got)
 	}
 }

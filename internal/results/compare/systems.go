@@ -110,7 +110,7 @@ func compareLoads(a, b *runs.Run) int {
 func loadLabel(group []*runs.Run, allGroups [][]*runs.Run) string {
 	r := group[0]
 	load := cmp.Or(r.Load().String(), "an unstated load")
-	if !slices.ContainsFunc(allGroups, func(other []*runs.Run) bool { return runs.OtherLengths(r, other[0]) }) {
+	if !slices.ContainsFunc(allGroups, func(other []*runs.Run) bool { return runs.LengthsDiffer(r, other[0]) }) {
 		return load
 	}
 	input, output := r.MeanLengths()

@@ -62,7 +62,7 @@ func (r *comparedRun) hasRequestsOf(base *comparedRun) bool {
 		columns = append(columns, "arrival_ms")
 	}
 
-	rows := runs.Pair(base.Run, r.Run)
+	rows := runs.PairRequests(base.Run, r.Run)
 	for _, column := range columns {
 		baseValues := base.Requests.Numbers(column)
 		if !slices.EqualFunc(r.Requests.Numbers(column), rows, func(v float64, row int32) bool { return row >= 0 && v == baseValues[row] }) {

@@ -12,10 +12,10 @@ import (
 // computeFigures computes every figure of one run. Values come from summary.json where available. Request
 // rows supply the resamples, the makespans and the figures that count failures.
 func (c *comparison) computeFigures(r *comparedRun) error {
-	r.figureValues = map[figureVariant]stats.Drawn{}
+	r.figureValues = map[figureVariant]stats.Resampled{}
 	bootstrap, segments := c.bootstrap, c.segmentsByRow(r)
 	if bootstrap == nil {
-		bootstrap = &stats.Draws{}
+		bootstrap = &stats.Bootstrap{}
 	}
 
 	// A value of NaN leaves the lost requests out, and +Inf counts them as infinitely slow.
@@ -34,9 +34,9 @@ func (c *comparison) computeFigures(r *comparedRun) error {
 	// The summary's value replaces the one computed from the rows, but the resamples stay.
 	for _, f := range c.Figures {
 		if f.perUnit {
-			r.figureValues[figureVariant{key: f.Key}] = stats.Drawn{All: c.amountPerUnit(r, &f.Measure)}
+			r.figureValues[figureVariant{key: f.Key}] = stats.Resampled{All: c.amountPerUnit(r, &f.Measure)}
 		} else if resampled := r.figureValues[figureVariant{key: f.Key}]; f.latency != Makespan || r.Summary.Get(f.Summary).Exists() {
-			r.figureValues[figureVariant{key: f.Key}] = stats.Drawn{All: r.summaryValue(&f.Measure), Each: resampled.Each}
+			r.figureValues[figureVariant{key: f.Key}] = stats.Resampled{All: r.summaryValue(&f.Measure), Each: resampled.Each}
 		}
 	}
 	return nil
@@ -91,12 +91,12 @@ func (r *comparedRun) latencySample(l *Latency, segments []uint8, ifLost float64
 
 	// Lost calls without a row have no arrival, so they are spread evenly over the segments.
 	for i := range r.numLostWithoutRow {
-		values, segments = append(values, ifLost), append(segments, uint8(i%stats.Stretches))
+		values, segments = append(values, ifLost), append(segments, uint8(i%stats.NumSegments))
 	}
 	return stats.NewSample(values, segments)
 }
 
-func (c *comparison) resampleLatency(r *comparedRun, l *Latency, bootstrap *stats.Draws, s *stats.Sample, lostAsInfinite bool) {
+func (c *comparison) resampleLatency(r *comparedRun, l *Latency, bootstrap *stats.Bootstrap, s *stats.Sample, lostAsInfinite bool) {
 	for _, f := range c.Figures {
 		switch v := (figureVariant{f.Key, lostAsInfinite}); {
 		case f.latency != l:
@@ -108,8 +108,8 @@ func (c *comparison) resampleLatency(r *comparedRun, l *Latency, bootstrap *stat
 	}
 }
 
-func (r *comparedRun) resampleRates(bootstrap *stats.Draws, segments []uint8) {
-	sumBySegment := func(rows []bool, values []float64) (t stats.Totals) {
+func (r *comparedRun) resampleRates(bootstrap *stats.Bootstrap, segments []uint8) {
+	sumBySegment := func(rows []bool, values []float64) (t stats.SegmentTotals) {
 		for i, k := range segments {
 			if rows[i] {
 				t[k] += values[i]
@@ -117,7 +117,7 @@ func (r *comparedRun) resampleRates(bootstrap *stats.Draws, segments []uint8) {
 		}
 		return t
 	}
-	sumServed := func(name string) stats.Totals { return sumBySegment(r.servedByRow, r.Requests.Numbers(name)) }
+	sumServed := func(name string) stats.SegmentTotals { return sumBySegment(r.servedByRow, r.Requests.Numbers(name)) }
 
 	// Clamp the arrivals to the window's start, so that no segment's duration includes the warm-up.
 	ones, arrival := slices.Repeat([]float64{1}, r.Requests.Len), slices.Clone(r.Requests.Numbers("arrival_ms"))
@@ -130,7 +130,7 @@ func (r *comparedRun) resampleRates(bootstrap *stats.Draws, segments []uint8) {
 	good := sumBySegment(r.meetsSLOByRow(), ones)
 	due := sumBySegment(r.lostByRow, ones)
 	for k := range due {
-		due[k] += served[k] + float64(r.numLostWithoutRow)/stats.Stretches
+		due[k] += served[k] + float64(r.numLostWithoutRow)/stats.NumSegments
 	}
 
 	r.figureValues[figureVariant{key: outputThroughputKey}] = bootstrap.Ratio(r.scaleToProduced(sumServed("output_tokens")), durationsMs)
@@ -142,7 +142,7 @@ func (r *comparedRun) resampleRates(bootstrap *stats.Draws, segments []uint8) {
 
 // scaleToProduced scales the output tokens of the requests that ended in a window to those that were produced in it,
 // which the summary's rate counts.
-func (r *comparedRun) scaleToProduced(tokens stats.Totals) stats.Totals {
+func (r *comparedRun) scaleToProduced(tokens stats.SegmentTotals) stats.SegmentTotals {
 	produced := r.Figure(summarykey.OutputThroughput) * (r.EndMs - r.StartMs) / 1000
 	if ended := lists.Sum(tokens[:]); r.Windowed && produced > 0 && ended > 0 {
 		for k := range tokens {

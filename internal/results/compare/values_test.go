@@ -47,8 +47,8 @@ func TestRatesCoverTheWindowAndAttainmentTheLostCallsToo(t *testing.T) {
 	r := covered(folder(t, "", `"sla":{"ttft_ms":10},"measured":{"windowed":true,"start_ms":1000,"end_ms":1100,"calls":5,"lost":3}`,
 		"status,arrival_ms,end_ms,ttft_ms,input_tokens,cached_tokens,output_tokens",
 		"completed,0,500,1,99,99,99", "completed,1000,1020,10,30,10,7", "completed,1030,1060,11,10,0,3", "failed,1070,1080,,99,99,99"))
-	r.figureValues = map[figureVariant]stats.Drawn{}
-	r.resampleRates(&stats.Draws{}, []uint8{0, 0, 3, 7})
+	r.figureValues = map[figureVariant]stats.Resampled{}
+	r.resampleRates(&stats.Bootstrap{}, []uint8{0, 0, 3, 7})
 	for key, want := range map[string]float64{outputThroughputKey: 10.0 / 100, requestThroughputKey: 2.0 / 100, goodputKey: 1.0 / 100, attainmentKey: 1.0 / 5, cacheHitRatioKey: 10.0 / 40} {
 		expect.Near(t, key, r.figureValues[figureVariant{key: key}].All, want)
 	}
@@ -75,7 +75,7 @@ func TestLostCallsCountInAPercentileWithOrWithoutARow(t *testing.T) {
 		{`"calls":2,"lost":1`, []string{"failed,", "completed,"}, math.NaN()},
 	} {
 		r := covered(folder(t, "", `"measured":{`+c.measured+"}", append([]string{"status,ttft_ms"}, c.rows...)...))
-		median := (&stats.Draws{}).Quantile(r.latencySample(TTFT, make([]uint8, len(c.rows)), inf), 0.5)
+		median := (&stats.Bootstrap{}).Quantile(r.latencySample(TTFT, make([]uint8, len(c.rows)), inf), 0.5)
 		expect.Same(t, c, median.All, c.want)
 	}
 }
@@ -224,16 +224,16 @@ func TestTheCoarsestRunDecidesTheDetail(t *testing.T) {
 	expect.Same(t, "details", fmt.Sprint(DetailOf(phases), DetailOf(client, phases), DetailOf(folder(t, "", "", header, "completed,9,,"), client)), fmt.Sprint(detailPhases, detailClient, detailNone))
 
 	live := folder(t, `"kind":"live"`, "", "status,e2e_ms,ttft_ms,lag_ms,router_queue_ms,arrival_ms,submit_ms", "completed,100,30,1,2,0,20")
-	expect.Same(t, "a client's lag and a policy's wait", Split(live, detailClient, []int32{0}), Means{partRouting: 3, partOwnPrefill: 27, partDecode: 70})
-	expect.Same(t, "undivided", Split(live, detailNone, []int32{0}), Means{partRouting: 3, partRest: 97})
+	expect.Same(t, "a client's lag and a policy's wait", SplitLatency(live, detailClient, []int32{0}), PartMeans{partRouting: 3, partOwnPrefill: 27, partDecode: 70})
+	expect.Same(t, "undivided", SplitLatency(live, detailNone, []int32{0}), PartMeans{partRouting: 3, partRest: 97})
 	queued := folder(t, "", "", "status,e2e_ms,ttft_ms,queue_ms", "completed,100,30,5")
-	expect.Same(t, "a queue is no prefill", Split(queued, detailPhases, []int32{0}), Means{partQueue: 5, partOwnPrefill: 25, partDecode: 70})
+	expect.Same(t, "a queue is no prefill", SplitLatency(queued, detailPhases, []int32{0}), PartMeans{partQueue: 5, partOwnPrefill: 25, partDecode: 70})
 }
 
 func TestVariationIsTheRatioOfTwoCoefficients(t *testing.T) {
 	free := []Totals{{ModelMs: 5, ToolMs: 1, Turns: 1}, {ModelMs: 7, ToolMs: 3, Turns: 1}, {ModelMs: 13, ToolMs: 1, Turns: 1}}
 	replayed := []Totals{{ModelMs: 8, ToolMs: 1, Turns: 1}, {ModelMs: 9, ToolMs: 1, Turns: 2}, {ModelMs: 10, ToolMs: 1, Turns: 3}}
-	v, err := Vary(free, replayed)
+	v, err := CompareVariation(free, replayed)
 	expect.NoError(t, err)
 	cumulative := v.Figures[slices.IndexFunc(v.Figures, func(s Spread) bool { return s.Key == "cumulative_ms" })]
 	expect.Near(t, "10 ± 4 against 10 ± 1", float64(cumulative.Factor), 4)

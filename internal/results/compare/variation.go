@@ -117,8 +117,8 @@ var variedTotals = []struct {
 	{"cumulative_ms", "cumulative time", func(t Totals) float64 { return t.ModelMs + t.ToolMs }},
 }
 
-// Vary compares the variation of two sets of repetitions.
-func Vary(free, replayed []Totals) (*Variation, error) {
+// CompareVariation compares the variation of two sets of repetitions.
+func CompareVariation(free, replayed []Totals) (*Variation, error) {
 	var interruptedDirs []string
 	dropInterrupted := func(side []Totals) (complete []Totals) {
 		for _, t := range side {

@@ -50,7 +50,7 @@ func (c *comparison) countLostAsInfinite(f *Figure) {
 
 func (c *comparison) estimate(f *Figure, lostAsInfinite bool) *Estimate {
 	e := &Estimate{Ratio: missingNumber, Low: missingNumber, High: missingNumber, P: missingNumber, AdjustedP: missingNumber, change: stats.Untested(math.NaN())}
-	var resampled [2][]stats.Drawn
+	var resampled [2][]stats.Resampled
 	for _, r := range c.allRuns {
 		d, ok := r.figureValues[figureVariant{f.Key, lostAsInfinite}]
 		if !ok || math.IsNaN(d.All) {
@@ -140,7 +140,7 @@ func (r *comparedRun) fleetResized() bool {
 
 // testChange applies the method to positive, finite values. reason explains a missing interval if the
 // method normally has one.
-func (c *comparison) testChange(f *Figure, e *Estimate, resampled [2][]stats.Drawn) (_ stats.Change, reason string) {
+func (c *comparison) testChange(f *Figure, e *Estimate, resampled [2][]stats.Resampled) (_ stats.Change, reason string) {
 	base, new := e.runValues[0], e.runValues[1]
 	untested := stats.Untested(math.Log(float64(e.Ratio)))
 	hasLiveRepeats := c.Base.Live && len(base) > 1 || c.New.Live && len(new) > 1
@@ -237,17 +237,17 @@ func (c *comparison) assignVerdicts(figures []*Figure) {
 		case c.Method == Repeats:
 			f.RunsNeeded = stats.RunsNeeded(f.runValues[0], f.runValues[1], numTested, c.Show, stats.Level)
 		default:
-			f.LongerTrace = max(1, int(math.Ceil(stats.Longer(f.change, numTested, c.Show, stats.Level))))
+			f.LongerTrace = max(1, int(math.Ceil(stats.TraceFactorNeeded(f.change, numTested, c.Show, stats.Level))))
 		}
 	}
 }
 
-// MostAdvised limits the runs a side, and the multiple of a trace, that are worth advising.
-const MostAdvised = 100
+// MaxAdvised limits the runs a side, and the multiple of a trace, that are worth advising.
+const MaxAdvised = 100
 
 // spreadOfPairs gives the range of the pairs' changes if it is too wide for more runs to help.
 func (f *Figure) spreadOfPairs() string {
-	if f.RunsNeeded <= MostAdvised || slices.Min(f.runValues[0]) <= 0 {
+	if f.RunsNeeded <= MaxAdvised || slices.Min(f.runValues[0]) <= 0 {
 		return ""
 	}
 	var ratios []float64

@@ -23,7 +23,7 @@ func estimated(method Method, key string, primary bool, base, changed []float64)
 		c.pairsBySample = append(c.pairsBySample, []int{i})
 	}
 	for i, v := range slices.Concat(base, changed) {
-		c.allRuns[i].figureValues = map[figureVariant]stats.Drawn{{key: key}: {All: v}}
+		c.allRuns[i].figureValues = map[figureVariant]stats.Resampled{{key: key}: {All: v}}
 	}
 	c.Figures[0].Primary = primary
 	return c.estimate(&c.Figures[0], false)
@@ -132,8 +132,8 @@ func TestAMissingFigureNamesItsCause(t *testing.T) {
 
 func TestOneSimulationASideSaysWhyAFigureHasNoInterval(t *testing.T) {
 	const tooFew = "per_request.csv has too few values"
-	draws := stats.NewDraws(resampleSeed)
-	unknown := []stats.Drawn{draws.Mean(stats.NewSample(nil, nil))}
+	draws := stats.NewBootstrap(resampleSeed)
+	unknown := []stats.Resampled{draws.Mean(stats.NewSample(nil, nil))}
 	for _, c := range []struct {
 		key, summary string
 		primary      bool
@@ -160,7 +160,7 @@ func TestOneSimulationASideSaysWhyAFigureHasNoInterval(t *testing.T) {
 		base.tasks = make([]runs.Task, c.tasks)
 		base.Lost = c.lost
 		f.Primary = c.primary
-		_, reason := sides.testChange(f, &f.Estimate, [2][]stats.Drawn{unknown, unknown})
+		_, reason := sides.testChange(f, &f.Estimate, [2][]stats.Resampled{unknown, unknown})
 		expect.Says(t, c, reason, c.want)
 	}
 }
@@ -178,7 +178,7 @@ func TestAgainstASimulationOnlyRepeatedLiveRunsGiveAnInterval(t *testing.T) {
 		sides := bare(1, figureOf("p90_ttft", 1, 2))
 		sides.Method = Crossed
 		sides.Base.Live, sides.New.Live = c.baseLive, !c.baseLive
-		change, _ := sides.testChange(&sides.Figures[0], &Estimate{runValues: c.values}, [2][]stats.Drawn{})
+		change, _ := sides.testChange(&sides.Figures[0], &Estimate{runValues: c.values}, [2][]stats.Resampled{})
 		expect.Same(t, c, change.Error > 0, c.want)
 	}
 }
@@ -200,7 +200,7 @@ func TestAPercentileCountsLostCallsUnlessItIsInfiniteOnBothSides(t *testing.T) {
 		sides.lostAsInfinite = true
 		for i, r := range sides.allRuns {
 			r.Lost = 1
-			r.figureValues = map[figureVariant]stats.Drawn{{c.key, false}: {All: float64(i + 1)}, {c.key, true}: {All: c.withLost[i]}}
+			r.figureValues = map[figureVariant]stats.Resampled{{c.key, false}: {All: float64(i + 1)}, {c.key, true}: {All: c.withLost[i]}}
 		}
 		sides.estimateAll()
 		f := sides.Figures[0]
@@ -231,7 +231,7 @@ func TestAnUndecidedFigureSaysHowManyRunsWouldDecideIt(t *testing.T) {
 	f = judged(Repeats, 0.5)
 	expect.Same(t, "repeats", fmt.Sprint(f.RunsNeeded, f.LongerTrace), fmt.Sprint(stats.RunsNeeded(f.runValues[0], f.runValues[1], 1, 0.03, stats.Level), 0))
 	f = judged(Stretches, 0.5)
-	expect.Same(t, "a longer trace", f.LongerTrace, int(math.Ceil(stats.Longer(f.change, 1, 0.03, stats.Level))))
+	expect.Same(t, "a longer trace", f.LongerTrace, int(math.Ceil(stats.TraceFactorNeeded(f.change, 1, 0.03, stats.Level))))
 	f = judged(Repeats, 0.001)
 	expect.Same(t, "decided", fmt.Sprint(f.Verdict, f.RunsNeeded), "slower0")
 }

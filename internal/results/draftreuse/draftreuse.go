@@ -36,8 +36,8 @@ func Between(before, after *Count) *Count {
 	return &Count{min(max(after.Accepted-before.Accepted, 0), outputs), outputs}
 }
 
-// Earlier is the count of an earlier pass over the same work.
-type Earlier struct {
+// EarlierPass is the count of an earlier pass over the same work.
+type EarlierPass struct {
 	In string `json:"in"` // such as "the recording"
 	Count
 }
@@ -45,7 +45,7 @@ type Earlier struct {
 // Run is the count of a repetition.
 type Run struct {
 	Count
-	Earlier []Earlier `json:"earlier,omitempty"`
+	Earlier []EarlierPass `json:"earlier,omitempty"`
 }
 
 // minFractionGain is the rise of the accepted fraction that counts in a long run. A short one needs 1 ÷ √tokens more,
@@ -55,7 +55,7 @@ const minFractionGain = 0.03
 
 // Exceeded returns the first earlier pass in which the server accepted clearly fewer drafts, or nil. A run with
 // fewer tokens than that pass may consist of its best calls, and so must exceed all of its accepted drafts.
-func (r *Run) Exceeded() *Earlier {
+func (r *Run) Exceeded() *EarlierPass {
 	for _, e := range r.Earlier {
 		tokens := float64(min(r.Outputs, e.Outputs))
 		if tokens > 0 && r.Share()-float64(e.Accepted)/tokens > minFractionGain+1/math.Sqrt(tokens) {

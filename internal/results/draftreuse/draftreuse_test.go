@@ -22,7 +22,7 @@ func TestOnlyAClearRiseOfAcceptedDraftsIsLearning(t *testing.T) {
 		"a part with more than the whole had":  {Count{100, 10_000}, Count{900, 1000}, true},
 		"nothing earlier":                      {Count{}, Count{900, 1000}, false},
 	} {
-		r := Run{c.now, []Earlier{{"before", c.earlier}}}
+		r := Run{c.now, []EarlierPass{{"before", c.earlier}}}
 		expect.Same(t, name, r.Exceeded() != nil, c.want)
 	}
 }

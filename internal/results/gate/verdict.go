@@ -28,5 +28,5 @@ func whyNotMet(summaryJSON string) string {
 	case summary.Goodput == nil:
 		return noVerdict
 	}
-	return cmp.Or(slo.Of(&summary).WhyNotMet(summary.Goodput.SLA.Share()), noVerdict)
+	return cmp.Or(slo.FactsOf(&summary).WhyNotMet(summary.Goodput.SLA.Share()), noVerdict)
 }

@@ -143,7 +143,7 @@ func (r *Run) Explain(sample []*Miss) *Explanation {
 	counts, ofTasks := r.decidingCounts()
 	result := &Explanation{
 		Causes: []Reason{}, Evidence: map[Cause]float64{}, Judged: "calls",
-		Measured: counts.total, Missed: counts.numMissed, Lost: counts.numLost, Attainment: study.Known(counts.attainment()),
+		Measured: counts.total, Missed: counts.numMissed, Lost: counts.numLost, Attainment: study.FiniteOrNil(counts.attainment()),
 		TTFT: r.latencyBreakdown(boundTTFT), TPOT: r.latencyBreakdown(boundTPOT), Makespan: r.makespanBreakdown(), fractionByPool: map[poolKey]float64{},
 	}
 	if ofTasks {

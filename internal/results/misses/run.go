@@ -171,7 +171,7 @@ func (r *Run) readCalls(queues *metrics.Queues) error {
 	var row rundir.Record
 	for numRows := int64(0); ; numRows++ {
 		switch err := rows.Next(&row); {
-		case err == io.EOF && numRows != r.Summary.Accounting.Offered-runs.Unlisted(&r.Info):
+		case err == io.EOF && numRows != r.Summary.Accounting.Offered-runs.NumWithoutRow(&r.Info):
 			return runs.RequestCountError(filepath.Join(r.Dir, rundir.RequestsFile), numRows, r.Summary.Accounting.Offered)
 		case err == io.EOF:
 			return nil

@@ -52,7 +52,7 @@ func (r *Run) JudgeTasks(aloneMs func(task string) float64) error {
 	waiting := rows.Numbers("waiting_ms")
 
 	for i, makespanMs := range rows.Numbers("makespan_ms") {
-		if table.Truth(rows.Texts("resumed").At(i)) == "true" || !r.startsInside(starts[i]) {
+		if table.NormalizeBool(rows.Texts("resumed").At(i)) == "true" || !r.startsInside(starts[i]) {
 			continue
 		}
 

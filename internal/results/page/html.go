@@ -23,8 +23,8 @@ func Section(id, title string, content ...g.Node) g.Node {
 	return h.Section(h.ID(id), h.H2(g.Text(title)), g.Group(content))
 }
 
-// Folded renders a section of which only the heading shows, until the reader opens it.
-func Folded(id, title string, content ...g.Node) g.Node {
+// FoldedSection renders a section of which only the heading shows, until the reader opens it.
+func FoldedSection(id, title string, content ...g.Node) g.Node {
 	return h.Section(h.ID(id), h.Class("folded"), h.Details(h.Summary(h.H2(g.Text(title))), g.Group(content)))
 }
 
@@ -49,8 +49,8 @@ func WithTooltip(text, help string) g.Node {
 	return h.Abbr(h.Title(help), Prose(text))
 }
 
-// OfRun tags an element with its run, so that the script can hide it.
-func OfRun(run int) g.Node { return h.Data("run", strconv.Itoa(run)) }
+// RunAttr tags an element with its run, so that the script can hide it.
+func RunAttr(run int) g.Node { return h.Data("run", strconv.Itoa(run)) }
 
 // Labelled gives an element its role and its label for screen readers.
 func Labelled(role, label string) g.Node { return g.Group{h.Role(role), h.Aria("label", label)} }
@@ -95,12 +95,12 @@ func htmlNotes(notes metrics.Findings) g.Node {
 
 // HTMLTable renders a table with its title, its findings and its note.
 func HTMLTable(t Table) g.Node {
-	return h.Div(h.Class("table"), OfRun(t.Run), g.If(t.Title != "", h.H3(g.Text(t.Title))), htmlGrid(t))
+	return h.Div(h.Class("table"), RunAttr(t.Run), g.If(t.Title != "", h.H3(g.Text(t.Title))), htmlGrid(t))
 }
 
 // Collapsible renders tables in a details element, under the first one's title.
 func Collapsible(open bool, tables ...Table) g.Node {
-	return h.Details(OfRun(tables[0].Run), g.If(open, g.Attr("open")), h.Summary(g.Text(tables[0].Title)), g.Map(tables, htmlGrid))
+	return h.Details(RunAttr(tables[0].Run), g.If(open, g.Attr("open")), h.Summary(g.Text(tables[0].Title)), g.Map(tables, htmlGrid))
 }
 
 // htmlGrid renders a table without its title.
@@ -108,7 +108,7 @@ func htmlGrid(t Table) g.Node {
 	head := h.Class("list")
 	if len(t.Head) > 0 {
 		head = h.THead(h.Tr(g.Map(t.Head, func(c Cell) g.Node {
-			return h.Th(h.Scope("col"), h.Class(c.Style), OfRun(c.Run), WithTooltip(c.Text, c.Help))
+			return h.Th(h.Scope("col"), h.Class(c.Style), RunAttr(c.Run), WithTooltip(c.Text, c.Help))
 		})))
 	}
 
@@ -130,7 +130,7 @@ func HTMLCell(c Cell) g.Node {
 	if c.Style != "" {
 		text = Prose(c.Text)
 	}
-	return h.Td(g.If(c.Style != "", h.Class(c.Style)), g.If(c.Run != 0, OfRun(c.Run)), g.If(c.Key != "", h.Data("key", c.Key)), text)
+	return h.Td(g.If(c.Style != "", h.Class(c.Style)), g.If(c.Run != 0, RunAttr(c.Run)), g.If(c.Key != "", h.Data("key", c.Key)), text)
 }
 
 // HTMLPlot renders a plot for a usual width and a fixed height, in pixels, and what goes below it.

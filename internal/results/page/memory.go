@@ -55,7 +55,7 @@ func MemorySection(note string, bars []Memory) g.Node {
 	const maxUnfolded = 6
 	section := Section
 	if len(bars) > maxUnfolded {
-		section = Folded
+		section = FoldedSection
 	}
 	return g.If(bars != nil, section("memory", "Memory", Paragraph("note", human.Join(" ", note, meaning)), h.Div(h.Class("plots two"), g.Map(bars, Memory.Bar))))
 }

@@ -197,9 +197,9 @@ func CostTile(usdPerHour, usdPerMillion, gpus float64) Tile {
 // AttainmentTile shows the fraction of the requests within the target, and whether that is enough.
 func AttainmentTile(attainment *float64, met bool) Tile {
 	if met {
-		return Tile{Value: Attained(attainment) + " ✓", plainValue: Attained(attainment), Name: "within the SLO", style: Good}
+		return Tile{Value: FormatAttainment(attainment) + " ✓", plainValue: FormatAttainment(attainment), Name: "within the SLO", style: Good}
 	}
-	return Tile{Value: Attained(attainment) + " ✗", Name: "within the SLO", style: Bad}
+	return Tile{Value: FormatAttainment(attainment) + " ✗", Name: "within the SLO", style: Bad}
 }
 
 // LatencyTile shows a latency beside its bound, which may be nil.

@@ -126,9 +126,9 @@ func TargetLine(from, to, y float64) Series {
 	return Series{Name: "SLO", Dashed: true, Line: [][2]float64{{from, y}, {to, y}}}
 }
 
-// Between returns the outline of the area between two curves, for [Series].Band. Their points must be sorted by x.
+// BandBetween returns the outline of the area between two curves, for [Series].Band. Their points must be sorted by x.
 // It covers the x that both have, and is nil if there are none.
-func Between(a, b [][2]float64) [][2]float64 {
+func BandBetween(a, b [][2]float64) [][2]float64 {
 	if len(a) == 0 || len(b) == 0 {
 		return nil
 	}

@@ -32,11 +32,11 @@ func wantAll(t *testing.T, got string, parts ...string) {
 func TestABandCoversOnlyTheLoadsOfBothCurves(t *testing.T) {
 	lower := [][2]float64{{0, 0}, {4, 8}}
 	upper := [][2]float64{{1, 10}, {3, 20}, {5, 40}}
-	if got, want := Between(lower, upper), [][2]float64{{1, 2}, {4, 8}, {4, 30}, {3, 20}, {1, 10}}; !slices.Equal(got, want) {
+	if got, want := BandBetween(lower, upper), [][2]float64{{1, 2}, {4, 8}, {4, 30}, {3, 20}, {1, 10}}; !slices.Equal(got, want) {
 		t.Errorf("%v, want %v", got, want)
 	}
 	for _, apart := range [][][2]float64{nil, {{2, 1}}, {{4, 1}, {6, 1}}} {
-		if got := Between(lower, apart); got != nil {
+		if got := BandBetween(lower, apart); got != nil {
 			t.Errorf("%v has the band %v", apart, got)
 		}
 	}

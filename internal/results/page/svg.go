@@ -230,7 +230,7 @@ func (a box) fits(areaWidth float64, taken []box) bool {
 	return a.x-half >= -overhang && a.x+half <= areaWidth+overhang && !slices.ContainsFunc(taken, a.overlaps)
 }
 
-func textWidth(text string) float64 { return float64(letterWidth * float64(screen.Columns(text))) }
+func textWidth(text string) float64 { return float64(letterWidth * float64(screen.TextWidth(text))) }
 
 // withinAxes returns the series without the marks beyond a fixed end. Larger marks come last, and so lie on top.
 func (c *canvas) withinAxes(series []Series) []Series {

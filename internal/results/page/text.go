@@ -16,7 +16,7 @@ import (
 // of all tables. Colour marks verdicts only.
 func WriteText(w io.Writer, tables []Table, colour bool) error {
 	var blocks []string
-	width := cmp.Or(screen.Width(w), screen.Standard)
+	width := cmp.Or(screen.Width(w), screen.DefaultWidth)
 	findings, notesIn := findingsIn(tables)
 	closingFindings := findings
 

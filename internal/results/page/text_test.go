@@ -32,7 +32,7 @@ func TestNoTableBreaksInsideANumber(t *testing.T) {
 		}
 		lines := table.lines(width, rapid.Bool().Draw(t, "colour"))
 		text := strings.Join(lines, "\n")
-		if slices.ContainsFunc(lines, func(line string) bool { return screen.Columns(line) > width }) ||
+		if slices.ContainsFunc(lines, func(line string) bool { return screen.TextWidth(line) > width }) ||
 			slices.ContainsFunc(numbers, func(n string) bool { return strings.Count(text, n) != 1 }) ||
 			strings.Count(text, "37.5") != strings.Count(text, "37.5 ms") {
 			t.Fatalf("want each number once and whole, in %d columns:\n%s", width, text)

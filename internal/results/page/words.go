@@ -14,8 +14,8 @@ import (
 // OrNaN returns an optional figure, or NaN if it is missing.
 func OrNaN(v *float64) float64 { return *cmp.Or(v, new(math.NaN())) }
 
-// Attained formats an attainment with one decimal. It rounds down, so that a miss never looks like the target.
-func Attained(attainment *float64) string { return human.Attainment(OrNaN(attainment)) }
+// FormatAttainment formats an attainment with one decimal. It rounds down, so that a miss never looks like the target.
+func FormatAttainment(attainment *float64) string { return human.Attainment(OrNaN(attainment)) }
 
 // Dollars formats a price, which may be NaN, with at least two decimals, and whole cents with no more.
 func Dollars(usd float64) string {

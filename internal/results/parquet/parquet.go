@@ -111,7 +111,7 @@ func parseCell(h *table.Header, cell string, kind pq.Kind, column int) (pq.Value
 		n, err := strconv.ParseInt(h.Plain(cell), 10, 64)
 		return present(pq.Int64Value(n)), err
 	case kind == pq.Boolean:
-		b, err := strconv.ParseBool(table.Truth(cell))
+		b, err := strconv.ParseBool(table.NormalizeBool(cell))
 		return present(pq.BooleanValue(b)), err
 	}
 	return present(pq.ByteArrayValue([]byte(table.UnescapeFormula(cell)))), nil

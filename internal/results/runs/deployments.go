@@ -110,9 +110,9 @@ func nameOf(setting string) string {
 // overrideKey splits a pool or bucket key into parent path, pool, section and remainder.
 var overrideKey = regexp.MustCompile(`^(cluster\.(?:buckets\.\d+\.)?)(prefill\.|decode\.|buckets\.\d+\.)(engine|latency|router|scaling)(\..+)$`)
 
-// Overridden returns the key that a pool's or bucket's key overrides, and the section that the key is
+// OverriddenKey returns the key that a pool's or bucket's key overrides, and the section that the key is
 // in. Both are empty for other keys.
-func Overridden(key string) (outer, section string) {
+func OverriddenKey(key string) (outer, section string) {
 	m := overrideKey.FindStringSubmatch(key)
 	if m == nil {
 		return "", ""
@@ -126,7 +126,7 @@ func Overridden(key string) (outer, section string) {
 
 // SettingKey resolves inheritance: it returns the key that supplies key's value in this run.
 func (r *Run) SettingKey(key string) string {
-	if outer, section := Overridden(key); outer != "" && !r.Setting(section).IsObject() {
+	if outer, section := OverriddenKey(key); outer != "" && !r.Setting(section).IsObject() {
 		return r.SettingKey(outer)
 	}
 	return key

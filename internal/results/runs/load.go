@@ -78,11 +78,11 @@ func (r *Run) MeanLengths() (input, output float64) {
 // the same rate within the 2 % by which guidellm's derived rates may vary.
 func SameLoad(a, b *Run) bool {
 	const maxRateRatio = 1.02
-	return a.Load().Concurrency == b.Load().Concurrency && !differByFactor(a.Load().Rate, b.Load().Rate, maxRateRatio) && !OtherLengths(a, b)
+	return a.Load().Concurrency == b.Load().Concurrency && !differByFactor(a.Load().Rate, b.Load().Rate, maxRateRatio) && !LengthsDiffer(a, b)
 }
 
-// OtherLengths reports whether the mean lengths of two benchmarks differ more than those of two samples of a data set.
-func OtherLengths(a, b *Run) bool {
+// LengthsDiffer reports whether the mean lengths of two benchmarks differ more than those of two samples of a data set.
+func LengthsDiffer(a, b *Run) bool {
 	const maxLengthRatio = 1.5
 	inputA, outputA := a.MeanLengths()
 	inputB, outputB := b.MeanLengths()

@@ -19,7 +19,7 @@ func (r *Run) validateDigits() error {
 	path, ids := r.Path(rundir.RequestsFile), r.Requests.Texts("request_id")
 	if strings.Contains(ids.buffer.String(), "E+") {
 		for i := range r.Requests.Len {
-			if table.Shortened(ids.At(i)) {
+			if table.IsRounded(ids.At(i)) {
 				cell := &rundir.CellError{File: path, Line: i + 2, Field: "request_id", Value: ids.At(i), Want: "an id with all its digits"}
 				return usererr.Of(cell).Remedy("Restore the original file. In a spreadsheet, import this column as text.")
 			}

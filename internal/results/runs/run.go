@@ -106,7 +106,7 @@ func (r *Run) readRequests(want Columns) (err error) {
 	if !r.Requests.Has("status") {
 		return usererr.New("%s:1: the column status is missing", path).Remedy(restoreRemedy)
 	}
-	if offered.Type == gjson.Number && int64(r.Requests.Len)+Unlisted(&r.Info) != offered.Int() {
+	if offered.Type == gjson.Number && int64(r.Requests.Len)+NumWithoutRow(&r.Info) != offered.Int() {
 		return RequestCountError(path, int64(r.Requests.Len), offered.Int())
 	}
 
@@ -131,8 +131,8 @@ func (r *Run) readRequests(want Columns) (err error) {
 	return nil
 }
 
-// Unlisted counts the offered requests that have no row: those that a log lists as failed without an answer.
-func Unlisted(info *rundir.Info) int64 {
+// NumWithoutRow counts the offered requests that have no row: those that a log lists as failed without an answer.
+func NumWithoutRow(info *rundir.Info) int64 {
 	isLog := info.Kind == rundir.KindLive && info.Live == nil
 	if !isLog || len(info.Traces) == 0 {
 		return 0
@@ -207,9 +207,9 @@ func (r *Run) Outcomes() map[string]float64 {
 	return counts
 }
 
-// Pair returns, for each request of b, its row in a, or −1. Requests pair by id, which is unique
+// PairRequests returns, for each request of b, its row in a, or −1. Requests pair by id, which is unique
 // in a trace, because a closed loop releases them in another order.
-func Pair(a, b *Run) []int32 {
+func PairRequests(a, b *Run) []int32 {
 	idsA := a.Requests.Texts("request_id")
 	idsB := b.Requests.Texts("request_id")
 	inA := make([]int32, b.Requests.Len)

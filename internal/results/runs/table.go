@@ -89,7 +89,7 @@ func readTable(r io.Reader, file string, want Columns, expectedRows int) (t Tabl
 			switch {
 			case c == nil:
 			case c.texts != nil:
-				c.texts.add(textfile.UTF8(cells[i]))
+				c.texts.add(textfile.ToUTF8(cells[i]))
 			case !c.addNumber(cells[i], in.Header):
 				return t, &rundir.CellError{File: file, Line: in.LineOf(i), Field: c.name, Value: string(cells[i]), Want: "a finite number or empty"}
 			}
@@ -139,7 +139,7 @@ func (c *column) addNumber(cell []byte, h *table.Header) (ok bool) {
 		v, ok = math.NaN(), true
 		cell = bytes.TrimSpace(cell)
 		if len(cell) > 0 {
-			v, ok = h.Number(string(textfile.UTF8(cell)))
+			v, ok = h.Number(string(textfile.ToUTF8(cell)))
 		}
 	}
 	c.numbers = append(c.numbers, v)

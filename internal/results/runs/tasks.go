@@ -106,11 +106,11 @@ func (r *Run) Tasks() ([]Task, error) {
 			continue
 		}
 		t := &tasks[k]
-		t.MakespanMs, t.Completed = ms, table.Truth(complete.At(i)) == "true"
+		t.MakespanMs, t.Completed = ms, table.NormalizeBool(complete.At(i)) == "true"
 
-		resumed := table.Truth(file.Texts("resumed").At(i)) == "true"
+		resumed := table.NormalizeBool(file.Texts("resumed").At(i)) == "true"
 		isPartial := hasUsers && resumed
-		isUnmeasured := outlasted || isPartial || table.Truth(measured.At(i)) == "false"
+		isUnmeasured := outlasted || isPartial || table.NormalizeBool(measured.At(i)) == "false"
 		leftOut := t.Completed && isUnmeasured
 
 		// With an SLO for tasks, ignore the column "measured", because older folders mark other tasks in it.

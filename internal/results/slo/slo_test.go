@@ -46,6 +46,6 @@ func TestAFullAttainmentHidesNothingOfASummary(t *testing.T) {
 		"no steady state":  {summary: finding("not_steady"), want: Unreached},
 	} {
 		c.summary.Measured = metrics.Measurement{Calls: 5, Good: 5}
-		expect.Same(t, name, Of(&c.summary).Judge(1), c.want)
+		expect.Same(t, name, FactsOf(&c.summary).Judge(1), c.want)
 	}
 }

@@ -72,27 +72,27 @@ func work(random *rand.Rand, n int) (service [2][]float64) {
 }
 
 // openLoop compares the p90 latency of two half-loaded queues.
-func openLoop(random *rand.Rand, d *Draws) Change {
+func openLoop(random *rand.Rand, d *Bootstrap) Change {
 	const n = 1000
 	arrival := make([]float64, n)
 	for i := 1; i < n; i++ {
 		arrival[i] = arrival[i-1] + 2*random.ExpFloat64()
 	}
-	var sides [2][]Drawn
+	var sides [2][]Resampled
 	for side, times := range work(random, n) {
 		free := 0.0
 		for i, at := range arrival {
 			free = max(free, at) + times[i]
 			times[i] = free - at
 		}
-		sides[side] = []Drawn{d.Quantile(NewSample(times, stretchesOf(arrival)), 0.9)}
+		sides[side] = []Resampled{d.Quantile(NewSample(times, stretchesOf(arrival)), 0.9)}
 	}
 	return d.Compare(sides[0], sides[1])
 }
 
 // closedLoop compares the throughput of two systems with four concurrent requests.
-func closedLoop(random *rand.Rand, d *Draws) Change {
-	var sides [2][]Drawn
+func closedLoop(random *rand.Rand, d *Bootstrap) Change {
+	var sides [2][]Resampled
 	var stretch []uint8
 	for side, times := range work(random, 1000) {
 		var arrival []float64
@@ -105,20 +105,20 @@ func closedLoop(random *rand.Rand, d *Draws) Change {
 		if side == 0 {
 			stretch = stretchesOf(arrival)
 		}
-		var counts Totals
+		var counts SegmentTotals
 		for _, k := range stretch {
 			counts[k]++
 		}
-		sides[side] = []Drawn{d.Ratio(counts, Durations(arrival, stretch, slices.Max(free)))}
+		sides[side] = []Resampled{d.Ratio(counts, Durations(arrival, stretch, slices.Max(free)))}
 	}
 	return d.Compare(sides[0], sides[1])
 }
 
 func TestStretchesCoverOtherTraffic(t *testing.T) {
 	slow.Skip(t)
-	d := NewDraws(1)
+	d := NewBootstrap(1)
 	d.weights = d.weights[:200] // enough for a standard deviation, and quicker
-	for name, day := range map[string]func(*rand.Rand, *Draws) Change{"p90 latency": openLoop, "closed-loop throughput": closedLoop} {
+	for name, day := range map[string]func(*rand.Rand, *Bootstrap) Change{"p90 latency": openLoop, "closed-loop throughput": closedLoop} {
 		random := rand.New(rand.NewPCG(3, 3))
 		var covered, verdicts float64
 		for range comparisons {

@@ -79,9 +79,9 @@ func sortedLogs(values []float64) []float64 {
 	return logs
 }
 
-// Groups reports whether 8 or more positive values fall into two groups that are over 2 % apart.
+// SplitBimodal reports whether 8 or more positive values fall into two groups that are over 2 % apart.
 // lower is the size of the lower group of the best split.
-func Groups(values []float64) (lower int, found bool) {
+func SplitBimodal(values []float64) (lower int, found bool) {
 	logs, n := sortedLogs(values), float64(len(values))
 	if n < groupLimits[0].n {
 		return 0, false

@@ -40,7 +40,7 @@ func answersOf(c Change) answers {
 func stretchesOf(arrival []float64) (stretch []uint8) {
 	last := slices.Max(arrival)
 	for _, at := range arrival {
-		stretch = append(stretch, Stretch(at, last))
+		stretch = append(stretch, SegmentOf(at, last))
 	}
 	return stretch
 }
@@ -55,27 +55,27 @@ func solve(c gjson.Result) answers {
 	case "needed":
 		return answers{"runs": {float64(RunsNeeded(in("base"), in("new"), int(in("primary")[0]), in("change")[0], in("level")[0]))}}
 	case "memory":
-		return answers{"stretches": {Memory(in("arrival_ms"), in("end_ms"))}}
+		return answers{"stretches": {CorrelationTime(in("arrival_ms"), in("end_ms"))}}
 	case "variation":
 		return answers{"free": {Variation(in("free"))}, "replayed": {Variation(in("replayed"))}}
 	case "groups":
-		lower, found := Groups(in("values"))
+		lower, found := SplitBimodal(in("values"))
 		return answers{"split": {float64(lower)}, "found": {one(found)}}
 	}
-	d := &Draws{}
+	d := &Bootstrap{}
 	for _, draw := range c.Get("draws").Array() {
-		var w Totals
+		var w SegmentTotals
 		for _, k := range draw.Array() {
 			w[k.Int()]++
 		}
 		d.weights = append(d.weights, w)
 	}
-	side := func(key string) []Drawn {
-		return []Drawn{d.Quantile(NewSample(in(key), stretchesOf(in("arrival_ms"))), in("quantile")[0])}
+	side := func(key string) []Resampled {
+		return []Resampled{d.Quantile(NewSample(in(key), stretchesOf(in("arrival_ms"))), in("quantile")[0])}
 	}
 	change := d.Compare(side("base"), side("new"))
 	got := answersOf(change)
-	got["longer"] = []float64{Longer(change, 3, 0.03, Level)}
+	got["longer"] = []float64{TraceFactorNeeded(change, 3, 0.03, Level)}
 	return got
 }
 
@@ -103,7 +103,7 @@ func TestResultsEqualSciPy(t *testing.T) {
 func TestGroupsMustBeDistinctAndApart(t *testing.T) {
 	for step, want := range map[float64]bool{10: true, 1: false} {
 		values := []float64{100, 100.1, 99.9, 100, 100.05, 100 + step, 100.1 + step, 99.9 + step, 100 + step}
-		if lower, found := Groups(values); lower != 5 || found != want {
+		if lower, found := SplitBimodal(values); lower != 5 || found != want {
 			t.Errorf("%v %% apart: lower group of %d, found %v", step, lower, found)
 		}
 	}

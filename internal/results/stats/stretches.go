@@ -12,56 +12,56 @@ import (
 const (
 	// NumSegments is the number of equal time blocks in the block bootstrap. More blocks would be too short to be
 	// independent.
-	Stretches = 10
+	NumSegments = 10
 	// CorrelationLimit is the [CorrelationTime] at or above which the bootstrap's intervals are too narrow.
-	MemoryLimit = 0.3
+	CorrelationLimit = 0.3
 
 	numResamples  = 1000
 	numTimePoints = 400 // sample points of CorrelationTime
 )
 
 // SegmentOf returns the segment of an arrival, given that arrivals span 0 to last.
-func Stretch(arrival, last float64) uint8 {
+func SegmentOf(arrival, last float64) uint8 {
 	if !(arrival > 0 && last > 0) {
 		return 0
 	}
-	return uint8(min(Stretches-1, arrival/last*Stretches))
+	return uint8(min(NumSegments-1, arrival/last*NumSegments))
 }
 
-// Totals holds one number for each segment.
-type Totals [Stretches]float64
+// SegmentTotals holds one number for each segment.
+type SegmentTotals [NumSegments]float64
 
-func (t *Totals) weightedSum(weights *Totals) (total float64) {
+func (t *SegmentTotals) weightedSum(weights *SegmentTotals) (total float64) {
 	for k, w := range weights {
 		total += float64(w * t[k])
 	}
 	return total
 }
 
-// Draws holds bootstrap resamples of the ten segments, the same for both sides and all figures.
-type Draws struct {
-	weights []Totals // by resample: how often each segment is picked
+// Bootstrap holds bootstrap resamples of the ten segments, the same for both sides and all figures.
+type Bootstrap struct {
+	weights []SegmentTotals // by resample: how often each segment is picked
 }
 
-// NewDraws returns 1,000 resamples.
-func NewDraws(seed uint64) *Draws {
-	random, d := rand.New(rand.NewPCG(seed, 0)), &Draws{make([]Totals, numResamples)}
+// NewBootstrap returns 1,000 resamples.
+func NewBootstrap(seed uint64) *Bootstrap {
+	random, d := rand.New(rand.NewPCG(seed, 0)), &Bootstrap{make([]SegmentTotals, numResamples)}
 	for i := range d.weights {
-		for range Stretches {
-			d.weights[i][random.IntN(Stretches)]++
+		for range NumSegments {
+			d.weights[i][random.IntN(NumSegments)]++
 		}
 	}
 	return d
 }
 
-// Drawn holds a figure for the full sample and for each resample. An empty resample gives NaN.
-type Drawn struct {
+// Resampled holds a figure for the full sample and for each resample. An empty resample gives NaN.
+type Resampled struct {
 	All  float64
 	Each []float64
 }
 
-func (d *Draws) resample(statistic func(weights *Totals) float64) Drawn {
-	result := Drawn{statistic(&Totals{1, 1, 1, 1, 1, 1, 1, 1, 1, 1}), make([]float64, len(d.weights))}
+func (d *Bootstrap) resample(statistic func(weights *SegmentTotals) float64) Resampled {
+	result := Resampled{statistic(&SegmentTotals{1, 1, 1, 1, 1, 1, 1, 1, 1, 1}), make([]float64, len(d.weights))}
 	for i := range d.weights {
 		result.Each[i] = statistic(&d.weights[i])
 	}
@@ -69,27 +69,27 @@ func (d *Draws) resample(statistic func(weights *Totals) float64) Drawn {
 }
 
 // Ratio bootstraps a ratio of sums, such as a mean or a throughput.
-func (d *Draws) Ratio(numerator, denominator Totals) Drawn {
-	return d.resample(func(w *Totals) float64 { return numerator.weightedSum(w) / denominator.weightedSum(w) })
+func (d *Bootstrap) Ratio(numerator, denominator SegmentTotals) Resampled {
+	return d.resample(func(w *SegmentTotals) float64 { return numerator.weightedSum(w) / denominator.weightedSum(w) })
 }
 
 // Mean bootstraps the mean of a sample.
-func (d *Draws) Mean(s *Sample) Drawn { return d.Ratio(s.sums, s.counts) }
+func (d *Bootstrap) Mean(s *Sample) Resampled { return d.Ratio(s.sums, s.counts) }
 
 // Quantile bootstraps a quantile of a sample.
-func (d *Draws) Quantile(s *Sample, q float64) Drawn {
-	return d.resample(func(w *Totals) float64 { return s.quantile(w, q) })
+func (d *Bootstrap) Quantile(s *Sample, q float64) Resampled {
+	return d.resample(func(w *SegmentTotals) float64 { return s.quantile(w, q) })
 }
 
 // Compare returns the change between two sides. The runs of a side are averaged within each resample. The spread of the
 // resamples is the standard error of the change: they are never treated as independent samples.
-func (d *Draws) Compare(base, new []Drawn) Change {
-	logRatio := func(valueOf func(Drawn) float64) float64 { return meanLog(new, valueOf) - meanLog(base, valueOf) }
-	c := Untested(logRatio(func(x Drawn) float64 { return x.All }))
+func (d *Bootstrap) Compare(base, new []Resampled) Change {
+	logRatio := func(valueOf func(Resampled) float64) float64 { return meanLog(new, valueOf) - meanLog(base, valueOf) }
+	c := Untested(logRatio(func(x Resampled) float64 { return x.All }))
 
 	var logRatios []float64
 	for i := range d.weights {
-		if v := logRatio(func(x Drawn) float64 { return x.Each[i] }); !math.IsNaN(v) {
+		if v := logRatio(func(x Resampled) float64 { return x.Each[i] }); !math.IsNaN(v) {
 			logRatios = append(logRatios, v)
 		}
 	}
@@ -98,8 +98,8 @@ func (d *Draws) Compare(base, new []Drawn) Change {
 	}
 
 	// A bootstrap of n segments underestimates the variance by a factor of (n − 1) ÷ n.
-	c.Freedom = Stretches - 1
-	c.Error = math.Sqrt(variance(logRatios) * Stretches / c.Freedom)
+	c.Freedom = NumSegments - 1
+	c.Error = math.Sqrt(variance(logRatios) * NumSegments / c.Freedom)
 	switch {
 	case c.Log == 0:
 		c.P = 1
@@ -109,7 +109,7 @@ func (d *Draws) Compare(base, new []Drawn) Change {
 	return c
 }
 
-func meanLog(side []Drawn, valueOf func(Drawn) float64) float64 {
+func meanLog(side []Resampled, valueOf func(Resampled) float64) float64 {
 	var buffer [16]float64
 	logs := buffer[:0]
 	for _, x := range side {
@@ -118,17 +118,17 @@ func meanLog(side []Drawn, valueOf func(Drawn) float64) float64 {
 	return Mean(logs)
 }
 
-// Longer returns the factor by which a trace must grow to detect a relative change with 80 % power.
-func Longer(c Change, numPrimary int, change, level float64) float64 {
-	return varianceBound(Stretches-1) * c.Error * c.Error * precisionNeeded(Stretches-1, numPrimary, change, level)
+// TraceFactorNeeded returns the factor by which a trace must grow to detect a relative change with 80 % power.
+func TraceFactorNeeded(c Change, numPrimary int, change, level float64) float64 {
+	return varianceBound(NumSegments-1) * c.Error * c.Error * precisionNeeded(NumSegments-1, numPrimary, change, level)
 }
 
 // Sample holds the values of a run, sorted once for the quantiles of all resamples.
 type Sample struct {
 	values            []float64
 	segments          []uint8
-	countsBeforeBlock []Totals // of the values below each block of blockLen values
-	sums, counts      Totals
+	countsBeforeBlock []SegmentTotals // of the values below each block of blockLen values
+	sums, counts      SegmentTotals
 }
 
 const blockLen = 64
@@ -136,7 +136,7 @@ const blockLen = 64
 // NewSample sorts values with their segments. It leaves out NaN.
 func NewSample(values []float64, segments []uint8) *Sample {
 	s := &Sample{values: make([]float64, 0, len(values)), segments: make([]uint8, 0, len(values))}
-	var bySegment [Stretches][]float64
+	var bySegment [NumSegments][]float64
 	for i, v := range values {
 		if !math.IsNaN(v) {
 			bySegment[segments[i]] = append(bySegment[segments[i]], v)
@@ -171,7 +171,7 @@ func NewSample(values []float64, segments []uint8) *Sample {
 	return s
 }
 
-func (s *Sample) quantile(weights *Totals, q float64) float64 {
+func (s *Sample) quantile(weights *SegmentTotals, q float64) float64 {
 	n := int(s.counts.weightedSum(weights))
 	if n == 0 {
 		return math.NaN()
@@ -188,10 +188,10 @@ func (s *Sample) quantile(weights *Totals, q float64) float64 {
 	}
 }
 
-// Memory returns the correlation time of a run's queues, in segments: the first lag at which the
+// CorrelationTime returns the correlation time of a run's queues, in segments: the first lag at which the
 // autocorrelation of the number of requests in the system, at 400 points, is below 1/e. Times count
 // from the start of the run; an end may be NaN for a request that never ended.
-func Memory(arrival, end []float64) float64 {
+func CorrelationTime(arrival, end []float64) float64 {
 	if len(arrival) == 0 || !(slices.Max(arrival) > 0) {
 		return 0
 	}
@@ -241,17 +241,17 @@ func correlationTimeAt(offsets, arrival, end []float64) float64 {
 	for lag < numTimePoints/2 && covariance(lag)/lagZero >= 1/math.E {
 		lag++
 	}
-	return float64(lag) / (numTimePoints / Stretches)
+	return float64(lag) / (numTimePoints / NumSegments)
 }
 
 // Durations returns the length of each segment in one run: from its first arrival to the next segment's first arrival,
 // or to the end of the run.
-func Durations(arrival []float64, segments []uint8, end float64) (durations Totals) {
-	firstArrival := slices.Repeat([]float64{end}, Stretches+1)
+func Durations(arrival []float64, segments []uint8, end float64) (durations SegmentTotals) {
+	firstArrival := slices.Repeat([]float64{end}, NumSegments+1)
 	for i, k := range segments {
 		firstArrival[k] = min(firstArrival[k], arrival[i])
 	}
-	for k := Stretches - 1; k >= 0; k-- {
+	for k := NumSegments - 1; k >= 0; k-- {
 		firstArrival[k] = min(firstArrival[k], firstArrival[k+1])
 		durations[k] = firstArrival[k+1] - firstArrival[k]
 	}

@@ -137,8 +137,8 @@ func damagedFileError(path string, cause error) error {
 		Remedy("Repeat the sweep or the search to get the file back.")
 }
 
-// Unfinished is the error for a folder that has trials, but no results yet.
-func Unfinished(dir string) error {
+// UnfinishedError is the error for a folder that has trials, but no results yet.
+func UnfinishedError(dir string) error {
 	return usererr.New("the folder %s holds trials, but no results yet", dir).
 		Remedy("Repeat the sweep or the search without --shard to finish it.")
 }

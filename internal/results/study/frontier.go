@@ -52,9 +52,9 @@ func PerUser(meanTPOTMs float64) float64 { return 1000 / meanTPOTMs }
 // tokensPerS is as in [Row].
 func tokenColumns(column func(string) float64, tokensPerS float64) (o Object) {
 	rate := cmp.Or(tokensPerS, column(summarykey.OutputThroughput))
-	o.Add(PriceColumn, Known(PerMillion(column("usd_per_hour"), rate)))
-	o.Add(PerGPUColumn, Known(rate/column("gpus")))
-	o.Add(PerUserColumn, Known(PerUser(column(summarykey.MeanTPOTMs))))
+	o.Add(PriceColumn, FiniteOrNil(PerMillion(column("usd_per_hour"), rate)))
+	o.Add(PerGPUColumn, FiniteOrNil(rate/column("gpus")))
+	o.Add(PerUserColumn, FiniteOrNil(PerUser(column(summarykey.MeanTPOTMs))))
 	return o
 }
 

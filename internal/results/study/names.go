@@ -13,7 +13,7 @@ import (
 func ShortAxis(name string) string {
 	for _, pool := range []string{"prefill", "decode"} {
 		rest, ok := strings.CutPrefix(name, "cluster."+pool+".")
-		hasShortName := tunable.Of(rest).Key == rest && tunable.Of(rest).Short != ""
+		hasShortName := tunable.Lookup(rest).Key == rest && tunable.Lookup(rest).Short != ""
 		if ok && (hasShortName || rest == "layout") {
 			return pool + " " + ShortAxis(rest)
 		}
@@ -21,7 +21,7 @@ func ShortAxis(name string) string {
 
 	switch section, rest, _ := strings.Cut(name, "."); section {
 	case "cluster", "engine", "latency", "arrival":
-		return cmp.Or(tunable.Of(name).Short, rest, name)
+		return cmp.Or(tunable.Lookup(name).Short, rest, name)
 	}
 	return name
 }

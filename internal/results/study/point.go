@@ -59,9 +59,9 @@ type Point struct {
 // Point returns a row without its labels and its load.
 func (r *Row) Point(target *Target) Point {
 	rate := cmp.Or(r.TokensPerS, r.Figure(summarykey.OutputThroughput))
-	usdPerMillion := Known(r.Figure(summarykey.USDPerMillionOutputTokens))
+	usdPerMillion := FiniteOrNil(r.Figure(summarykey.USDPerMillionOutputTokens))
 	if usdPerMillion == nil && r.USDPerHour != nil { // a replay's summary has no price
-		usdPerMillion = Known(PerMillion(*r.USDPerHour, rate))
+		usdPerMillion = FiniteOrNil(PerMillion(*r.USDPerHour, rate))
 	}
 
 	job := r.Job()
@@ -74,7 +74,7 @@ func (r *Row) Point(target *Target) Point {
 		Attainment: r.Attainment, Latency: r.LatencyAt(target),
 		Overloaded: r.Verdict(target) == slo.Overloaded,
 		GPUs:       r.GPUs, USDPerHour: r.USDPerHour, USDPerMillion: usdPerMillion,
-		OutputPerS: Known(rate), PerUser: Known(PerUser(r.Figure(summarykey.MeanTPOTMs))), Expected: r.Expected(), Job: job,
+		OutputPerS: FiniteOrNil(rate), PerUser: FiniteOrNil(PerUser(r.Figure(summarykey.MeanTPOTMs))), Expected: r.Expected(), Job: job,
 	}
 }
 

@@ -215,7 +215,7 @@ type Latency struct {
 
 // LatencyAt returns the latencies of a trial at the percentile of an SLO.
 func (t *Trial) LatencyAt(target *Target) Latency {
-	ms := func(latency string) *float64 { return Known(t.Figure(target.FigureOf(latency))) }
+	ms := func(latency string) *float64 { return FiniteOrNil(t.Figure(target.FigureOf(latency))) }
 	return Latency{Percentile: target.Percentile(), TTFTMs: ms("ttft"), TPOTMs: ms("tpot"), E2EMs: ms("e2e_latency")}
 }
 

@@ -61,8 +61,8 @@ func (o *Object) UnmarshalJSON(text []byte) error {
 	return nil
 }
 
-// Literal returns the label of a value as JSON: a number or a truth value as it is, and all else as text.
-func Literal(label string) json.RawMessage {
+// LabelJSON returns the label of a value as JSON: a number or a truth value as it is, and all else as text.
+func LabelJSON(label string) json.RawMessage {
 	kind := gjson.Parse(label).Type
 	needsNoQuotes := kind == gjson.Number || kind == gjson.True || kind == gjson.False
 	if json.Valid([]byte(label)) && needsNoQuotes {
@@ -126,8 +126,8 @@ func (r *Row) WhyNotMet(target *Target) string {
 // LongerColumn is true in the rows that have [Row].Longer. Results without such rows lack it.
 const LongerColumn = "longer_run"
 
-// OwnColumns are the columns of results.csv between the axes and the figures of the summary.
-var OwnColumns = []string{"status", "reason", "gpus", "usd_per_hour", "attainment", "meets", "digest"}
+// TrialColumns are the columns of results.csv between the axes and the figures of the summary.
+var TrialColumns = []string{"status", "reason", "gpus", "usd_per_hour", "attainment", "meets", "digest"}
 
 // ReuseColumn holds the fraction of the prompt tokens that came from a cache.
 const ReuseColumn = summarykey.CacheHitRatio
@@ -138,10 +138,10 @@ const LowestColumn = "lowest_attainment"
 // rowColumns returns the columns that a row has values for.
 func (r *Results) rowColumns(row *Row) (columns Object) {
 	for i, label := range row.Labels {
-		columns = append(columns, Member{r.Axes[i], Literal(label)})
+		columns = append(columns, Member{r.Axes[i], LabelJSON(label)})
 	}
 	for i, value := range []any{row.Status, row.Reason, row.GPUs, row.USDPerHour, row.Attainment, row.meetsTarget(r.Target), row.Digest} {
-		columns.Add(OwnColumns[i], value)
+		columns.Add(TrialColumns[i], value)
 	}
 
 	// Add the summary's top-level numbers, unless an axis or a trial column has the same name.
@@ -206,7 +206,7 @@ func (r *Results) CSV() []byte {
 
 // WriteCSV writes results.csv, row by row.
 func (r *Results) WriteCSV(dst io.Writer) error {
-	header, indexByName := slices.Concat(r.Axes, OwnColumns), map[string]int{}
+	header, indexByName := slices.Concat(r.Axes, TrialColumns), map[string]int{}
 	for i, name := range header {
 		indexByName[name], header[i] = i, table.EscapeFormula(name)
 	}
@@ -260,7 +260,7 @@ func (r Record) Number(column string) float64 {
 
 // Records returns the rows as [ReadRecords] would read them, but of the summary's figures only the named ones.
 func (r *Results) Records(figures ...string) []Record {
-	columns := slices.Concat(r.Axes, OwnColumns, figures)
+	columns := slices.Concat(r.Axes, TrialColumns, figures)
 	records := make([]Record, len(r.Rows))
 	for i := range r.Rows {
 		records[i] = Record{}

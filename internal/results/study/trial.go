@@ -137,7 +137,7 @@ type Misses struct {
 
 // Facts returns what the verdict on a trial depends on. Without an SLA, it must have served every call.
 func (t *Trial) Facts(target *Target) slo.Facts {
-	f := slo.OfFindings(t.Findings()...)
+	f := slo.FactsOfFindings(t.Findings()...)
 	f.Overloaded = t.isOverloaded()
 	f.Lowest = math.NaN()
 	switch lowest := cmp.Or(t.Lowest, t.Attainment); {
@@ -158,7 +158,7 @@ func (t *Trial) Strain() metrics.Strain {
 	switch {
 	case t.isOverloaded():
 		return metrics.FellBehind
-	case !slices.ContainsFunc(t.Findings(), slo.OfStrain):
+	case !slices.ContainsFunc(t.Findings(), slo.DescribesStrain):
 		return metrics.KeptUp
 	case t.Load.IsJob():
 		return metrics.Batched
@@ -252,7 +252,7 @@ func (t *Trial) Job() *Job {
 	if !t.Load.IsJob() || math.IsNaN(endMs) {
 		return nil
 	}
-	return &Job{EndMs: endMs, GPUHours: t.Figure(summarykey.GPUHours), USD: Known(t.Figure(summarykey.USD))}
+	return &Job{EndMs: endMs, GPUHours: t.Figure(summarykey.GPUHours), USD: FiniteOrNil(t.Figure(summarykey.USD))}
 }
 
 // System describes what ran.
@@ -323,7 +323,7 @@ func (t *Trial) Pressure(target *Target) (fraction float64) {
 	return fraction
 }
 
-// Known returns a pointer to v, or nil if v is NaN or infinite.
-func Known(v float64) *float64 {
+// FiniteOrNil returns a pointer to v, or nil if v is NaN or infinite.
+func FiniteOrNil(v float64) *float64 {
 	return optional.Finite(v)
 }

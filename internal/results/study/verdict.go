@@ -15,7 +15,7 @@ import (
 func (r *Recommendation) ApplyVerdict() {
 	var capped metrics.Findings
 	for _, f := range r.Findings {
-		capped.Join(f.AtMost(r.maxWeight(slo.OfFindings(f))))
+		capped.Join(f.AtMost(r.maxWeight(slo.FactsOfFindings(f))))
 	}
 	r.Findings = capped
 
@@ -73,8 +73,8 @@ func (r *Recommendation) useSteadyPrices() {
 	}
 }
 
-// AcrossEngines warns if some pools that are shown together have the calibrations of several engines.
-func AcrossEngines(pools []metrics.Deployment) (findings metrics.Findings) {
+// WarnOfMixedCalibrations warns if some pools that are shown together have the calibrations of several engines.
+func WarnOfMixedCalibrations(pools []metrics.Deployment) (findings metrics.Findings) {
 	first := ""
 	for _, d := range pools {
 		first = cmp.Or(first, d.CalibratedAs)

@@ -42,10 +42,10 @@ func Observe(r *metrics.Row) Observed {
 	return Observed{r.ArrivalMs, r.FirstMs, r.EndMs, r.Status == metrics.Completed}
 }
 
-// Place puts the nodes of a task on the clock of a run. A run only waits for recorded tools, so
+// PlaceTask puts the nodes of a task on the clock of a run. A run only waits for recorded tools, so
 // their times follow from the observed nodes, the edges, and their durations ÷ speedup.
 // Nodes that never started are left out.
-func Place(t *trace.Task, speedup float64, observed map[string]Observed) Task {
+func PlaceTask(t *trace.Task, speedup float64, observed map[string]Observed) Task {
 	times := make([]Observed, len(t.Nodes))
 	place := func(releaseMs float64) (firstDelayMs float64) {
 		firstDelayMs = math.NaN()

@@ -11,7 +11,7 @@ import (
 func (r *resolver) noteCheckpoint() {
 	const key = "latency.checkpoint_bytes"
 	sharded := r.Sharded
-	if sharded.Model.CheckpointBytes == 0 || !checkpoint.Describes(sharded.Model, sharded.Weights) {
+	if sharded.Model.CheckpointBytes == 0 || !checkpoint.SizeApplies(sharded.Model, sharded.Weights) {
 		return
 	}
 

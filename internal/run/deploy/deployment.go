@@ -58,7 +58,7 @@ type Facts struct {
 	Version string // of the engine, such as 0.19.0; "" if only its rules are known
 	// AttentionBackend is the one that its command names, or "".
 	AttentionBackend string
-	Cache            *Observed
+	Cache            *ObservedCache
 }
 
 // Use is what a pool's servers do besides serving. It narrows the settings with which they start.
@@ -143,14 +143,14 @@ func (d *Deployment) loadGPUAndModel() (err error) {
 	if !predict.Hardware(d.Latency) {
 		return nil
 	}
-	if layoutErr, ok := errors.AsType[*invalid.Layout](err); ok {
+	if layoutErr, ok := errors.AsType[*invalid.LayoutError](err); ok {
 		return invalid.Setting(layoutErr.Key, nil, layoutErr.Wording.Wrap(layoutErr))
 	}
 	if err == nil && d.GPU == nil {
 		// The GPU is unknown. Asking for the memory gives an error that names the key at fault.
 		_, err = d.loader.Memory(d.Latency, d.Server(), capacity.Settings{})
 	}
-	return invalid.In("latency", err)
+	return invalid.InSection("latency", err)
 }
 
 // planMemory fills in Memory and Shortage, while Engine has the stated block size.

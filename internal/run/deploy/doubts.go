@@ -89,7 +89,7 @@ func (d *Deployment) weightsAssumed() bool {
 		return false
 	}
 
-	spelling, _ := checkpoint.Matched(d.Latency.ModelName, w.Model)
+	spelling, _ := checkpoint.MatchedName(d.Latency.ModelName, w.Model)
 	_, err := arch.Find(cmp.Or(spelling, d.Latency.ModelName))
 	return err != nil || w.Weights[arch.Experts].Bytes < 1
 }

@@ -93,7 +93,7 @@ func (d *Deployment) Images() *latency.Images {
 	if gpus > 1 && d.GPU.Link > 0 { // a ring sends all but its own part twice
 		efficiency := encoderLinkEfficiency
 		if support.JoinedByPCIe(d.GPU) {
-			efficiency = support.PCIeShare
+			efficiency = support.PCIeEfficiency
 		}
 		model.SendMs = 2 * encoderWork.Reduced * float64(gpus-1) / float64(gpus) / (efficiency * d.GPU.Link / 1000 * speedup)
 	}

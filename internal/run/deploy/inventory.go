@@ -26,9 +26,9 @@ var countForms = []string{
 	`^(?P<gpus>NUMBER)\s*[x×*卡块张\s][\s-]*(?P<name>.+)$`,
 }
 
-// CutCount splits a text such as "8xH200", "H100 x 8" or "two 4090s" into a GPU's name and a count. Without
+// CutGPUCount splits a text such as "8xH200", "H100 x 8" or "two 4090s" into a GPU's name and a count. Without
 // a count, it returns the text and 0.
-func CutCount(text string) (name string, count int) {
+func CutGPUCount(text string) (name string, count int) {
 	if isGPU(text) || strings.EqualFold(filepath.Ext(text), ".csv") {
 		return text, 0
 	}
@@ -76,7 +76,7 @@ func parseCount(text string) int {
 // NoLayoutError refuses several GPUs of which nothing says how they are used.
 type NoLayoutError struct {
 	GPUs   int
-	Offers []Offer
+	Offers []LayoutOffer
 }
 
 func (e *NoLayoutError) Error() string { return e.Message().Error() }
@@ -98,16 +98,16 @@ func (e *NoLayoutError) Completions() (flags []string) {
 	return flags
 }
 
-// Offer is a way to use the GPUs with which the server starts.
-type Offer struct{ Flags, Purpose string }
+// LayoutOffer is a way to use the GPUs with which the server starts.
+type LayoutOffer struct{ Flags, Purpose string }
 
 // OfferOf fills some GPUs with instances of a tensor-parallel size.
-func OfferOf(gpus, tp int) Offer {
+func OfferOf(gpus, tp int) LayoutOffer {
 	switch tp {
 	case gpus:
-		return Offer{fmt.Sprint("--tp ", tp), "to shard one model over them"}
+		return LayoutOffer{fmt.Sprint("--tp ", tp), "to shard one model over them"}
 	case 1:
-		return Offer{fmt.Sprint("--instances ", gpus), "for a replica on each"}
+		return LayoutOffer{fmt.Sprint("--instances ", gpus), "for a replica on each"}
 	}
-	return Offer{fmt.Sprintf("--tp %d --instances %d", tp, gpus/tp), fmt.Sprintf("to shard each replica over %d of them", tp)}
+	return LayoutOffer{fmt.Sprintf("--tp %d --instances %d", tp, gpus/tp), fmt.Sprintf("to shard each replica over %d of them", tp)}
 }

@@ -12,7 +12,7 @@ func TestCountsAreToldFromNames(t *testing.T) {
 		"2x8xH100": "16 H100", "2机 * 8H800": "16 H800", "两块RTX A6000 48G": "2 RTX A6000 48G", "2x 4090 48GB": "2 4090 48GB",
 		"4090 24G": "0 4090 24G", "4090 48GB": "0 4090 48GB", "4090 3090": "0 4090 3090", "0xH100": "0 0xH100", "2机 H800": "0 2机 H800", "2x.csv": "0 2x.csv",
 	} {
-		if name, count := CutCount(text); fmt.Sprint(count, " ", name) != want {
+		if name, count := CutGPUCount(text); fmt.Sprint(count, " ", name) != want {
 			t.Errorf("%s: %d of %q, want %s", text, count, name, want)
 		}
 	}
@@ -22,7 +22,7 @@ func TestCountsAreToldFromNames(t *testing.T) {
 func FuzzCutCount(f *testing.F) {
 	f.Add("2 nodes x 8 NVIDIA A100-SXM4-80GB")
 	f.Fuzz(func(t *testing.T, text string) {
-		if name, count := CutCount(text); count < 0 || count == 0 && name != text {
+		if name, count := CutGPUCount(text); count < 0 || count == 0 && name != text {
 			t.Errorf("%d of %q", count, name)
 		}
 	})

@@ -75,7 +75,7 @@ func TestNodesAndIndicesFollowTheGPU(t *testing.T) {
 		expect.Same(t, generation, deploy.HasCUDAIndices(&hardware.GPU{Generation: generation}), want)
 	}
 	for model, want := range map[*arch.Model]bool{{Type: "qwen3_5_text"}: true, {Type: "deepseek_v3", Name: "Kimi-K2"}: false, {Type: "llama"}: false} {
-		expect.Same(t, model.Type, checkpoint.HasOwnDrafts(model), want)
+		expect.Same(t, model.Type, checkpoint.HasMTPLayers(model), want)
 	}
 }
 

@@ -16,7 +16,7 @@ type LayoutSearch[L any] struct {
 	// Context is a number of tokens that the KV cache must hold, even if the engine does not check that as it starts.
 	Context int
 	// Excused lists the kinds of refusals that do not count against a layout.
-	Excused []Kind
+	Excused []RefusalKind
 	// Mend, if not nil, may change a layout that lacks memory so that it starts.
 	Mend func(L) (mended L, starts bool)
 

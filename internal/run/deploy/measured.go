@@ -12,9 +12,9 @@ import (
 	"github.com/reprise-sim/reprise/latency/fit"
 )
 
-// Observed is the KV cache that a server has reported. It is no setting: it belongs to one deployment, whose rules
+// ObservedCache is the KV cache that a server has reported. It is no setting: it belongs to one deployment, whose rules
 // count too, because versions divide the memory differently.
-type Observed struct {
+type ObservedCache struct {
 	Source string `json:"source"`
 	Of     string `json:"of"`
 	fit.ServerCard
@@ -26,7 +26,7 @@ type Observed struct {
 const UsualErrorBytes = 3e9
 
 // IsFarOff reports whether the cache differs from its estimate by more than that, and by more than 15 %.
-func (o *Observed) IsFarOff() bool {
+func (o *ObservedCache) IsFarOff() bool {
 	return math.Abs(o.CacheBytes-o.EstimatedBytes) > max(UsualErrorBytes, 0.15*min(o.CacheBytes, o.EstimatedBytes))
 }
 
@@ -38,12 +38,12 @@ func (d *Deployment) cacheOwner() string {
 // Observe returns the cache of a server with so many simulated blocks, or nil if its memory utilization did not size
 // them, or they do not fit beside the weights. Unless the utilization is known, a far smaller cache is put down to a
 // lower utilization, and not to the estimate.
-func (d *Deployment) Observe(source string, blocks int, knowsUtilization bool) *Observed {
+func (d *Deployment) Observe(source string, blocks int, knowsUtilization bool) *ObservedCache {
 	if !d.derivesCache() || d.Memory.Weights+d.Memory.Bytes(blocks) > d.Memory.Total {
 		return nil
 	}
 
-	observed := &Observed{Source: source, Of: d.cacheOwner()}
+	observed := &ObservedCache{Source: source, Of: d.cacheOwner()}
 	observed.CacheBytes = MemoryOf(d.Memory, blocks).Cache
 	observed.EstimatedBytes = d.MemoryUse().Cache
 
@@ -74,7 +74,7 @@ func (d *Deployment) ShareFor(blocks int) (utilization float64, exists bool) {
 }
 
 // ObservedCache returns what a report or else a correction knows of the KV cache of this deployment, or nil.
-func (d *Deployment) ObservedCache() *Observed {
+func (d *Deployment) ObservedCache() *ObservedCache {
 	if observed := d.Facts.Cache; observed != nil && d.Sharded != nil && observed.Of == d.cacheOwner() {
 		return observed
 	}
@@ -87,7 +87,7 @@ func (d *Deployment) ObservedCache() *Observed {
 		return nil
 	}
 
-	observed := &Observed{Source: filepath.Base(d.Latency.Path), ServerCard: *card.Server}
+	observed := &ObservedCache{Source: filepath.Base(d.Latency.Path), ServerCard: *card.Server}
 	if gjson.GetBytes(card.Description, `keys.engine\.gpu_memory_utilization`).Exists() { // it applies as a key
 		observed.MemoryShare = 0
 	}

@@ -10,15 +10,15 @@ import (
 	"github.com/reprise-sim/reprise/latency/work"
 )
 
-// Need is an environment variable or a flag that no setting stands for, but without which a server
+// LaunchRequirement is an environment variable or a flag that no setting stands for, but without which a server
 // does not start.
-type Need struct {
+type LaunchRequirement struct {
 	Variable, Value string // a number is a minimum
 	Flag            string // a toggle, without dashes
 }
 
 // Needs lists what the features of the deployment need.
-func (d *Deployment) Needs() (needs []Need) {
+func (d *Deployment) Needs() (needs []LaunchRequirement) {
 	if d.Sharded == nil {
 		return nil
 	}
@@ -26,12 +26,12 @@ func (d *Deployment) Needs() (needs []Need) {
 	switch d.Engine.Backend {
 	case "vllm":
 		if d.use.HandOff && mambaLayers.appliesTo(d) { // NixlBaseConnectorWorker.__init__
-			needs = append(needs, Need{Variable: "VLLM_SSM_CONV_STATE_LAYOUT", Value: "DS"})
+			needs = append(needs, LaunchRequirement{Variable: "VLLM_SSM_CONV_STATE_LAYOUT", Value: "DS"})
 		}
 
 		const defaultDepth = 1024 // deep_ep.Buffer.low_latency_dispatch; SGLang raises it by itself
 		if depth := 2 * (d.Engine.MaxNumBatchedTokens + 1); d.Sharded.Exchange == work.LowLatency && depth > defaultDepth {
-			needs = append(needs, Need{Variable: "NVSHMEM_QP_DEPTH", Value: strconv.Itoa(depth)})
+			needs = append(needs, LaunchRequirement{Variable: "NVSHMEM_QP_DEPTH", Value: strconv.Itoa(depth)})
 		}
 	case "sglang":
 		requests := d.Engine.MaxNumSeqs
@@ -39,14 +39,14 @@ func (d *Deployment) Needs() (needs []Need) {
 			requests = d.maxGraphRequests()
 		}
 		if tokens := min(d.dispatchedTokens(requests), maxDispatchedTokens); tokens > defaultDispatchedTokens {
-			needs = append(needs, Need{Variable: "SGLANG_DEEPEP_NUM_MAX_DISPATCH_TOKENS_PER_RANK", Value: strconv.Itoa(tokens)})
+			needs = append(needs, LaunchRequirement{Variable: "SGLANG_DEEPEP_NUM_MAX_DISPATCH_TOKENS_PER_RANK", Value: strconv.Itoa(tokens)})
 		}
 
 		if draftMethodIn("dflash dspark").appliesTo(d) && attentionDP.appliesTo(d) { // _handle_dflash, _handle_dspark
-			needs = append(needs, Need{Flag: "enable-dp-lm-head"})
+			needs = append(needs, LaunchRequirement{Flag: "enable-dp-lm-head"})
 		}
 		if modelIn("step5").appliesTo(d) { // _step5_overrides
-			needs = append(needs, Need{Flag: "language-model-only"})
+			needs = append(needs, LaunchRequirement{Flag: "language-model-only"})
 		}
 	}
 	return needs

@@ -95,8 +95,8 @@ func (d *Deployment) restoreEngine(stored engine.Settings) error {
 // validate checks both sections, and fills in the full name of the engine's rules.
 func (d *Deployment) validate() error {
 	var p setting.Problems
-	p.Add(invalid.In("engine", engine.Resolve(&d.Engine)))
-	p.Add(invalid.In("latency", d.Latency.Validate()))
+	p.Add(invalid.InSection("engine", engine.Resolve(&d.Engine)))
+	p.Add(invalid.InSection("latency", d.Latency.Validate()))
 	return p.Err()
 }
 
@@ -160,7 +160,7 @@ func (r *resolver) fitMemory() error {
 	}
 
 	if err := r.applyGPUDefaults(); err != nil {
-		return invalid.In("latency", err)
+		return invalid.InSection("latency", err)
 	}
 	if e.KVCacheBytesPerToken == nil {
 		e.KVCacheBytesPerToken = new(r.modelTokenBytes())

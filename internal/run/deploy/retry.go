@@ -10,7 +10,7 @@ import (
 
 // DependsOnLayout reports whether an error is a lack of memory, or a parallel size that cannot shard the model.
 func DependsOnLayout(err error) bool {
-	return errors.As(err, new(*capacity.Shortage)) || errors.As(err, new(*invalid.Layout))
+	return errors.As(err, new(*capacity.Shortage)) || errors.As(err, new(*invalid.LayoutError))
 }
 
 // UntriedRemedy is the remedy for a lack of memory until [Retry].Amend puts tried settings in its place.

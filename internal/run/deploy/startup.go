@@ -9,22 +9,22 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// Kind says what would have to change for a server to start.
-type Kind uint8
+// RefusalKind says what would have to change for a server to start.
+type RefusalKind uint8
 
 const (
-	NoKernel       Kind = iota // the GPU, the engine or a number format
-	BadShard                   // the parallel sizes
-	NoMemory                   // the memory, or what needs it
-	SmallBudget                // the token budget of a pass
-	BeyondContext              // latency.max_position_embeddings, or a lower engine.max_model_len
-	BadCombination             // one of the features that the server combines
-	BadPair                    // the settings of one of two pools, between which no KV would move
+	NoKernel       RefusalKind = iota // the GPU, the engine or a number format
+	BadShard                          // the parallel sizes
+	NoMemory                          // the memory, or what needs it
+	SmallBudget                       // the token budget of a pass
+	BeyondContext                     // latency.max_position_embeddings, or a lower engine.max_model_len
+	BadCombination                    // one of the features that the server combines
+	BadPair                           // the settings of one of two pools, between which no KV would move
 )
 
 // Refusal is a reason for which a real server would not start.
 type Refusal struct {
-	Kind Kind
+	Kind RefusalKind
 	Rule string // equal for refusals that differ only in their numbers
 	Text string
 	// Remedy is set if no other GPU or layout helps.
@@ -35,8 +35,8 @@ type Refusal struct {
 // refusalList collects the reasons of one deployment.
 type refusalList []Refusal
 
-func (list *refusalList) add(kind Kind, format string, args ...any) {
-	*list = append(*list, Refusal{Kind: kind, Rule: format, Text: fmt.Sprintf(format, args...), Advice: advice.Among(args...)})
+func (list *refusalList) add(kind RefusalKind, format string, args ...any) {
+	*list = append(*list, Refusal{Kind: kind, Rule: format, Text: fmt.Sprintf(format, args...), Advice: advice.FromArgs(args...)})
 }
 
 // Refusals finds the reasons for which the real server would not start. All commands share this check.

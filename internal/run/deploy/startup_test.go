@@ -45,12 +45,12 @@ func start(t *testing.T, what string, change func(*server)) deploy.Deployment {
 func context(tokens int) func(*server) { return func(s *server) { s.MaxModelLen = &tokens } }
 
 func TestRefusalsFollowTheEngines(t *testing.T) {
-	const starts = deploy.Kind(255)
+	const starts = deploy.RefusalKind(255)
 	short, fp8Cache := context(4096), func(s *server) { s.MaxModelLen, s.latency.KVCache = new(4096), "fp8" }
 	for _, c := range []struct {
 		what   string
 		change func(*server)
-		want   deploy.Kind
+		want   deploy.RefusalKind
 	}{
 		{"vllm a100 deepseek-v4-flash 4", short, deploy.NoKernel},
 		{"sglang l40s deepseek-v4-flash 8", short, deploy.NoKernel},

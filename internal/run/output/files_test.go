@@ -27,13 +27,13 @@ import (
 // filesOf simulates a task on an instance whose prefills take 100 ms and whose decodes take 10, and returns the
 // folder. A call of 32 tokens with 2 of output is followed, after a delay of 20 ms, by a tool of 40 ms and a call.
 func filesOf(t *testing.T, change func(*run.Plan)) string {
-	pool := run.Fixed(1, engine.Defaults(), latency.Fixed{PrefillMs: 100, DecodeMs: 10})
+	pool := run.FixedPool(1, engine.Defaults(), latency.Fixed{PrefillMs: 100, DecodeMs: 10})
 	pool.Engine.BlockSize = 16
 	pool.Engine.NumGPUBlocks = 11
 	pool.Engine.MaxNumBatchedTokens = 32
 	pool.Engine.VLLM.AsyncScheduling = false
 	expect.NoError(t, engine.Resolve(&pool.Engine))
-	plan := run.Of(pool)
+	plan := run.SingleBucketPlan(pool)
 	plan.Output = output.Settings{}
 	change(plan)
 	task := &trace.Task{ID: "t", ReleaseMs: 500, Nodes: []trace.Node{

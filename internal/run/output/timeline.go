@@ -66,7 +66,7 @@ func (t *runTimeline) finish() error {
 		return t.Close()
 	}
 	err := trace.Each(t.tasks, func(task *trace.Task) error {
-		t.Task(timeline.Place(task, t.speedup, t.callsByID))
+		t.Task(timeline.PlaceTask(task, t.speedup, t.callsByID))
 		return nil
 	})
 	return errors.Join(err, t.Close())

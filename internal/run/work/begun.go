@@ -12,9 +12,9 @@ import (
 	"github.com/reprise-sim/reprise/rundir"
 )
 
-// Begun holds the choices with which a folder of replays began. A resumed folder keeps them, so that all its runs
+// ResumeState holds the choices with which a folder of replays began. A resumed folder keeps them, so that all its runs
 // do the same work even if the defaults have changed since.
-type Begun struct {
+type ResumeState struct {
 	CacheSalt   string
 	ThinkSpread *float64
 	// Legacy marks a folder of version 0.10.0 or earlier. Its runs ignore recorded cache salts, and store no
@@ -22,16 +22,16 @@ type Begun struct {
 	Legacy bool
 }
 
-// FindBegun reads the first replay in the given run folders, even a killed one. It returns nil if they hold none.
+// FindResumeState reads the first replay in the given run folders, even a killed one. It returns nil if they hold none.
 // Damaged files are left to the code that resumes them.
-func FindBegun(dirs ...string) *Begun {
+func FindResumeState(dirs ...string) *ResumeState {
 	for _, dir := range dirs {
 		info := readInfo(dir)
 		if !info.Get("live").IsObject() {
 			continue
 		}
 
-		begun := &Begun{CacheSalt: info.Get("config.cache_salt").Str, Legacy: !info.Get("live.workload").Exists()}
+		begun := &ResumeState{CacheSalt: info.Get("config.cache_salt").Str, Legacy: !info.Get("live.workload").Exists()}
 		if spread := info.Get("config.arrival.think_spread"); spread.Exists() {
 			begun.ThinkSpread = &spread.Num
 		}
@@ -57,11 +57,11 @@ func readInfo(dir string) gjson.Result {
 }
 
 // IsLegacy reports whether b, which may be nil, is a folder of version 0.10.0 or earlier.
-func (b *Begun) IsLegacy() bool { return b != nil && b.Legacy }
+func (b *ResumeState) IsLegacy() bool { return b != nil && b.Legacy }
 
 // ThinkSpreadFor returns the think spread of users who repeat a trace, given the one that was asked for, if any.
 // b is nil for a new folder.
-func (b *Begun) ThinkSpreadFor(requested *float64) *float64 {
+func (b *ResumeState) ThinkSpreadFor(requested *float64) *float64 {
 	switch {
 	case b == nil:
 		return cmp.Or(requested, new(DefaultThinkSpread))
@@ -72,7 +72,7 @@ func (b *Begun) ThinkSpreadFor(requested *float64) *float64 {
 }
 
 // Restore returns spec under the rules of the version that began the folder. b is nil for a new folder.
-func (b *Begun) Restore(spec Spec) Spec {
+func (b *ResumeState) Restore(spec Spec) Spec {
 	spec.fixedOrder = b.IsLegacy() && spec.Arrival.Users != nil
 	return spec
 }

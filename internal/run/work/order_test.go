@@ -17,7 +17,7 @@ func TestOnlyALegacyFolderKeepsOneOrderOfTasks(t *testing.T) {
 	spec := Spec{Trace: trace.Of(trace.Header{Depth: trace.Lengths}, task), Arrival: workload.Defaults()}
 	spec.Arrival.Users = new(1)
 
-	for begun, want := range map[*Begun]bool{nil: false, {}: false, {Legacy: true}: true} {
+	for begun, want := range map[*ResumeState]bool{nil: false, {}: false, {Legacy: true}: true} {
 		prepared, err := Prepare(begun.Restore(spec))
 		expect.NoError(t, err)
 		_, isFixed := prepared.Played.(tasks.FixedOrder)

@@ -58,7 +58,7 @@ func TestTheLoadDecidesWhatIsSentAndForHowLong(t *testing.T) {
 }
 
 func TestAQuickRunKeepsItsWarmUpAndMeasuresFiveMinutes(t *testing.T) {
-	origin := Origin{Quick: true, Generated: &frommeans.Traffic{Input: 1000, Output: 100}}
+	origin := ReplayOptions{Quick: true, Generated: &frommeans.Traffic{Input: 1000, Output: 100}}
 	for settings, wantS := range map[string][2]float64{
 		`{"arrival": {"rate": 2}}`:                                  {60, 300},
 		`{"arrival": {"rate": 0.01}}`:                               {60, 3000},
@@ -95,8 +95,8 @@ func FuzzFindBegun(f *testing.F) {
 		expect.NoError(t, os.WriteFile(filepath.Join(finishedDir, rundir.InfoFile), []byte(info), 0o666))
 		expect.NoError(t, os.WriteFile(filepath.Join(killedDir, rundir.JournalFile), []byte(`{"plan":{"Info":`+info+"}}\n"), 0o666))
 
-		finished := FindBegun(finishedDir)
-		killed := FindBegun(killedDir)
+		finished := FindResumeState(finishedDir)
+		killed := FindResumeState(killedDir)
 		if json.Valid([]byte(info)) && utf8.ValidString(info) && !strings.Contains(info, "\n") {
 			expect.Equal(t, "the work of a killed replay", killed, finished)
 		}

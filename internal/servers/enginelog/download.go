@@ -76,7 +76,7 @@ func eachDownloadedLine(head []byte, text io.Reader, read func(serverLine) error
 	return err
 }
 
-func asUTF8(text string) string { return string(textfile.UTF8([]byte(text))) }
+func asUTF8(text string) string { return string(textfile.ToUTF8([]byte(text))) }
 
 var (
 	// tableHeader matches the first line of a table, after any line in which Excel is told the separator.
@@ -123,7 +123,7 @@ func findTable(text []byte) (fromHeader []byte, separator byte) {
 		return nil, 0
 	}
 
-	hasOnlyNames := slices.Equal(table.Shown(h.Names), h.Names)
+	hasOnlyNames := slices.Equal(table.QuotableNames(h.Names), h.Names)
 	if named := lists.Filter(h.Keys, func(key string) bool { return key != "" }); len(named) < 2 || !hasOnlyNames {
 		return nil, 0
 	}

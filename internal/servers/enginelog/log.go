@@ -175,7 +175,7 @@ type Server struct {
 	clock               logClock
 
 	pendingPosts, pendingFinished int // since they were last counted
-	cancelCounter                 Ends
+	cancelCounter                 CancelCounter
 }
 
 // Sample is a periodic line. Its counts are of one moment, and its rates are means since the line before.

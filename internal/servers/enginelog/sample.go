@@ -70,7 +70,7 @@ func (r *logReader) readThroughput(l messageLine) {
 	if s.At < src.lastSample.At {
 		src.hitWindow = hitRateWindow{isUnknown: true}
 		src.isDisturbed = true
-		l.server.cancelCounter = Ends{}
+		l.server.cancelCounter = CancelCounter{}
 	}
 
 	s.Seconds = UsualSeconds

@@ -5,13 +5,13 @@ package enginelog
 // CancelCounter counts the requests that a client has cancelled, which are in no count of finished requests (vLLM's
 // issue 55634). In running totals, at least the finished requests have ended, and at least the begun ones that are no
 // longer open. The zero value is for counts from a server's start.
-type Ends struct {
+type CancelCounter struct {
 	numUnaccounted int // requests that have begun, and are not known to have ended
 }
 
 // Add takes the requests that have begun and finished in an interval, and those that are open at its end. It returns
 // how many more have ended. If open is too low at times, the sum of all results is off by at most the largest such error.
-func (e *Ends) Add(begun, finished, open int) (cancelled int) {
+func (e *CancelCounter) Add(begun, finished, open int) (cancelled int) {
 	e.numUnaccounted += begun - finished
 	cancelled = max(0, e.numUnaccounted-open)
 	e.numUnaccounted -= cancelled

@@ -7,7 +7,7 @@ import (
 )
 
 func TestRequestsThatAreNeitherFinishedNorOpenWereCancelled(t *testing.T) {
-	ends := Ends{numUnaccounted: 2}
+	ends := CancelCounter{numUnaccounted: 2}
 	for i, c := range []struct{ begun, finished, open, want int }{
 		{begun: 10, finished: 7, open: 5},
 		{begun: 10, finished: 7, open: 4, want: 4},

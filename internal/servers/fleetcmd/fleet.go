@@ -90,7 +90,7 @@ type Script struct {
 
 // RunningRouters counts the routers that the script runs at the same time.
 func (s *Script) RunningRouters() (n int) {
-	for _, runs := range script.Together(s.routerCalls) {
+	for _, runs := range script.RunTogether(s.routerCalls) {
 		if runs {
 			n++
 		}

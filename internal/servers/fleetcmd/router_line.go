@@ -35,7 +35,7 @@ const (
 	sessionAffinity = "session_affinity"
 )
 
-// LoadPolicy is the mode that stands in for least_loaded where [ShareThreshold] holds.
+// LoadPolicy is the mode that stands in for least_loaded where [ThresholdsConflict] holds.
 const LoadPolicy = "power_of_two"
 
 // Gateway returns the cluster.router.gateway that belongs to an engine.
@@ -66,9 +66,9 @@ func (p *routerProgram) policyOf(mode string) string {
 // HasPolicy reports whether the engines' routers have a policy for a mode.
 func HasPolicy(mode string) bool { return gatewayProgram(routing.VLLMRouter).policyOf(mode) != "" }
 
-// ShareThreshold reports whether the modes of two pools would need two values of a router's one
+// ThresholdsConflict reports whether the modes of two pools would need two values of a router's one
 // --cache-threshold.
-func ShareThreshold(a, b string) bool {
+func ThresholdsConflict(a, b string) bool {
 	return a == cacheAware && b == leastLoaded || a == leastLoaded && b == cacheAware
 }
 
@@ -194,7 +194,7 @@ func (r *RouterLine) policyArgs(program *routerProgram, routes []Route) (args []
 	var tuning []string
 	for i, route := range routes {
 		mode, otherMode := route.Settings.Mode, routes[len(routes)-1-i].Settings.Mode
-		if mode == leastLoaded && ShareThreshold(mode, otherMode) {
+		if mode == leastLoaded && ThresholdsConflict(mode, otherMode) {
 			r.addMissing("The %s pool gets %s instead of %s, which needs the --cache-threshold that cache_aware has in the other pool.", route.Role, LoadPolicy, mode)
 			mode = LoadPolicy
 		}

@@ -149,7 +149,7 @@ func (c *container) commandWords() (words []script.Word, err error) {
 
 	// Tools such as envsubst fill in the variables that no shell will, which are those outside the script of "sh -c".
 	if !env.isCompose {
-		scriptIndex := script.Index(words)
+		scriptIndex := script.InlineScriptIndex(words)
 		for i := range words {
 			if i != scriptIndex {
 				words[i] = env.interpolate(words[i])
@@ -199,7 +199,7 @@ func (c *container) entryPoint(words []script.Word) []script.Word {
 	switch {
 	case isFrontend(c.nestedMapping):
 		return program("dynamo.frontend")
-	case overridesEntryPoint, len(words) == 0, script.Index(words) >= 0:
+	case overridesEntryPoint, len(words) == 0, script.InlineScriptIndex(words) >= 0:
 		return nil
 	case hasFlag(routingFlag):
 		return program("vllm_router.app")

@@ -26,7 +26,7 @@ type Target struct {
 	// Simulated is the type of GPU that the servers were sized for, or nil.
 	Simulated *hardware.GPU
 	HostGiB   float64 // the host cache of each server
-	Needs     []deploy.Need
+	Needs     []deploy.LaunchRequirement
 }
 
 // Edit is the text of the files after some changes. Lines are those of the files as they were read.

@@ -115,7 +115,7 @@ func newSource(files []File) (*sourceText, error) {
 		}
 
 		from := joined.Len()
-		joined.Write(textfile.YAML(textfile.Clean(text)))
+		joined.Write(textfile.RepairYAML(textfile.Clean(text)))
 		s.files = append(s.files, fileExtent{f.Name, from, joined.Len()})
 	}
 

@@ -92,9 +92,9 @@ func (c clockCoarseness) usableTimes(t Times) Times {
 
 // warning describes the metrics that the clock spoils, if there are any. The times are impossible to use if neither
 // TPOT nor the total latency is left, unless the log has only a TTFT and that is usable.
-func (c clockCoarseness) warning(medians Times) Doubt {
+func (c clockCoarseness) warning(medians Times) TimingWarning {
 	if !c.ttft && !c.tpot && !c.e2e {
-		return Doubt{}
+		return TimingWarning{}
 	}
 
 	lost := "the TTFT"
@@ -103,7 +103,7 @@ func (c clockCoarseness) warning(medians Times) Doubt {
 	}
 	usable := c.usableTimes(medians)
 	onlyTTFT := usable.TTFTMs > 0 && math.IsNaN(medians.E2EMs)
-	return Doubt{
+	return TimingWarning{
 		Text:   fmt.Sprintf("the times come in steps of %s, and that clock is too coarse for %s", human.Duration(c.stepMs), lost),
 		Remedy: "Export them in milliseconds.",
 		Coarse: true, Impossible: !(usable.TPOTMs > 0 || usable.E2EMs > 0 || onlyTTFT),

@@ -19,11 +19,11 @@ type Drafts struct {
 
 // SpeculativeChunkTokens is the mean number of tokens in a chunk above which a stream suggests speculative decoding. It
 // is above 1 because chunks merge now and then, and the means of TPOT and ITL weigh the requests differently.
-const SeveralTokens = 1.2
+const SpeculativeChunkTokens = 1.2
 
 // AllowStreamInterval forgets the size of the chunks if the server's stream interval, in tokens, explains it.
 func (d *Drafts) AllowStreamInterval(tokens int) {
-	if tokens > 1 && d.ChunkTokens <= SeveralTokens*float64(tokens) {
+	if tokens > 1 && d.ChunkTokens <= SpeculativeChunkTokens*float64(tokens) {
 		d.ChunkTokens = 0
 	}
 }

@@ -36,7 +36,7 @@ type Images struct {
 // sizedImages returns the images that a benchmark's settings state. An impossible number or size stays unknown.
 func sizedImages(count, width, height int) Images {
 	size, valid := imagesize.Parse(fmt.Sprintf("%dx%d", width, height))
-	if !valid || count == 0 || count > imagesize.MostImages {
+	if !valid || count == 0 || count > imagesize.MaxImages {
 		return Images{inDataSet: count > 0}
 	}
 	return Images{Count: count, size: size, inDataSet: true}
@@ -111,7 +111,7 @@ func (m *Images) readRandomFlags(rule func(width, height int) int) {
 		weights += weight
 	}
 
-	if tokens/weights > 0 && items > 0 && items <= imagesize.MostImages {
+	if tokens/weights > 0 && items > 0 && items <= imagesize.MaxImages {
 		m.Count = cmp.Or(m.Count, int(items))
 		m.Tokens = m.Count * int(math.Round(tokens/weights))
 	}

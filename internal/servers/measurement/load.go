@@ -58,7 +58,7 @@ type Load struct {
 	FromEnds bool
 
 	NotRead  []string // the columns of a log that were not read
-	Doubt    Doubt
+	Doubt    TimingWarning
 	Findings metrics.Findings
 
 	// RandomTokens is set if the prompts were random token ids, which choose other experts than text does.
@@ -270,7 +270,7 @@ func loadFromTrace(path string, t trace.Trace, result benchmarkResult, opts Opti
 	if t.Report().Measured == 0 {
 		return nil, unmeasuredError(t.Report(), errNoTimes)
 	}
-	t, err := tasks.Opposite(t, tasks.UnexplainedHits) // the measured times are those with all logged hits
+	t, err := tasks.WithOppositeAssumption(t, tasks.UnexplainedHits) // the measured times are those with all logged hits
 	if err != nil {
 		return nil, err
 	}
@@ -300,7 +300,7 @@ func loadFromTrace(path string, t trace.Trace, result benchmarkResult, opts Opti
 		return nil, err
 	}
 	if l.Compared == 0 && !l.Doubt.Impossible {
-		return nil, usererr.New("no request has usable times (%s)", Reasons(l.LeftOut)).Remedy(giveCompletedRequests)
+		return nil, usererr.New("no request has usable times (%s)", FormatReasons(l.LeftOut)).Remedy(giveCompletedRequests)
 	}
 
 	if tasks.HasNote(t, tasks.StampedAtEnd) {

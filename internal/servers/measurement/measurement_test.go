@@ -42,7 +42,7 @@ func told(loads []*Load, err error) string {
 		if r.Untimed == 0 {
 			text += fmt.Sprintf("; last start %.0f", r.LastMs)
 		}
-		texts = append(texts, strings.TrimSpace(text+" "+a.Process+" "+Reasons(l.LeftOut)))
+		texts = append(texts, strings.TrimSpace(text+" "+a.Process+" "+FormatReasons(l.LeftOut)))
 	}
 	return strings.Join(texts, " | ")
 }

@@ -61,7 +61,7 @@ type request struct {
 
 // readResults returns the results in the text of a file, or nil if it is no benchmark's.
 func readResults(text []byte) (results []benchmarkResult) {
-	if results := readJSON(textfile.JSON(text)); results != nil {
+	if results := readJSON(textfile.RepairJSON(text)); results != nil {
 		return results
 	}
 	return readPrinted(text)

@@ -74,7 +74,7 @@ func TestASegmentHasThreeDurationsBeforeItAndOneAfter(t *testing.T) {
 		o.addEarlierTurns(roles, 8, 8+segment)
 		expect.Same(t, segment, roles[:8], want)
 	}
-	expect.Same(t, "reasons", Reasons(map[string]int{"b": 1, "a": 1, "c": 5}), "c: 5; a: 1; b: 1")
+	expect.Same(t, "reasons", FormatReasons(map[string]int{"b": 1, "a": 1, "c": 5}), "c: 5; a: 1; b: 1")
 }
 
 func TestTimesFollowFromTheFirstAndTheLastToken(t *testing.T) {
@@ -96,7 +96,7 @@ func TestTimesFollowFromTheFirstAndTheLastToken(t *testing.T) {
 		for _, times := range all {
 			var c timeSet
 			c.add(times, "", 4)
-			expect.Says(t, times, strings.TrimPrefix(fmt.Sprint(c.warning()), fmt.Sprint(Doubt{})), want)
+			expect.Says(t, times, strings.TrimPrefix(fmt.Sprint(c.warning()), fmt.Sprint(TimingWarning{})), want)
 		}
 	}
 }

@@ -209,7 +209,7 @@ func shiftEndsToStarts(calls []*trace.Task) {
 }
 
 // FormatReasons lists counts by reason, the most frequent first: "failed 12, cancelled 3".
-func Reasons(counts map[string]int) string {
+func FormatReasons(counts map[string]int) string {
 	reasons := slices.SortedFunc(maps.Keys(counts), func(a, b string) int { return cmp.Or(counts[b]-counts[a], strings.Compare(a, b)) })
 	for i, reason := range reasons {
 		reasons[i] = fmt.Sprintf("%s: %s", reason, human.Count(float64(counts[reason])))

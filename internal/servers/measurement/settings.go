@@ -24,7 +24,7 @@ func readAdjacentSettings(resultPath, name string) (gjson.Result, error) {
 		text, err = yaml.YAMLToJSON(text)
 	}
 
-	text = textfile.JSON(text)
+	text = textfile.RepairJSON(text)
 	settings := gjson.ParseBytes(text)
 	isComplete := settings.IsObject() && strings.HasSuffix(strings.TrimSpace(string(text)), "}")
 	if err != nil || !isComplete { // The parser's message would quote the file, which may hold an API key.

@@ -145,7 +145,7 @@ func (c *timeSet) add(t Times, skipReason string, tokens int32) bool {
 }
 
 // TimingWarning says that the unit or the clock of measured times looks wrong.
-type Doubt struct {
+type TimingWarning struct {
 	Text       string // "" if the times are plausible
 	Remedy     string // a sentence
 	Impossible bool   // no server has such times, or they are too coarse to tell anything
@@ -153,11 +153,13 @@ type Doubt struct {
 }
 
 // Message returns the warning as a statement with its remedy.
-func (d Doubt) Message() *usererr.Error { return usererr.New("%s", d.Text).Remedy("%s", d.Remedy) }
+func (d TimingWarning) Message() *usererr.Error {
+	return usererr.New("%s", d.Text).Remedy("%s", d.Remedy)
+}
 
 // warning questions the unit of the times if most first tokens come after the last, if the median token takes less
 // than 1 ms or more than 1 s, or if the median TTFT is below 1 ms. Otherwise it checks the clock.
-func (c *timeSet) warning() Doubt {
+func (c *timeSet) warning() TimingWarning {
 	remedy := "Check the unit of the times, which a column's name states, as in ttft_ms or latency_s."
 	if c.isRecording {
 		remedy = "Check that a real model answered, because a mock's times say nothing of a server."
@@ -166,11 +168,11 @@ func (c *timeSet) warning() Doubt {
 	ttftMs, tokenMs := Quantiles(c.times, 0.5).TTFTMs, quantile(c.perTokenMs, 0.5, func(ms float64) float64 { return ms })
 	switch {
 	case c.numReversed > len(c.times):
-		return Doubt{Text: "most requests have their first token after their last", Remedy: remedy, Impossible: true}
+		return TimingWarning{Text: "most requests have their first token after their last", Remedy: remedy, Impossible: true}
 	case tokenMs < minTokenMs || tokenMs > maxTokenMs:
-		return Doubt{Text: "a token takes " + human.Duration(tokenMs) + ", which is implausible", Remedy: remedy}
+		return TimingWarning{Text: "a token takes " + human.Duration(tokenMs) + ", which is implausible", Remedy: remedy}
 	case ttftMs < minTokenMs:
-		return Doubt{Text: "the first token takes only " + human.Duration(ttftMs), Remedy: remedy, Impossible: true}
+		return TimingWarning{Text: "the first token takes only " + human.Duration(ttftMs), Remedy: remedy, Impossible: true}
 	}
 	return c.coarseness().warning(Quantiles(c.times, 0.5))
 }

@@ -207,7 +207,7 @@ var unknownList = regexp.MustCompile(`[*?{` + unknownStart + `]`)
 
 // RunTogether reports which of some calls run together. Of branches that exclude each other, it takes the
 // first one with the most calls.
-func Together(calls []Call) []bool {
+func RunTogether(calls []Call) []bool {
 	// A call outside all branches that end the script belongs to the rest of the script, which is branch 0 of
 	// exitChoice.
 	pathOf := func(c Call) []branchID {

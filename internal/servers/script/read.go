@@ -305,7 +305,7 @@ func (r *interpreter) followCall(words []Word) {
 	for name := range Assignments(words) {
 		r.exportedNames[name] = true
 	}
-	scriptIndex := Index(words)
+	scriptIndex := InlineScriptIndex(words)
 	if scriptIndex < 0 {
 		r.calls = append(r.calls, Call{
 			Words: words, Variables: r.copyVariables(), Exported: r.exportedNames, Repeated: r.inUnknownLoop,
@@ -376,7 +376,7 @@ const entryPoint = "--entrypoint"
 
 // InlineScriptIndex returns the index of the script in "… sh -c SCRIPT …" or in "… --entrypoint sh … IMAGE -c SCRIPT
 // …", or -1.
-func Index(words []Word) int {
+func InlineScriptIndex(words []Word) int {
 	shellIndex := slices.IndexFunc(words, func(w Word) bool {
 		return slices.Contains(shells, path.Base(strings.TrimPrefix(w.text, entryPoint+"=")))
 	})

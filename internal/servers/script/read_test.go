@@ -146,7 +146,7 @@ func TestOfExclusiveBranchesTheLargestRuns(t *testing.T) {
 	} {
 		calls := mustRead(t, c[0])
 		var running []Call
-		for i, runs := range Together(calls) {
+		for i, runs := range RunTogether(calls) {
 			if runs {
 				running = append(running, calls[i])
 			}

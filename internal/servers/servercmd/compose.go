@@ -45,8 +45,8 @@ func composeCommand(engine string, settings map[string]json.RawMessage) *command
 	return c
 }
 
-// Brief writes settings for people: the engine, the model and the GPU, then flags, and keys where there are none.
-func Brief(engine string, settings map[string]json.RawMessage) string {
+// DescribeSettings writes settings for people: the engine, the model and the GPU, then flags, and keys where there are none.
+func DescribeSettings(engine string, settings map[string]json.RawMessage) string {
 	original := commandBuilder{remaining: settings}
 	c := composeCommand(engine, settings)
 

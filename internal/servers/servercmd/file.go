@@ -50,7 +50,7 @@ func parseYAMLMapping(file string, text []byte) (entries yaml.MapSlice, err erro
 		return nil, err
 	}
 
-	text = textfile.YAML(text)
+	text = textfile.RepairYAML(text)
 	for _, t := range lexer.Tokenize(string(text)) {
 		if t.Type == token.AliasType || t.Type == token.TagType {
 			return nil, usererr.New("YAML aliases and tags are not supported in a server's configuration").

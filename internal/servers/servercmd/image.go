@@ -24,16 +24,16 @@ func ImageVersion(engine, image string) string {
 	return ""
 }
 
-// EarlierShare returns the default GPU memory utilization of a version, if it differs from that of the oldest rules.
+// EarlierMemoryUtilization returns the default GPU memory utilization of a version, if it differs from that of the oldest rules.
 // vLLM's CacheConfig has 0.9 up to version 0.19.1, and 0.92 in 0.20.0.
-func EarlierShare(engine, version string) (utilization Setting, differs bool) {
+func EarlierMemoryUtilization(engine, version string) (utilization Setting, differs bool) {
 	if !isVLLMBefore(20, engine, version) {
 		return Setting{}, false
 	}
 	return Setting{Key: "engine.gpu_memory_utilization", Value: "0.9"}, true
 }
 
-// EarlierCaching is [EarlierShare] for prefix caching. Before 0.28, vLLM leaves that off for a model with Mamba
+// EarlierCaching is [EarlierMemoryUtilization] for prefix caching. Before 0.28, vLLM leaves that off for a model with Mamba
 // layers (its pull request 50991). m may be nil.
 func EarlierCaching(engine, version string, m *arch.Model) (caching Setting, differs bool) {
 	return Setting{Key: "engine.enable_prefix_caching", Value: "false"}, isVLLMBefore(28, engine, version) && isRecurrent(m)

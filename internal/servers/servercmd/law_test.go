@@ -262,7 +262,7 @@ func TestLoggedArgumentsBecomeTheUsersFlags(t *testing.T) {
 	} {
 		log, err := enginelog.Read("a.log", strings.NewReader(line), nil)
 		expect.NoError(t, err)
-		command, _, err := servercmd.Logged(serverinfo.OfLog(log))
+		command, _, err := servercmd.FromLog(serverinfo.OfLog(log))
 		expect.NoError(t, err)
 		expect.Same(t, line, strings.Join(new(servercmd.Variables).Store(command).Arguments, " "), want)
 	}
@@ -274,7 +274,7 @@ func FuzzReportedCommandsCanBeStored(f *testing.F) {
 	f.Add(pageOf("vllm", "kv-transfer-config="+samples["kv-transfer-config"]))
 	f.Fuzz(func(t *testing.T, page string) {
 		report := serverinfo.ReadReport(gjson.Parse(page), gjson.Result{})
-		command, _, err := servercmd.Reported(&report.Server)
+		command, _, err := servercmd.FromReport(&report.Server)
 		if err != nil {
 			return
 		}

@@ -21,7 +21,7 @@ type Server struct {
 	Settings map[string]json.RawMessage // as JSON by key
 	Model    *arch.Model                // nil if unknown
 	Role     string                     // Prefill, Decode or ""
-	Needs    []deploy.Need
+	Needs    []deploy.LaunchRequirement
 	// Checkpoint is the Hugging Face id or the path of the model that Settings name, or "" if none is known.
 	Checkpoint string
 	// ClientKey is the API key that the user's router asks of its clients, or "".

@@ -16,9 +16,9 @@ import (
 	"github.com/reprise-sim/reprise/latency/precision"
 )
 
-// Logged is [Reported] for a log with arguments, which also has the user's model and unmodelled flags.
-func Logged(r *serverinfo.Report) (c *Command, reportedKeys []string, err error) {
-	c, reportedKeys, err = Reported(&r.Server)
+// FromLog is [FromReport] for a log with arguments, which also has the user's model and unmodelled flags.
+func FromLog(r *serverinfo.Report) (c *Command, reportedKeys []string, err error) {
+	c, reportedKeys, err = FromReport(&r.Server)
 	if err != nil && r.Log.HasDefaults {
 		return nil, nil, err
 	}
@@ -73,7 +73,7 @@ func (c *Command) CheckpointDefaults(m *arch.Model) (defaults []Setting) {
 		defaults = append(defaults, Setting{Key: tunable.Weights, Value: f.Name})
 	}
 	if n := c.Resolved.Get("max_model_len"); n.Int() > 0 && n.Int() < int64(m.Positions) && c.Value("max-model-len") == "" {
-		defaults = append(defaults, Setting{Key: tunable.Context, Value: n.Raw})
+		defaults = append(defaults, Setting{Key: tunable.MaxModelLen, Value: n.Raw})
 	}
 	return defaults
 }
@@ -85,7 +85,7 @@ var notFlags = strings.Fields("model model-tag model-path subparser dispatch-fun
 var userSetFlags = strings.Fields(`api-key admin-api-key served-model-name host port revision tokenizer tokenizer-path download-dir
 	chat-template reasoning-parser tool-call-parser ssl-keyfile ssl-certfile ssl-ca-certs ssl-keyfile-password`)
 
-// IsReported reports whether [Reported] reads a flag.
+// IsReported reports whether [FromReport] reads a flag.
 func IsReported(name string) bool {
 	return name != "dtype" && slices.Contains(dialect.Settings, strings.ReplaceAll(name, "-", "_"))
 }

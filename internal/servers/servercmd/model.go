@@ -65,7 +65,7 @@ func (l *Line) addCheckpointFlags(s Server) {
 		l.arguments = append(l.arguments, lineArgument{"revision", []string{"--revision", revision}})
 	}
 
-	l.offersRemoteCode = hub.NeedsCode(id) && !l.hasFlag("trust-remote-code")
+	l.offersRemoteCode = hub.NeedsRemoteCode(id) && !l.hasFlag("trust-remote-code")
 	if l.offersRemoteCode {
 		l.addNote("vLLM's recipes serve %s with --trust-remote-code, which runs code from its repository: set %s=1 to allow that.", id, remoteCodeVariable)
 	}

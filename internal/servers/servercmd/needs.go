@@ -11,7 +11,7 @@ import (
 
 // Meets reports whether the command, or its environment, has what a feature needs. A variable whose value
 // is not known is taken to be right.
-func (c *Command) Meets(n deploy.Need) bool {
+func (c *Command) Meets(n deploy.LaunchRequirement) bool {
 	if n.Flag != "" {
 		return c.Argument(n.Flag).Name != ""
 	}
@@ -24,7 +24,7 @@ func (c *Command) Meets(n deploy.Need) bool {
 }
 
 // supplyNeeds adds the variables and flags that the features need, in place of the user's if those fall short.
-func (l *Line) supplyNeeds(needs []deploy.Need, c *Command) {
+func (l *Line) supplyNeeds(needs []deploy.LaunchRequirement, c *Command) {
 	for _, n := range needs {
 		switch {
 		case n.Flag != "" && !l.hasFlag(n.Flag):

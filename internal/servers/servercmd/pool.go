@@ -68,7 +68,7 @@ func poolsOf(commands []*Command, calls []script.Call) (pools []Pool, err error)
 	}
 
 	// Each leader that runs counts as a server. Those in the script's other branches do not.
-	for i, runs := range script.Together(leaderCalls) {
+	for i, runs := range script.RunTogether(leaderCalls) {
 		c := leaders[i]
 		if !runs {
 			others = append(others, c)

@@ -23,9 +23,9 @@ var reportedNames = map[string]string{
 
 var releaseForm = regexp.MustCompile(`^\d{1,4}\.\d{1,4}(\.\d{1,4})?`)
 
-// Reported returns the command that starts a server as it reports itself, and the keys of which the report speaks,
+// FromReport returns the command that starts a server as it reports itself, and the keys of which the report speaks,
 // if only by a default. An unknown engine is read by vLLM's names.
-func Reported(s *trace.Server) (c *Command, reportedKeys []string, err error) {
+func FromReport(s *trace.Server) (c *Command, reportedKeys []string, err error) {
 	c = &Command{syntax: cmp.Or(syntaxOf(s.Engine), vllm), isPasted: true, readFile: noFile}
 	c.Version = releaseForm.FindString(strings.TrimPrefix(s.Version, "v"))
 	values := reportedValues(s)
@@ -49,7 +49,7 @@ func Reported(s *trace.Server) (c *Command, reportedKeys []string, err error) {
 
 		switch {
 		case f.name() == c.syntax.modelFlag && !hub.IsID(value): // a report chooses no files to read
-		case slices.Contains(strings.Fields(f.neutralValues), value) && !IsOfDrafts(name):
+		case slices.Contains(strings.Fields(f.neutralValues), value) && !IsSpeculativeFlag(name):
 		case f.kind != kindToggle || !isBoolText(value):
 			words = append(words, "--"+name, value)
 		case value == "true":
@@ -61,8 +61,8 @@ func Reported(s *trace.Server) (c *Command, reportedKeys []string, err error) {
 	return c, reportedKeys, c.parse(plainWords(words...))
 }
 
-// IsOfDrafts reports whether a flag describes speculative decoding. SGLang takes these only together.
-func IsOfDrafts(name string) bool { return strings.HasPrefix(name, "speculative-") }
+// IsSpeculativeFlag reports whether a flag describes speculative decoding. SGLang takes these only together.
+func IsSpeculativeFlag(name string) bool { return strings.HasPrefix(name, "speculative-") }
 
 // reportedValues returns the arguments of a report as they were given to the server, by names with dashes.
 func reportedValues(s *trace.Server) map[string]string {

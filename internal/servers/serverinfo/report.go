@@ -43,7 +43,7 @@ type Difference struct{ Key, Reported, Described string }
 
 // Name returns the flag of the key, or else the key.
 func (d Difference) Name() string {
-	if s := tunable.Of(d.Key); s.Flag != "" && s.Key == d.Key {
+	if s := tunable.Lookup(d.Key); s.Flag != "" && s.Key == d.Key {
 		return "--" + s.Flag
 	}
 	return d.Key

@@ -9,7 +9,7 @@ import (
 
 // cancelTracker finds the requests of one start of a vLLM that had a first token, and never finished.
 type cancelTracker struct {
-	counter                    enginelog.Ends
+	counter                    enginelog.CancelCounter
 	lastCounts                 roleCounts
 	promptTokens, outputTokens float64 // of the cancelled requests found so far
 	hasBaseline                bool    // the cancellations from before the period have been skipped

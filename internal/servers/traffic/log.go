@@ -68,7 +68,7 @@ func (o *observation) readLog(name string, r io.Reader) error {
 	return o.addLog(log, c.serverLogs)
 }
 
-// OfSamples rebuilds the traffic of some samples of a log. context is as for [frommetrics.From].
+// OfSamples rebuilds the traffic of some samples of a log. context is as for [frommetrics.Rebuild].
 func OfSamples(log *enginelog.Log, samples []enginelog.Sample, context int) (*frommetrics.Traffic, error) {
 	c := logCollector{currentByServer: map[*enginelog.Server]*serverLog{}}
 	for _, s := range samples {

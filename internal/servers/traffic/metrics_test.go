@@ -78,7 +78,7 @@ func readTexts(t testing.TB, match, period string, texts ...string) (*frommetric
 	if err != nil {
 		return nil, err
 	}
-	s, err := Select(match, period)
+	s, err := ParseSelection(match, period)
 	if err != nil {
 		return nil, err
 	}
@@ -264,7 +264,7 @@ func (p fakePrometheus) start(t *testing.T) (address string, s Selection) {
 	}))
 	t.Cleanup(server.Close)
 	t.Setenv(tokenVariable, "SECRET-token")
-	s, _ = Select("", "1970-01-01T00:00:00Z..1970-01-01T03:00:00Z")
+	s, _ = ParseSelection("", "1970-01-01T00:00:00Z..1970-01-01T03:00:00Z")
 	return strings.Replace(server.URL, "//", "//SECRET-user:SECRET-word@", 1) + "?key=SECRET", s
 }
 

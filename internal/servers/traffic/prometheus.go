@@ -44,7 +44,7 @@ func IsURL(path string) bool {
 }
 
 // RedactURL returns a path without the user and the query that a URL may have.
-func Public(path string) string {
+func RedactURL(path string) string {
 	if !IsURL(path) {
 		return path
 	}

@@ -47,7 +47,7 @@ func readSaved(in *trace.Input, text io.Reader) (model.Matrix, error) {
 	if readErr != nil {
 		return nil, err
 	}
-	return readAnswers(bytes.NewReader(textfile.JSON(content)))
+	return readAnswers(bytes.NewReader(textfile.RepairJSON(content)))
 }
 
 // readAnswers reads the saved answers of /api/v1/query in a text.

@@ -33,7 +33,7 @@ type labelMatcher struct {
 var firstMatcher = regexp.MustCompile(`^\s*([a-zA-Z_]\w*)\s*(=~|!~|!=|=)\s*("(?:[^"\\]|\\.)*"|'[^']*'|[^\s,"'{}=~]+)\s*(?:,|$)`)
 
 // ParseSelection reads the values of --match and --period, which may be empty.
-func Select(match, period string) (selection Selection, err error) {
+func ParseSelection(match, period string) (selection Selection, err error) {
 	var p setting.Problems
 	if !selection.parseMatch(match) {
 		p.Add(invalid.Setting("match", match, usererr.Invalid(usererr.This, match, "label matchers of PromQL").

@@ -18,13 +18,13 @@ func TestAPeriodLastsFromASecondTo90Days(t *testing.T) {
 		{period: "90d1s", wantError: "period"},
 		{period: "soon", wantError: "period"},
 	} {
-		_, err := Select("", c.period)
+		_, err := ParseSelection("", c.period)
 		expect.Says(t, c.period, err, c.wantError)
 	}
 }
 
 func TestAQueryNamesItsMetricsAndMatchers(t *testing.T) {
-	selection, err := Select(`job=a,pod!~'b.*'`, "")
+	selection, err := ParseSelection(`job=a,pod!~'b.*'`, "")
 	expect.NoError(t, err)
 
 	expect.Equal(t, "a server", selection.selector("vllm:num_requests_waiting"),
@@ -56,7 +56,7 @@ func TestThePublicPartOfAnAddressHasNoSecret(t *testing.T) {
 		"http":     "http",
 		"s3://a?b": "s3://a?b",
 	} {
-		expect.Equal(t, path, Public(path), want)
+		expect.Equal(t, path, RedactURL(path), want)
 	}
 }
 

@@ -21,17 +21,17 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// Fetch rebuilds the traffic that a Prometheus has seen. context is as for [frommetrics.From].
+// Fetch rebuilds the traffic that a Prometheus has seen. context is as for [frommetrics.Rebuild].
 func Fetch(address string, selection Selection, context int) (*frommetrics.Traffic, error) {
-	if err := input.Check(Public(address)); err != nil {
+	if err := input.CheckAllowed(RedactURL(address)); err != nil {
 		return nil, err
 	}
 	o, err := fetch(address, selection, queryTimeout)
 	if err != nil {
-		return nil, withInputName(Public(address), err)
+		return nil, withInputName(RedactURL(address), err)
 	}
 	t, err := o.rebuild(context)
-	return t, withInputName(Public(address), err)
+	return t, withInputName(RedactURL(address), err)
 }
 
 // fileKind is what a file holds.
@@ -61,7 +61,7 @@ func kindOf(in *trace.Input) fileKind {
 }
 
 // CanRead reports whether a file is one for [Read].
-func Reads(in *trace.Input) bool { return kindOf(in) != otherFile }
+func CanRead(in *trace.Input) bool { return kindOf(in) != otherFile }
 
 // Read is [Fetch] for saved answers, for logs, or for the file in which a run has kept its traffic.
 func Read(inputs []*trace.Input, selection Selection, context int) (t *frommetrics.Traffic, err error) {
@@ -171,7 +171,7 @@ func (o *observation) rebuild(context int) (*frommetrics.Traffic, error) {
 	}
 
 	// The smaller of the two context limits applies, where 0 means that one is unknown.
-	t, err := frommetrics.From(o.servers, cmp.Or(min(context, o.maxContext), context, o.maxContext), o.gatewaySteps...)
+	t, err := frommetrics.Rebuild(o.servers, cmp.Or(min(context, o.maxContext), context, o.maxContext), o.gatewaySteps...)
 	if err != nil {
 		return nil, err
 	}

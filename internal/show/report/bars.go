@@ -29,7 +29,7 @@ type bar struct {
 	Label, Total string
 	Run          int
 	Segments     []barSegment
-	means        compare.Means
+	means        compare.PartMeans
 }
 
 type barSegment struct {
@@ -50,7 +50,7 @@ func (rep *Report) partBars() partBars {
 		g := barGroup{Title: title}
 		for k, r := range rep.runs {
 			if rows := rowsByRunAndGroup[k][i]; rows != nil {
-				g.Bars = append(g.Bars, bar{Label: r.Name, Run: r.number, means: compare.Split(r.Run, detail, rows)})
+				g.Bars = append(g.Bars, bar{Label: r.Name, Run: r.number, means: compare.SplitLatency(r.Run, detail, rows)})
 			}
 		}
 		if g.Bars != nil {
@@ -131,6 +131,6 @@ func htmlBar(b bar) g.Node {
 		label += s.Text + "; "
 		segments = append(segments, h.I(h.Title(s.Text), h.Style("width:"+s.Percent+"%;"+page.Background(s.Key))))
 	}
-	return h.Div(h.Class("bar"), page.OfRun(b.Run),
+	return h.Div(h.Class("bar"), page.RunAttr(b.Run),
 		h.Span(g.Text(b.Label)), h.Div(page.Labelled("img", label), h.TabIndex("0"), segments), h.Span(g.Text(b.Total)))
 }

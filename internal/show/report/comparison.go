@@ -15,7 +15,7 @@ import (
 )
 
 // ComparisonTables lays out a comparison. inFull adds the less common figures and the paired requests.
-func Comparison(r *compare.Result, inFull bool) []page.Table {
+func ComparisonTables(r *compare.Result, inFull bool) []page.Table {
 	tables := []page.Table{headingTable(r, true)}
 	if findings := findingsOf(r); findings != nil {
 		tables = append(tables, page.Table{Findings: findings})
@@ -63,8 +63,8 @@ func findingsOf(r *compare.Result) (findings metrics.Findings) {
 	return findings
 }
 
-// Differences formats differences on one line.
-func Differences(list ...compare.Difference) string {
+// FormatDifferences formats differences on one line.
+func FormatDifferences(list ...compare.Difference) string {
 	var texts []string
 	for _, d := range list {
 		texts = append(texts, fmt.Sprintf("%s: %s → %s", outcomeInWords(d.What), d.Base, d.New))
@@ -81,7 +81,7 @@ func headingTable(r *compare.Result, inFull bool) (t page.Table) {
 
 	label := "changed"
 	for _, d := range r.Changed[:min(len(r.Changed), maxChanges)] {
-		t.AddText(label, Differences(d))
+		t.AddText(label, FormatDifferences(d))
 		label = ""
 	}
 	if more := len(r.Changed) - maxChanges; more > 0 {
@@ -139,7 +139,7 @@ func workRow(r *compare.Result, inFull bool) (label, text string) {
 	case r.SameWork:
 		return "same work", describeWork(r.Base)
 	case inFull:
-		return "work differs", Differences(r.Work...)
+		return "work differs", FormatDifferences(r.Work...)
 	}
 	return "work differs", firstDifference(r.Work)
 }
@@ -147,9 +147,9 @@ func workRow(r *compare.Result, inFull bool) (label, text string) {
 // firstDifference formats the first difference, and counts the others.
 func firstDifference(list []compare.Difference) string {
 	if len(list) < 2 {
-		return Differences(list...)
+		return FormatDifferences(list...)
 	}
-	return Differences(list[0]) + "; " + human.Plural(len(list)-1, "more difference")
+	return FormatDifferences(list[0]) + "; " + human.Plural(len(list)-1, "more difference")
 }
 
 // describeDrafts gives the fraction of accepted draft tokens on each side, unless neither had any.
@@ -313,8 +313,8 @@ func pairsTable(p *compare.Pairs) page.Table {
 	return t
 }
 
-// Variation lays out a workload's variation between repetitions.
-func Variation(v *compare.Variation) page.Table {
+// VariationTable lays out a workload's variation between repetitions.
+func VariationTable(v *compare.Variation) page.Table {
 	t := page.Table{Head: page.Cells("", "free-running", "CV", "replayed", "CV", "reduction"),
 		Note: fmt.Sprintf("Means of %d free-running and %d replayed repetitions. CV = standard deviation ÷ mean; cumulative time = model + tool time.", v.Free, v.Replayed)}
 	formatCV := func(n compare.Number) string {

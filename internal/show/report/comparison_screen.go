@@ -14,22 +14,22 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// Compared holds the comparisons of two sides.
-type Compared struct {
+// Comparisons holds the comparisons of two sides.
+type Comparisons struct {
 	Results []*compare.Result
 	report  *Report // without the data that only its page shows
 }
 
 // Compare compares two sides as a [Report] does. The runs must have been read with [compare.Columns].
-func Compare(base, changed []*runs.Run, o compare.Options) (_ Compared, err error) {
+func Compare(base, changed []*runs.Run, o compare.Options) (_ Comparisons, err error) {
 	rep := newReport([][]*runs.Run{base, changed}, Options{Compare: o})
 	rep.comparisons, err = compare.Systems(base, changed, rep.options.Compare)
-	return Compared{rep.comparisons, rep}, err
+	return Comparisons{rep.comparisons, rep}, err
 }
 
 // Tables lays the comparisons out for a terminal or Markdown. Several get a column for each system, and many, or
 // several loads, a row. inFull gives every comparison in full, with definitions.
-func (c Compared) Tables(inFull bool) []page.Table {
+func (c Comparisons) Tables(inFull bool) []page.Table {
 	const hint = "compare --all shows every figure."
 	results, first := c.Results, c.Results[0]
 	tables := []page.Table{c.report.comparisonAnswer()}
@@ -37,11 +37,11 @@ func (c Compared) Tables(inFull bool) []page.Table {
 	needsRows := len(results) > maxShownInFull || len(results) > 1 && first.Load != ""
 	switch {
 	case inFull && len(results) == 1:
-		return slices.Concat(tables, Comparison(first, true), []page.Table{legendTable(first)})
+		return slices.Concat(tables, ComparisonTables(first, true), []page.Table{legendTable(first)})
 	case inFull:
 		tables = append(tables, systemsTable(results))
 		for _, r := range results {
-			tables = slices.Concat(tables, []page.Table{{Title: pairTitle(r)}}, Comparison(r, true))
+			tables = slices.Concat(tables, []page.Table{{Title: pairTitle(r)}}, ComparisonTables(r, true))
 		}
 		return append(tables, legendTable(first))
 	case needsRows && first.Groups == nil:

@@ -19,7 +19,7 @@ import (
 func screenOf(t *testing.T, all bool, rep *Report) string {
 	t.Helper()
 	var b strings.Builder
-	check(t, page.WriteText(&b, Compared{rep.comparisons, rep}.Tables(all), false))
+	check(t, page.WriteText(&b, Comparisons{rep.comparisons, rep}.Tables(all), false))
 	return b.String()
 }
 

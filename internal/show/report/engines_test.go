@@ -21,7 +21,7 @@ func TestPartsOfASmallRun(t *testing.T) {
 	r := reportOf(t, simulate(t, "run", "mooncake.yaml", "trace.path="+path, "cluster.num_instances=1", "engine.vllm.async_scheduling=false",
 		"latency.model=fixed", "latency.prefill_ms=10", "latency.decode_ms=1")).runs[0]
 	for row, want := range []map[string]float64{{"own_prefill": 10, "others_prefill": 10, "decode": 4}, {"queue": 0.5, "own_prefill": 11, "decode": 1}} {
-		for k, ms := range compare.Split(r.Run, compare.DetailOf(r.Run), []int32{int32(row)}) {
+		for k, ms := range compare.SplitLatency(r.Run, compare.DetailOf(r.Run), []int32{int32(row)}) {
 			if key := compare.PartNames[k].Key; ms != want[key] {
 				t.Errorf("request %d: %s is %v ms, want %v", row, key, ms, want[key])
 			}
@@ -49,7 +49,7 @@ func TestPartsAndTimelinesHoldForEveryKindOfEngine(t *testing.T) {
 			r := reportOf(t, simulate(t, "run", "mooncake.yaml", append([]string{trace, "output.timeline=true", "engine.block_size=64", "cluster.num_instances=2"}, c.set...)...)).runs[0]
 			sums, detail := map[string]float64{}, compare.DetailOf(r.Run)
 			for row, e2e := range r.Requests.Numbers("e2e_ms") {
-				parts := compare.Split(r.Run, detail, []int32{int32(row)})
+				parts := compare.SplitLatency(r.Run, detail, []int32{int32(row)})
 				for k, ms := range parts {
 					if sums[compare.PartNames[k].Key] += ms; ms < -1e-5 || !(math.Abs(parts.Total()-e2e) < 1e-6) {
 						t.Fatalf("request %d: parts %v of %v ms", row, parts, e2e)

@@ -19,7 +19,7 @@ func (rep *Report) findings() metrics.Findings {
 		sources = append(sources, findingSource{s.name, compare.FindingsOf(plainRuns(s.runs))})
 	}
 	findings := attributeFindings(sources)
-	findings.Join(study.AcrossEngines(pools)...)
+	findings.Join(study.WarnOfMixedCalibrations(pools)...)
 	return findings
 }
 

@@ -32,7 +32,7 @@ func topicOf(key string) string {
 	case detailKey.MatchString(rest):
 		return section
 	}
-	return cmp.Or(tunable.Of(rest).Topic, page.PlainSection.ReplaceAllString(rest, ""))
+	return cmp.Or(tunable.Lookup(rest).Topic, page.PlainSection.ReplaceAllString(rest, ""))
 }
 
 // describeSetting describes a setting of the run. isDetail reports that another setting usually stands for it.
@@ -47,7 +47,7 @@ func (r *run) describeSetting(key, value string) (text string, isDetail bool) {
 		value += "0"
 	}
 
-	text = strings.Replace(tunable.Of(rest).Phrase, "*", value, 1)
+	text = strings.Replace(tunable.Lookup(rest).Phrase, "*", value, 1)
 	switch {
 	case rest == "num_instances":
 		n, _ := strconv.Atoi(value)
@@ -87,7 +87,7 @@ func (l settingsLabel) parts() []string {
 func (rep *Report) settingLabels(keep func(key string) bool) []settingsLabel {
 	labels := make([]settingsLabel, len(rep.runs))
 	details := make([][]string, len(rep.runs))
-	for i, choices := range compare.Choices(plainRuns(rep.runs)) {
+	for i, choices := range compare.VaryingUserSettings(plainRuns(rep.runs)) {
 		r := rep.runs[i]
 		l := &labels[i]
 		if rep.anyRun(func(other *run) bool { return other.IsLive() != r.IsLive() }) {

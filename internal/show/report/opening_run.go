@@ -198,7 +198,7 @@ func (r *run) verdict() slo.Verdict {
 	if s == nil {
 		return slo.Unmeasured
 	}
-	return slo.Of(s).Judge(r.target.Attain)
+	return slo.FactsOf(s).Judge(r.target.Attain)
 }
 
 func (r *run) meetsSLO() bool { return r.verdict() == slo.Met }
@@ -241,12 +241,12 @@ func (r *run) answer() page.Answer {
 		sentences = append(sentences, "No request was measured against the SLO.")
 	}
 	if class, lowest := r.weakestClass(); class != "" && r.Targets().OwnTargets() == nil {
-		sentences = append(sentences, fmt.Sprintf("The class %s reached %s.", class, page.Attained(&lowest)))
+		sentences = append(sentences, fmt.Sprintf("The class %s reached %s.", class, page.FormatAttainment(&lowest)))
 	}
 
 	// If the simulation meets the SLO and the log misses it, the headline already says so.
 	if inHeadline := verdict == slo.Met && logMisses; !math.IsNaN(logged) && !inHeadline {
-		sentences = append(sentences, fmt.Sprintf("The times in your log give an SLO attainment of %s%s.", page.Attained(&logged), human.InClass(r.Summary.Get(summarykey.LoggedAttainmentClass).Str)))
+		sentences = append(sentences, fmt.Sprintf("The times in your log give an SLO attainment of %s%s.", page.FormatAttainment(&logged), human.InClass(r.Summary.Get(summarykey.LoggedAttainmentClass).Str)))
 	}
 	if !hasSLO {
 		sentences = append(sentences, "To judge the latencies, run it with an SLO such as --slo 'ttft<=1s,tpot<=50ms'.")
@@ -265,7 +265,7 @@ func (rep *Report) tiles(group []*run) (tiles []page.Tile) {
 	case rep.judgesAttainment():
 		tiles = append(tiles, page.AttainmentTile(&attainment, page.All(group, (*run).meetsSLO)))
 	default:
-		tiles = append(tiles, page.Tile{Value: page.Attained(&attainment), Name: "within the SLO"})
+		tiles = append(tiles, page.Tile{Value: page.FormatAttainment(&attainment), Name: "within the SLO"})
 	}
 
 	perHour, perMillion := rep.meanCosts(group)

@@ -145,7 +145,7 @@ func (rep *Report) describeDifferences() string {
 
 // differingTopics names what the runs differ in.
 func (rep *Report) differingTopics() (topics []string) {
-	for _, choices := range compare.Choices(plainRuns(rep.runs)) {
+	for _, choices := range compare.VaryingUserSettings(plainRuns(rep.runs)) {
 		for _, key := range slices.Sorted(maps.Keys(choices)) {
 			topics = page.AppendNew(topics, topicOf(key))
 		}
@@ -203,7 +203,7 @@ func (rep *Report) describeAttainments(systems []system) string {
 		if attainment := meanOf(s.runs, (*run).attainment); !math.IsNaN(attainment) {
 			attainments = append(attainments, attainment)
 			bounds = page.AppendNew(bounds, s.runs[0].Targets().String())
-			perSystem = append(perSystem, page.Attained(&attainment)+" in "+s.name)
+			perSystem = append(perSystem, page.FormatAttainment(&attainment)+" in "+s.name)
 		}
 	}
 
@@ -214,7 +214,7 @@ func (rep *Report) describeAttainments(systems []system) string {
 		text += bounds[0]
 	}
 	if len(perSystem) > maxCards {
-		return text + " is " + formatRange(page.Attained(new(slices.Min(attainments))), page.Attained(new(slices.Max(attainments)))) + "."
+		return text + " is " + formatRange(page.FormatAttainment(new(slices.Min(attainments))), page.FormatAttainment(new(slices.Max(attainments)))) + "."
 	}
 	return text + " is " + page.ListOf(perSystem) + "."
 }

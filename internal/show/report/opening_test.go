@@ -144,8 +144,8 @@ func TestRepetitionsShareANameAndAColour(t *testing.T) {
 }
 
 func TestAnAttainmentHasOneValueOnAPage(t *testing.T) {
-	if share := 0.98996; page.Attained(&share) != "98.9 %" || formatQuantity(share, "share") != "98.9 %" {
-		t.Errorf("%s and %s", page.Attained(&share), formatQuantity(share, "share"))
+	if share := 0.98996; page.FormatAttainment(&share) != "98.9 %" || formatQuantity(share, "share") != "98.9 %" {
+		t.Errorf("%s and %s", page.FormatAttainment(&share), formatQuantity(share, "share"))
 	}
 }
 
@@ -178,7 +178,7 @@ func TestManySystemsAreOneTable(t *testing.T) {
 		dirs = append(dirs, onH100(t, fmt.Sprint("n", n+1), fmt.Sprint("cluster.num_instances=", n+1), "limits.requests=5"))
 	}
 	rep := reportOf(t, dirs...)
-	for name, tables := range map[string][]page.Table{"report": rep.Tables(), "compare": Compared{rep.comparisons, rep}.Tables(false)} {
+	for name, tables := range map[string][]page.Table{"report": rep.Tables(), "compare": Comparisons{rep.comparisons, rep}.Tables(false)} {
 		tables = slices.DeleteFunc(tables, func(t page.Table) bool { return t.Rows == nil })
 		if len(tables) != 1 || len(tables[0].Rows) != 5 {
 			t.Errorf("%s: %v", name, tables)

@@ -30,7 +30,7 @@ type Report struct {
 	runs        []*run
 	systems     []system
 	comparisons []*compare.Result // a comparison of each later group with the first
-	diagnosis   *Why
+	diagnosis   *Diagnosis
 }
 
 // run is a run with the other files that a report shows.
@@ -131,7 +131,7 @@ func (rep *Report) comparisonTables() (tables [][]page.Table) {
 		// The report shows these elsewhere.
 		brief.Base.Findings = nil
 		brief.New.Findings = nil
-		list := Comparison(&brief, false)
+		list := ComparisonTables(&brief, false)
 		list[0].Title = comparisonTitle(c)
 		if len(c.New.Runs) == 1 {
 			list[0].Run = 1 + slices.IndexFunc(rep.runs, func(r *run) bool { return r.Name == c.New.Name })

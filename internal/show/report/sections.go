@@ -33,14 +33,14 @@ func (rep *Report) sections(distributions, overTime []page.Plot, flatNote string
 		rep.placementSection(),
 		rep.requestsSection(),
 		rep.detailSection("setup", "Setup", page.HTMLTable(rep.setupTable())),
-		page.Folded("definitions", "Definitions", page.HTMLTable(rep.definitionsTable())),
+		page.FoldedSection("definitions", "Definitions", page.HTMLTable(rep.definitionsTable())),
 	)
 }
 
 // detailSection renders a section that the page of a comparison folds.
 func (rep *Report) detailSection(id, title string, content ...g.Node) g.Node {
 	if rep.comparisons != nil {
-		return page.Folded(id, title, content...)
+		return page.FoldedSection(id, title, content...)
 	}
 	return page.Section(id, title, content...)
 }
@@ -82,7 +82,7 @@ func (rep *Report) comparisonSection() g.Node {
 	for i, tables := range rep.comparisonTables() {
 		content = append(content, page.Collapsible(i == 0, tables...))
 	}
-	section := page.Folded
+	section := page.FoldedSection
 	if slices.ContainsFunc(rep.comparisons, func(c *compare.Result) bool { return c.Groups != nil }) { // the user has asked for them
 		section = page.Section
 	}
@@ -185,5 +185,5 @@ func zoomable(content ...g.Node) g.Node {
 // htmlTile renders a name and a value as a tile.
 func htmlTile(row []page.Cell) g.Node {
 	name, value := row[0], row[1]
-	return h.Div(h.B(page.OfRun(value.Run), h.Data("key", value.Key), g.Text(value.Text)), h.Span(page.WithTooltip(name.Text, name.Help)))
+	return h.Div(h.B(page.RunAttr(value.Run), h.Data("key", value.Key), g.Text(value.Text)), h.Span(page.WithTooltip(name.Text, name.Help)))
 }

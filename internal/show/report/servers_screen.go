@@ -12,8 +12,8 @@ import (
 
 // ServerTables lays out the comparison of two servers that replayed one workload in turn. It says first which is
 // faster, under the addresses that the user gave, and then whether both did the same work. inFull is as in
-// [Compared.Tables].
-func (c Compared) ServerTables(baseAddress, newAddress string, inFull bool) []page.Table {
+// [Comparisons.Tables].
+func (c Comparisons) ServerTables(baseAddress, newAddress string, inFull bool) []page.Table {
 	if len(c.Results) > 1 { // a server changed between the repetitions
 		return c.Tables(inFull)
 	}
@@ -21,7 +21,7 @@ func (c Compared) ServerTables(baseAddress, newAddress string, inFull bool) []pa
 	r := c.Results[0]
 	answer := page.Table{Title: serversHeadline(r, baseAddress, newAddress)}
 	if inFull {
-		return slices.Concat([]page.Table{answer}, Comparison(r, true), []page.Table{legendTable(r)})
+		return slices.Concat([]page.Table{answer}, ComparisonTables(r, true), []page.Table{legendTable(r)})
 	}
 
 	answer.AddText(workRow(r, false))

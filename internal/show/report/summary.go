@@ -193,7 +193,7 @@ func (rep *Report) differingRequestsTable() page.Table {
 			continue
 		}
 		e2eMs := r.OfMeasured("e2e_ms")
-		for i, row := range runs.Pair(first.Run, r.Run) {
+		for i, row := range runs.PairRequests(first.Run, r.Run) {
 			if row < 0 {
 				continue
 			}

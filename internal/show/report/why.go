@@ -9,19 +9,19 @@ import (
 )
 
 // Diagnosis says why a run missed its target, and which changes help most.
-type Why struct {
+type Diagnosis struct {
 	Cause   string
-	Changes []Changes
+	Changes []ChangeTable
 	Notes   []string
 }
 
-// Changes is a table of changes to a run's settings.
-type Changes struct {
+// ChangeTable is a table of changes to a run's settings.
+type ChangeTable struct {
 	Head []string
 	Rows []Change
 }
 
-// Change is a row of [Changes].
+// Change is a row of [ChangeTable].
 type Change struct {
 	Flags, Price string
 	Cells        []string // the last says whether it meets the target
@@ -37,19 +37,19 @@ func (rep *Report) Missed() *runs.Run {
 }
 
 // Explain puts a diagnosis of [Report.Missed] on the first screen.
-func (rep *Report) Explain(w *Why) { rep.diagnosis = w }
+func (rep *Report) Explain(w *Diagnosis) { rep.diagnosis = w }
 
 // addDiagnosis adds a diagnosis, which may be nil, to the opening.
-func addDiagnosis(o *page.Opening, w *Why) {
+func addDiagnosis(o *page.Opening, w *Diagnosis) {
 	if w == nil {
 		return
 	}
 	o.Answer.Reasons = append([]string{w.Cause}, o.Answer.Reasons...)
-	o.Changes = h.Div(h.ID("changes"), g.Map(w.Changes, Changes.render),
+	o.Changes = h.Div(h.ID("changes"), g.Map(w.Changes, ChangeTable.render),
 		g.Map(w.Notes, func(text string) g.Node { return page.Paragraph("note", text) }))
 }
 
-func (t Changes) render() g.Node {
+func (t ChangeTable) render() g.Node {
 	row := func(c Change) g.Node {
 		last := len(c.Cells) - 1
 		style := page.Bad

@@ -19,7 +19,7 @@ func axisPhrase(axis, values string) string {
 	_, pool, rest := tunable.Split(axis)
 
 	// In a phrase, * stands for the values.
-	phrase := tunable.Of(rest).Phrase
+	phrase := tunable.Lookup(rest).Phrase
 	switch {
 	case axis == "pools" && values == study.OnePool:
 		return "one pool"

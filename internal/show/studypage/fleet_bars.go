@@ -114,7 +114,7 @@ func rivalBars(r *study.Recommendation) (bars []fleetBar) {
 
 		b := fleetBar{"With " + axisPhrase(a.Axis, alternativeValue(&a)), compareWithBest(a.Fleet, r), a.Fleet, costlierColour}
 		if how, lever := leverChange(&a, r.Best); how != "" {
-			b.name = human.Capital(how) + " " + lever
+			b.name = human.Capitalize(how) + " " + lever
 		}
 		if a.Advisory && isCheaper(a.Fleet, r.Best) {
 			b.remark = "only if you supply that router"
@@ -193,8 +193,8 @@ func cheaperFailures(best *study.Fleet, records []study.Record) []study.Record {
 
 // fleetOfRecord returns the little that a row of results.csv says about its fleet.
 func fleetOfRecord(t study.Record) *study.Fleet {
-	f := &study.Fleet{GPUs: t.Number("gpus"), USDPerHour: study.Known(t.Number("usd_per_hour")), Attainment: study.Known(t.Number("attainment"))}
-	f.Attainment = cmp.Or(study.Known(t.Number(study.LowestColumn)), f.Attainment)
+	f := &study.Fleet{GPUs: t.Number("gpus"), USDPerHour: study.FiniteOrNil(t.Number("usd_per_hour")), Attainment: study.FiniteOrNil(t.Number("attainment"))}
+	f.Attainment = cmp.Or(study.FiniteOrNil(t.Number(study.LowestColumn)), f.Attainment)
 	f.System = formatGPUs(f)
 	if gpu := t[tunable.GPU]; gpu != "" {
 		f.System = human.Short(f.GPUs) + " × " + gpu
@@ -211,7 +211,7 @@ func costliestFailure(failed []study.Record) fleetBar {
 		return cmp.Or(cmp.Compare(bar(a).length(), bar(b).length()), cmp.Compare(a.Number("attainment"), b.Number("attainment")))
 	}))
 	if b.fleet.Attainment != nil {
-		b.remark = "SLO attainment " + page.Attained(b.fleet.Attainment) + ", but misses the SLO"
+		b.remark = "SLO attainment " + page.FormatAttainment(b.fleet.Attainment) + ", but misses the SLO"
 	}
 	return b
 }

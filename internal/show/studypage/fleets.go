@@ -103,7 +103,7 @@ func describePool(f *study.Fleet, d *metrics.Deployment) string {
 		isForThisPool := func(other study.Repair) bool { return other.Key == r.Key && other.Pool == d.Name }
 		switch value := human.Count(float64(r.Value)); {
 		case r.Pool != d.Name && (r.Pool != "" || slices.ContainsFunc(f.Repairs, isForThisPool)):
-		case r.Key == tunable.Context:
+		case r.Key == tunable.MaxModelLen:
 			lowered = append(lowered, "the context lowered to "+value+" tokens")
 		default:
 			lowered = append(lowered, "the batch lowered to "+value+page.Plural(float64(r.Value), " sequence"))
@@ -288,8 +288,8 @@ func addSavings(t *page.Table, r *study.Recommendation, m outputMedium) {
 
 func formatGPUs(f *study.Fleet) string { return human.Short(f.GPUs) + page.Plural(f.GPUs, " GPU") }
 
-// Brief describes a fleet in one line.
-func Brief(f *study.Fleet) string {
+// BriefFleet describes a fleet in one line.
+func BriefFleet(f *study.Fleet) string {
 	if f.USDPerHour == nil {
 		return f.System
 	}
@@ -326,9 +326,9 @@ func remainingSettings(f *study.Fleet) string {
 func decidingAttainment(f *study.Fleet, t *study.Target) string {
 	attainment, scope := f.Deciding(t)
 	if scope == "" {
-		return page.Attained(attainment)
+		return page.FormatAttainment(attainment)
 	}
-	return page.Attained(attainment) + " (" + scope + ")"
+	return page.FormatAttainment(attainment) + " (" + scope + ")"
 }
 
 // missedPeak continues an attainment with the quarter of an hour that is far worse, or is "".
@@ -336,7 +336,7 @@ func missedPeak(f *study.Fleet) string {
 	if f.MissedPeak == nil {
 		return ""
 	}
-	return fmt.Sprintf("but %s in the quarter of an hour from %s", page.Attained(&f.MissedPeak.Attainment), human.Clock(f.MissedPeak.StartMs))
+	return fmt.Sprintf("but %s in the quarter of an hour from %s", page.FormatAttainment(&f.MissedPeak.Attainment), human.Clock(f.MissedPeak.StartMs))
 }
 
 // describePrediction gives the SLO attainment of a fleet, a remark on that, and its latencies.
@@ -359,7 +359,7 @@ func describePrediction(f *study.Fleet, t *study.Target, remark string) string {
 func describeAttainment(f *study.Fleet, t *study.Target) string {
 	text := describePrediction(f, t, "")
 	if f.LongPrompts != nil {
-		text += "; longest 5 % of prompts: " + page.Attained(f.LongPrompts)
+		text += "; longest 5 % of prompts: " + page.FormatAttainment(f.LongPrompts)
 	}
 	return text
 }
@@ -386,7 +386,7 @@ func describeVerdict(f *study.Fleet, t *study.Target) string {
 	switch {
 	case f.LogDiffers():
 		p := f.Logged.Attainment
-		return fmt.Sprintf("%s%s in the simulation, but %s in your log", page.Attained(&p.Simulated), human.InClass(p.Class), page.Attained(&p.Measured))
+		return fmt.Sprintf("%s%s in the simulation, but %s in your log", page.FormatAttainment(&p.Simulated), human.InClass(p.Class), page.FormatAttainment(&p.Measured))
 	case f.Unscaled:
 		return text + " at that fixed size, without the autoscaler"
 	case f.Meets:

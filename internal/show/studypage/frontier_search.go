@@ -117,9 +117,9 @@ func (t *tradeoff) tables(title string, curves, rivals []costCurve) (tables []pa
 			continue
 		}
 
-		width := screen.Columns(c.name)
+		width := screen.TextWidth(c.name)
 		for _, cell := range column {
-			width = max(width, screen.Columns(cell.Text))
+			width = max(width, screen.TextWidth(cell.Text))
 		}
 
 		if tables == nil || usedWidth+gap+width > screenWidth {

@@ -180,7 +180,7 @@ func extendAboveTop(p *page.Plot, curve [][2]float64) [][2]float64 {
 
 // withBand adds the area between two curves of the banded series, if they share some loads.
 func (c *loadChart) withBand(series []page.Series, name string, a, b [][2]float64) []page.Series {
-	if band := page.Between(a, b); band != nil {
+	if band := page.BandBetween(a, b); band != nil {
 		return append(series, page.Series{Name: name, Colour: c.bandedIndex + 1, Band: band})
 	}
 	return series

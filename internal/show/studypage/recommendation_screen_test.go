@@ -98,7 +98,7 @@ func TestAClearlyBetterFleetOfTheSamePriceIsNamed(t *testing.T) {
 	} {
 		other := &study.Fleet{GPUs: c.gpus, Attainment: &c.other, Estimated: c.estimated, Digest: "other"}
 		r := &study.Recommendation{Best: fleetOf(t, `{}`, ""), Comparisons: []study.Comparison{},
-			Alternatives: []study.Alternative{{Axis: tunable.TensorParallel, Value: study.Literal("8"), Fleet: other}}}
+			Alternatives: []study.Alternative{{Axis: tunable.TensorParallel, Value: study.LabelJSON("8"), Fleet: other}}}
 		r.Best.Attainment = &c.own
 		screen, html := screenAndPage(t, r) // the user has not named the axis
 		expect.Same(t, c.name, strings.Contains(screen, "instead TP 8: 4 GPUs; 99.1 % meet the SLO, which is clearly better"), c.want)
@@ -111,7 +111,7 @@ func TestAlternativesOfOnePriceGiveTheRangeOfTheirAttainments(t *testing.T) {
 	r := &study.Recommendation{Best: fleetOf(t, `{}`, "")}
 	for _, tp := range []float64{2, 8} {
 		f := &study.Fleet{GPUs: 8, Attainment: new(0.95 + tp/200)}
-		r.Alternatives = append(r.Alternatives, study.Alternative{Axis: tunable.TensorParallel, Value: study.Literal(human.Count(tp)), Fleet: f})
+		r.Alternatives = append(r.Alternatives, study.Alternative{Axis: tunable.TensorParallel, Value: study.LabelJSON(human.Count(tp)), Fleet: f})
 	}
 	screen, _ := screenAndPage(t, r)
 	wantAll(t, screen, "instead TP 2, 8: 8 GPUs; 96.0 % to 99.0 % meet the SLO")

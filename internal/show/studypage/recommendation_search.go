@@ -47,7 +47,7 @@ func describeUntried(r *study.Recommendation, m outputMedium) string {
 		case vllmBudgetKey, sglangBudgetKey:
 		case tunable.Router:
 			names = append(names, "routers")
-		case tunable.HostGiB, tunable.HostRatio, tunable.MemoryShare:
+		case tunable.HostGiB, tunable.HostRatio, tunable.GPUMemoryUtilization:
 			names = append(names, "a higher "+axis)
 		default:
 			names = append(names, study.ShortAxis(axis))
@@ -89,7 +89,7 @@ func InterruptedTable(f *study.Fleet, target *study.Target, confirmed bool) page
 	if confirmed {
 		t.Title = "Interrupted: this fleet is confirmed, but its comparisons, its headroom and its warnings are missing."
 	}
-	t.AddText("best so far", Brief(f))
+	t.AddText("best so far", BriefFleet(f))
 	t.AddText("settings", remainingSettings(f))
 	t.AddText("load", describeLoad(&study.Recommendation{Best: f}))
 	t.AddText("SLO", describeTarget(target, f.Load))

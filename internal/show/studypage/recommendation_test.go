@@ -63,8 +63,8 @@ func TestTheMostTrafficComesFirstWithItsLevers(t *testing.T) {
 	r.Best.Load = &metrics.Load{Users: new(85), Scale: 1, Speedup: 1, Reached: true}
 	r.OneFewer = fleetOf(t, `{}`, "")
 	r.Alternatives = []study.Alternative{
-		{Axis: "cluster.cache.l1_ratio", Value: study.Literal("default")},
-		{Axis: "cluster.cache.storage", Value: study.Literal("store"), Fleet: fleetOf(t, `{"cluster.cache.storage.gib_per_gpu": 140}`, "")},
+		{Axis: "cluster.cache.l1_ratio", Value: study.LabelJSON("default")},
+		{Axis: "cluster.cache.storage", Value: study.LabelJSON("store"), Fleet: fleetOf(t, `{"cluster.cache.storage.gib_per_gpu": 140}`, "")},
 	}
 	screen, page := screenAndPage(t, r)
 	wantAll(t, screen, "serve m. most traffic 85 users", "needs CPU offload of 393 GiB", "without host-cache: none found up to 4 GPUs", "with store: 4 GPUs")
@@ -79,7 +79,7 @@ func TestTheMostTrafficComesFirstWithItsLevers(t *testing.T) {
 
 func TestTheClosestFleetHasItsRepairsAndItsOverload(t *testing.T) {
 	r := &study.Recommendation{Closest: fleetOf(t, `{"latency.weights": "fp8"}`, "")}
-	r.Closest.Repairs = []study.Repair{{Key: tunable.Context, Value: 48128}}
+	r.Closest.Repairs = []study.Repair{{Key: tunable.MaxModelLen, Value: 48128}}
 	r.Findings.Add("overload", "Too slow: add instances.")
 	screen, page := screenAndPage(t, r)
 	opening, _, _ := strings.Cut(page, "<main")
@@ -111,7 +111,7 @@ func TestABarTellsSplitsFromBuckets(t *testing.T) {
 
 func TestBucketsPayOnlyIfTheyCostLess(t *testing.T) {
 	of := func(value string, gpus float64) (a study.Alternative) {
-		a.Axis, a.Value = "pools", study.Literal(value)
+		a.Axis, a.Value = "pools", study.LabelJSON(value)
 		if gpus > 0 {
 			a.Fleet = &study.Fleet{GPUs: gpus}
 		}
@@ -138,7 +138,7 @@ func TestAlternativesNameTheirBorders(t *testing.T) {
 		"buckets at 8192, strict": "buckets at 8192 (strict): 2 GPUs",
 	} {
 		var table page.Table
-		stored := &study.Recommendation{Alternatives: []study.Alternative{{Axis: "pools", Value: study.Literal(label), Fleet: &study.Fleet{GPUs: 2}}}, Best: new(study.Fleet)}
+		stored := &study.Recommendation{Alternatives: []study.Alternative{{Axis: "pools", Value: study.LabelJSON(label), Fleet: &study.Fleet{GPUs: 2}}}, Best: new(study.Fleet)}
 		stored.RestoreBorders()
 		addAlternatives(&table, stored, onScreen)
 		if got := table.Rows[0][1].Text; got != want {

@@ -46,7 +46,7 @@ func OpenStudy(path string) (*Study, error) {
 	recommends := has(study.RecommendationFile)
 	if !recommends && !has(study.SweepFile) {
 		if has(study.TrialsDir) {
-			return nil, study.Unfinished(dir)
+			return nil, study.UnfinishedError(dir)
 		}
 		return nil, nil
 	}

@@ -107,7 +107,7 @@ func (s *Spans) endStep(task *trace.Task, id string, o timeline.Observed) {
 func (s *Spans) sendTask(task *trace.Task) {
 	t := s.openTasks[task]
 	delete(s.openTasks, task)
-	t.timeline = timeline.Place(task, s.Speedup, t.observedSteps)
+	t.timeline = timeline.PlaceTask(task, s.Speedup, t.observedSteps)
 	if len(t.timeline.Steps) > 0 {
 		s.Exporter.enqueue(t)
 	}

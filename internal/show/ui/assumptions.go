@@ -20,7 +20,7 @@ import (
 
 // isAboutLoad reports whether a finding tells how servers bore their load, which says nothing of a setup that would not start.
 func isAboutLoad(f metrics.Finding) bool {
-	return slo.OfStrain(f) || slices.Contains([]string{
+	return slo.DescribesStrain(f) || slices.Contains([]string{
 		"long_prompts", "rejected", "saturated", "not_completed", "short_window", "thin_evidence", "fragile", "idle_instances", "unbalanced_ranks",
 	}, f.Code)
 }

@@ -70,7 +70,7 @@ func (fields fieldsByName) label(mention string) string {
 // withCapital begins a text with a capital, unless its first word is a name such as that of a file.
 func withCapital(text string) string {
 	if firstWord, _, _ := strings.Cut(text, " "); plainWord.MatchString(firstWord) {
-		return human.Capital(text)
+		return human.Capitalize(text)
 	}
 	return text
 }

@@ -180,7 +180,7 @@ func (s *Server) cardValues(search *fleetSearch, fleet *study.Fleet) formValues 
 	}
 	settings = append(settings, fleet.Settings...)
 	for _, repair := range fleet.Repairs {
-		settings.Add(tunable.In(human.Join(".", "cluster", repair.Pool), repair.Key), repair.Value)
+		settings.Add(tunable.PoolKey(human.Join(".", "cluster", repair.Pool), repair.Key), repair.Value)
 	}
 
 	s.applySettings(card, setupLetter, upload{kind: fleetSettings, name: fleet.System, settings: settings})

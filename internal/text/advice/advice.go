@@ -28,8 +28,8 @@ func (a Advice) To(value any) Advice {
 
 func (a Advice) String() string { return a.Text }
 
-// Among returns the advice among the arguments of a format, or none.
-func Among(args ...any) Advice {
+// FromArgs returns the advice among the arguments of a format, or none.
+func FromArgs(args ...any) Advice {
 	for _, arg := range args {
 		if a, ok := arg.(Advice); ok {
 			return a

@@ -17,7 +17,7 @@ func TestAMessageWithoutItsAdviceIsASentence(t *testing.T) {
 		{"Check: times are spread %s.", On("trace.rows", "(--rows logged keeps them)"), "trace.rows", "Check: times are spread."},
 		{"The server has %s: leave it out.", "--enable-lora", "", "The server has --enable-lora: leave it out."},
 	} {
-		a := Among(1, c.arg)
+		a := FromArgs(1, c.arg)
 		if got := a.RemoveFrom(fmt.Sprintf(c.format, c.arg)); got != c.want || a.Key != c.key {
 			t.Errorf("%q on %q, want %q on %q", got, a.Key, c.want, c.key)
 		}

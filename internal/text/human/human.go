@@ -128,12 +128,12 @@ func Clock(ms float64) string {
 // Percent formats a fraction: 0.03 is 3 %.
 func Percent(fraction float64) string { return Unit(Short(100*fraction), "%") }
 
-// Attained returns the percentage of an attainment, rounded down to one decimal: it is 100 only if
+// AttainmentPercent returns the percentage of an attainment, rounded down to one decimal: it is 100 only if
 // no call misses, and never reaches a target that was missed.
-func Attained(fraction float64) float64 { return math.Floor(float64(1000*fraction)+1e-9) / 10 }
+func AttainmentPercent(fraction float64) float64 { return math.Floor(float64(1000*fraction)+1e-9) / 10 }
 
 // Attainment formats an attainment: 2,999 of 3,000 is 99.9 %.
-func Attainment(fraction float64) string { return Unit(Fixed(Attained(fraction), 1), "%") }
+func Attainment(fraction float64) string { return Unit(Fixed(AttainmentPercent(fraction), 1), "%") }
 
 // Change formats a ratio as a signed percentage: 0.892 is −10.8 %.
 func Change(ratio float64) string { return Unit(Points(ratio), "%") }
@@ -186,11 +186,11 @@ func Sentence(clause string) string {
 	if clause == "" {
 		return ""
 	}
-	return Capital(clause) + "."
+	return Capitalize(clause) + "."
 }
 
-// Capital returns a text with its first letter in upper case.
-func Capital(text string) string {
+// Capitalize returns a text with its first letter in upper case.
+func Capitalize(text string) string {
 	if text == "" {
 		return ""
 	}

@@ -35,7 +35,7 @@ func TestOnlyOneIsSingular(t *testing.T) {
 }
 
 func TestWrappingKeepsANumberWithItsUnitAndStatistic(t *testing.T) {
-	got := strings.Join(Hang("! ", "waits of p90 12 ms and 3 % lost", 12), "|")
+	got := strings.Join(HangingIndent("! ", "waits of p90 12 ms and 3 % lost", 12), "|")
 	if want := "! waits of|  p90 12 ms|  and 3 %|  lost"; got != want {
 		t.Errorf("%q, want %q", got, want)
 	}

@@ -45,8 +45,8 @@ func isStatistic(word string) bool {
 	return slices.Contains([]string{"min", "mean", "p50", "p90", "p95", "p99", "max"}, word)
 }
 
-// Hang wraps a text beside a label, which stands only in the first line.
-func Hang(label, s string, width int) []string {
+// HangingIndent wraps a text beside a label, which stands only in the first line.
+func HangingIndent(label, s string, width int) []string {
 	indent := utf8.RuneCountInString(label)
 	lines := Wrap(s, width-indent)
 	for i := range lines {

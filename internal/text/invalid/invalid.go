@@ -20,31 +20,31 @@ func Setting(field string, value any, message *usererr.Error) *setting.Error {
 	}
 }
 
-// Name is the error for a name that a catalogue lacks.
-type Name struct {
+// NameError is the error for a name that a catalogue lacks.
+type NameError struct {
 	Name    string
 	Wording *usererr.Error
 }
 
-func (e *Name) Error() string { return e.Wording.Error() }
+func (e *NameError) Error() string { return e.Wording.Error() }
 
 // Message returns the error as a statement and its remedies.
-func (e *Name) Message() *usererr.Error { return e.Wording }
+func (e *NameError) Message() *usererr.Error { return e.Wording }
 
-// Layout is the error for a parallel size by which a model cannot be sharded.
-type Layout struct {
+// LayoutError is the error for a parallel size by which a model cannot be sharded.
+type LayoutError struct {
 	Key     string         // the key of the parallel size, with its section
 	Wording *usererr.Error // in which [usererr.This] stands for the key
 }
 
-func (e *Layout) Error() string { return e.Message().Error() }
+func (e *LayoutError) Error() string { return e.Message().Error() }
 
 // Message returns the error as a statement and its remedies.
-func (e *Layout) Message() *usererr.Error { return e.Wording.ForSetting(e.Key) }
+func (e *LayoutError) Message() *usererr.Error { return e.Wording.ForSetting(e.Key) }
 
-// In prefixes the keys in err with the path of their section, unless a key is the section itself.
+// InSection prefixes the keys in err with the path of their section, unless a key is the section itself.
 // Other errors are unchanged.
-func In(section string, err error) error {
+func InSection(section string, err error) error {
 	var p setting.Problems
 	for _, e := range setting.All(err) {
 		if e.Field != section {

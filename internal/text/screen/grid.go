@@ -11,8 +11,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
-// Columns returns the width of a text on a screen.
-func Columns(s string) int { return text.StringWidthWithoutEscSequences(s) }
+// TextWidth returns the width of a text on a screen.
+func TextWidth(s string) int { return text.StringWidthWithoutEscSequences(s) }
 
 // tableLayout lays out a table's cells on a screen. Cells are never broken, except for long names and a last
 // column of words.
@@ -66,7 +66,7 @@ func (l *tableLayout) numColumns() (n int) {
 func columnWidth(rows [][]Cell, column int) (width int) {
 	for _, row := range rows {
 		if column < len(row) {
-			width = max(width, Columns(row[column].Text))
+			width = max(width, TextWidth(row[column].Text))
 		}
 	}
 	return width
@@ -130,7 +130,7 @@ func (l *tableLayout) breakNames(excess int) {
 	var rows [][]Cell
 	for _, row := range l.rows {
 		rows = append(rows, row)
-		if len(row) == 0 || Columns(strings.TrimSpace(row[0].Text)) <= room {
+		if len(row) == 0 || TextWidth(strings.TrimSpace(row[0].Text)) <= room {
 			continue
 		}
 
@@ -148,7 +148,7 @@ func hardWrap(s string, width int) (lines []string) {
 	for _, line := range human.Wrap(s, width) {
 		piece := ""
 		for _, r := range line {
-			if Columns(piece+string(r)) > width {
+			if TextWidth(piece+string(r)) > width {
 				lines = append(lines, piece)
 				piece = ""
 			}
@@ -168,7 +168,7 @@ func (l *tableLayout) wrapHeader() {
 	header := l.headerRows[0]
 	l.headerRows = nil
 	for i, c := range header {
-		lines := human.Wrap(c.Text, max(columnWidth(l.rows, i), (Columns(c.Text)+1)/2))
+		lines := human.Wrap(c.Text, max(columnWidth(l.rows, i), (TextWidth(c.Text)+1)/2))
 		for len(l.headerRows) < len(lines) {
 			l.headerRows = slices.Insert(l.headerRows, 0, make([]Cell, len(header)))
 		}
@@ -270,14 +270,14 @@ func (l *tableLayout) renderColumns(columns []int) (lines []string) {
 
 // addProse ends a line with words, and returns the further lines that they need.
 func (l *tableLayout) addProse(line string, c Cell) (string, []string) {
-	indent := Columns(line)
-	if indent+Columns(c.Text) <= l.width {
+	indent := TextWidth(line)
+	if indent+TextWidth(c.Text) <= l.width {
 		return line + l.applyColour(c.Text, c.Style), nil
 	}
 
 	// Wrap the text within its column if there is room for every word, and otherwise put it below the row.
 	room := l.width - indent
-	fitsBeside := room >= minProseWidth && !slices.ContainsFunc(human.Wrap(c.Text, room), func(part string) bool { return Columns(part) > room })
+	fitsBeside := room >= minProseWidth && !slices.ContainsFunc(human.Wrap(c.Text, room), func(part string) bool { return TextWidth(part) > room })
 	if !fitsBeside {
 		indent = 2
 	}
@@ -294,7 +294,7 @@ func (l *tableLayout) addProse(line string, c Cell) (string, []string) {
 }
 
 func (l *tableLayout) pad(c Cell, width int, alignLeft bool) string {
-	space := strings.Repeat(" ", width-Columns(c.Text))
+	space := strings.Repeat(" ", width-TextWidth(c.Text))
 	if alignLeft || c.Style != "" {
 		return l.applyColour(c.Text, c.Style) + space
 	}

@@ -12,7 +12,7 @@ import (
 )
 
 // DefaultWidth is the width to use where one is needed and there is no terminal.
-const Standard = 80
+const DefaultWidth = 80
 
 // Width returns that of a [Writer], else COLUMNS (POSIX.1, section 8.3), else the width of the
 // terminal, else 0.

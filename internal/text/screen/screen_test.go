@@ -27,7 +27,7 @@ func TestATableFitsAndKeepsEveryFigure(t *testing.T) {
 		}
 		text := strings.Join(table.Lines(width), "\n")
 		for line := range strings.SplitSeq(text, "\n") {
-			if Columns(line) > width {
+			if TextWidth(line) > width {
 				t.Fatalf("want %d columns:\n%s", width, text)
 			}
 		}
@@ -65,7 +65,7 @@ func TestACellStaysText(t *testing.T) {
 func TestOnlyAFittedWriterFollowsTheScreen(t *testing.T) {
 	t.Setenv("COLUMNS", "16")
 	var b strings.Builder
-	if plain, fitted := Within(&b, 80), Within(Fit(&b), 80); plain != 80 || fitted != 16 {
+	if plain, fitted := WidthUpTo(&b, 80), WidthUpTo(Fit(&b), 80); plain != 80 || fitted != 16 {
 		t.Errorf("widths %d and %d", plain, fitted)
 	}
 	fmt.Fprint(Fit(&b), "a   b\n one pass takes 10 ms here\n")

@@ -17,9 +17,9 @@ type Writer struct {
 // Fit returns a Writer as wide as the screen behind w.
 func Fit(w io.Writer) Writer { return Writer{w, Width(w)} }
 
-// Within returns maxWidth, or the width of a narrower [Writer]. It reads no environment, so that the
+// WidthUpTo returns maxWidth, or the width of a narrower [Writer]. It reads no environment, so that the
 // library prints the same text everywhere.
-func Within(w io.Writer, maxWidth int) int {
+func WidthUpTo(w io.Writer, maxWidth int) int {
 	if fitted, ok := w.(Writer); ok && fitted.Width > 0 {
 		return min(maxWidth, fitted.Width)
 	}
@@ -30,7 +30,7 @@ func Within(w io.Writer, maxWidth int) int {
 func (w Writer) Write(text []byte) (int, error) {
 	lines := strings.Split(string(text), "\n")
 	for i, line := range lines {
-		if w.Width > 0 && Columns(line) > w.Width {
+		if w.Width > 0 && TextWidth(line) > w.Width {
 			indent := line[:len(line)-len(strings.TrimLeft(line, " "))]
 			lines[i] = indent + strings.Join(human.Wrap(line, w.Width-len(indent)-2), "\n  "+indent)
 		}

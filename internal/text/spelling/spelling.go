@@ -17,10 +17,10 @@ func Nearest(word string, names []string) []string {
 	return sorted
 }
 
-// Meant suggests a correction for a misspelt name: a name that starts with it, or else the nearest
+// Suggest suggests a correction for a misspelt name: a name that starts with it, or else the nearest
 // by edit distance. It returns "" if all letters would have to change, or more than two and more
 // than a third of them.
-func Meant(misspelt string, names []string) string {
+func Suggest(misspelt string, names []string) string {
 	best, bestDistance := "", min(max(3, len(misspelt)/3+1), len(misspelt))
 	for _, name := range names {
 		d := editDistance(misspelt, name)

@@ -36,7 +36,7 @@ func TestMeantSuggestsOnlyCloseNames(t *testing.T) {
 		"blok_size": "block_size", "block-size": "block_size", "num_gpu_block": "num_gpu_blocks", "max_num_seq": "max_num_seqs",
 		"sede": "seed", "max": "max_num_seqs", "temperature": "", "x": "", "se": "", "sed": "seed", "ed": "",
 	} {
-		if got := Meant(misspelt, known); got != want {
+		if got := Suggest(misspelt, known); got != want {
 			t.Errorf("%s: did you mean %q, want %q", misspelt, got, want)
 		}
 	}

@@ -135,9 +135,9 @@ func (t Table) Of(name string) (ourNames []string) {
 
 var separatorRemover = strings.NewReplacer("-", "", "_", "")
 
-// Misspelt is [spelling.Meant] for typing errors. A name that lacks several of the typed letters is another word,
+// SuggestForTypo is [spelling.Suggest] for typing errors. A name that lacks several of the typed letters is another word,
 // as block-size is beside batch-size.
-func Misspelt(typed string, names []string) string {
+func SuggestForTypo(typed string, names []string) string {
 	isOtherWord := func(name string) bool {
 		numMissing := 0
 		for _, letter := range separatorRemover.Replace(strings.ToLower(typed)) {
@@ -148,5 +148,5 @@ func Misspelt(typed string, names []string) string {
 		}
 		return numMissing > 1
 	}
-	return spelling.Meant(typed, slices.DeleteFunc(slices.Clone(names), isOtherWord))
+	return spelling.Suggest(typed, slices.DeleteFunc(slices.Clone(names), isOtherWord))
 }

@@ -19,7 +19,7 @@ func TestAnotherWordIsNoMisspelling(t *testing.T) {
 		"blok_size": "block-size", "modle": "model", "moddel": "model", "sla": "slo",
 		"batch-size": "", "min-gpus": "", "foo": "",
 	} {
-		if got := Misspelt(typed, names); got != want {
+		if got := SuggestForTypo(typed, names); got != want {
 			t.Errorf("%s is taken for %q, want %q", typed, got, want)
 		}
 	}

@@ -75,7 +75,7 @@ func suggestName(typed string, knownNames []string) string {
 		}
 	}
 
-	suggestion := spelling.Meant(typed, knownNames)
+	suggestion := spelling.Suggest(typed, knownNames)
 	if len(completions) == 1 && suggestion != typed {
 		return completions[0]
 	}

@@ -10,8 +10,8 @@ import (
 
 // DrawCache holds the traffic that the runs of one study have drawn last, which does not depend on their fleets. A run
 // gets the same calls with or without the cache. Goroutines may share it, and a nil DrawCache stores nothing.
-type Draws struct {
-	// MostBytes, unless it is 0, limits [Draws.Bytes]. The latest draw stays even so, since its run holds it anyway.
+type DrawCache struct {
+	// MostBytes, unless it is 0, limits [DrawCache.Bytes]. The latest draw stays even so, since its run holds it anyway.
 	MostBytes float64
 
 	mu      sync.Mutex
@@ -49,13 +49,13 @@ func sampleKey(t Traffic, numCalls int, seed uint64) drawKey {
 }
 
 // Bytes returns an upper bound on the memory of the cached draws.
-func (d *Draws) Bytes() float64 {
+func (d *DrawCache) Bytes() float64 {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.bytesLocked()
 }
 
-func (d *Draws) bytesLocked() (sum float64) {
+func (d *DrawCache) bytesLocked() (sum float64) {
 	for _, entry := range d.entries {
 		sum += entry.bytes
 	}
@@ -64,7 +64,7 @@ func (d *Draws) bytesLocked() (sum float64) {
 
 // getOrAdd returns the value that is cached under draw's key, and adds draw if there is none. It evicts the least
 // recently used draws until the rest fit.
-func (d *Draws) getOrAdd(draw cachedDraw) any {
+func (d *DrawCache) getOrAdd(draw cachedDraw) any {
 	if d == nil {
 		return draw.value
 	}
@@ -86,7 +86,7 @@ func (d *Draws) getOrAdd(draw cachedDraw) any {
 }
 
 // memoize returns the result of draw, which is called only if d has no entry for key.
-func memoize[T any](d *Draws, key drawKey, bytes float64, draw func() (T, error)) (T, error) {
+func memoize[T any](d *DrawCache, key drawKey, bytes float64, draw func() (T, error)) (T, error) {
 	return d.getOrAdd(cachedDraw{key, bytes, sync.OnceValues(draw)}).(func() (T, error))()
 }
 

@@ -8,7 +8,7 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-func loopOf(t *testing.T, d *Draws, seed uint64, hasUsers bool, change func(*Traffic)) trace.Trace {
+func loopOf(t *testing.T, d *DrawCache, seed uint64, hasUsers bool, change func(*Traffic)) trace.Trace {
 	t.Helper()
 	traffic := Traffic{Input: 300, Output: 20, Cached: 0.5, Spread: 1, PauseS: 30, Draws: d}
 	if change != nil {
@@ -20,7 +20,7 @@ func loopOf(t *testing.T, d *Draws, seed uint64, hasUsers bool, change func(*Tra
 }
 
 func TestRunsShareALoopOnlyIfItsTrafficIsTheSame(t *testing.T) {
-	d := &Draws{}
+	d := &DrawCache{}
 	for name, c := range map[string]struct {
 		seed             uint64
 		hasUsers, shares bool
@@ -38,7 +38,7 @@ func TestRunsShareALoopOnlyIfItsTrafficIsTheSame(t *testing.T) {
 }
 
 func TestTheDrawsThatWereUnusedForLongestMakeRoom(t *testing.T) {
-	d := &Draws{MostBytes: 2.5 * transform.KeptRoundsBytes}
+	d := &DrawCache{MostBytes: 2.5 * transform.KeptRoundsBytes}
 	first := loopOf(t, d, 1, false, nil)
 	second := loopOf(t, d, 2, false, nil)
 	loopOf(t, d, 1, false, nil)
@@ -47,7 +47,7 @@ func TestTheDrawsThatWereUnusedForLongestMakeRoom(t *testing.T) {
 	expect.Same(t, "the first is kept", loopOf(t, d, 1, false, nil) == first, true)
 	expect.Same(t, "the second is kept", loopOf(t, d, 2, false, nil) == second, false)
 
-	d = &Draws{}
+	d = &DrawCache{}
 	for seed := range uint64(10) {
 		loopOf(t, d, seed, false, nil)
 	}

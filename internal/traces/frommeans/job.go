@@ -18,7 +18,7 @@ func IsJob(a *workload.Settings) bool { return a.Process == "burst" }
 // DefaultsToFixedLengths reports whether the lengths are equal unless the user gives a spread. That is so in a batch
 // job and in a closed loop that a number of requests ends, as vllm bench serve has it with --num-prompts and
 // --max-concurrency.
-func HasStatedLengths(a *workload.Settings, w metrics.Window, limits workload.Limits) bool {
+func DefaultsToFixedLengths(a *workload.Settings, w metrics.Window, limits workload.Limits) bool {
 	return IsJob(a) || isCountedLoop(a, w, limits)
 }
 
@@ -72,7 +72,7 @@ func (t *Traffic) Job(numCalls int, seed uint64) (trace.Trace, error) {
 		s, err = t.drawSample(t.sampleSize(float64(numCalls)), seed)
 	}
 	if err != nil {
-		return nil, invalid.In("trace", err)
+		return nil, invalid.InSection("trace", err)
 	}
 
 	s.truncate(numCalls)

@@ -57,7 +57,7 @@ const (
 )
 
 // MinClosedLoopCalls returns the fewest calls for which a closed loop is measured.
-func LeastClosedCalls(slots float64) int { return int(max(minTurns*slots, minSlowCalls)) }
+func MinClosedLoopCalls(slots float64) int { return int(max(minTurns*slots, minSlowCalls)) }
 
 // usersWarmUpS is the warm-up that a population chooses for itself, which is one idle cap.
 const usersWarmUpS = 300
@@ -97,7 +97,7 @@ func CheckLoad(a *workload.Settings, limits workload.Limits) error {
 				usererr.This.To(2), usererr.Sibling("users").To(50), usererr.Sibling("concurrency").To(16))
 		problems.Add(invalid.Setting("rate", "not set", noLoad))
 	}
-	return invalid.In("arrival", problems.Err())
+	return invalid.InSection("arrival", problems.Err())
 }
 
 // withoutPauses reports whether slots send their calls back to back, as a benchmark does.
@@ -160,7 +160,7 @@ func (t *Traffic) Load(a *workload.Settings, w *metrics.Window, seed uint64, kee
 
 	const maxLoopCalls = 50_000 // they stay in memory
 	loopTrace, err := t.closedLoopTrace(t.sampleSize(min(2*slots*t.meanTurns(), maxLoopCalls)), seed, a.Users != nil)
-	return loopTrace, invalid.In("trace", err)
+	return loopTrace, invalid.InSection("trace", err)
 }
 
 // RampMs returns the time over which the slots of a timed closed loop open, or 0 for any other load. Slots that open
@@ -195,7 +195,7 @@ func (t *Traffic) loadAtRate(rate float64, a *workload.Settings, w *metrics.Wind
 
 	s, err := t.drawSample(t.sampleSize(rate*endS), seed)
 	if err != nil {
-		return nil, invalid.In("trace", err)
+		return nil, invalid.InSection("trace", err)
 	}
 	s.truncate(int(math.Ceil(rate * endS)))
 
@@ -205,7 +205,7 @@ func (t *Traffic) loadAtRate(rate float64, a *workload.Settings, w *metrics.Wind
 	a.Scale = new(1.0)
 	timing.startsMs, err = s.drawStartTimes(process, endS-*w.Seconds, endS, seed)
 	if err != nil {
-		return nil, invalid.In("arrival", err)
+		return nil, invalid.InSection("arrival", err)
 	}
 
 	if !keepAllTurns {

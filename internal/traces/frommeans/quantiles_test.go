@@ -61,7 +61,7 @@ func TestAJobThatIsTooSmallForItsMeansHasATypicalTailToo(t *testing.T) {
 
 func TestASteadyLoadDoesNotGetTheLengthsOfAnEarlierJob(t *testing.T) {
 	traffic := chats()
-	traffic.Draws = &Draws{}
+	traffic.Draws = &DrawCache{}
 	_, err := traffic.Job(minCalls, 1)
 	expect.NoError(t, err)
 

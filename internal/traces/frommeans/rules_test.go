@@ -37,7 +37,7 @@ func TestJobsAndBenchmarksHaveAFixedNumberOfRequests(t *testing.T) {
 		{atOnce, 1, "false true false"}, {atOnce, maxCalls, "false true false"}, {atOnce, maxCalls + 1, "false true true"},
 	} {
 		a, limits := loadOf(c.load), workload.Limits{Requests: &c.requests}
-		expect.Same(t, c.requests, fmt.Sprint(IsBenchmark(a, metrics.Window{}, limits), HasStatedLengths(a, metrics.Window{}, limits), CheckLoad(a, limits) != nil), c.want)
+		expect.Same(t, c.requests, fmt.Sprint(IsBenchmark(a, metrics.Window{}, limits), DefaultsToFixedLengths(a, metrics.Window{}, limits), CheckLoad(a, limits) != nil), c.want)
 	}
 	expect.Same(t, "with a window", IsBenchmark(loadOf(slots), metrics.Window{Seconds: new(1.0)}, workload.Limits{Requests: new(5)}), false)
 	traffic := chats()

@@ -67,7 +67,7 @@ type Traffic struct {
 	// TurnS is the simulated time from one call of a closed loop's slot to its next, or 0 if that is not known.
 	TurnS float64
 	// Draws, if set, has the calls that other runs of a study have drawn.
-	Draws *Draws
+	Draws *DrawCache
 
 	promptRange, outputRange [2]int // the minimum and maximum lengths in the last trace
 	isStaggered              bool   // the slots of the last load open one after another

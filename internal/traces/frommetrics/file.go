@@ -44,7 +44,7 @@ func (t *Traffic) Write(w io.Writer) error {
 }
 
 // SaveWithRun adds a trace to the folder of its run if it is rebuilt, because its source will change. draft may be nil.
-func Keep(t trace.Trace, draft *rundir.Draft) error {
+func SaveWithRun(t trace.Trace, draft *rundir.Draft) error {
 	rebuilt, ok := t.(*Trace)
 	if !ok || draft == nil {
 		return nil

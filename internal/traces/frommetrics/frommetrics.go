@@ -1,6 +1,6 @@
 // Package frommetrics turns what servers have counted into requests.
 //
-// [From] takes the steps between the samples of each [Server], and returns [Traffic] with their counts and sums.
+// [Rebuild] takes the steps between the samples of each [Server], and returns [Traffic] with their counts and sums.
 // The moment of each arrival, each single length and the origin of the cache hits are guesses. The package knows
 // neither where the samples come from nor how to simulate.
 package frommetrics
@@ -85,7 +85,7 @@ type request struct {
 
 // Rebuild reconstructs the requests of the servers. No drawn request exceeds a context above 0, unless the counts say
 // so. gateway has the steps of any queues before the servers, with only their waiting requests and their growth.
-func From(servers []Server, context int, gateway ...Step) (*Traffic, error) {
+func Rebuild(servers []Server, context int, gateway ...Step) (*Traffic, error) {
 	totals := Total(servers)
 	withGateway := append(slices.Clip(servers), Server{Steps: gateway})
 	switch {

@@ -37,7 +37,7 @@ func steady(t testing.TB, hitRate float64, waiting int) *Traffic {
 	for i := range s.Steps {
 		s.Steps[i].Waiting = waiting
 	}
-	traffic, err := From([]Server{s, s}, 0)
+	traffic, err := Rebuild([]Server{s, s}, 0)
 	expect.NoError(t, err)
 	return traffic
 }
@@ -54,7 +54,7 @@ func TestArrivalsAreEndsPlusTheGrowthOfOpenRequests(t *testing.T) {
 }
 
 func TestStaggeredSamplesLocateABurst(t *testing.T) {
-	traffic, err := From([]Server{serverOf(0, 0, 0, 500, 0), serverOf(8000, 0, 0, 500, 0)}, 0)
+	traffic, err := Rebuild([]Server{serverOf(0, 0, 0, 500, 0), serverOf(8000, 0, 0, 500, 0)}, 0)
 	expect.NoError(t, err)
 	if ms := traffic.requests[980].arrivalMs - traffic.requests[20].arrivalMs; ms > 2000 {
 		t.Errorf("the burst lasts %d ms: want the 2 s that both steps share", ms)
@@ -128,7 +128,7 @@ func TestAShortContextHidesNoCountedRequest(t *testing.T) {
 }
 
 func TestAShortContextHidesNoCountedTokens(t *testing.T) {
-	traffic, err := From([]Server{serverOf(0, 0, 10)}, 500)
+	traffic, err := Rebuild([]Server{serverOf(0, 0, 10)}, 500)
 	expect.NoError(t, err)
 	expect.Same(t, "tokens", traffic.Trace("").Counts.InputTokens, 10_000)
 }
@@ -217,12 +217,12 @@ func TestAGuessIsRefutedByAQueueThatTheServersDidNotHave(t *testing.T) {
 
 func TestOppositesLeaveTheTraceAsItIs(t *testing.T) {
 	given := steady(t, 0.6, 0).Trace("")
-	crowded, _ := tasks.Opposite(given, tasks.WholeSteps)
+	crowded, _ := tasks.WithOppositeAssumption(given, tasks.WholeSteps)
 	isLate := func(r request) bool { return r.arrivalMs%10_000 > 5000 }
 	if slices.ContainsFunc(crowded.(*Trace).requests, isLate) || !slices.ContainsFunc(given.requests, isLate) {
 		t.Error("want only the opposite in the first half of each step")
 	}
-	shared, _ := tasks.Opposite(given, tasks.AssumedConversations)
+	shared, _ := tasks.WithOppositeAssumption(given, tasks.AssumedConversations)
 	expect.Same(t, "prefixes", []int{given.Prefixes, shared.(*Trace).Prefixes}, []int{0, 1})
 }
 
@@ -230,7 +230,7 @@ func TestEachOfTwoServersMayHaveFoundHalfOfTheRepeats(t *testing.T) {
 	for found, want := range map[float64]float64{0.2: 0.4, 0.6: 0.9, 0.95: 0.95} {
 		traffic := steady(t, found, 0)
 		traffic.IgnoresPrefixes = true
-		gathered, err := tasks.Opposite(traffic.Trace(""), tasks.TodaysHits)
+		gathered, err := tasks.WithOppositeAssumption(traffic.Trace(""), tasks.TodaysHits)
 		expect.NoError(t, err)
 		if got := gathered.(*Trace).HitRate(); math.Abs(got-want) > 0.01 || math.Abs(traffic.HitRate()-found) > 0.01 {
 			t.Errorf("%v: the opposite has %v, and the traffic %v", found, got, traffic.HitRate())

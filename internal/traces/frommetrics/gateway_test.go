@@ -16,7 +16,7 @@ func TestADrainedBacklogIsNoPeak(t *testing.T) {
 		server.Steps = append(server.Steps, Step{Span: minute, Finished: served})
 		gateway = append(gateway, Step{Span: minute, Waiting: held, Growth: 200 - served})
 	}
-	got, err := From([]Server{server}, 0, gateway...)
+	got, err := Rebuild([]Server{server}, 0, gateway...)
 	expect.NoError(t, err)
 	expect.Equal(t, "requests", len(got.requests), 1000)
 	for i, r := range got.requests {
@@ -25,7 +25,7 @@ func TestADrainedBacklogIsNoPeak(t *testing.T) {
 		}
 	}
 	expect.Equal(t, "the gateway's wait counts", got.WaitsMs[2] > 20_000, true)
-	_, err = From([]Server{server}, 0, Step{Span: gateway[0].Span, Growth: -950})
+	_, err = Rebuild([]Server{server}, 0, Step{Span: gateway[0].Span, Growth: -950})
 	expect.Says(t, "only a backlog", err, "no request has arrived")
 }
 

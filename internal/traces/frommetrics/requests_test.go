@@ -90,7 +90,7 @@ func TestArrivalsGetTheLatestLengths(t *testing.T) {
 
 func TestAServerThatFinishedNothingGetsTheMeans(t *testing.T) {
 	late := Step{Span: Span{5000, 6000}, Growth: 1}
-	got, err := From([]Server{{Steps: []Step{stepOf(4, 400, 40)}}, {Steps: []Step{late}}}, 0)
+	got, err := Rebuild([]Server{{Steps: []Step{stepOf(4, 400, 40)}}, {Steps: []Step{late}}}, 0)
 	expect.NoError(t, err)
 	last := got.requests[4]
 	expect.Equal(t, "the open request", last, request{arrivalMs: last.arrivalMs, inputTokens: 100, outputTokens: 10})
@@ -108,7 +108,7 @@ func TestCountsOutsideTheLimitsAreRefused(t *testing.T) {
 		{step: Step{Finished: 5_000_001, Growth: -5_000_001}, want: "more than the 5,000,000"},
 		{step: Step{Span: Span{0, ninetyDaysMs}, Finished: 5_000_000, Growth: -5_000_000}, want: "no request has arrived"},
 	} {
-		_, err := From([]Server{{Steps: []Step{c.step}}}, 0)
+		_, err := Rebuild([]Server{{Steps: []Step{c.step}}}, 0)
 		expect.Says(t, c.step, err, c.want)
 	}
 }

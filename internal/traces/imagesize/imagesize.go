@@ -12,19 +12,19 @@ import (
 type Size struct{ Tokens, Width, Height int }
 
 // ValidSizes describes what [Parse] accepts.
-const Want = "pixels such as 1280x720 (sides of 16 to 16,384, in a ratio of at most 200) or from 1 to 131,072 tokens"
+const ValidSizes = "pixels such as 1280x720 (sides of 16 to 16,384, in a ratio of at most 200) or from 1 to 131,072 tokens"
 
 // Limits of a size. The processors of Qwen and GLM reject larger aspect ratios.
 const (
 	minSide        = 16
-	LongestSide    = 16384
+	MaxSide        = 16384
 	maxAspectRatio = 200
 )
 
 // Limits of the images in a request, and of the tokens of one.
 const (
-	MostImages = 1000
-	MostTokens = 1 << 17
+	MaxImages = 1000
+	MaxTokens = 1 << 17
 )
 
 // sizesByName holds the sizes that SGLang's benchmark takes by name.
@@ -38,13 +38,13 @@ func Parse(text string) (Size, bool) {
 	sides := pixelsPattern.FindStringSubmatch(cmp.Or(sizesByName[text], text))
 	if sides == nil {
 		tokens, err := strconv.Atoi(text)
-		return Size{Tokens: tokens}, err == nil && tokens >= 1 && tokens <= MostTokens
+		return Size{Tokens: tokens}, err == nil && tokens >= 1 && tokens <= MaxTokens
 	}
 
 	width, _ := strconv.Atoi(sides[1])
 	height, _ := strconv.Atoi(sides[2])
 	short, long := min(width, height), max(width, height)
-	return Size{Width: width, Height: height}, short >= minSide && long <= min(LongestSide, maxAspectRatio*short)
+	return Size{Width: width, Height: height}, short >= minSide && long <= min(MaxSide, maxAspectRatio*short)
 }
 
 // In returns the tokens of the size under a model's rule for pixels.

@@ -9,17 +9,17 @@ import (
 
 // Batch compares the same passes under four assumptions about their experts.
 type Batch struct {
-	Phase   string `json:"phase"`
-	Calls   int    `json:"calls"` // in each pass
-	Passes  int    `json:"passes"`
-	IDs     Touch  `json:"ids"`
-	Profile Touch  `json:"profile"`
-	Lengths Touch  `json:"lengths"` // the default routing curve
-	Uniform Touch  `json:"uniform"`
+	Phase   string    `json:"phase"`
+	Calls   int       `json:"calls"` // in each pass
+	Passes  int       `json:"passes"`
+	IDs     LayerLoad `json:"ids"`
+	Profile LayerLoad `json:"profile"`
+	Lengths LayerLoad `json:"lengths"` // the default routing curve
+	Uniform LayerLoad `json:"uniform"`
 }
 
 // LayerLoad is the expert load of a layer, averaged over passes and layers.
-type Touch struct {
+type LayerLoad struct {
 	Distinct float64 `json:"distinct_experts"`
 	Busiest  float64 `json:"busiest_rank"` // assignments, relative to the mean rank
 }
@@ -89,22 +89,22 @@ func (s *batchSampler) addGroup(b *Batch, group []*recordedCall) error {
 		}
 
 		b.Passes++
-		b.IDs.addToMean(Touched(s.placements[0], 0, 0, s.Counts), b.Passes)
-		for i, t := range []*Touch{&b.Profile, &b.Lengths, &b.Uniform} {
-			t.addToMean(Touched(s.placements[i], s.Prefill, s.Decode, nil), b.Passes)
+		b.IDs.addToMean(PassLoad(s.placements[0], 0, 0, s.Counts), b.Passes)
+		for i, t := range []*LayerLoad{&b.Profile, &b.Lengths, &b.Uniform} {
+			t.addToMean(PassLoad(s.placements[i], s.Prefill, s.Decode, nil), b.Passes)
 		}
 	}
 	return nil
 }
 
 // addToMean updates the running mean t with the n-th value.
-func (t *Touch) addToMean(value Touch, n int) {
+func (t *LayerLoad) addToMean(value LayerLoad, n int) {
 	t.Distinct += (value.Distinct - t.Distinct) / float64(n)
 	t.Busiest += (value.Busiest - t.Busiest) / float64(n)
 }
 
 // PassLoad returns the load of one pass. See [work.Placement.Loads] for the arguments.
-func Touched(p *work.Placement, prefill, decode int64, counts []int32) (mean Touch) {
+func PassLoad(p *work.Placement, prefill, decode int64, counts []int32) (mean LayerLoad) {
 	layers := 0
 	p.Loads(prefill, decode, counts, func(ranks []work.Load) {
 		var distinct, pairs, maxPairs float64
@@ -114,7 +114,7 @@ func Touched(p *work.Placement, prefill, decode int64, counts []int32) (mean Tou
 			maxPairs = max(maxPairs, r.Pairs)
 		}
 		layers++
-		mean.addToMean(Touch{distinct, maxPairs * float64(len(ranks)) / pairs}, layers)
+		mean.addToMean(LayerLoad{distinct, maxPairs * float64(len(ranks)) / pairs}, layers)
 	})
 	return mean
 }

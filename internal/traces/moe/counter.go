@@ -41,9 +41,9 @@ func (c *Counter) Reset() {
 
 // Add counts n positions of a call, starting at first. It skips positions without ids.
 func (c *Counter) Add(id string, first, n int32) error {
-	recording, call := c.recording, c.recording.callsByID[tasks.Original(id)]
+	recording, call := c.recording, c.recording.callsByID[tasks.TrimRoundSuffix(id)]
 	if call == nil {
-		call = recording.callsByID[tasks.Copied(id)]
+		call = recording.callsByID[tasks.TrimCopySuffix(id)]
 	}
 
 	for position := first; position < first+n; position++ {

@@ -95,7 +95,7 @@ func TestBatchesAreWholeAndSampleAtMost256Passes(t *testing.T) {
 	batches, err = r.Batches(1)
 	expect.Same(t, "nothing is decoded", fmt.Sprint(len(batches), err), "1 <nil>")
 
-	mean := Touch{2, 1}
-	mean.addToMean(Touch{8, 4}, 3)
-	expect.Same(t, "the third value of a mean", mean, Touch{4, 2})
+	mean := LayerLoad{2, 1}
+	mean.addToMean(LayerLoad{8, 4}, 3)
+	expect.Same(t, "the third value of a mean", mean, LayerLoad{4, 2})
 }

@@ -26,7 +26,7 @@ func (c *changeSummary) add(other changeSummary) {
 const notableLoss = 0.1
 
 // notes says what was added to keep the work, and what was lost all the same.
-func (a *Account) notes() (notes []string) {
+func (a *TaskStats) notes() (notes []string) {
 	c := &a.changes
 	add := func(applies bool, format string, args ...any) {
 		if applies {

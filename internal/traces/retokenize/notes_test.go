@@ -22,13 +22,13 @@ func TestLossesAreToldFromATenthOfTheRecordedTokens(t *testing.T) {
 		"<tools>*<think>":        {toolsAsText: true, reasoningAsText: true},
 		"user messages*a server": {systemMoved: true, systemAsUser: true},
 	} {
-		a := &Account{SourceInput: 100, SourceOutput: 200, TargetOutput: 50}
+		a := &TaskStats{SourceInput: 100, SourceOutput: 200, TargetOutput: 50}
 		for _, one := range []changeSummary{added, added, {}} {
 			a.changes.add(one)
 		}
 		expect.Says(t, added, strings.Join(a.notes(), " "), want)
 	}
-	a := &Account{Rewritten: 1, Later: 3, TargetInput: 80}
+	a := &TaskStats{Rewritten: 1, Later: 3, TargetInput: 80}
 	a.changes.add(changeSummary{rewrittenTokens: 2})
 	expect.Says(t, "rewritten", a.notes(), "1 of 3 later calls*2.5 %")
 }
@@ -53,7 +53,7 @@ func TestLaterInstructionsStayWhereTheTemplateAllows(t *testing.T) {
 		{templateGaps{laterSystem: droppedByTemplate}, "user:b system:c", "user:b user:c"}, {templateGaps{laterSystem: rejectedByTemplate}, "system:a developer:c user:b", "system:a developer:c user:b"},
 	} {
 		var got []string
-		for _, m := range (&taskConverter{Target: &Target{templateGaps: c.gaps}, stats: Account{}}).placeInstructions(chatOf(c.chat)) {
+		for _, m := range (&taskConverter{Target: &Target{templateGaps: c.gaps}, stats: TaskStats{}}).placeInstructions(chatOf(c.chat)) {
 			got = append(got, roleOf(m)+":"+textOf(m))
 		}
 		expect.Same(t, c.gaps, strings.Join(got, " "), c.want)

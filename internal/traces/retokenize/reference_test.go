@@ -85,7 +85,7 @@ func compareWithTransformers(t *testing.T, model string, target *Target) {
 	for i, talk := range cases("conversations") {
 		task, account := target.Task(recorded(talk))
 		if why := want[i].Get("calls.refused").Str; why != "" || task == nil {
-			if why == "" || task != nil || account.Refused[0].Reason != Template || !strings.Contains(account.Refused[0].Detail, why) {
+			if why == "" || task != nil || account.Refused[0].Reason != ReasonTemplate || !strings.Contains(account.Refused[0].Detail, why) {
 				t.Errorf("%s: refused %v, want %q", talk.Get("id"), account.Refused, why)
 			}
 			continue

@@ -89,7 +89,7 @@ func readContextLength(dir, file string, keys ...string) int {
 
 // TemplateDate returns the first of texts that parses as YYYY-MM-DD. It falls back to a fixed date, which keeps
 // runs reproducible.
-func Day(texts ...string) time.Time {
+func TemplateDate(texts ...string) time.Time {
 	for _, text := range texts {
 		if day, err := time.Parse(time.DateOnly, text); err == nil {
 			return day

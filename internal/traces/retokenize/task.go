@@ -20,14 +20,14 @@ import (
 
 // Reasons for rejecting a call.
 const (
-	NoText      = "no_text"      // the trace lacks its messages
-	Template    = "template"     // the chat template cannot render them
-	Context     = "context"      // prompt and output exceed the target's context
-	EmptyOutput = "empty_output" // it has neither a response nor an output length
+	ReasonNoText      = "no_text"      // the trace lacks its messages
+	ReasonTemplate    = "template"     // the chat template cannot render them
+	ReasonContext     = "context"      // prompt and output exceed the target's context
+	ReasonEmptyOutput = "empty_output" // it has neither a response nor an output length
 )
 
 // RejectedCall describes a call that cannot be converted.
-type Refusal struct {
+type RejectedCall struct {
 	Call   string `json:"call"`
 	Line   int32  `json:"line"`
 	Reason string `json:"reason"`
@@ -37,7 +37,7 @@ type Refusal struct {
 }
 
 // TaskStats holds a task's token counts before and after conversion.
-type Account struct {
+type TaskStats struct {
 	Task         string `json:"task,omitempty"`
 	Calls        int    `json:"calls"`
 	SourceInput  int64  `json:"source_input_tokens"`
@@ -46,9 +46,9 @@ type Account struct {
 	TargetOutput int64  `json:"target_output_tokens"`
 	// Later counts calls that extend another; Rewritten counts those that lose the end of its context,
 	// for example because the template drops old reasoning.
-	Later     int       `json:"later_calls"`
-	Rewritten int       `json:"rewritten_calls"`
-	Refused   []Refusal `json:"refused,omitempty"`
+	Later     int            `json:"later_calls"`
+	Rewritten int            `json:"rewritten_calls"`
+	Refused   []RejectedCall `json:"refused,omitempty"`
 
 	hasToolCalls bool // some response calls a tool
 	changes      changeSummary
@@ -58,16 +58,16 @@ type Account struct {
 type taskConverter struct {
 	*Target
 	task              *trace.Task
-	stats             Account
+	stats             TaskStats
 	conversationsByID map[string]*conversation
 	nodeIndexByID     map[string]int32 // of the calls converted so far
 	memo              tokenize.Memo
 }
 
 // Task returns a retokenized copy of source, or nil if any of its calls is rejected.
-func (t *Target) Task(source *trace.Task) (*trace.Task, Account) {
+func (t *Target) Task(source *trace.Task) (*trace.Task, TaskStats) {
 	c := &taskConverter{
-		Target: t, task: source.Clone(), stats: Account{Task: source.ID},
+		Target: t, task: source.Clone(), stats: TaskStats{Task: source.ID},
 		conversationsByID: map[string]*conversation{}, nodeIndexByID: map[string]int32{}, memo: tokenize.Memo{},
 	}
 
@@ -84,7 +84,7 @@ func (t *Target) Task(source *trace.Task) (*trace.Task, Account) {
 		stats.SourceOutput += int64(n.OutputTokens)
 		if reason, err := c.convertCall(int32(i)); err != nil {
 			message := usererr.Of(err)
-			stats.Refused = append(stats.Refused, Refusal{Call: n.ID, Line: n.Line, Reason: reason, Detail: message.OneLine(), message: message})
+			stats.Refused = append(stats.Refused, RejectedCall{Call: n.ID, Line: n.Line, Reason: reason, Detail: message.OneLine(), message: message})
 		}
 	}
 
@@ -109,16 +109,16 @@ func (c *taskConverter) convertCall(i int32) (reason string, err error) {
 	n := &c.task.Nodes[i]
 	conv, err := readConversation(n, c.conversationsByID, c.templateGaps.laterSystem == rejectedByTemplate)
 	if err != nil {
-		return NoText, err
+		return ReasonNoText, err
 	}
 	c.conversationsByID[n.ID] = conv
 
 	recordedInput, recordedOutput := n.InputTokens, n.OutputTokens
 	if err := cmp.Or(c.setInput(n, conv), c.setOutput(n, conv)); errors.Is(err, tokenize.ErrNoTemplate) {
-		return Template, usererr.New("the model has no chat template").
+		return ReasonTemplate, usererr.New("the model has no chat template").
 			Advise("", "Put its chat_template.jinja into its folder, or run reprise trace retokenize with --template FILE.")
 	} else if err != nil {
-		return Template, usererr.New("the chat template cannot render the call (%w)", err)
+		return ReasonTemplate, usererr.New("the chat template cannot render the call (%w)", err)
 	}
 
 	c.nodeIndexByID[n.ID] = i
@@ -129,10 +129,10 @@ func (c *taskConverter) convertCall(i int32) (reason string, err error) {
 	c.stats.changes.lostOutput += int64(max(0, recordedOutput-n.OutputTokens))
 
 	if n.OutputTokens == 0 {
-		return EmptyOutput, usererr.New("the call has neither an output nor its length")
+		return ReasonEmptyOutput, usererr.New("the call has neither an output nor its length")
 	}
 	if totalTokens := int(n.InputTokens) + int(n.OutputTokens); c.Context > 0 && totalTokens > c.Context {
-		return Context, usererr.New("its %d tokens (prompt %d, output %d) exceed the context length of %d",
+		return ReasonContext, usererr.New("its %d tokens (prompt %d, output %d) exceed the context length of %d",
 			totalTokens, n.InputTokens, n.OutputTokens, c.Context)
 	}
 	return "", nil

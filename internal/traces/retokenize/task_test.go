@@ -70,11 +70,11 @@ func TestRefusalsHaveTheirReason(t *testing.T) {
 	target := must(Open(smallModel, "", referenceDay))
 	target.Context = 100
 	for messages, want := range map[string]string{
-		``:                                 NoText,
-		`{"extends":"nobody"` + reply:      NoText,
-		`[` + ask + `]`:                    EmptyOutput,
-		`{"messages":[{"role":7}]` + reply: Template,
-		`{"prompt":"` + strings.Repeat("a ", 200) + `"` + reply: Context,
+		``:                                 ReasonNoText,
+		`{"extends":"nobody"` + reply:      ReasonNoText,
+		`[` + ask + `]`:                    ReasonEmptyOutput,
+		`{"messages":[{"role":7}]` + reply: ReasonTemplate,
+		`{"prompt":"` + strings.Repeat("a ", 200) + `"` + reply: ReasonContext,
 	} {
 		if task, account := target.Task(taskOf(messages)); task != nil || account.Refused[0].Reason != want {
 			t.Errorf("%s: %+v, want %s", messages, account.Refused, want)

@@ -19,9 +19,9 @@ var maxCachedBytes = 128 << 20
 
 // Result is a trace in the target's tokens, with the token counts of each task.
 type Result struct {
-	Accounts []Account `json:"tasks"`
-	Total    Account   `json:"total"` // over the kept tasks
-	LeftOut  int       `json:"tasks_left_out"`
+	Accounts []TaskStats `json:"tasks"`
+	Total    TaskStats   `json:"total"` // over the kept tasks
+	LeftOut  int         `json:"tasks_left_out"`
 
 	source       trace.Trace
 	target       *Target
@@ -80,7 +80,7 @@ func SharingNote(source trace.Trace) string {
 }
 
 // addTask counts a converted task, which is nil if it was rejected.
-func (r *Result) addTask(t *trace.Task, stats Account) {
+func (r *Result) addTask(t *trace.Task, stats TaskStats) {
 	r.Accounts = append(r.Accounts, stats)
 	if t == nil {
 		r.LeftOut++
@@ -132,10 +132,10 @@ func (r *Result) rejectedCallsError() error {
 	for _, stats := range r.Accounts {
 		for _, rejected := range stats.Refused {
 			numRejected++
-			if rejected.Reason != Context {
+			if rejected.Reason != ReasonContext {
 				numOthers++
 			}
-			if rejected.Reason == Context || numOthers <= maxShown {
+			if rejected.Reason == ReasonContext || numOthers <= maxShown {
 				statement := usererr.New("call %s: %s", human.Printable(rejected.Call), human.Printable(rejected.message.Statement()))
 				statements = append(statements, statement.At(fmt.Sprint(locationPrefix, rejected.Line)))
 				remedies = lists.AppendMissing(remedies, rejected.message.Remedies()...)

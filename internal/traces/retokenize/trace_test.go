@@ -21,16 +21,16 @@ import (
 func TestTotalsCoverTheTasksThatAreKept(t *testing.T) {
 	r := &Result{}
 	for _, ms := range []float64{math.NaN(), 5, 9} {
-		r.addTask(&trace.Task{ReleaseMs: ms}, Account{Calls: 1, SourceInput: 2, SourceOutput: 3, TargetInput: 4, TargetOutput: 5, Later: 6, Rewritten: 7, hasToolCalls: ms == 5})
+		r.addTask(&trace.Task{ReleaseMs: ms}, TaskStats{Calls: 1, SourceInput: 2, SourceOutput: 3, TargetInput: 4, TargetOutput: 5, Later: 6, Rewritten: 7, hasToolCalls: ms == 5})
 	}
-	r.addTask(nil, Account{Calls: 99})
-	expect.Same(t, "total", r.Total, Account{Calls: 3, SourceInput: 6, SourceOutput: 9, TargetInput: 12, TargetOutput: 15, Later: 18, Rewritten: 21, hasToolCalls: true})
+	r.addTask(nil, TaskStats{Calls: 99})
+	expect.Same(t, "total", r.Total, TaskStats{Calls: 3, SourceInput: 6, SourceOutput: 9, TargetInput: 12, TargetOutput: 15, Later: 18, Rewritten: 21, hasToolCalls: true})
 	expect.Same(t, "report", fmt.Sprint(r.report.Tasks, r.report.Untimed, r.report.FirstMs, r.report.LastMs, r.LeftOut), "3 1 5 9 1")
 
 	defer func(n int) { maxCachedBytes = n }(maxCachedBytes)
 	maxCachedBytes = 4
 	for _, want := range []int{4, 5, 0} {
-		r.addTask(taskOf("[]"), Account{})
+		r.addTask(taskOf("[]"), TaskStats{})
 		expect.Same(t, "tasks in memory", len(r.cachedTasks), want)
 	}
 }
@@ -60,9 +60,9 @@ func TestARefusedTaskEndsTheConversionUnlessOthersMayRemain(t *testing.T) {
 }
 
 func TestARefusalListsEveryCallBeyondTheContextAnd20Others(t *testing.T) {
-	long := []Refusal{{Reason: Context, message: usererr.New("context")}}
-	other := []Refusal{{Reason: Template, message: usererr.New("template")}}
-	r := &Result{Accounts: []Account{{Refused: slices.Concat(long, slices.Repeat(other, 21), long)}}}
+	long := []RejectedCall{{Reason: ReasonContext, message: usererr.New("context")}}
+	other := []RejectedCall{{Reason: ReasonTemplate, message: usererr.New("template")}}
+	r := &Result{Accounts: []TaskStats{{Refused: slices.Concat(long, slices.Repeat(other, 21), long)}}}
 	r.report.Files = []trace.File{{Path: "log"}}
 	text := r.rejectedCallsError().Error()
 	expect.Same(t, "lines", fmt.Sprint(strings.Count(text, "log:0: call : context"), strings.Count(text, ": template")), "2 20")
@@ -92,7 +92,7 @@ func TestACallMayFillTheContextAndIsAccountedForOnBothSides(t *testing.T) {
 	task, a := target.Task(source)
 	n := task.Nodes[0]
 	input, output := int64(n.InputTokens), int64(n.OutputTokens)
-	expect.Same(t, "account", a, Account{Task: "task", Calls: 1, SourceInput: 1000, SourceOutput: 100, TargetInput: input, TargetOutput: output,
+	expect.Same(t, "account", a, TaskStats{Task: "task", Calls: 1, SourceInput: 1000, SourceOutput: 100, TargetInput: input, TargetOutput: output,
 		changes: changeSummary{lostInput: 1000 - input, lostOutput: 100 - output}})
 	expect.Same(t, "no call is extended", n.Extends, -1)
 	expect.Same(t, "limits leave room for the answer", string(n.Details.Sampling), fmt.Sprintf(`{"max_tokens":%d,"max_output_tokens":999}`, output))
@@ -197,7 +197,7 @@ func TestFillerHasExactlyItsTokensAndFitsTheContext(t *testing.T) {
 		expect.Same(t, "tokens", len(must(c.model.EncodeContinuation(c.fillerText(1, tokens)))), tokens)
 	}
 	filled := func(hidden int32, context int) int64 {
-		c.stats, c.Context = Account{}, context
+		c.stats, c.Context = TaskStats{}, context
 		must(c.renderOutput("a", &conversation{Reply: []byte(answer), Hidden: hidden}))
 		return c.stats.changes.fillerTokens
 	}
@@ -218,7 +218,7 @@ func TestAModelsContextAndDayAreTheFirstValidOnes(t *testing.T) {
 		must(0, os.WriteFile(filepath.Join(dir, "config.json"), []byte(text), 0o666))
 		expect.Same(t, text, readContextLength(dir, "config.json", "a", "b"), want)
 	}
-	expect.Same(t, "the first date", Day("soon", "2025-03-04").Day(), 4)
+	expect.Same(t, "the first date", TemplateDate("soon", "2025-03-04").Day(), 4)
 }
 
 func TestCopiesOfARetokenizedTraceKeepItsHits(t *testing.T) {

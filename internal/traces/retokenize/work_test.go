@@ -21,7 +21,7 @@ func withTemplate(t *testing.T, skip, refuse string) *Target {
 	return must(Open(smallModel, path, referenceDay))
 }
 
-func wantNote(t *testing.T, a Account, want string) {
+func wantNote(t *testing.T, a TaskStats, want string) {
 	t.Helper()
 	if notes := strings.Join(a.notes(), "\n"); !strings.Contains(notes, want) || want == "" && notes != "" {
 		t.Errorf("notes %q, want %q", notes, want)

@@ -69,7 +69,7 @@ func readClient(path string, hash io.Writer) (*client, error) {
 
 func (c *client) readWindows(path string, text []byte) error {
 	var refusal trace.Refusal
-	h := table.Unnamed(text, "start", "rate", "CV", "distribution", "shape", "scale")
+	h := table.FixedHeader(text, "start", "rate", "CV", "distribution", "shape", "scale")
 	for line, record := range table.Records(text) {
 		if line <= h.LastLine {
 			continue
@@ -130,7 +130,7 @@ func (c *client) addWindow(h *table.Header, record []byte) (fault *trace.Fault) 
 
 func (c *client) readLengths(path string, text []byte) error {
 	var windows map[int]map[string]string
-	if err := jsonfield.UnmarshalText(textfile.JSON(text), &windows); err != nil {
+	if err := jsonfield.UnmarshalText(textfile.RepairJSON(text), &windows); err != nil {
 		return usererr.New("%s does not map the starts of windows to distributions, because %w", path, err)
 	}
 

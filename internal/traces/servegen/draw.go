@@ -93,7 +93,7 @@ func (l *lengthDistributions) addImages(n *trace.Node, r *arrival.Rand) {
 		return
 	}
 
-	images, tokens := int32(min(l.images.Draw(r), imagesize.MostImages)), 0.0
+	images, tokens := int32(min(l.images.Draw(r), imagesize.MaxImages)), 0.0
 	for range images {
 		tokens += l.imageTokens.Draw(r)
 	}

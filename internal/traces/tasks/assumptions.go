@@ -31,7 +31,7 @@ const (
 )
 
 // WithOppositeAssumption returns a log under the opposite of an assumption, or t if its reader did not make that one.
-func Opposite(t trace.Trace, assumption string) (trace.Trace, error) {
+func WithOppositeAssumption(t trace.Trace, assumption string) (trace.Trace, error) {
 	for _, a := range t.Report().Assumptions {
 		if a.Name == assumption && a.Opposite != nil {
 			return a.Opposite()

@@ -14,7 +14,7 @@ const (
 )
 
 // TrimCopySuffix returns the name of which a name is a scaled copy, such as NAME for NAME~2, or else the name.
-func Copied(name string) string {
+func TrimCopySuffix(name string) string {
 	if original, ok := strings.CutSuffix(strings.TrimRight(name, "0123456789"), "~"); ok {
 		return strings.TrimRight(original, "~")
 	}
@@ -22,13 +22,13 @@ func Copied(name string) string {
 }
 
 // TrimRoundSuffix returns a name without its round suffix.
-func Original(name string) string {
+func TrimRoundSuffix(name string) string {
 	original, _, _ := strings.Cut(name, RoundMark)
 	return original
 }
 
 // TaskSplitWarning appends a remedy to the reason why a recording may be split into the wrong tasks.
-func Doubt(why string) string {
+func TaskSplitWarning(why string) string {
 	return why + ", and each counts as a user of its own; if some are parts of one job, record each job through the base URL /s/JOB/v1, or with the header X-Reprise-Task: JOB"
 }
 

@@ -22,9 +22,9 @@ func timesOf(n *trace.Node) string {
 
 func TestGeneratedNamesLeadBackToTheirOriginals(t *testing.T) {
 	for name, want := range map[string]string{"a~2": "a", "a~~12": "a", "a2": "a2", "a~x": "a~x"} {
-		expect.Same(t, name, Copied(name), want)
+		expect.Same(t, name, TrimCopySuffix(name), want)
 	}
-	expect.Same(t, "a round", Original("a~2~round3"), "a~2")
+	expect.Same(t, "a round", TrimRoundSuffix("a~2~round3"), "a~2")
 }
 
 func TestANodeStartsAsEarlyAsItsEdgesAllow(t *testing.T) {
@@ -44,13 +44,13 @@ func TestANodeStartsAsEarlyAsItsEdgesAllow(t *testing.T) {
 
 func TestMovedTimesAreWholeMicrosecondsAndNotNegative(t *testing.T) {
 	task := &trace.Task{ReleaseMs: 10, Nodes: []trace.Node{{Details: recorded(12, math.NaN(), 20.0006)}, {}}}
-	Move(task, -11)
+	ShiftTimes(task, -11)
 	expect.Same(t, "moved", fmt.Sprint(task.ReleaseMs, " ", timesOf(&task.Nodes[0])), "0 1 NaN 9.001")
-	expect.Same(t, "unmoved", Moved(0.0001, 0), 0.0001)
-	Unmeasure(task)
+	expect.Same(t, "unmoved", ShiftedMs(0.0001, 0), 0.0001)
+	ClearMeasurements(task)
 	expect.Same(t, "one of two calls", timesOf(&task.Nodes[0]), "1 NaN 9.001")
 	task.Nodes = task.Nodes[:1]
-	Unmeasure(task)
+	ClearMeasurements(task)
 	expect.Same(t, "a single request", timesOf(&task.Nodes[0]), "1 NaN NaN")
 }
 
@@ -163,7 +163,7 @@ func TestOnlyAnAssumptionThatWasMadeHasAnOpposite(t *testing.T) {
 		{Name: SessionsOnly}, {Name: LostHits, Opposite: func() (trace.Trace, error) { return &Derived{}, nil }},
 	}}}
 	for name, same := range map[string]bool{SessionsOnly: true, WholeMinutes: true, LostHits: false} {
-		got, err := Opposite(log, name)
+		got, err := WithOppositeAssumption(log, name)
 		expect.NoError(t, err)
 		expect.Same(t, name, got == trace.Trace(log), same)
 	}
@@ -187,7 +187,7 @@ func TestAChildMayKeepAnyPartOfAPromptThatSeveralExtend(t *testing.T) {
 
 func TestAToolIsNeverUnmeasured(t *testing.T) {
 	task := &trace.Task{Nodes: []trace.Node{{Kind: trace.Tool, Details: recorded(1, 2, 3)}}}
-	Unmeasure(task)
+	ClearMeasurements(task)
 	expect.Same(t, "times", timesOf(&task.Nodes[0]), "1 2 3")
 	expect.Same(t, "a call that took no time", fmt.Sprint(Duration(&trace.Node{Details: recorded(5, 5, 5)})), "0 true")
 }

@@ -23,19 +23,19 @@ func Recorded(n *trace.Node) *trace.Recorded {
 }
 
 // ShiftTimes shifts the release and the recorded times of a task.
-func Move(t *trace.Task, byMs float64) {
-	t.ReleaseMs = Moved(t.ReleaseMs, byMs)
+func ShiftTimes(t *trace.Task, byMs float64) {
+	t.ReleaseMs = ShiftedMs(t.ReleaseMs, byMs)
 	for i := range t.Nodes {
 		if r := Recorded(&t.Nodes[i]); r != nil {
-			r.StartMs = Moved(r.StartMs, byMs)
-			r.FirstTokenMs = Moved(r.FirstTokenMs, byMs)
-			r.EndMs = Moved(r.EndMs, byMs)
+			r.StartMs = ShiftedMs(r.StartMs, byMs)
+			r.FirstTokenMs = ShiftedMs(r.FirstTokenMs, byMs)
+			r.EndMs = ShiftedMs(r.EndMs, byMs)
 		}
 	}
 }
 
 // ClearMeasurements forgets how long a single request took. Its times hold only under the load that it met.
-func Unmeasure(t *trace.Task) {
+func ClearMeasurements(t *trace.Task) {
 	if len(t.Nodes) != 1 || t.Nodes[0].Kind != trace.LLM {
 		return
 	}
@@ -45,7 +45,7 @@ func Unmeasure(t *trace.Task) {
 }
 
 // ShiftedMs returns a shifted time, rounded to microseconds and at least 0. NaN stays NaN.
-func Moved(ms, byMs float64) float64 {
+func ShiftedMs(ms, byMs float64) float64 {
 	if byMs == 0 {
 		return ms
 	}

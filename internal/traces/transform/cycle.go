@@ -176,7 +176,7 @@ func (c *Cycle) Stretch(slots, warmUp, measured int) trace.Trace {
 			task := c.pool.copyTask(call, c.pool.copyMark, copyNumber)
 			task.ReleaseMs = math.NaN()
 			task.Ordinal = 0
-			tasks.Unmeasure(task)
+			tasks.ClearMeasurements(task)
 			if next < slots {
 				task.Nodes[0].OutputTokens -= inFlight[next].generatedTokens
 				task.Nodes[0].Output = nil

@@ -68,7 +68,7 @@ func NewExcerpt(t trace.Trace, every int, minuteMs float64) (*Excerpt, error) {
 			firstMinuteBySession[key] = minute
 		}
 		if isSampled(minute, every) {
-			tasks.Move(task, float64(float64(minute/every-minute)*minuteMs))
+			tasks.ShiftTimes(task, float64(float64(minute/every-minute)*minuteMs))
 			sample = append(sample, task.Clone())
 		}
 		return nil

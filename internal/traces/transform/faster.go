@@ -20,8 +20,8 @@ func Faster(t trace.Trace, factor float64) (trace.Source, error) {
 	}
 	return tasks.Map(src, func(task *trace.Task) bool {
 		elapsedMs := task.ReleaseMs - r.FirstMs
-		tasks.Move(task, elapsedMs/factor-elapsedMs)
-		tasks.Unmeasure(task)
+		tasks.ShiftTimes(task, elapsedMs/factor-elapsedMs)
+		tasks.ClearMeasurements(task)
 		return true
 	}), nil
 }

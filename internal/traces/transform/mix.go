@@ -135,9 +135,9 @@ func ifSame(a, b string) string {
 
 // adaptTask rewrites a task of trace i for the mix.
 func (m *mixedTrace) adaptTask(i int, t *trace.Task) {
-	tasks.Unmeasure(t)
+	tasks.ClearMeasurements(t)
 	if m.Aligned {
-		tasks.Move(t, -m.traces[i].Report().FirstMs)
+		tasks.ShiftTimes(t, -m.traces[i].Report().FirstMs)
 	}
 
 	for k := range t.Nodes {

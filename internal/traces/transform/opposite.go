@@ -47,12 +47,12 @@ const (
 	maxTurnMs = 60e3
 )
 
-// continuedBlockSize is the tokens for which one id of an [Continued] trace stands.
+// continuedBlockSize is the tokens for which one id of an [AssumeConversations] trace stands.
 const continuedBlockSize = 64
 
 // AssumeConversations gives content to a trace of single calls that has only lengths. Each prompt continues the longest
 // shorter one of 10 to 60 s before that no other has continued.
-func Continued(t trace.Trace) trace.Trace {
+func AssumeConversations(t trace.Trace) trace.Trace {
 	head := t.Header()
 	head.Depth = trace.Blocks
 	head.BlockSize = continuedBlockSize

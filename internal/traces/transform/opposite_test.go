@@ -30,7 +30,7 @@ func TestAPromptContinuesTheLongestShorterOneOfTheLastMinute(t *testing.T) {
 		"too late":  {[][2]int32{{0, 512}, {61, 1024}}, 0},
 		"too long":  {[][2]int32{{0, 1024}, {20, 512}}, 0},
 	} {
-		if got := reusable(transform.Continued(prompts(c.calls...))); got != c.share {
+		if got := reusable(transform.AssumeConversations(prompts(c.calls...))); got != c.share {
 			t.Errorf("%s: %v is reusable, want %v", name, got, c.share)
 		}
 	}

@@ -19,7 +19,7 @@ type pooledTrace struct {
 func Pooled(t trace.Trace) trace.Trace { return &pooledTrace{Trace: t} }
 
 // Memoize returns the result of derive, which a [Pooled] trace keeps under a name. Nobody may change that result.
-func Once[T any](t trace.Trace, name string, derive func() (T, error)) (T, error) {
+func Memoize[T any](t trace.Trace, name string, derive func() (T, error)) (T, error) {
 	pooled, ok := t.(*pooledTrace)
 	if !ok {
 		return derive()
@@ -31,7 +31,7 @@ func Once[T any](t trace.Trace, name string, derive func() (T, error)) (T, error
 // Variant returns the result of derive, which must depend on t and the name alone. If t is [Pooled], so is the
 // result, and it is derived only once.
 func Variant(t trace.Trace, name string, derive func(trace.Trace) (trace.Trace, error)) (trace.Trace, error) {
-	return Once(t, name, func() (trace.Trace, error) {
+	return Memoize(t, name, func() (trace.Trace, error) {
 		other, err := derive(t)
 		if _, ok := t.(*pooledTrace); ok && err == nil {
 			other = Pooled(other)
@@ -42,7 +42,7 @@ func Variant(t trace.Trace, name string, derive func(trace.Trace) (trace.Trace, 
 
 // LoadForCopies returns the pool from which runs copy a trace's conversations. Goroutines may share it.
 func LoadForCopies(t trace.Trace) (*Pool, error) {
-	return Once(t, "copies", func() (*Pool, error) {
+	return Memoize(t, "copies", func() (*Pool, error) {
 		p, err := Load(t)
 		if err != nil {
 			return nil, err
@@ -64,7 +64,7 @@ func LoadForRounds(t trace.Trace, compare func(a, b *trace.Task) int) (*Pool, er
 		t = pooled.Trace
 	}
 
-	return Once(t, "rounds", func() (*Pool, error) {
+	return Memoize(t, "rounds", func() (*Pool, error) {
 		p, err := Load(t)
 		if err != nil {
 			return nil, err

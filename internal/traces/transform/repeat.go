@@ -32,7 +32,7 @@ func EndToEnd(t trace.Trace, copies int) (trace.Trace, error) {
 	report.Classes = total.Classes
 	report.ImageCalls = total.ImageCalls
 	report.Untimed *= copies
-	report.LastMs = tasks.Moved(report.LastMs, float64(float64(copies-1)*periodMs))
+	report.LastMs = tasks.ShiftedMs(report.LastMs, float64(float64(copies-1)*periodMs))
 
 	open := func() (trace.Source, error) {
 		next := 0
@@ -53,8 +53,8 @@ func EndToEnd(t trace.Trace, copies int) (trace.Trace, error) {
 			next++
 
 			task := p.copyTask(first+offset%numPerCopy, p.copyMark, offset/numPerCopy+1)
-			tasks.Move(task, float64(float64(offset/numPerCopy)*periodMs))
-			tasks.Unmeasure(task)
+			tasks.ShiftTimes(task, float64(float64(offset/numPerCopy)*periodMs))
+			tasks.ClearMeasurements(task)
 			return task, nil
 		}), nil
 	}

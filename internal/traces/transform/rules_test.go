@@ -126,9 +126,9 @@ func TestASliceKeepsNamedTasksOrTheFirstCalls(t *testing.T) {
 		all[1].Nodes = append(all[1].Nodes, trace.Node{ID: "tool", Kind: trace.Tool}, trace.Node{ID: "next", Session: "s", Extends: -1}, trace.Node{ID: "last", Kind: trace.Tool})
 		return traceOf(all...)
 	}
-	expect.Same(t, "no names", len(drained(Named(log(), nil, nil))), 3)
-	expect.Same(t, "names", releases(drained(Named(log(), []string{"r2"}, []string{"s"}))), "[r1@1 r2@2]")
-	_, err := Named(log(), []string{"r2"}, []string{"x"})
+	expect.Same(t, "no names", len(drained(SelectByName(log(), nil, nil))), 3)
+	expect.Same(t, "names", releases(drained(SelectByName(log(), []string{"r2"}, []string{"s"}))), "[r1@1 r2@2]")
+	_, err := SelectByName(log(), []string{"r2"}, []string{"x"})
 	expect.Says(t, "an unknown name", err, `--session: unknown session "x"`)
 	for calls, want := range []string{"[]", "[1]", "[1 1]", "[1 4]", "[1 4 1]"} {
 		var nodes []int

@@ -190,7 +190,7 @@ func (s *Scaled) shiftMs(period *steadyPeriod, c conversation, rotation float64)
 func (s *Scaled) atTurn(cursor copyCursor, turn int) copyCursor {
 	task := s.conversations[cursor.conversation][turn]
 	cursor.turn, cursor.task = int32(turn), int32(task)
-	cursor.releaseMs = tasks.Moved(s.pool.tasks[task].ReleaseMs, cursor.shiftMs)
+	cursor.releaseMs = tasks.ShiftedMs(s.pool.tasks[task].ReleaseMs, cursor.shiftMs)
 	return cursor
 }
 
@@ -204,8 +204,8 @@ func (s *Scaled) Source() trace.Source {
 		}
 
 		t := s.pool.copyTask(int(cursor.task), s.pool.copyMark, int(cursor.copyIndex)+1)
-		tasks.Move(t, cursor.shiftMs)
-		tasks.Unmeasure(t)
+		tasks.ShiftTimes(t, cursor.shiftMs)
+		tasks.ClearMeasurements(t)
 		return t, nil
 	})
 }

@@ -12,7 +12,7 @@ import (
 
 // SelectByName keeps the tasks that have one of the ids or contain one of the sessions. It
 // rejects a name that the trace does not have. Without names it keeps all.
-func Named(t trace.Trace, ids, sessions []string) (trace.Source, error) {
+func SelectByName(t trace.Trace, ids, sessions []string) (trace.Source, error) {
 	if len(ids)+len(sessions) == 0 {
 		return t.Tasks()
 	}

@@ -58,7 +58,7 @@ type Field struct {
 }
 
 // FieldAt returns the field at a path of a usage object. It panics if no provider has that path.
-func Named(path string) Field {
+func FieldAt(path string) Field {
 	for i := range providers {
 		if kind := slices.Index(providers[i].paths[:], path); kind >= 0 {
 			return Field{kind, &providers[i]}

@@ -10,7 +10,7 @@ import (
 func FuzzFromCalls(f *testing.F) {
 	f.Add(`{"seq":1,"api":"chat","exchange":{"base":1,"keep":9,"messages":[{"role":"user"}],"answer":{"pieces":[{"s":"a"},{"h":5,"t":-1}]}}}`, `{"messages":[{"role":"user"}]}`)
 	f.Fuzz(func(t *testing.T, calls, request string) {
-		c, err := FromCalls(strings.NewReader(calls))
+		c, err := FromCallLog(strings.NewReader(calls))
 		if err != nil || c.Len() == 0 {
 			return
 		}
@@ -25,7 +25,7 @@ func FuzzFromCalls(f *testing.F) {
 }
 
 func TestACallIsComparedInTheParametersThatItsRecorderKept(t *testing.T) {
-	c, err := FromCalls(strings.NewReader(`{"seq":1,"api":"completions","outcome":"done","exchange":{"prompt":"old","answer":{}}}
+	c, err := FromCallLog(strings.NewReader(`{"seq":1,"api":"completions","outcome":"done","exchange":{"prompt":"old","answer":{}}}
 {"seq":2,"api":"completions","outcome":"done","exchange":{"prompt":"new","sampling_version":1,"answer":{}}}`))
 	if err != nil {
 		t.Fatal(err)

@@ -161,7 +161,7 @@ func (m dateMatcher) withoutDateChanges(d requestDiff) (_ requestDiff, differs b
 // jsonString returns a text as the JSON of a part has it.
 func jsonString(text string) string {
 	raw, _ := json.Marshal(text) // a string always encodes
-	return wire.Canonical(string(raw))
+	return wire.CanonicalJSON(string(raw))
 }
 
 // remainingDifferences returns what is left of differences without their changes of date.

@@ -19,7 +19,7 @@ func recordingOf(t *testing.T, api wire.API, exchanges ...string) *Cassette {
 	for i, x := range exchanges {
 		log += fmt.Sprintf(`{"seq":%d,"end_ms":%[1]d,"api":%q,"outcome":"done","exchange":{%s,"answer":{}}}`, i+1, api, x)
 	}
-	c, err := FromCalls(strings.NewReader(log))
+	c, err := FromCallLog(strings.NewReader(log))
 	expect.NoError(t, err)
 	return c
 }

@@ -25,7 +25,7 @@ func (r *request) differences(recorded *request) (diffs []requestDiff) {
 	names := maps.Clone(r.fields)
 	maps.Copy(names, recorded.fields)
 	for _, name := range slices.Sorted(maps.Keys(names)) {
-		if got, want := r.fields[name], recorded.fields[name]; got.digest != want.digest && !wire.Omitted(name, recorded.samplingVersion) {
+		if got, want := r.fields[name], recorded.fields[name]; got.digest != want.digest && !wire.OmitsParam(name, recorded.samplingVersion) {
 			diffs = append(diffs, requestDiff{label: name, gotText: got.text, recordedText: want.text})
 		}
 	}

@@ -22,23 +22,23 @@ import (
 
 // exchange is a request and its response in the call log.
 type exchange struct {
-	Session  string            `json:"session,omitempty"`
-	Sampling json.RawMessage   `json:"sampling,omitempty"`
-	Other    map[string]string `json:"other,omitempty"`
-	System   journal.Shared    `json:"system,omitzero"`
-	Tools    journal.Shared    `json:"tools,omitzero"`
-	Base     int64             `json:"base,omitempty"` // call whose first Keep messages come before Messages
-	Keep     int               `json:"keep,omitempty"`
-	Messages []json.RawMessage `json:"messages,omitempty"`
-	Prompt   string            `json:"prompt,omitempty"`
-	Answer   *journal.Tape     `json:"answer,omitempty"`
+	Session  string             `json:"session,omitempty"`
+	Sampling json.RawMessage    `json:"sampling,omitempty"`
+	Other    map[string]string  `json:"other,omitempty"`
+	System   journal.SharedJSON `json:"system,omitzero"`
+	Tools    journal.SharedJSON `json:"tools,omitzero"`
+	Base     int64              `json:"base,omitempty"` // call whose first Keep messages come before Messages
+	Keep     int                `json:"keep,omitempty"`
+	Messages []json.RawMessage  `json:"messages,omitempty"`
+	Prompt   string             `json:"prompt,omitempty"`
+	Answer   *journal.Tape      `json:"answer,omitempty"`
 	// SamplingVersion says which sampling parameters the recorder kept: see wire.SamplingVersion.
 	SamplingVersion int `json:"sampling_version,omitempty"`
 }
 
-// Append appends the "exchange" field of a call's line in the call log. tape is the call's response as JSON, or nil.
+// AppendExchange appends the "exchange" field of a call's line in the call log. tape is the call's response as JSON, or nil.
 // The tape and the messages are copied without encoding them again, because they are most of the log.
-func Append(dst []byte, c *journal.Call, tape json.RawMessage) []byte {
+func AppendExchange(dst []byte, c *journal.Call, tape json.RawMessage) []byte {
 	exch := exchange{Session: c.Who.Session, Sampling: c.Sampling, SamplingVersion: c.SamplingVersion, Other: c.Other}
 	var messages []json.RawMessage
 	if history := c.Talk; history != nil {
@@ -102,13 +102,13 @@ func (r *callLogRow) isPlayable() bool {
 	return r.Exchange.Answer != nil && reachedClient
 }
 
-// FromCalls loads a call log. Redacted and older logs have no responses.
-func FromCalls(in io.Reader) (*Cassette, error) {
+// FromCallLog loads a call log. Redacted and older logs have no responses.
+func FromCallLog(in io.Reader) (*Cassette, error) {
 	var rows []*callLogRow
 	bySeq := map[int64]*callLogRow{}
 	systemByDigest := map[uint64][]message{}
 	toolsByDigest := map[uint64]fieldValue{}
-	var check checksum.Check
+	var check checksum.Verifier
 	var started time.Time
 
 	for decoder, line := json.NewDecoder(in), 1; ; line++ {
@@ -224,7 +224,7 @@ func callFromNode(node *trace.Node, model string, requestsByNode map[string]requ
 	req.messages = slices.Concat(firstMessages(base.messages, int(text.Get("keep").Int())), parseMessages(api, text.Get("messages")))
 
 	entry := &journal.Call{API: api, Model: model, Response: node.ID, Stream: req.fields["stream"].text == "true", Finish: details.Finish,
-		Input: node.InputTokens, Output: node.OutputTokens, Talk: &journal.Talk{Reply: json.RawMessage(text.Get("reply").Raw)}}
+		Input: node.InputTokens, Output: node.OutputTokens, Talk: &journal.ChatHistory{Reply: json.RawMessage(text.Get("reply").Raw)}}
 	if r := details.Recorded; r != nil && r.EndMs >= r.StartMs {
 		entry.StartMs, entry.EndMs = r.StartMs, r.EndMs
 	}

@@ -115,7 +115,7 @@ func TestOnlyResponsesThatReachedTheClientArePlayed(t *testing.T) {
 		`"outcome":"failed","status":400,"left_out":"retried"`: 1,
 		`"outcome":"failed","status":200,"left_out":"retried"`: 0,
 	} {
-		recording, err := FromCalls(strings.NewReader(`{"api":"chat",` + outcome + `,"exchange":{"answer":{}}}`))
+		recording, err := FromCallLog(strings.NewReader(`{"api":"chat",` + outcome + `,"exchange":{"answer":{}}}`))
 		expect.NoError(t, err)
 		expect.Equal(t, outcome, recording.Len(), wantResponses)
 	}
@@ -126,7 +126,7 @@ func TestATolerantMatchWaitsOnlyForCallsThatRanBesideIt(t *testing.T) {
 		return fmt.Sprintf(`{"api":"chat","start_ms":%d,"end_ms":%d,"exchange":{%s,"answer":{}}}`, startMs, endMs, userSays(text))
 	}
 	log := row("before", 0, 10) + row("this", 10, 20) + row("beside", 19, 30) + row("after", 20, 30)
-	recording, err := FromCalls(strings.NewReader(log))
+	recording, err := FromCallLog(strings.NewReader(log))
 	expect.NoError(t, err)
 
 	match, err := take(recording, wire.Chat, userSays("this"), true)

@@ -15,8 +15,8 @@ import (
 
 type jsonObject = map[string]any
 
-// Event encodes a server-sent event.
-func Event(name, data []byte) []byte {
+// EncodeEvent encodes a server-sent event.
+func EncodeEvent(name, data []byte) []byte {
 	text := make([]byte, 0, len(name)+len(data)+16)
 	if len(name) > 0 {
 		text = append(append(append(text, "event: "...), name...), '\n')
@@ -50,12 +50,12 @@ func rebuildTape(c *journal.Call) *journal.Tape {
 	tape, name := &journal.Tape{Type: "text/event-stream"}, ""
 	for _, e := range events {
 		name, _ = e["type"].(string)
-		tape.Add(c.EndMs, Event([]byte(name), encode(e)))
+		tape.Add(c.EndMs, EncodeEvent([]byte(name), encode(e)))
 	}
 
 	// Only OpenAI's chat and completions APIs have unnamed events, and only their streams end with [DONE].
 	if name == "" {
-		tape.Add(c.EndMs, Event(nil, []byte("[DONE]")))
+		tape.Add(c.EndMs, EncodeEvent(nil, []byte("[DONE]")))
 	}
 	return tape
 }

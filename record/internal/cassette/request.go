@@ -43,7 +43,7 @@ type request struct {
 func newRequest(api, model, prompt string, sampling []byte, other map[string]string) request {
 	r := request{fields: map[string]fieldValue{"api": newFieldValue(api), "model": newFieldValue(model), "prompt": newFieldValue(prompt), "stream": newFieldValue("false"), "tools": {}}}
 	for name, v := range gjson.ParseBytes(sampling).ForEach {
-		r.fields[name.Str] = newFieldValue(wire.Canonical(v.Raw))
+		r.fields[name.Str] = newFieldValue(wire.CanonicalJSON(v.Raw))
 	}
 	for name, digest := range other {
 		r.fields[name] = newFieldValue("digest " + digest)
@@ -85,7 +85,7 @@ func (r *request) continueFrom(id string) {
 }
 
 func toolsValue(list string) fieldValue {
-	list = wire.Canonical(list)
+	list = wire.CanonicalJSON(list)
 	if list == "" || list == "[]" {
 		return fieldValue{}
 	}
@@ -174,7 +174,7 @@ func (r *request) matchKeys() matchKeys {
 	var content, sampling, position, ids []byte
 	add := binary.LittleEndian.AppendUint64
 	for _, name := range slices.Sorted(maps.Keys(r.fields)) {
-		if !wire.Omitted(name, 0) {
+		if !wire.OmitsParam(name, 0) {
 			content = add(append(content, name...), r.fields[name].digest)
 		} else {
 			sampling = add(append(sampling, name...), r.fields[name].digest)

@@ -30,7 +30,7 @@ func TestARebuiltResponseIsRecordedAsTheOriginalWas(t *testing.T) {
 
 	for _, api := range []wire.API{wire.Chat, wire.Responses, wire.Messages} {
 		for _, stream := range []bool{false, true} {
-			call := &journal.Call{API: string(api), Stream: stream, Input: 30, Output: 5, Talk: &journal.Talk{Reply: []byte(message)}}
+			call := &journal.Call{API: string(api), Stream: stream, Input: 30, Output: 5, Talk: &journal.ChatHistory{Reply: []byte(message)}}
 			tape := rebuildTape(call)
 			reply := readTape(api, tape)
 
@@ -53,7 +53,7 @@ func TestAResponseGetsTheNewIDsAndPathsHoweverItIsChunked(t *testing.T) {
 		for split := range len(c.response) {
 			recording := recordingOf(t, wire.Chat, userSays(c.recorded))
 			for _, chunk := range []string{c.response[:split], c.response[split:]} {
-				event := Event(nil, []byte(`{"choices":[{"delta":{"content":`+jsonString(chunk)+`}}]}`))
+				event := EncodeEvent(nil, []byte(`{"choices":[{"delta":{"content":`+jsonString(chunk)+`}}]}`))
 				recording.calls[0].response.Tape.Add(0, event)
 			}
 

@@ -43,7 +43,7 @@ func New(redacted bool) *HistoryIndex {
 }
 
 // Entry encodes a request and its response. It returns nil without messages or a text prompt.
-func (h *HistoryIndex) Entry(request *wire.Request, reply *wire.Reply) *journal.Talk {
+func (h *HistoryIndex) Entry(request *wire.Request, reply *wire.Reply) *journal.ChatHistory {
 	if len(request.Messages) == 0 && request.Prompt == "" {
 		return nil
 	}
@@ -51,8 +51,8 @@ func (h *HistoryIndex) Entry(request *wire.Request, reply *wire.Reply) *journal.
 	request.Link(h.forms, &h.storedItems)
 	h.storedItems.Add(request, reply)
 	prefix := h.longestKnownPrefix(request.Chain)
-	history := &journal.Talk{
-		System: journal.Shared{Digest: request.SystemDigest()}, Offered: journal.Shared{Digest: request.ToolsDigest()},
+	history := &journal.ChatHistory{
+		System: journal.SharedJSON{Digest: request.SystemDigest()}, Offered: journal.SharedJSON{Digest: request.ToolsDigest()},
 		Chain: request.Chain, Roles: request.Roles(), Next: request.After(reply), Answers: request.Answers(),
 		Base: prefix.seq, Keep: prefix.numMessages, Said: request.Said(maxComparedAnswers), Answer: request.Answer(reply), Copied: isCopiedFromPrompt(request, reply),
 	}
@@ -108,7 +108,7 @@ func (h *HistoryIndex) Entry(request *wire.Request, reply *wire.Reply) *journal.
 // addQuotesAndPrompts notes which earlier responses a request quotes, in its new messages and in all after its last
 // assistant message. It also notes the user texts after that message as Prompts, one of which may be a parent's tool
 // argument.
-func (h *HistoryIndex) addQuotesAndPrompts(request *wire.Request, history *journal.Talk) {
+func (h *HistoryIndex) addQuotesAndPrompts(request *wire.Request, history *journal.ChatHistory) {
 	firstUnanswered := strings.LastIndexByte(history.Roles, wire.Assistant) + 1
 	for i := min(history.Keep, firstUnanswered); i < len(request.Messages); i++ {
 		for _, input := range request.Messages[i].Heard() {
@@ -140,7 +140,7 @@ func appendDigest(digests []uint64, request *wire.Request, text string) []uint64
 }
 
 // Learn adds the conversation of a call whose entry has been written.
-func (h *HistoryIndex) Learn(seq int64, history *journal.Talk, reply *wire.Reply) {
+func (h *HistoryIndex) Learn(seq int64, history *journal.ChatHistory, reply *wire.Reply) {
 	h.storedTexts[history.System.Digest], h.storedTexts[history.Offered.Digest] = true, true
 
 	// The walk stops at the first known prefix, because all shorter ones are then known too.
@@ -151,7 +151,7 @@ func (h *HistoryIndex) Learn(seq int64, history *journal.Talk, reply *wire.Reply
 		h.prefixByDigest[history.Chain[i]] = messagePrefix{seq, i + 1}
 	}
 
-	h.outputs.add(outputText{seq, wire.Visible(reply.Text()), len(reply.Tools) == 0}, history.Copied)
+	h.outputs.add(outputText{seq, wire.VisibleText(reply.Text()), len(reply.Tools) == 0}, history.Copied)
 	h.results.add(outputText{seq, history.Result, true}, false)
 }
 
@@ -188,7 +188,7 @@ func JSON(text string) json.RawMessage {
 	if text == "" {
 		return nil
 	}
-	if wire.Valid(text) {
+	if wire.ValidJSON(text) {
 		return json.RawMessage(text)
 	}
 	quoted, _ := json.Marshal(text) // a string can always be quoted

@@ -20,7 +20,7 @@ var resultPattern = regexp.MustCompile(`(?is)[(=:]\s*(?:"""(.+?)"""|'''(.+?)'''|
 func extractResult(request *wire.Request, reply *wire.Reply) string {
 	const maxTailBytes = 1 << 14
 	var candidates []string
-	text := wire.Visible(reply.Text())
+	text := wire.VisibleText(reply.Text())
 	for _, m := range resultPattern.FindAllStringSubmatch(text[max(0, len(text)-maxTailBytes):], -1) {
 		candidates = append(candidates, cmp.Or(m[1:]...))
 	}

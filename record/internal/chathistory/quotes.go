@@ -69,8 +69,8 @@ func (s *outputIndex) add(output outputText, isCopied bool) {
 
 // quotedCalls returns the call whose response equals a text, or else the calls whose responses the text contains. A
 // tool result is searched for substrings only if some recent response could be a sub-agent's report.
-func (s *outputIndex) quotedCalls(input wire.Heard) []int64 {
-	if seq, known := s.seqByDigest[xxh3.HashString(wire.Visible(input.Text))]; known {
+func (s *outputIndex) quotedCalls(input wire.InputText) []int64 {
+	if seq, known := s.seqByDigest[xxh3.HashString(wire.VisibleText(input.Text))]; known {
 		return []int64{seq}
 	}
 	if input.Result != "" && !slices.ContainsFunc(s.recentOutputs, func(output outputText) bool { return output.isFinal }) {
@@ -90,7 +90,7 @@ func (s *outputIndex) findSummaries(request *wire.Request, newSystem bool) (quot
 	}
 
 	if i := strings.IndexByte(request.Roles(), wire.Assistant); i >= 0 {
-		text := wire.Visible(request.Messages[i].Text())
+		text := wire.VisibleText(request.Messages[i].Text())
 		if _, known := s.seqByDigest[xxh3.HashString(text)]; !known {
 			calls = append(calls, s.findSubstrings(text)...)
 		}
@@ -104,7 +104,7 @@ func (s *outputIndex) findSummaries(request *wire.Request, newSystem bool) (quot
 
 // isCopiedFromPrompt reports whether a response appears in its own instructions, as a classifier's labels do.
 func isCopiedFromPrompt(request *wire.Request, reply *wire.Reply) bool {
-	text := wire.Visible(reply.Text())
+	text := wire.VisibleText(reply.Text())
 	if len(text) < minPhraseLen || len(request.Messages) == 0 {
 		return false
 	}
@@ -114,7 +114,7 @@ func isCopiedFromPrompt(request *wire.Request, reply *wire.Reply) bool {
 // containsText reports whether a text stands in one of the messages, other than in a tool's result.
 func containsText(messages []wire.Message, text string) bool {
 	return slices.ContainsFunc(messages, func(m wire.Message) bool {
-		return m.Role != wire.Tool && slices.ContainsFunc(m.Heard(), func(h wire.Heard) bool { return strings.Contains(h.Text, text) })
+		return m.Role != wire.Tool && slices.ContainsFunc(m.Heard(), func(h wire.InputText) bool { return strings.Contains(h.Text, text) })
 	})
 }
 

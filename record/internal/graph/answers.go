@@ -33,7 +33,7 @@ func (x *callIndex) matchConversation(node *pendingNode, accept func(*pendingNod
 		if node.hasAmbiguousMatch || author == byPrefix || prefixIsNewer {
 			break
 		}
-		return author, Repeated
+		return author, RepeatedAnswer
 	}
 	return byPrefix, evidence
 }

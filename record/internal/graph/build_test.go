@@ -29,12 +29,12 @@ func anyJournal(t *rapid.T) *journal.Journal {
 		start := ms()
 		c := &journal.Call{
 			Seq: seq, API: "chat", StartMs: start, EndMs: start + ms(), Outcome: rapid.SampledFrom([]string{journal.Done, journal.Done, journal.Cancelled, journal.Failed}).Draw(t, "outcome"),
-			Who:   journal.Who{Task: name.Draw(t, "task"), Session: name.Draw(t, "session"), Parent: name.Draw(t, "parent"), Call: name.Draw(t, "call"), After: names.Draw(t, "after")},
+			Who:   journal.Identity{Task: name.Draw(t, "task"), Session: name.Draw(t, "session"), Parent: name.Draw(t, "parent"), Call: name.Draw(t, "call"), After: names.Draw(t, "after")},
 			Body:  digest.Draw(t, "body"),
 			Input: rapid.Int32Range(-1, 9).Draw(t, "input"), Output: rapid.Int32Range(-1, 3).Draw(t, "output"),
-			Talk: &journal.Talk{
+			Talk: &journal.ChatHistory{
 				Chain: rapid.SliceOfN(digest, 0, 3).Draw(t, "chain"), Roles: "uat", Next: digest.Draw(t, "next"), Answers: names.Draw(t, "answers"),
-				Quotes: rapid.SliceOfN(quote, 0, 2).Draw(t, "quotes"), System: journal.Shared{Digest: digest.Draw(t, "system")},
+				Quotes: rapid.SliceOfN(quote, 0, 2).Draw(t, "quotes"), System: journal.SharedJSON{Digest: digest.Draw(t, "system")},
 				Tools: []journal.ToolCall{{ID: name.Draw(t, "tool"), Name: "f"}}, Base: seq - rapid.Int64Range(0, 2).Draw(t, "base"), Keep: rapid.IntRange(0, 2).Draw(t, "keep"),
 			},
 		}
@@ -42,12 +42,12 @@ func anyJournal(t *rapid.T) *journal.Journal {
 		c.Talk.Prompts = []uint64{digest.Draw(t, "prompt")}
 		c.Talk.Tools[0].Words = []uint64{digest.Draw(t, "word")}
 		if !hasHeaders {
-			c.Who = journal.Who{}
+			c.Who = journal.Identity{}
 		}
 		if rapid.Bool().Draw(t, "ids") {
 			c.IDs = &journal.IDs{
 				InputFrom: journal.FromServer, OutputFrom: rapid.SampledFrom([]string{"", journal.FromServer}).Draw(t, "from"), Base: rapid.Int64Range(0, seq).Draw(t, "on"),
-				Keep: rapid.Int32Range(0, 5).Draw(t, "kept"), Own: journal.Pack([]uint32{1, 2, 3}), Output: journal.Pack([]uint32{4}),
+				Keep: rapid.Int32Range(0, 5).Draw(t, "kept"), Own: journal.PackIDs([]uint32{1, 2, 3}), Output: journal.PackIDs([]uint32{4}),
 			}
 		}
 		j.Entries = append(j.Entries, journal.Entry{Call: c})

@@ -100,7 +100,7 @@ func TestLossesAreCountedAndNamed(t *testing.T) {
 	} {
 		expect.Same(t, c.want, []any{c.r.Missing(), c.r.Incomplete()}, []any{c.missing, c.want})
 	}
-	j := &journal.Journal{Entries: []journal.Entry{{Lost: &journal.Lost{Entries: 2, Calls: 1, Ended: true}}, {Lost: &journal.Lost{Entries: 3, Calls: 1}}}}
+	j := &journal.Journal{Entries: []journal.Entry{{Lost: &journal.LossCounts{Entries: 2, Calls: 1, Ended: true}}, {Lost: &journal.LossCounts{Entries: 3, Calls: 1}}}}
 	j.Damage.Lines = append(j.Damage.Lines, 7)
 	for seq := range int64(7) {
 		j.Entries = append(j.Entries, journal.Entry{Begin: &journal.Begin{Seq: seq}})
@@ -118,7 +118,7 @@ func TestOnlyReadableCallsWaitForTheirIDs(t *testing.T) {
 		{``, false, "[1 0 1]"}, {``, true, "[1 0 0]"}, {`"outcome":"cancelled","output":0`, false, "[0 1 1]"}, {`"reason":"damaged"`, false, "[0 1 0]"},
 	} {
 		j := journalOfCalls(callAt(0, 10, c.fields))
-		j.Entries = append(j.Entries, journal.Entry{Waiting: &journal.Waiting{Seq: 1, Encrypted: c.encrypted}})
+		j.Entries = append(j.Entries, journal.Entry{Waiting: &journal.PendingLookup{Seq: 1, Encrypted: c.encrypted}})
 		r := Build(j)
 		expect.Same(t, c, []int{r.Unsettled, r.Missing(), len(r.Waiting)}, c.want)
 	}
@@ -127,7 +127,7 @@ func TestOnlyReadableCallsWaitForTheirIDs(t *testing.T) {
 // tokenized returns a call whose prompt is keep tokens of call base, and then its own.
 func tokenized(startMs float64, session string, base int64, keep int32, own, output []uint32) *journal.Call {
 	c := callAt(startMs, startMs+10, fmt.Sprintf(`"who":{"session":%q}`, session))
-	c.IDs = &journal.IDs{InputFrom: journal.FromLocal, Base: base, Keep: keep, Own: journal.Pack(own), Output: journal.Pack(output)}
+	c.IDs = &journal.IDs{InputFrom: journal.FromLocal, Base: base, Keep: keep, Own: journal.PackIDs(own), Output: journal.PackIDs(output)}
 	if output != nil {
 		c.IDs.OutputFrom = journal.FromServer
 	}
@@ -186,19 +186,19 @@ func TestAPromptWithoutIDsKeepsWhatItRepeats(t *testing.T) {
 		evidence, before, now string
 		want                  int32
 	}{
-		{Said, ``, ``, 15}, {Talked, ``, ``, 10}, {Dropped, ``, ``, 10}, {Order, ``, ``, 0},
-		{Said, ``, `"input":12`, 12},
-		{Said, ``, `"model":"m"`, 0},
-		{Said, ``, `"model":"m","cached":7`, 7},
-		{Said, ``, `"model":"m","cached":18`, 15},
+		{RepeatedMessages, ``, ``, 15}, {RepeatedPrompt, ``, ``, 10}, {Dropped, ``, ``, 10}, {Order, ``, ``, 0},
+		{RepeatedMessages, ``, `"input":12`, 12},
+		{RepeatedMessages, ``, `"model":"m"`, 0},
+		{RepeatedMessages, ``, `"model":"m","cached":7`, 7},
+		{RepeatedMessages, ``, `"model":"m","cached":18`, 15},
 		{ToolIDs, ``, `"talk":{"chain":[7,8,9]}`, 0},
 		{ToolIDs, ``, `"talk":{"chain":[7],"roles":"t"}`, 15},
 		{Response, ``, `"talk":{"chain":[7]}`, 15},
-		{Said, `"hidden":1`, `"input":15`, 15},
-		{Said, `"hidden":1`, `"input":14`, 10},
-		{Said, ``, `"talk":{"stripped":true}`, 15},
-		{Said, `"talk":{"reasoned":true}`, `"cached":10,"talk":{"stripped":true}`, 10},
-		{Said, `"talk":{"reasoned":true}`, `"cached":11,"talk":{"stripped":true}`, 15},
+		{RepeatedMessages, `"hidden":1`, `"input":15`, 15},
+		{RepeatedMessages, `"hidden":1`, `"input":14`, 10},
+		{RepeatedMessages, ``, `"talk":{"stripped":true}`, 15},
+		{RepeatedMessages, `"talk":{"reasoned":true}`, `"cached":10,"talk":{"stripped":true}`, 10},
+		{RepeatedMessages, `"talk":{"reasoned":true}`, `"cached":11,"talk":{"stripped":true}`, 15},
 		{Response, `"talk":{"reasoned":true}`, `"talk":{"stripped":true}`, 15},
 	} {
 		o, it := itemAt(0, 1, first), itemAt(2, 3, next)

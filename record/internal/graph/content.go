@@ -101,7 +101,7 @@ func (r *journalReader) toolArgsAndResult(u *toolUse) (args, result json.RawMess
 // indexSharedTexts notes that a call's line in the journal has the text of its system prompt or tool list. Later calls
 // with the same text store only its digest.
 func (r *journalReader) indexSharedTexts(call *journal.Call) {
-	for _, s := range []journal.Shared{call.Talk.System, call.Talk.Offered} {
+	for _, s := range []journal.SharedJSON{call.Talk.System, call.Talk.Offered} {
 		if s.Text != nil {
 			r.holderByDigest[s.Digest] = call
 		}

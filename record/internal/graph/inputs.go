@@ -204,9 +204,9 @@ func toolIndex(asker *pendingNode, id string) int {
 // evidence that links the two says where the new messages begin: after the last assistant message if the history was
 // edited (RepeatedAnswer), at the start if the server holds the history (Response), and otherwise after the messages of
 // prev.
-func hasNewUserMessage(prev, current *journal.Talk, evidence string) bool {
+func hasNewUserMessage(prev, current *journal.ChatHistory, evidence string) bool {
 	firstNew := 0
-	if evidence == Repeated {
+	if evidence == RepeatedAnswer {
 		firstNew = strings.LastIndexByte(current.Roles, 'a') + 1
 	} else if evidence != Response {
 		if prev == nil {

@@ -158,12 +158,12 @@ func TestTheAuthorOfTheLastAnswerWinsOverTheLongestKnownPrefix(t *testing.T) {
 		knownMs      float64 // the author starts at 20
 		fields, want string
 	}{
-		{0, `"chain":[1,2,3,4,7],"roles":"uauau","said":[8,9]`, Repeated},
-		{30, `"chain":[1,2,3,4,7],"roles":"uauau","said":[8,9]`, Repeated},
-		{0, `"chain":[1,2,3],"roles":"uau","said":[9]`, Said}, // the known call has the last answer itself
+		{0, `"chain":[1,2,3,4,7],"roles":"uauau","said":[8,9]`, RepeatedAnswer},
+		{30, `"chain":[1,2,3,4,7],"roles":"uauau","said":[8,9]`, RepeatedAnswer},
+		{0, `"chain":[1,2,3],"roles":"uau","said":[9]`, RepeatedMessages}, // the known call has the last answer itself
 		// The client wrote the last answer, so the later of the two calls wins.
-		{20, `"chain":[1,2,3,4,7],"roles":"uauau","said":[9,3]`, Repeated},
-		{21, `"chain":[1,2,3,4,7],"roles":"uauau","said":[9,3]`, Said},
+		{20, `"chain":[1,2,3,4,7],"roles":"uauau","said":[9,3]`, RepeatedAnswer},
+		{21, `"chain":[1,2,3,4,7],"roles":"uauau","said":[9,3]`, RepeatedMessages},
 	} {
 		r := built(callAt(c.knownMs, 40, known), callAt(20, 40, author), callAt(50, 60, `"talk":{`+c.fields+`}`))
 		expect.Same(t, c, r.Calls[2].Evidence, c.want)
@@ -174,7 +174,7 @@ func TestARejectedResponseIsFollowedByUserMessagesOnly(t *testing.T) {
 	x := newCallIndex()
 	x.add(itemAt(0, 10, `"talk":{"chain":[1,2]}`))
 	for roles, want := range map[string]bool{"uuu": true, "utuu": true, "uau": false, "uut": false, "uuau": false, "uu": false} {
-		talk := &journal.Talk{Chain: []uint64{1, 2, 3, 4}, Roles: roles}
+		talk := &journal.ChatHistory{Chain: []uint64{1, 2, 3, 4}, Roles: roles}
 		expect.Same(t, roles, x.matchDroppedResponse(talk, func(*pendingNode) bool { return true }) != nil, want)
 	}
 }
@@ -195,7 +195,7 @@ func TestAnInvocationFillsInWhatNoHeaderSays(t *testing.T) {
 	b := newBuilder(&journal.Journal{})
 	b.invocationMarks["x"] = &journal.Mark{Session: "marked", Task: "job"}
 	b.invocationMarks[""] = b.invocationMarks["x"]
-	for who, want := range map[*journal.Who]string{
+	for who, want := range map[*journal.Identity]string{
 		{Call: "x"}:                 "marked job",
 		{Call: "x", Session: "own"}: "marked job",
 		{Call: "x", Session: "own", From: "header", Task: "t"}: "own t",

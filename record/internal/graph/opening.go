@@ -255,5 +255,5 @@ func (r *journalReader) preambleScope(node *pendingNode) uint64 {
 			scope = tasks.BlockID(scope, part.Digest)
 		}
 	}
-	return tasks.BlockID(scope, xxh3.HashString(wire.Canonical(string(tools))+wire.SchemaOrder(tools)))
+	return tasks.BlockID(scope, xxh3.HashString(wire.CanonicalJSON(string(tools))+wire.SchemaOrder(tools)))
 }

@@ -73,7 +73,7 @@ func (x prefixIndex) addAndMatch(node *pendingNode, reader *journalReader) (earl
 		x[forkKey] = node
 	default:
 		earlier, _, _ = x.insert(node, func(o *pendingNode) []uint64 {
-			return pieceKeys(forkKey, wire.Weighed(reader.partText(o, numEqualParts), 2*pieceBytes)) // an image fills a piece
+			return pieceKeys(forkKey, wire.WithImageFillers(reader.partText(o, numEqualParts), 2*pieceBytes)) // an image fills a piece
 		})
 	}
 	return earlier, numEqualParts

@@ -98,8 +98,8 @@ func (n *pendingNode) tokensIn(bytes int) int32 {
 // first differing part, and is 0 in a redacted recording, which has no text.
 func (r *journalReader) commonTokens(node, earlier *pendingNode, numEqualParts int) (total, partialTokens int32) {
 	t := node.call.Talk
-	text := wire.Weighed(r.partText(node, numEqualParts), t.ImageBytes) // each image becomes as many bytes as its tokens are worth
-	commonBytes := lists.CommonPrefixLen(text, wire.Weighed(r.partText(earlier, numEqualParts), t.ImageBytes))
+	text := wire.WithImageFillers(r.partText(node, numEqualParts), t.ImageBytes) // each image becomes as many bytes as its tokens are worth
+	commonBytes := lists.CommonPrefixLen(text, wire.WithImageFillers(r.partText(earlier, numEqualParts), t.ImageBytes))
 
 	switch {
 	case numEqualParts == systemPart:

@@ -23,9 +23,9 @@ func inBlocks(letters string) (text string) {
 
 // chat returns a call without token ids. Its messages take turns, the user's first, and its response is "R".
 func chat(session, system string, messages ...string) *journal.Call {
-	t := &journal.Talk{Preamble: 64 * len(system), Bytes: 64 * len(system)}
+	t := &journal.ChatHistory{Preamble: 64 * len(system), Bytes: 64 * len(system)}
 	if system != "" {
-		t.System = journal.Shared{Digest: token.Identity(system), Text: fmt.Appendf(nil, `[{"role":"system","content":%q}]`, inBlocks(system))}
+		t.System = journal.SharedJSON{Digest: token.Identity(system), Text: fmt.Appendf(nil, `[{"role":"system","content":%q}]`, inBlocks(system))}
 	}
 	for i, m := range messages {
 		t.Chain = append(t.Chain, token.Identity(strings.Join(messages[:i+1], " ")))
@@ -35,13 +35,13 @@ func chat(session, system string, messages ...string) *journal.Call {
 		t.Messages = append(t.Messages, json.RawMessage(inBlocks(m)))
 	}
 	t.Next = token.Identity(strings.Join(messages, " ") + " R")
-	return &journal.Call{API: "chat", Who: journal.Who{Session: session}, Outcome: journal.Done, Input: int32(t.Bytes / 4), Output: 16, Cached: -1, Talk: t}
+	return &journal.Call{API: "chat", Who: journal.Identity{Session: session}, Outcome: journal.Done, Input: int32(t.Bytes / 4), Output: 16, Cached: -1, Talk: t}
 }
 
 // completion returns a call with a text for its prompt.
 func completion(session, prompt string) *journal.Call {
 	c := chat(session, "", prompt)
-	c.Talk = &journal.Talk{Prompt: inBlocks(prompt)}
+	c.Talk = &journal.ChatHistory{Prompt: inBlocks(prompt)}
 	c.Body = token.Identity(prompt)
 	return c
 }
@@ -99,7 +99,7 @@ func TestPromptsWithoutIDsShareWhatTheirTextsShare(t *testing.T) {
 	const tools = `"talk":{"offered":{"digest":9,"text":[{"name":"ls"}]}}`
 	offering := func(session, function string) *journal.Call {
 		c := chat(session, "SS", "a")
-		c.Talk.Offered = journal.Shared{Digest: token.Identity(function), Text: []byte(`[{"function":{` + function + `}}]`)}
+		c.Talk.Offered = journal.SharedJSON{Digest: token.Identity(function), Text: []byte(`[{"function":{` + function + `}}]`)}
 		return c
 	}
 	const ab, ba = `"parameters":{"properties":{"a":{},"b":{}}}`, `"parameters":{"properties":{"b":{},"a":{}}}`
@@ -163,7 +163,7 @@ func TestPromptsWithoutIDsShareWhatTheirTextsShare(t *testing.T) {
 
 func TestBlockIDsAreGivenOnlyWhereTheyCanShare(t *testing.T) {
 	withIDs := chat("3", "", "z")
-	withIDs.IDs = &journal.IDs{InputFrom: journal.FromServer, Own: journal.Pack([]uint32{1})}
+	withIDs.IDs = &journal.IDs{InputFrom: journal.FromServer, Own: journal.PackIDs([]uint32{1})}
 	expect.Same(t, "nothing in common", oneByOne(chat("1", "", "a"), chat("2", "", "b")).BlockSize, 0)
 	expect.Same(t, "a system prompt", oneByOne(chat("1", "S", "a")).BlockSize, 16)
 	r := oneByOne(chat("1", "SS", "abc"), chat("1", "SS", "abd"), chat("2", "SS", "abd"), withIDs)
@@ -196,7 +196,7 @@ func TestOnlyAThreadKeepsItsPreambleOnTheServer(t *testing.T) {
 	for _, c := range []struct {
 		api            wire.API
 		evidence, want string
-	}{{wire.Messages, Response, "{m 1 3}"}, {wire.Messages, Said, "{m 0 3}"}, {"chat", Response, "{m 0 3}"}} {
+	}{{wire.Messages, Response, "{m 1 3}"}, {wire.Messages, RepeatedMessages, "{m 0 3}"}, {"chat", Response, "{m 0 3}"}} {
 		it := &pendingNode{continuedCall: before, matchedBy: c.evidence, call: with(`"model":"m","talk":{"offered":{"digest":3}}`, &journal.Call{API: string(c.api)})}
 		it.inheritPreamble()
 		expect.Same(t, c, preambleOf(it), c.want)
@@ -205,7 +205,7 @@ func TestOnlyAThreadKeepsItsPreambleOnTheServer(t *testing.T) {
 
 func TestTokensAreInProportionToBytes(t *testing.T) {
 	for _, c := range [][3]int{{400, 100, 25}, {400, 7, 1}, {400, 500, 100}, {400, -8, 0}, {0, 100, 0}} {
-		it := &pendingNode{inputTokens: 100, call: &journal.Call{Talk: &journal.Talk{Bytes: c[0]}}}
+		it := &pendingNode{inputTokens: 100, call: &journal.Call{Talk: &journal.ChatHistory{Bytes: c[0]}}}
 		expect.Same(t, c, it.tokensIn(c[1]), c[2])
 	}
 }

@@ -72,7 +72,7 @@ func (r *journalReader) marshalConversation(node *pendingNode, call *journal.Cal
 }
 
 // sharedTextIfChanged returns a shared text if it differs from prev, or an empty list if it was removed.
-func (r *journalReader) sharedTextIfChanged(current, prev journal.Shared) json.RawMessage {
+func (r *journalReader) sharedTextIfChanged(current, prev journal.SharedJSON) json.RawMessage {
 	switch {
 	case current.Digest == prev.Digest:
 		return nil

@@ -153,7 +153,7 @@ func (n *pendingNode) precedingCall() (latest *pendingNode) {
 // the tools or earlier messages have changed, the request keeps what the server reports as cached, unless
 // [builder.sharePrefixes] finds more.
 func estimateKeepTokens(node, prev *pendingNode) int32 {
-	if !slices.Contains([]string{Said, ToolIDs, Response, Talked, Dropped}, node.matchedBy) {
+	if !slices.Contains([]string{RepeatedMessages, ToolIDs, Response, RepeatedPrompt, Dropped}, node.matchedBy) {
 		return 0
 	}
 
@@ -162,7 +162,7 @@ func estimateKeepTokens(node, prev *pendingNode) int32 {
 	switch {
 	case !node.repeatsExtended:
 		tokens = min(tokens, max(node.call.Cached, 0))
-	case node.matchedBy == Talked || node.matchedBy == Dropped || lacksReasoning(node, prev): // prev's output is not repeated
+	case node.matchedBy == RepeatedPrompt || node.matchedBy == Dropped || lacksReasoning(node, prev): // prev's output is not repeated
 		tokens = prev.inputTokens
 	}
 	return min(tokens, node.inputTokens)

@@ -183,10 +183,10 @@ func TestEvidenceOfAContinuation(t *testing.T) {
 		`"talk":{"chain":[1,5],"roles":"uu"}`:                            Dropped,
 		`"talk":{"chain":[7,8],"roles":"at","answers":["t"]}`:            ToolIDs,
 		`"talk":{"chain":[6,7,8],"roles":"tau","answers":["t"]}`:         ToolIDs,
-		`"talk":{"chain":[1,2,3],"roles":"uau"}`:                         Said,
-		`"talk":{"chain":[1,5,6],"roles":"uau"}`:                         Talked,
-		`"talk":{"chain":[4,5,6],"roles":"uau","said":[9]}`:              Repeated,
-		`"talk":{"chain":[4,5,6,7],"roles":"auau","said":[9,3]}`:         Repeated,
+		`"talk":{"chain":[1,2,3],"roles":"uau"}`:                         RepeatedMessages,
+		`"talk":{"chain":[1,5,6],"roles":"uau"}`:                         RepeatedPrompt,
+		`"talk":{"chain":[4,5,6],"roles":"uau","said":[9]}`:              RepeatedAnswer,
+		`"talk":{"chain":[4,5,6,7],"roles":"auau","said":[9,3]}`:         RepeatedAnswer,
 		`"talk":{"chain":[1],"roles":"u"}`:                               First,
 		`"talk":{"chain":[4],"roles":"u","quotes":[{"of":1}]}`:           Quoted,
 		`"talk":{"chain":[4],"roles":"u","quotes":[{"of":1,"arg":"t"}]}`: Quoted,
@@ -199,9 +199,9 @@ func TestEvidenceOfAContinuation(t *testing.T) {
 
 func TestAMessageIsNewIfItFollowsTheResponse(t *testing.T) {
 	for c, want := range map[[2]string]bool{
-		{Said, "uat"}: false, {Said, "uatu"}: true, {Response, "u"}: true, {Response, "t"}: false, {Repeated, "uuat"}: false, {Repeated, "au"}: true, {Order, ""}: false,
+		{RepeatedMessages, "uat"}: false, {RepeatedMessages, "uatu"}: true, {Response, "u"}: true, {Response, "t"}: false, {RepeatedAnswer, "uuat"}: false, {RepeatedAnswer, "au"}: true, {Order, ""}: false,
 	} {
-		expect.Same(t, c, hasNewUserMessage(&journal.Talk{Roles: "u"}, &journal.Talk{Roles: c[1]}, c[0]), want)
+		expect.Same(t, c, hasNewUserMessage(&journal.ChatHistory{Roles: "u"}, &journal.ChatHistory{Roles: c[1]}, c[0]), want)
 	}
 }
 

@@ -19,7 +19,7 @@ func (e *Entry) withoutBaseMessages() *Entry {
 
 // linkToBase connects a conversation that was cut to its base. If the base is missing or too short, as after damage to
 // the journal, only the new messages remain.
-func (t *Talk) linkToBase(base *Talk) {
+func (t *ChatHistory) linkToBase(base *ChatHistory) {
 	if base == nil || t.Keep < 0 || t.Keep > base.Len() || t.Answered < 0 || t.Answered > base.numToolResults() {
 		t.Base = 0
 		t.Keep = 0
@@ -30,7 +30,7 @@ func (t *Talk) linkToBase(base *Talk) {
 }
 
 // Len returns the number of messages, including those that were cut.
-func (t *Talk) Len() int {
+func (t *ChatHistory) Len() int {
 	if t.base == nil {
 		return len(t.Roles)
 	}
@@ -38,7 +38,7 @@ func (t *Talk) Len() int {
 }
 
 // numToolResults returns the number of tool results, including those that were cut.
-func (t *Talk) numToolResults() int {
+func (t *ChatHistory) numToolResults() int {
 	if t.base == nil {
 		return len(t.Answers)
 	}
@@ -46,7 +46,7 @@ func (t *Talk) numToolResults() int {
 }
 
 // NewAnswers returns the ids of the tool results that are not among the first Keep messages.
-func (t *Talk) NewAnswers() []string {
+func (t *ChatHistory) NewAnswers() []string {
 	if t.base != nil {
 		return t.Answers
 	}
@@ -55,7 +55,7 @@ func (t *Talk) NewAnswers() []string {
 
 // Joined undoes [Entry.withoutBaseMessages]: its result has the digests, roles and answers of the whole conversation.
 // The result is not cached, because keeping it for all calls would take memory quadratic in a session's length.
-func (t *Talk) Joined() *Talk {
+func (t *ChatHistory) Joined() *ChatHistory {
 	if t == nil || t.base == nil {
 		return t
 	}
@@ -80,7 +80,7 @@ func (t *Talk) Joined() *Talk {
 }
 
 // requestOnly returns the part of a conversation that later calls build on, for the call's spare copy.
-func (t *Talk) requestOnly() *Talk {
+func (t *ChatHistory) requestOnly() *ChatHistory {
 	if t == nil {
 		return nil
 	}

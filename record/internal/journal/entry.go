@@ -19,14 +19,14 @@ type Entry struct {
 	Call   *Call         `json:"call,omitempty"`
 	IDs    *IDs          `json:"ids,omitempty"`
 	Mark   *Mark         `json:"mark,omitempty"`
-	Lost   *Lost         `json:"lost,omitempty"`
+	Lost   *LossCounts   `json:"lost,omitempty"`
 	End    *End          `json:"end,omitempty"`
 	Server *trace.Server `json:"server,omitempty"`
 	// Spare is a backup of the ids and messages of an earlier line. Later calls are stored relative to those, and must
 	// survive damage to that line.
 	Spare *Spare `json:"spare,omitempty"`
 	// Waiting marks a call whose ids are still to be looked up. A later line of ids settles it.
-	Waiting *Waiting `json:"waiting,omitempty"`
+	Waiting *PendingLookup `json:"waiting,omitempty"`
 }
 
 // Start is the first line, which describes the recording.
@@ -67,10 +67,10 @@ const (
 
 // Spare is the part of a call that other calls build on.
 type Spare struct {
-	Of        int64    `json:"of"`
-	IDs       *IDs     `json:"tokens,omitempty"`
-	Talk      *Talk    `json:"talk,omitempty"`
-	Experts   *Experts `json:"experts,omitempty"`
+	Of        int64        `json:"of"`
+	IDs       *IDs         `json:"tokens,omitempty"`
+	Talk      *ChatHistory `json:"talk,omitempty"`
+	Experts   *Experts     `json:"experts,omitempty"`
 	lineRange byteRange
 }
 
@@ -82,8 +82,8 @@ func (s *Spare) damagedCall() *Call {
 	}
 }
 
-// Waiting locates the request and response of a call in the blob file, for a lookup of its ids.
-type Waiting struct {
+// PendingLookup locates the request and response of a call in the blob file, for a lookup of its ids.
+type PendingLookup struct {
 	Seq      int64  `json:"seq"`
 	Offset   int64  `json:"offset"`
 	Size     int32  `json:"size"`
@@ -96,7 +96,7 @@ type Waiting struct {
 type Call struct {
 	Seq      int64           `json:"seq"`
 	API      string          `json:"api"`
-	Who      Who             `json:"who"`
+	Who      Identity        `json:"who"`
 	Model    string          `json:"model,omitempty"`
 	Stream   bool            `json:"stream,omitempty"`
 	StartMs  float64         `json:"start_ms"`           // the request was forwarded
@@ -116,7 +116,7 @@ type Call struct {
 	Output   int32           `json:"output"` // output tokens
 	Cached   int32           `json:"cached"` // cached prompt tokens
 	IDs      *IDs            `json:"ids,omitempty"`
-	Talk     *Talk           `json:"talk,omitempty"`
+	Talk     *ChatHistory    `json:"talk,omitempty"`
 	ChunkMs  []float64       `json:"chunk_ms,omitempty"`  // arrival time of each chunk with content
 	ChunkIDs []int32         `json:"chunk_ids,omitempty"` // id count of each chunk, if known
 	Sampling json.RawMessage `json:"sampling,omitempty"`
@@ -144,8 +144,8 @@ type Call struct {
 	hasPriority bool // Sampling has a priority; the index keeps this and drops Sampling
 }
 
-// Who is a call's identity as stated by the client.
-type Who struct {
+// Identity is a call's identity as stated by the client.
+type Identity struct {
 	Task    string   `json:"task,omitempty"`
 	Session string   `json:"session,omitempty"`
 	Parent  string   `json:"parent,omitempty"` // session that started this sub-agent
@@ -182,12 +182,12 @@ type IDs struct {
 	ownRange, outputRange idRange // their places in the file, which the index keeps instead of Own and Output
 }
 
-// Talk is a request's conversation. Digests use a salt that is never stored, so they reveal only whether messages are
+// ChatHistory is a request's conversation. Digests use a salt that is never stored, so they reveal only whether messages are
 // equal. They let package graph find which call continues or quotes which, even without the text.
-type Talk struct {
+type ChatHistory struct {
 	// System holds the leading system messages, and Offered the tool definitions.
-	System  Shared `json:"system,omitzero"`
-	Offered Shared `json:"offered,omitzero"`
+	System  SharedJSON `json:"system,omitzero"`
+	Offered SharedJSON `json:"offered,omitzero"`
 	// Chain[i] is the digest of messages 0 to i. Roles has one letter per message: s, u, a, t
 	// (system, user, assistant, tool result).
 	Chain []uint64 `json:"chain,omitempty"`
@@ -232,13 +232,13 @@ type Talk struct {
 	// Copied is set while recording if the response also appears in its own prompt.
 	Copied bool `json:"-"`
 	// Result is, while recording, the part of the response that a framework may pass on in place of the whole.
-	Result string `json:"-"`
-	base   *Talk  // the conversation that has the omitted messages, once the journal is read
+	Result string       `json:"-"`
+	base   *ChatHistory // the conversation that has the omitted messages, once the journal is read
 }
 
-// Shared is JSON that many calls repeat. Text is stored only with the digest's first occurrence,
+// SharedJSON is JSON that many calls repeat. Text is stored only with the digest's first occurrence,
 // and never if redacted. Digest is 0 if there is no text.
-type Shared struct {
+type SharedJSON struct {
 	Digest uint64          `json:"digest,omitempty"`
 	Text   json.RawMessage `json:"text,omitempty"`
 }
@@ -303,8 +303,8 @@ type Mark struct {
 	lineRange byteRange
 }
 
-// Lost counts the entries that could not be written.
-type Lost struct {
+// LossCounts counts the entries that could not be written.
+type LossCounts struct {
 	Entries int    `json:"entries"`
 	Calls   int    `json:"calls,omitempty"` // among the entries
 	Why     string `json:"why"`
@@ -319,8 +319,8 @@ type End struct {
 	Drafts     *trace.Drafts `json:"drafts,omitempty"`
 }
 
-// Pack encodes ids as little-endian uint32.
-func Pack(ids []uint32) []byte {
+// PackIDs encodes ids as little-endian uint32.
+func PackIDs(ids []uint32) []byte {
 	b := make([]byte, 0, 4*len(ids))
 	for _, id := range ids {
 		b = append(b, byte(id), byte(id>>8), byte(id>>16), byte(id>>24))
@@ -328,8 +328,8 @@ func Pack(ids []uint32) []byte {
 	return b
 }
 
-// Unpack reverses Pack, ignoring an incomplete last id.
-func Unpack(b []byte) []uint32 {
+// UnpackIDs reverses Pack, ignoring an incomplete last id.
+func UnpackIDs(b []byte) []uint32 {
 	ids := make([]uint32, len(b)/4)
 	for i := range ids {
 		p := b[4*i:]

@@ -58,7 +58,7 @@ func TestAFullDiskIsSurvivedAndReported(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := []Entry{{Lost: &Lost{Entries: 3, Calls: 2, Why: errFull.Error()}}, *call(1), *call(4)}
+	want := []Entry{{Lost: &LossCounts{Entries: 3, Calls: 2, Why: errFull.Error()}}, *call(1), *call(4)}
 	for _, e := range j.Entries[1:] {
 		e.Call.lineRange = byteRange{}
 	}
@@ -76,26 +76,26 @@ func TestAConversationIsWrittenOnce(t *testing.T) {
 	d := &disk{room: 1 << 20}
 	w := newWriter(d, &disk{})
 	w.Append(&Entry{Start: &Start{Schema: Schema, Version: Version}})
-	whole := Talk{Chain: []uint64{11, 12}, Roles: "ut", Answers: []string{"a"}}
+	whole := ChatHistory{Chain: []uint64{11, 12}, Roles: "ut", Answers: []string{"a"}}
 	var sizes []int
 	for seq := int64(1); seq <= 9; seq++ {
 		before, said := len(d.bytes), whole
 		w.Append(&Entry{Call: &Call{Seq: seq, Talk: &said}})
 		sizes = append(sizes, len(d.bytes)-before)
-		whole = Talk{Base: seq, Keep: len(whole.Chain), Answered: len(whole.Answers), Roles: whole.Roles + "at",
+		whole = ChatHistory{Base: seq, Keep: len(whole.Chain), Answered: len(whole.Answers), Roles: whole.Roles + "at",
 			Chain: append(slices.Clone(whole.Chain), uint64(20+seq), uint64(30+seq)), Answers: append(slices.Clone(whole.Answers), fmt.Sprint(seq))}
 	}
 	if sizes[8] > sizes[2]+4 {
 		t.Errorf("lines of %d bytes", sizes)
 	}
-	talk := func(text string) *Talk {
+	talk := func(text string) *ChatHistory {
 		j, err := Read(strings.NewReader(text), func(int64) {})
 		if err != nil {
 			t.Fatal(err)
 		}
 		return j.Entries[slices.IndexFunc(j.Entries, func(e Entry) bool { return e.Call.Seq == 9 })].Call.Talk.Joined()
 	}
-	want := &Talk{Base: 8, Keep: 16, Answered: 8, Chain: whole.Chain[:18], Roles: "utatatatatatatatat", Answers: whole.Answers[:9]}
+	want := &ChatHistory{Base: 8, Keep: 16, Answered: 8, Chain: whole.Chain[:18], Roles: "utatatatatatatatat", Answers: whole.Answers[:9]}
 	if got := talk(string(d.bytes)); !reflect.DeepEqual(got, want) {
 		t.Errorf("%+v", got)
 	}
@@ -163,7 +163,7 @@ func TestSecretsAreMaskedEverywhere(t *testing.T) {
 	w := newWriter(d, &disk{})
 	w.Hide(`"quoted" secret`, "4567890123", "EMPTY", "sk-a/b&secret")
 	w.Append(&Entry{Call: &Call{Seq: 1, Body: 1234567890123, Error: `a "quoted" secret, EMPTY, sk-a/b&secret`,
-		Talk: &Talk{Messages: []json.RawMessage{[]byte(`"sk-a\/b&secret"`), []byte(`"sk-a/b\u0026secret"`)}}}})
+		Talk: &ChatHistory{Messages: []json.RawMessage{[]byte(`"sk-a\/b&secret"`), []byte(`"sk-a/b\u0026secret"`)}}}})
 	if got := string(d.bytes); strings.Contains(got, "secret") || strings.Contains(got, "4567890123") || !strings.Contains(got, "EMPTY") {
 		t.Error(got)
 	}
@@ -193,8 +193,8 @@ func TestALoaderCompletesOutlines(t *testing.T) {
 		own := rapid.SliceOf(rapid.Uint32()).Draw(t, "own")
 		c := &Call{
 			Seq: 1, Outcome: Done, Error: text.Draw(t, "error"), Sampling: quoted.Draw(t, "sampling"), ChunkMs: []float64{1, 2.5},
-			Talk: &Talk{Messages: rapid.SliceOfN(quoted, 1, 3).Draw(t, "messages"), Prompt: text.Draw(t, "prompt")},
-			IDs:  &IDs{InputFrom: FromServer, Own: Pack(own)}, Tape: &Tape{Pieces: []Piece{{Text: text.Draw(t, "tape")}}},
+			Talk: &ChatHistory{Messages: rapid.SliceOfN(quoted, 1, 3).Draw(t, "messages"), Prompt: text.Draw(t, "prompt")},
+			IDs:  &IDs{InputFrom: FromServer, Own: PackIDs(own)}, Tape: &Tape{Pieces: []Piece{{Text: text.Draw(t, "tape")}}},
 		}
 		d := &disk{room: 1 << 20}
 		w := newWriter(d, &disk{})

@@ -124,12 +124,12 @@ func locateIDs(ids jsonSlice, lineOffset int64) idRange {
 
 // dropText drops a conversation's text. A system prompt or tool list becomes empty but not nil, which still shows that
 // this line is the one that stores the text.
-func (t *Talk) dropText() {
+func (t *ChatHistory) dropText() {
 	if t == nil {
 		return
 	}
 	t.Prompt, t.Reply = "", nil
-	for _, s := range []*Shared{&t.System, &t.Offered} {
+	for _, s := range []*SharedJSON{&t.System, &t.Offered} {
 		if s.Text != nil {
 			s.Text = json.RawMessage{}
 		}

@@ -154,9 +154,9 @@ func (b *indexBuilder) restoreFromSpare(s *Spare) {
 
 // linkHistories connects each conversation that was stored without its first messages (Cut) to the call that has them.
 func (b *indexBuilder) linkHistories() {
-	inProgress := map[*Talk]bool{} // breaks cycles in a damaged journal
-	var link func(c *Call) *Talk
-	link = func(c *Call) *Talk {
+	inProgress := map[*ChatHistory]bool{} // breaks cycles in a damaged journal
+	var link func(c *Call) *ChatHistory
+	link = func(c *Call) *ChatHistory {
 		if c == nil || c.Talk == nil || inProgress[c.Talk] {
 			return nil
 		}

@@ -20,7 +20,7 @@ type Writer struct {
 	mu             sync.Mutex
 	lines, blobs   *linelog.File
 	pendingSpare   []byte // last call's backup; written after the next call, away from the original
-	lost           Lost
+	lost           LossCounts
 	lostLineOffset int64 // offset of the line that counts losses; -1 in a reopened journal
 	secrets        secretList
 	closed         bool
@@ -80,7 +80,7 @@ func (w *Writer) writeHeader(start *Start) error {
 }
 
 // encodeLine encodes the loss counts as a fixed-length line.
-func (l Lost) encodeLine() []byte {
+func (l LossCounts) encodeLine() []byte {
 	const width = 160
 	for {
 		if text, _ := json.Marshal(l); len(text) <= width { // numbers and a string cannot fail
@@ -209,7 +209,7 @@ func (w *Writer) Blob(b []byte) (offset int64, ok bool) {
 }
 
 // Lost returns the loss counts so far.
-func (w *Writer) Lost() Lost {
+func (w *Writer) Lost() LossCounts {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.lost

@@ -130,7 +130,7 @@ func (b *journalBuilder) addCall(s *Span) {
 	request, reply := s.request(digestSalt), s.reply(b.relativeMs(s.EndNs))
 	call := &journal.Call{
 		Seq: b.seq, API: string(wire.Chat), Model: cmp.Or(request.Model, reply.Model), Stream: request.Stream,
-		Who:     journal.Who{Task: identity.task, Session: identity.session, Parent: identity.parentSession, From: identity.sourceAttribute},
+		Who:     journal.Identity{Task: identity.task, Session: identity.session, Parent: identity.parentSession, From: identity.sourceAttribute},
 		StartMs: b.relativeMs(s.StartNs), EndMs: b.relativeMs(s.EndNs), Outcome: journal.Done, Response: cmp.Or(reply.ID, s.ID), Finish: reply.Finish,
 		Input: reply.PromptTokens, Output: reply.OutputTokens, Cached: reply.Cached,
 		Sampling: request.Sampling, Corrected: reply.Corrected, EndUnknown: s.endUnknown,

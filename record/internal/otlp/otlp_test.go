@@ -137,7 +137,7 @@ func tasksOf(s *story, t *testing.T, td *datadriven.TestData) string {
 			return err.Error()
 		}
 	}
-	return graphtest.Tell(graph.Build(Journal(&all, td.HasArg("redacted"))), td.HasArg("messages"))
+	return graphtest.Format(graph.Build(Journal(&all, td.HasArg("redacted"))), td.HasArg("messages"))
 }
 
 func TestSpans(t *testing.T) {

@@ -40,7 +40,7 @@ func (t *Telemetry) Read(r io.Reader) error {
 	}
 
 	if decoded, err := textfile.Decode(text); err == nil {
-		decoded = textfile.JSON(decoded)
+		decoded = textfile.RepairJSON(decoded)
 		if looksLikeJSON(decoded) {
 			return t.readJSON(decoded)
 		}

@@ -31,7 +31,7 @@ func (s *Span) request(salt uint64) *wire.Request {
 		}
 	}
 
-	if tools := s.stringAttr("gen_ai.tool.definitions"); wire.Valid(tools) {
+	if tools := s.stringAttr("gen_ai.tool.definitions"); wire.ValidJSON(tools) {
 		body["tools"] = json.RawMessage(tools)
 	}
 	return wire.ParseRequest(wire.Chat, encodeJSON(body), salt)
@@ -102,7 +102,7 @@ func (s *Span) inputMessages() []jsonObject {
 // toChatMessages converts the conventions' messages (a role and parts) to chat messages. Each tool
 // result becomes a separate message.
 func toChatMessages(text string) (list []jsonObject) {
-	if !wire.Valid(text) {
+	if !wire.ValidJSON(text) {
 		return nil
 	}
 

@@ -36,8 +36,8 @@ var parsersByAPI = map[API]*apiParser{
 	Generate:    &generateParser,
 }
 
-// Of returns the API that a request calls, or "" if it is not recorded.
-func Of(method, path string) API {
+// APIOf returns the API that a request calls, or "" if it is not recorded.
+func APIOf(method, path string) API {
 	if method != http.MethodPost {
 		return ""
 	}

@@ -87,16 +87,16 @@ func (s assistantTurn) signature(salt uint64) uint64 {
 		return s.storedSignature
 	}
 
-	s.text = Visible(s.text)
+	s.text = VisibleText(s.text)
 	for _, args := range s.callArgs {
-		s.text += Canonical(cmp.Or(args, "{}"))
+		s.text += CanonicalJSON(cmp.Or(args, "{}"))
 	}
 	return s.digest(salt)
 }
 
-// Visible returns the trimmed text after any </think> tag. Servers without a reasoning parser leave
+// VisibleText returns the trimmed text after any </think> tag. Servers without a reasoning parser leave
 // the reasoning in the text, and agents then remove it.
-func Visible(text string) string {
+func VisibleText(text string) string {
 	if _, after, found := strings.Cut(text, "</think>"); found {
 		text = after
 	}

@@ -82,9 +82,9 @@ func (r *Request) ImageBytes(reply *Reply) int {
 	return int(min(max(0, totalImageBytes/float64(len(r.Images))), maxImageBytes))
 }
 
-// Weighed returns a message in which each image is replaced by about imageBytes bytes that identify it. The lengths of
+// WithImageFillers returns a message in which each image is replaced by about imageBytes bytes that identify it. The lengths of
 // such texts are then roughly in proportion to their tokens.
-func Weighed(message string, imageBytes int) (text []byte) {
+func WithImageFillers(message string, imageBytes int) (text []byte) {
 	const maxImageBytes = 1 << 20
 	for _, image := range imagesIn(message) {
 		before, after, _ := strings.Cut(message, image.Raw)

@@ -27,15 +27,15 @@ func otherFieldDigests(root jsonObject, r *Request) (digests map[string]string) 
 
 		text := strings.Join(strings.Fields(v.Raw), "") // lists of ids are too long to decode twice
 		if v.Get("0").Type != gjson.Number {
-			text = Canonical(v.Raw)
+			text = CanonicalJSON(v.Raw)
 		}
 		digests[name] = strconv.FormatUint(xxh3.HashString(text), 16)
 	}
 	return digests
 }
 
-// Canonical normalizes JSON: sorted keys, no spaces, and one spelling of numbers and strings.
-func Canonical(text string) string {
+// CanonicalJSON normalizes JSON: sorted keys, no spaces, and one spelling of numbers and strings.
+func CanonicalJSON(text string) string {
 	var v any
 	if json.Unmarshal([]byte(text), &v) != nil {
 		return text
@@ -52,9 +52,9 @@ type Part struct {
 	Rest uint64
 }
 
-// Parts splits a [Message]'s Raw text so that each tool result stands alone. The parts' Raw texts are [Canonical].
+// Parts splits a [Message]'s Raw text so that each tool result stands alone. The parts' Raw texts are [CanonicalJSON].
 func Parts(api API, raw string) (parts []Part) {
-	v := gjson.Parse(Canonical(raw))
+	v := gjson.Parse(CanonicalJSON(raw))
 	var r Request
 	switch {
 	case api == Responses && v.IsObject():
@@ -122,7 +122,7 @@ func resultDigest(v gjson.Result) uint64 {
 func (m *Message) Said() string {
 	text := strings.TrimSpace(m.assistant.text)
 	for _, args := range m.assistant.callArgs {
-		text += "\n" + Canonical(cmp.Or(args, "{}"))
+		text += "\n" + CanonicalJSON(cmp.Or(args, "{}"))
 	}
 	return text
 }

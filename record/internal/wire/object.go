@@ -49,8 +49,8 @@ func (o jsonObject) get(name string) gjson.Result {
 	return gjson.Result{}
 }
 
-// Valid reports whether a text is JSON that can be read safely.
-func Valid(text string) bool { return jsondepth.OK([]byte(text)) && gjson.Valid(text) }
+// ValidJSON reports whether a text is JSON that can be read safely.
+func ValidJSON(text string) bool { return jsondepth.OK([]byte(text)) && gjson.Valid(text) }
 
 // firstPresent returns the first of the paths that is present.
 func firstPresent(v gjson.Result, paths ...string) gjson.Result {

@@ -31,11 +31,11 @@ func TestAToolLoopReadsAlikeInEveryAPI(t *testing.T) {
 	} {
 		r := ParseRequest(api, []byte(body), 7)
 
-		expect.Equal(t, api, r.System[0].Heard(), []Heard{{Text: "Be brief."}})
+		expect.Equal(t, api, r.System[0].Heard(), []InputText{{Text: "Be brief."}})
 		expect.Equal(t, api, r.Roles(), "uat")
 		expect.Equal(t, api, r.Messages[1].Said(), "Wait.\n"+`{"q":1}`)
 		expect.Equal(t, api, r.Answers(), []string{"c1"})
-		expect.Equal(t, api, r.Messages[2].Heard(), []Heard{{Text: "Noon.", Result: "c1"}})
+		expect.Equal(t, api, r.Messages[2].Heard(), []InputText{{Text: "Noon.", Result: "c1"}})
 	}
 }
 

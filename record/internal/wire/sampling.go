@@ -45,8 +45,8 @@ var engineFields = setOf(
 	"spaces_between_special_tokens", "mm_processor_kwargs", "thinking_token_budget", "repetition_detection", "use_beam_search",
 )
 
-// Omitted reports whether recordings of a [SamplingVersion] lack a parameter that is kept today.
-func Omitted(name string, version int) bool { return version < 1 && engineFields[name] }
+// OmitsParam reports whether recordings of a [SamplingVersion] lack a parameter that is kept today.
+func OmitsParam(name string, version int) bool { return version < 1 && engineFields[name] }
 
 func setOf(names ...string) map[string]bool {
 	set := make(map[string]bool, len(names))

@@ -5,14 +5,14 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// Heard is a text that the model is given rather than one that it wrote: a text of a system, user or tool message.
-type Heard struct {
+// InputText is a text that the model is given rather than one that it wrote: a text of a system, user or tool message.
+type InputText struct {
 	Text   string
 	Result string // tool call id if the text is part of a tool result
 }
 
 // Heard returns the texts of a message, or nil for an assistant message.
-func (m *Message) Heard() (texts []Heard) {
+func (m *Message) Heard() (texts []InputText) {
 	if m.Role == Assistant {
 		return nil
 	}
@@ -27,15 +27,15 @@ func (m *Message) Heard() (texts []Heard) {
 	return appendTexts(nil, v, callID)
 }
 
-func appendTexts(texts []Heard, content gjson.Result, callID string) []Heard {
+func appendTexts(texts []InputText, content gjson.Result, callID string) []InputText {
 	if content.Type == gjson.String {
-		return append(texts, Heard{content.Str, callID})
+		return append(texts, InputText{content.Str, callID})
 	}
 	content.ForEach(func(_, part gjson.Result) bool {
 		if part.Get("type").Str == "tool_result" {
 			texts = appendTexts(texts, part.Get("content"), part.Get("tool_use_id").Str)
 		} else if text := part.Get("text"); text.Type == gjson.String {
-			texts = append(texts, Heard{text.Str, callID})
+			texts = append(texts, InputText{text.Str, callID})
 		}
 		return true
 	})

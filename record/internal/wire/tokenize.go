@@ -18,15 +18,15 @@ func TokenizePrompt(api API, body []byte, systemFirst bool) []byte {
 	return tokenizeRequest(api, body, nil, systemFirst)
 }
 
-// TokenizeWhole is like TokenizePrompt, but appends reply. It returns nil for APIs without messages.
-func TokenizeWhole(api API, body []byte, reply json.RawMessage, systemFirst bool) []byte {
+// TokenizeWithReply is like TokenizePrompt, but appends reply. It returns nil for APIs without messages.
+func TokenizeWithReply(api API, body []byte, reply json.RawMessage, systemFirst bool) []byte {
 	if api == Completions || api == Generate {
 		return nil
 	}
 	return tokenizeRequest(api, body, reply, systemFirst)
 }
 
-// WithToolResult adds a made-up result to a request of [TokenizeWhole], since llama.cpp leaves out the tool
+// WithToolResult adds a made-up result to a request of [TokenizeWithReply], since llama.cpp leaves out the tool
 // calls of a final message. It returns nil for nil.
 func WithToolResult(request []byte) []byte {
 	messages := gjson.GetBytes(request, "messages")
@@ -135,8 +135,8 @@ func marshal(v any) []byte {
 	return text
 }
 
-// Tokens returns the ids in a /tokenize or /render response, or nil. The list may be empty.
-func Tokens(response []byte) []uint32 {
+// ParseTokenIDs returns the ids in a /tokenize or /render response, or nil. The list may be empty.
+func ParseTokenIDs(response []byte) []uint32 {
 	body, _ := jsonObject(nil).parse(response)
 	for _, name := range []string{"tokens", "token_ids"} {
 		if v := body.get(name); v.IsArray() {

@@ -175,7 +175,7 @@ func TestAPIsAreDetectedByPath(t *testing.T) {
 		"/v1/messages": Messages, "/inference/v1/generate": Generate,
 		"/v1/messages/count_tokens": "", "/v1/threads/7/messages": "", "/v1/responses/7/cancel": "", "/v1/embeddings": "",
 	} {
-		if got := Of("POST", path); got != want {
+		if got := APIOf("POST", path); got != want {
 			t.Errorf("%s: %q, want %q", path, got, want)
 		}
 	}

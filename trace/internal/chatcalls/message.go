@@ -74,8 +74,8 @@ func ReadAll(list jsonrow.Value) (messages []*Message) {
 	return messages
 }
 
-// Text returns a message with plain text.
-func Text(role, text string) *Message {
+// TextMessage returns a message with plain text.
+func TextMessage(role, text string) *Message {
 	return &Message{Role: role, Content: jsonrow.AppendText(nil, text)}
 }
 

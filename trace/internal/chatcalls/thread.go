@@ -72,8 +72,8 @@ func OutputLength(p *readerkit.Pass, limit int32, o readerkit.Options) int32 {
 	return cmp.Or(limit, int32(o.OutputTokens))
 }
 
-// Limit reads the token limit of a request, 0 if it has none.
-func Limit(v jsonrow.Value) (tokens int32) {
+// TokenLimit reads the token limit of a request, 0 if it has none.
+func TokenLimit(v jsonrow.Value) (tokens int32) {
 	for _, name := range []string{"output_length", "max_completion_tokens", "max_tokens", "max_output_tokens"} {
 		tokens = cmp.Or(tokens, v.Opt(name).Count())
 	}

@@ -36,7 +36,7 @@ func Open(path string) (*File, error) {
 		return spoolToTemp(path, os.Stdin)
 	}
 
-	if err := input.Check(path); err != nil {
+	if err := input.CheckAllowed(path); err != nil {
 		return nil, err
 	}
 	f, err := os.Open(path)
@@ -93,7 +93,7 @@ func newFile(path string, f *os.File) (*File, error) {
 	}
 
 	head := file.readHead()
-	if err := textfile.Binary(head); err != nil {
+	if err := textfile.CheckNotBinary(head); err != nil {
 		f.Close()
 		return nil, fmt.Errorf("%s: %w", Name(path), err)
 	}
@@ -117,8 +117,8 @@ func (f *File) isPlain() bool {
 	return f.compression == textfile.Uncompressed && f.encoding == textfile.Encoding{} && !f.isParquet
 }
 
-// Plain decompresses stored if it is compressed.
-func Plain(stored []byte) ([]byte, error) {
+// Decompress decompresses stored if it is compressed.
+func Decompress(stored []byte) ([]byte, error) {
 	c := textfile.CompressionOf(stored)
 	if c == textfile.Uncompressed {
 		return stored, nil

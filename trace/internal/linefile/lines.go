@@ -84,7 +84,7 @@ func (l *Lines) Next() (Line, error) {
 			text, offset = text[len(bom):], offset+int64(len(bom))
 		}
 		text = trimCR(text)
-		if !Blank(text) {
+		if !IsBlank(text) {
 			return Line{text, l.lineNumber, offset}, nil
 		}
 	}
@@ -164,9 +164,9 @@ func trimCR(text []byte) []byte {
 	return bytes.TrimSuffix(text, []byte("\r"))
 }
 
-// Blank reports whether a line holds no row: it has only spaces, a Markdown code
+// IsBlank reports whether a line holds no row: it has only spaces, a Markdown code
 // fence or a // comment.
-func Blank(text []byte) bool {
+func IsBlank(text []byte) bool {
 	onlySpaces := len(text) == 0 || text[0] <= ' ' && len(bytes.TrimSpace(text)) == 0
 	return onlySpaces || textfile.IsFence(text) || bytes.HasPrefix(text, []byte("// "))
 }

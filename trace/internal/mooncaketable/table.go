@@ -18,9 +18,9 @@ import (
 	"github.com/reprise-sim/reprise/trace/internal/readerkit"
 )
 
-// Foreign lists fields that identify similar formats with a different time unit, block size, prompt
+// ForeignFields lists fields that identify similar formats with a different time unit, block size, prompt
 // semantics or dependencies. The Mooncake reader must see them in order to reject them.
-var Foreign = []string{"schema", "chat_id", "parent_chat_id", "wait_for", "dependencies", "play_id"}
+var ForeignFields = []string{"schema", "chat_id", "parent_chat_id", "wait_for", "dependencies", "play_id"}
 
 // columnFields lists Mooncake's own columns.
 const columnFields = `timestamp created_time input_length input_tokens output_length output_tokens hash_ids output_token_ids
@@ -46,14 +46,14 @@ func (f Files) Add(in *trace.Input) (first []byte, err error) {
 	return nil, err
 }
 
-// Declared is the block size that the files of a trace declare in their first rows.
-type Declared struct {
+// DeclaredBlockSize is the block size that the files of a trace declare in their first rows.
+type DeclaredBlockSize struct {
 	BlockSize  int // 0 if none does
 	declaredBy *trace.Input
 }
 
 // Add reads a row from [Files.Add]. It rejects a size that differs from that of an earlier file.
-func (d *Declared) Add(in *trace.Input, row []byte) error {
+func (d *DeclaredBlockSize) Add(in *trace.Input, row []byte) error {
 	switch size := gjson.GetBytes(row, "block_size").Int(); {
 	case size <= 0 || size > math.MaxInt32:
 	case d.declaredBy == nil:
@@ -105,7 +105,7 @@ func findLayout(head []byte, skippedLines int32) *tableLayout {
 	}
 
 	fieldByKey := map[string]string{"timestampms": "timestamp"}
-	for _, name := range append(strings.Fields(columnFields), Foreign...) {
+	for _, name := range append(strings.Fields(columnFields), ForeignFields...) {
 		fieldByKey[table.Key(name)] = name
 	}
 	h := table.FindHeader(head, func(key string) bool { return fieldByKey[key] != "" })
@@ -117,7 +117,7 @@ func findLayout(head []byte, skippedLines int32) *tableLayout {
 	layout.unreadNames = make([]string, len(h.Keys))
 	for i, key := range h.Keys {
 		layout.fieldByColumn = append(layout.fieldByColumn, fieldByKey[key])
-		if fieldByKey[key] == "" && readerkit.LookOf(h.Names[i]) != readerkit.LikeNothing {
+		if fieldByKey[key] == "" && readerkit.GuessFieldKind(h.Names[i]) != readerkit.LikeNothing {
 			layout.unreadNames[i] = layout.cellToJSON(h.Names[i], i)
 		}
 	}
@@ -140,7 +140,7 @@ func (l *tableLayout) recordToJSON(record []byte, place trace.Place) ([]byte, er
 	for i, cell := range cells {
 		switch name := l.fieldByColumn[i]; {
 		case name == "":
-		case table.Shortened(cell):
+		case table.IsRounded(cell):
 			return nil, place.Fault(name, strconv.Quote(cell), table.WantDigits).Worded(table.RoundedNumber(cell))
 		case (name == "timestamp" || name == "created_time") && l.Ambiguous(cell, i):
 			return nil, place.Fault(name, cell, table.WantUnambiguous).Worded(table.AmbiguousNumber(cell))
@@ -184,6 +184,6 @@ func (l *tableLayout) cellToJSON(cell string, column int) string {
 		}
 	}
 
-	text, _ := json.Marshal(string(textfile.UTF8([]byte(cell)))) // a string always marshals
+	text, _ := json.Marshal(string(textfile.ToUTF8([]byte(cell)))) // a string always marshals
 	return string(text)
 }

@@ -63,7 +63,7 @@ func (p *Pass) Scope(session string) uint64 {
 	return 0
 }
 
-// Blocks returns the part of a prompt that ids cover, nil without ids. [Complete] adds
+// Blocks returns the part of a prompt that ids cover, nil without ids. [PadPrompt] adds
 // the rest once the call has its name.
 func (p *Pass) Blocks(ids []uint64, tokens int32, scope uint64) *token.Seq {
 	if len(ids) == 0 {
@@ -74,8 +74,8 @@ func (p *Pass) Blocks(ids []uint64, tokens int32, scope uint64) *token.Seq {
 	return p.Slab.Seq(token.Blocks(p.Slab.IDs(ids), size, min(int(tokens), len(ids)*size), scope))
 }
 
-// Complete pads a partly known prompt with tokens unique to the call.
-func Complete(n *trace.Node) {
+// PadPrompt pads a partly known prompt with tokens unique to the call.
+func PadPrompt(n *trace.Node) {
 	if known := n.Input.Len(); n.Input != nil && known < int(n.InputTokens) {
 		n.Input = n.Input.Extend(known, trace.PrivatePrompt(n.ID, int(n.InputTokens)-known))
 	}
@@ -85,7 +85,7 @@ func Complete(n *trace.Node) {
 func (p *Pass) Prompt(n *trace.Node, v jsonrow.Value) {
 	n.Input = p.Blocks(p.BlockIDs(v, n.InputTokens), n.InputTokens, p.Scope(cmp.Or(n.Session, n.ID)))
 	if n.ID != "" {
-		Complete(n)
+		PadPrompt(n)
 	}
 }
 

@@ -18,7 +18,7 @@ func shiftToOrigin(t trace.Trace, originMs float64) trace.Trace {
 	}
 
 	r := *t.Report()
-	r.FirstMs, r.LastMs = tasks.Moved(r.FirstMs, -originMs), tasks.Moved(r.LastMs, -originMs)
+	r.FirstMs, r.LastMs = tasks.ShiftedMs(r.FirstMs, -originMs), tasks.ShiftedMs(r.LastMs, -originMs)
 	for _, n := range r.Failed {
 		n.Details.Recorded.StartMs -= originMs
 		n.Details.Recorded.EndMs -= originMs
@@ -29,7 +29,7 @@ func shiftToOrigin(t trace.Trace, originMs float64) trace.Trace {
 		if err != nil {
 			return nil, err
 		}
-		return tasks.Map(src, func(task *trace.Task) bool { tasks.Move(task, -originMs); return true }), nil
+		return tasks.Map(src, func(task *trace.Task) bool { tasks.ShiftTimes(task, -originMs); return true }), nil
 	}}
 }
 
@@ -66,11 +66,11 @@ func Regroup(t trace.Trace, group func([]*trace.Task) []*trace.Task) (trace.Trac
 	}}, nil
 }
 
-// Requests opens a format whose rows are documents with many independent requests. Each
+// OpenRequestLists opens a format whose rows are documents with many independent requests. Each
 // call that parse returns becomes a task, released at its recorded start.
-func Requests(inputs []*trace.Input, h trace.Header, parse func(p *Pass, v jsonrow.Value) []trace.Node) (trace.Trace, error) {
+func OpenRequestLists(inputs []*trace.Input, h trace.Header, parse func(p *Pass, v jsonrow.Value) []trace.Node) (trace.Trace, error) {
 	// First read each document as one task that holds all of its calls, then split those tasks.
-	t, err := Tasks(h, func(p *Pass, v jsonrow.Value, t *trace.Task) error {
+	t, err := TaskPerRow(h, func(p *Pass, v jsonrow.Value, t *trace.Task) error {
 		t.ReleaseMs, t.Nodes = trace.Untimed(), parse(p, v)
 		if len(t.Nodes) == 0 && !p.Failed() {
 			v.Refuse("no successful request", "at least one", usererr.New("the result has no successful request"))

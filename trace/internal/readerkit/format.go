@@ -40,8 +40,8 @@ type Format[R any] struct {
 	blockSizeFile  *trace.Input // the file whose header stated the block size, or nil
 }
 
-// Tasks returns a format with one task per row.
-func Tasks(h trace.Header, parse func(p *Pass, v jsonrow.Value, t *trace.Task) error) *Format[trace.Task] {
+// TaskPerRow returns a format with one task per row.
+func TaskPerRow(h trace.Header, parse func(p *Pass, v jsonrow.Value, t *trace.Task) error) *Format[trace.Task] {
 	return &Format[trace.Task]{
 		Header: h,
 		Parse:  parse,

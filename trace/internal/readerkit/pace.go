@@ -2,13 +2,13 @@ package readerkit
 
 import "github.com/reprise-sim/reprise/trace"
 
-// TooFast is a rate, in tasks per second, that more likely comes from a wrong time unit than from
+// MaxPlausibleRate is a rate, in tasks per second, that more likely comes from a wrong time unit than from
 // real traffic.
-const TooFast = 1000
+const MaxPlausibleRate = 1000
 
-// Crowded reports whether a trace is short and its tasks arrive faster than perSecond, as when
+// ArrivesTooFast reports whether a trace is short and its tasks arrive faster than perSecond, as when
 // seconds are read as milliseconds. A few tasks may just be a burst.
-func Crowded(r *trace.Report, perSecond float64) bool {
+func ArrivesTooFast(r *trace.Report, perSecond float64) bool {
 	const fewTasks, longMs = 20, 600e3
 	timed, spanMs := r.Tasks-r.Untimed, r.LastMs-r.FirstMs
 	return timed >= fewTasks && spanMs > 0 && spanMs < longMs && float64(timed)/spanMs*1000 > perSecond

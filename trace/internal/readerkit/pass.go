@@ -20,7 +20,7 @@ type Pass struct {
 
 	tree                        jsonrow.Tree
 	noteCounts, leftOutByReason map[string]int
-	unread                      Unread
+	unread                      UnreadFields
 	usedRows                    int
 	extraRows                   int
 	failedCalls                 []trace.Node
@@ -34,7 +34,7 @@ type Pass struct {
 
 func newPass(h trace.Header) *Pass {
 	return &Pass{Header: h, noteCounts: map[string]int{}, leftOutByReason: map[string]int{}, originMs: math.Inf(1),
-		unread: Unread{Known: knownFields[h.Format]}}
+		unread: UnreadFields{Known: knownFields[h.Format]}}
 }
 
 // Failed reports whether the current row has a fault.
@@ -186,8 +186,8 @@ func (p *Pass) RecordCached(n *trace.Node, tokens jsonrow.Value) {
 	}
 }
 
-// Known returns the first of the times that is not NaN, or NaN.
-func Known(times ...float64) float64 {
+// FirstKnown returns the first of the times that is not NaN, or NaN.
+func FirstKnown(times ...float64) float64 {
 	for _, ms := range times {
 		if !math.IsNaN(ms) {
 			return ms
@@ -196,8 +196,8 @@ func Known(times ...float64) float64 {
 	return math.NaN()
 }
 
-// Sum adds up a list of durations. It is NaN if the list is absent.
-func Sum(list jsonrow.Value, read func(jsonrow.Value) float64) (ms float64) {
+// SumDurations adds up a list of durations. It is NaN if the list is absent.
+func SumDurations(list jsonrow.Value, read func(jsonrow.Value) float64) (ms float64) {
 	if !list.Exists() {
 		return math.NaN()
 	}
@@ -207,12 +207,12 @@ func Sum(list jsonrow.Value, read func(jsonrow.Value) float64) (ms float64) {
 	return ms
 }
 
-// Names maps each name to its first row, in formats whose names may repeat. Only the validation pass
+// UniqueNames maps each name to its first row, in formats whose names may repeat. Only the validation pass
 // writes to it, so later passes can share it.
-type Names map[string]trace.Place
+type UniqueNames map[string]trace.Place
 
 // Unique returns name, with the name of the row appended if an earlier row has it.
-func (n Names) Unique(p *Pass, name string) string {
+func (n UniqueNames) Unique(p *Pass, name string) string {
 	switch first, ok := n[name]; {
 	case name == "":
 		return p.RowName()

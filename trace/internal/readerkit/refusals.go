@@ -9,9 +9,9 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// RefuseBlockOptions returns a setting error for each option of block ids that is set. The reason says why they do
+// RejectBlockOptions returns a setting error for each option of block ids that is set. The reason says why they do
 // not apply.
-func RefuseBlockOptions(blockSize int, ids, cover, reason string) error {
+func RejectBlockOptions(blockSize int, ids, cover, reason string) error {
 	var problems setting.Problems
 	rejectIf := func(isSet bool, field string, value any) {
 		if isSet {
@@ -26,8 +26,8 @@ func RefuseBlockOptions(blockSize int, ids, cover, reason string) error {
 	return problems.Err()
 }
 
-// OfOtherFormat is the message for a field that only another format has.
-func OfOtherFormat(format string) *usererr.Error {
+// OtherFormatError is the message for a field that only another format has.
+func OtherFormatError(format string) *usererr.Error {
 	return usererr.New("the field %s belongs to the format %s", usererr.This, format).
 		Advise("trace.format", "Read the file with --format %s.", format)
 }

@@ -42,7 +42,7 @@ func (f *Format[R]) OpenTable(inputs []*trace.Input, required []string, parse fu
 		for _, name := range required {
 			if len(head) > 0 && h.Column(name) < 0 {
 				place := trace.Place{File: in, Line: skippedLines + int32(h.Line)}
-				columns := fmt.Sprintf("%q", table.Shown(h.Names))
+				columns := fmt.Sprintf("%q", table.QuotableNames(h.Names))
 				message := table.MissingColumn(name).Remedy("Add it to the header, which has %s.", columns)
 				return nil, place.Fault("header", columns, "a column "+name).Worded(message)
 			}
@@ -113,7 +113,7 @@ func (r *tableReader[R]) Parse(line []byte, place trace.Place, row *R, slab *tra
 }
 
 // reportUnread passes to u the cells of the columns that the reader has not asked for.
-func (c *Cells) reportUnread(u *Unread) {
+func (c *Cells) reportUnread(u *UnreadFields) {
 	readColumns := slices.Collect(maps.Values(c.indexByColumn))
 	for i, name := range c.header.Names {
 		if !slices.Contains(readColumns, i) {

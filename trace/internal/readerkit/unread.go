@@ -16,11 +16,11 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// Look is what a field seems to hold, by its name.
-type Look uint8
+// FieldKind is what a field seems to hold, by its name.
+type FieldKind uint8
 
 const (
-	LikeNothing Look = iota
+	LikeNothing FieldKind = iota
 	LikeTokens
 	LikeCached
 	LikeReasoning
@@ -37,13 +37,13 @@ const (
 	LikeSalt
 )
 
-func (l Look) String() string {
+func (l FieldKind) String() string {
 	return [...]string{"", "a count of tokens", "a count of cached tokens", "a count of reasoning tokens", "a model", "a session", "the ids of a part of the prompt",
 		"a number of requests", "a sampling rate", "a number of outputs", "images or other media", "an adapter", "a cache salt"}[l]
 }
 
-// Words splits a name such as usage.cachedTokens into its words, in lower case.
-func Words(name string) []string {
+// SplitWords splits a name such as usage.cachedTokens into its words, in lower case.
+func SplitWords(name string) []string {
 	var spaced strings.Builder
 	var prev rune
 	for _, r := range name {
@@ -70,9 +70,9 @@ var (
 	countBreakdown = regexp.MustCompile(`(tokens? details?|cache creation) .*\b(text|audio|image|video|prediction|ephemeral)\b`)
 )
 
-// LookOf returns what a field seems to hold. A nested field has its whole path as its name.
-func LookOf(name string) Look {
-	words := strings.Join(Words(name), " ")
+// GuessFieldKind returns what a field seems to hold. A nested field has its whole path as its name.
+func GuessFieldKind(name string) FieldKind {
+	words := strings.Join(SplitWords(name), " ")
 	switch work := guessWorkKind(name); {
 	case work != LikeNothing:
 		return work
@@ -95,7 +95,7 @@ func LookOf(name string) Look {
 }
 
 // Fits reports whether a value, without JSON's quotes, fits the kind that its field's name suggests.
-func (l Look) Fits(value string) bool {
+func (l FieldKind) Fits(value string) bool {
 	const maxNameLen = 200
 	if l.ChangesWork() {
 		return l.valueChangesWork(value)
@@ -119,30 +119,30 @@ var nonNameValues = strings.Fields(`null NULL None NaN nan NA N/A n/a \N - true 
 // maxModels limits the distinct names of models that are counted.
 const maxModels = 100
 
-// Models counts rows by the name of their model.
-type Models map[string]int
+// ModelCounts counts rows by the name of their model.
+type ModelCounts map[string]int
 
 // Add counts a row.
-func (m Models) Add(name string) {
+func (m ModelCounts) Add(name string) {
 	if name != "" && (len(m) < maxModels || m[name] > 0) {
 		m[name]++
 	}
 }
 
 // String lists the models, the most frequent first.
-func (m Models) String() string {
+func (m ModelCounts) String() string {
 	names := slices.SortedFunc(maps.Keys(m), func(a, b string) int { return cmp.Or(m[b]-m[a], strings.Compare(a, b)) })
 	for i, name := range names {
 		names[i] = fmt.Sprintf("%s (%d)", name, m[name])
 	}
-	return Brief(names, ", ")
+	return JoinTruncated(names, ", ")
 }
 
 // SeveralModels starts the note on a trace that mixes models.
 const SeveralModels = "the rows of several models are taken as one workload: "
 
-// Brief joins names for a message, and cuts the result if it is long.
-func Brief(names []string, separator string) string {
+// JoinTruncated joins names for a message, and cuts the result if it is long.
+func JoinTruncated(names []string, separator string) string {
 	const maxRunes = 300
 	text := []rune(strings.Join(names, separator))
 	if len(text) > maxRunes {
@@ -151,9 +151,9 @@ func Brief(names []string, separator string) string {
 	return human.Printable(string(text))
 }
 
-// Unread collects the fields that a format with fixed names skips, although they look as if they
+// UnreadFields collects the fields that a format with fixed names skips, although they look as if they
 // would change a result. The zero value is ready.
-type Unread struct {
+type UnreadFields struct {
 	// Known matches the fields that the format defines and that a replay does not need. It may be nil.
 	Known *regexp.Regexp
 	// Sampled says that only some rows are seen, so that their numbers mean nothing.
@@ -163,7 +163,7 @@ type Unread struct {
 }
 
 type unreadField struct {
-	kind            Look
+	kind            FieldKind
 	hasFittingValue bool
 	rowsByModel     map[string]*int // by each value as it is written, if the field looks like a model
 	numObjects      int             // values that were objects; -1 if the field is ignored
@@ -180,7 +180,7 @@ const (
 func InSample(n int) bool { return n < 256 || n%61 == 0 }
 
 // See notes a skipped field. value is JSON, or the text of a table's cell.
-func (u *Unread) See(name string, value []byte) {
+func (u *UnreadFields) See(name string, value []byte) {
 	f := u.fields[name]
 	if f == nil {
 		if len(u.fields) == maxUnreadFields {
@@ -217,8 +217,8 @@ func (f *unreadField) countModel(value []byte) {
 	}
 }
 
-func (f *unreadField) models() Models {
-	m := Models{}
+func (f *unreadField) models() ModelCounts {
+	m := ModelCounts{}
 	for value, n := range f.rowsByModel {
 		m[strings.Trim(value, `"`)] += *n
 	}
@@ -228,8 +228,8 @@ func (f *unreadField) models() Models {
 // plainTotal matches the sum of prompt and output.
 var plainTotal = regexp.MustCompile(`(?i)total[_ ]?tok(s|ens)$`)
 
-func (u *Unread) add(name string) *unreadField {
-	f := &unreadField{kind: LookOf(name), rowsByModel: map[string]*int{}}
+func (u *UnreadFields) add(name string) *unreadField {
+	f := &unreadField{kind: GuessFieldKind(name), rowsByModel: map[string]*int{}}
 	if u.Known != nil && u.Known.MatchString(strings.ToLower(name)) || plainTotal.MatchString(name) {
 		f = &unreadField{numObjects: -1}
 	}
@@ -243,7 +243,7 @@ func (u *Unread) add(name string) *unreadField {
 
 // Notes returns the warnings about a trace of a format. A field with one model throughout raises none.
 // pickModel says how to read the rows of one model.
-func (u *Unread) Notes(format, pickModel string) (notes []trace.Note) {
+func (u *UnreadFields) Notes(format, pickModel string) (notes []trace.Note) {
 	var unreadWarnings, workWarnings []string
 	hasSamplingRate := false
 	for _, name := range slices.Sorted(maps.Keys(u.fields)) {
@@ -257,14 +257,14 @@ func (u *Unread) Notes(format, pickModel string) (notes []trace.Note) {
 		case f.hasFittingValue:
 			unreadWarnings = append(unreadWarnings, fmt.Sprintf("%s looks like %v", name, f.kind))
 		case len(models) > 1 && notes == nil && u.Sampled:
-			notes = []trace.Note{{Text: SeveralModels + Brief(slices.Sorted(maps.Keys(models)), ", ") + "; " + pickModel}}
+			notes = []trace.Note{{Text: SeveralModels + JoinTruncated(slices.Sorted(maps.Keys(models)), ", ") + "; " + pickModel}}
 		case len(models) > 1 && notes == nil:
 			notes = []trace.Note{{Text: SeveralModels + models.String() + "; " + pickModel}}
 		}
 	}
 
 	if unreadWarnings != nil {
-		text := fmt.Sprintf("the format %s does not read some fields: %s", format, Brief(unreadWarnings, ", "))
+		text := fmt.Sprintf("the format %s does not read some fields: %s", format, JoinTruncated(unreadWarnings, ", "))
 		notes = append(notes, trace.Note{Text: text})
 	}
 	if workWarnings != nil {
@@ -274,7 +274,7 @@ func (u *Unread) Notes(format, pickModel string) (notes []trace.Note) {
 }
 
 // Names lists the skipped fields at the top of the rows.
-func (u *Unread) Names() []string {
+func (u *UnreadFields) Names() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(u.fields)), func(name string) bool {
 		parent, _, nested := strings.Cut(name, ".")
 		return nested && u.fields[parent] != nil
@@ -287,7 +287,7 @@ func NoteNotRead(r *trace.Report, names []string) {
 		r.NotRead = append(r.NotRead, human.Printable(name))
 	}
 	if r.NotRead != nil {
-		note := "not read: " + Brief(names, ", ")
+		note := "not read: " + JoinTruncated(names, ", ")
 		r.AddNote(trace.Note{Text: note, Minor: true})
 	}
 }

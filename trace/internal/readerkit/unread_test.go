@@ -8,7 +8,7 @@ import (
 )
 
 func TestCountingAKnownModelTakesNoMemory(t *testing.T) {
-	var u Unread
+	var u UnreadFields
 	key, big, small := []byte("model"), []byte(`"big"`), []byte(`"small"`)
 	u.See("model", small)
 	if n := testing.AllocsPerRun(9, func() { u.See(string(key), big) }); n != 0 {

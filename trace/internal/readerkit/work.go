@@ -13,7 +13,7 @@ import (
 // workFieldPatterns match the words of the names of fields that change the work of a row, and that no reader models.
 // The first matches a whole path, and the others its last name.
 var workFieldPatterns = []struct {
-	look Look
+	look FieldKind
 	name *regexp.Regexp
 }{
 	{LikeRepeats, regexp.MustCompile(`^(count|cnt|item ?count|(n|num) (requests|calls)|(call|row|event) count|occurrences|multiplicity|weight)$`)},
@@ -25,8 +25,8 @@ var workFieldPatterns = []struct {
 }
 
 // guessWorkKind returns how a field seems to change the work of its row, or [LikeNothing].
-func guessWorkKind(name string) Look {
-	words := func(name string) string { return strings.Join(Words(name), " ") }
+func guessWorkKind(name string) FieldKind {
+	words := func(name string) string { return strings.Join(SplitWords(name), " ") }
 	if strings.HasSuffix(words(name), "request choice count") { // OpenTelemetry's gen_ai.request.choice.count
 		return LikeChoices
 	}
@@ -45,10 +45,10 @@ func guessWorkKind(name string) Look {
 
 // ChangesWork reports whether a field of this kind makes a row stand for other work than one text request with its
 // counts.
-func (l Look) ChangesWork() bool { return l >= LikeRepeats }
+func (l FieldKind) ChangesWork() bool { return l >= LikeRepeats }
 
 // valueChangesWork reports whether a value of such a field does so.
-func (l Look) valueChangesWork(value string) bool {
+func (l FieldKind) valueChangesWork(value string) bool {
 	n, err := strconv.ParseFloat(strings.TrimSuffix(value, "%"), 64)
 	switch l {
 	case LikeRepeats, LikeChoices:
@@ -63,7 +63,7 @@ func (l Look) valueChangesWork(value string) bool {
 
 // WorkNote returns the note on fields that change the work. Each of warnings says what one field looks like.
 func WorkNote(warnings []string, hasSamplingRate bool) trace.Note {
-	text := Brief(warnings, ", ") + ", which is not modelled: "
+	text := JoinTruncated(warnings, ", ") + ", which is not modelled: "
 	if hasSamplingRate {
 		return trace.Note{Text: text + "each row runs once, " + multiplyLoadAdvice.Text, Advice: multiplyLoadAdvice}
 	}

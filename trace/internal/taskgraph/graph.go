@@ -43,13 +43,13 @@ func Index(rows []Row, field string) (map[string]int32, error) {
 	return index, nil
 }
 
-// Graph builds the nodes of t from rows. The task is released with its earliest root. field names the
+// BuildGraph builds the nodes of t from rows. The task is released with its earliest root. field names the
 // dependencies in faults.
-func Graph(t *trace.Task, rows []Row, index map[string]int32, field string) error {
+func BuildGraph(t *trace.Task, rows []Row, index map[string]int32, field string) error {
 	t.ReleaseMs, t.Nodes = trace.Untimed(), make([]trace.Node, len(rows))
 	for i := range rows {
 		if r := &rows[i]; len(r.Sources) == 0 {
-			t.ReleaseMs = readerkit.Known(min(t.ReleaseMs, r.StartMs), t.ReleaseMs, r.StartMs)
+			t.ReleaseMs = readerkit.FirstKnown(min(t.ReleaseMs, r.StartMs), t.ReleaseMs, r.StartMs)
 		}
 	}
 
@@ -65,7 +65,7 @@ func Graph(t *trace.Task, rows []Row, index map[string]int32, field string) erro
 		}
 
 		t.Nodes[i] = r.Node
-		t.Nodes[i].NotBeforeMs = readerkit.Known(max(0, r.StartMs-t.ReleaseMs), 0)
+		t.Nodes[i].NotBeforeMs = readerkit.FirstKnown(max(0, r.StartMs-t.ReleaseMs), 0)
 	}
 	return Sort(t, field, func(node int32) trace.Place { return rows[node].At })
 }

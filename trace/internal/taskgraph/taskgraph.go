@@ -1,5 +1,5 @@
 // Package taskgraph builds the graph of a task. An [Owner] connects calls that a format knows
-// only by their session and time, by the rules in trace/formats/doc.go; [Graph] connects calls
+// only by their session and time, by the rules in trace/formats/doc.go; [BuildGraph] connects calls
 // that name their dependencies.
 package taskgraph
 
@@ -15,13 +15,13 @@ import (
 	"github.com/reprise-sim/reprise/trace/internal/readerkit"
 )
 
-// Pause is the cause of a gap between two calls of an agent.
-type Pause uint8
+// PauseCause is the cause of a gap between two calls of an agent.
+type PauseCause uint8
 
 const (
-	Unknown Pause = iota // becomes the delay of an edge
-	Tool                 // becomes a tool node
-	Person               // becomes a think node
+	Unknown PauseCause = iota // becomes the delay of an edge
+	Tool                      // becomes a tool node
+	Person                    // becomes a think node
 )
 
 // Notes for the report when a format lacks timing data.
@@ -114,12 +114,12 @@ const WantShorter = "small enough for a context of at most 2,147,483,647 tokens"
 
 // Call adds the agent's next call and returns it, valid until the next node is added. Its
 // recorded times give the pause before it. A call without an id is named SESSION:TURN.
-func (o *Owner) Call(n trace.Node, cause Pause) *trace.Node {
+func (o *Owner) Call(n trace.Node, cause PauseCause) *trace.Node {
 	n.Session, n.Turn = o.session, o.numCalls
 	if n.ID == "" {
 		n.ID = o.session + ":" + strconv.Itoa(int(o.numCalls))
 	}
-	readerkit.Complete(&n)
+	readerkit.PadPrompt(&n)
 
 	startMs, endMs := recordedTimes(&n)
 	n.After = o.nextCallEdges(startMs, cause)
@@ -127,7 +127,7 @@ func (o *Owner) Call(n trace.Node, cause Pause) *trace.Node {
 		n.NotBeforeMs = Gap(o.task.ReleaseMs, startMs)
 	}
 
-	o.lastCall = nodeEnd{o.addNode(n), readerkit.Known(endMs, startMs), math.IsNaN(endMs)}
+	o.lastCall = nodeEnd{o.addNode(n), readerkit.FirstKnown(endMs, startMs), math.IsNaN(endMs)}
 	o.numCalls = o.numCalls + 1
 	o.numRuns = 0
 	o.awaitedNodes = o.awaitedNodes[:0]
@@ -148,7 +148,7 @@ func (o *Owner) CallAfter(n trace.Node, delayMs float64) *trace.Node {
 }
 
 // nextCallEdges returns the dependencies of the agent's next call.
-func (o *Owner) nextCallEdges(startMs float64, cause Pause) []trace.Edge {
+func (o *Owner) nextCallEdges(startMs float64, cause PauseCause) []trace.Edge {
 	// The call also waits for the sub-agents whose joins are due. Only the edges from those are marked as inferred
 	// below.
 	numExplicit := len(o.awaitedNodes)
@@ -192,7 +192,7 @@ func (o *Owner) nextCallEdges(startMs float64, cause Pause) []trace.Edge {
 // Run adds a tool or a person's pause after the agent's latest call; the next call waits
 // for it. Runs of one call are parallel. Either time may be NaN. A tool that started before
 // the call ended waits for the fraction of the output that was written by then.
-func (o *Owner) Run(cause Pause, name string, startMs, durationMs float64) *trace.Node {
+func (o *Owner) Run(cause PauseCause, name string, startMs, durationMs float64) *trace.Node {
 	call := &o.task.Nodes[o.lastCall.node]
 	n := trace.Node{ID: call.ID + "/t" + strconv.Itoa(o.numRuns), Session: o.session, Name: name, Kind: trace.Tool,
 		Line: call.Line, Extends: -1, DurationMs: Gap(0, durationMs)}
@@ -233,5 +233,5 @@ func recordedTimes(n *trace.Node) (startMs, endMs float64) {
 
 // Gap returns toMs − fromMs, or 0 if that is negative or NaN.
 func Gap(fromMs, toMs float64) float64 {
-	return readerkit.Known(max(0, jsonrow.Micros(toMs-fromMs)), 0)
+	return readerkit.FirstKnown(max(0, jsonrow.Micros(toMs-fromMs)), 0)
 }

@@ -50,7 +50,7 @@ func Check(t testing.TB, tr trace.Trace) {
 	r := tr.Report()
 	if got.Tasks != r.Tasks || got.Calls != r.Calls || got.InputTokens != r.InputTokens || got.OutputTokens != r.OutputTokens ||
 		got.Untimed != r.Untimed || got.Independent != r.Independent {
-		t.Errorf("streamed %s report  %s", Report(&got), Report(r))
+		t.Errorf("streamed %s report  %s", FormatReport(&got), FormatReport(r))
 	}
 	if got.Tasks > got.Untimed && lastReleaseMs != r.LastMs {
 		t.Errorf("the last task is released at %v, the report says %v", lastReleaseMs, r.LastMs)

@@ -46,8 +46,8 @@ func Tasks(t testing.TB, tr trace.Trace) []*trace.Task {
 	}
 }
 
-// Report formats a trace's report as text, without file names and digests.
-func Report(r *trace.Report) string {
+// FormatReport formats a trace's report as text, without file names and digests.
+func FormatReport(r *trace.Report) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%d rows: %d tasks, %d calls, %d + %d tokens, from %v to %v ms", r.Rows, r.Tasks, r.Calls, r.InputTokens, r.OutputTokens, r.FirstMs, r.LastMs)
 	if r.Untimed > 0 {
@@ -70,8 +70,8 @@ func Report(r *trace.Report) string {
 	return b.String()
 }
 
-// Story formats tasks as text, one line per task and per node.
-func Story(tasks []*trace.Task) string {
+// FormatTasks formats tasks as text, one line per task and per node.
+func FormatTasks(tasks []*trace.Task) string {
 	var b strings.Builder
 	for _, t := range tasks {
 		fmt.Fprintf(&b, "%s at %v\n", t.ID, t.ReleaseMs)

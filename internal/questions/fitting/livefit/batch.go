@@ -36,7 +36,7 @@ type burstResult struct {
 func (p *Probe) knowsBatchLimit() bool {
 	s := &p.reportedServer.Settings
 	listsArguments := s.Parallel.Tensor > 0 && s.Engine == "sglang"
-	return listsArguments || s.Args[batchLimitArg] != nil || p.userConfig.Mentions(tunable.Sequences) || p.index.Batch.IsLimit
+	return listsArguments || s.Args[batchLimitArg] != nil || p.userConfig.Mentions(tunable.MaxNumSeqs) || p.index.Batch.IsLimit
 }
 
 // plannedBurst returns the largest burst that is still to be sent. It has no clients if there is none.
@@ -133,7 +133,7 @@ func (p *Probe) BatchLimit() string {
 
 	lowerBound := max(1, bursts.Running, maxConcurrentStreams(filepath.Join(p.dir, heavyLoad))/numDecodeRanks(p.plan))
 	return fmt.Sprintf("The server's batch limit is at least %s, and is assumed to be %s: if you know it, add --set %s=N.",
-		human.Count(float64(lowerBound)), human.Count(float64(p.plan.Pools[0].Engine.MaxNumSeqs)), tunable.Sequences)
+		human.Count(float64(lowerBound)), human.Count(float64(p.plan.Pools[0].Engine.MaxNumSeqs)), tunable.MaxNumSeqs)
 }
 
 // maxConcurrentStreams returns how many requests of a run were surely decoded at once, or 0 if it cannot be read. A

@@ -33,7 +33,7 @@ func TestLaterRunsGetTheMeasuredCache(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		engine := simulated(t, append(described, "engine.num_gpu_blocks=2200")...)
 		s := newSite(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { engine.ServeHTTP(withoutHits{w}, r) }))
-		server, err := Ask(t.Context(), "http://server", &s.options.Live)
+		server, err := QueryServer(t.Context(), "http://server", &s.options.Live)
 		expect.NoError(t, err)
 		p, err := New(baseOf(t, described...), server, s.dir, 4)
 		expect.NoError(t, err)

@@ -36,18 +36,18 @@ func (p *Probe) mergeServerSettings(userConfig *config.Base) (err error) {
 	}
 	if userLatency.ModelName == "" && reportedKeys[tunable.Model] == "" {
 		checkpoint := cmp.Or(gjson.ParseBytes(report.Args["model"]).Str, p.Server.Model)
-		return usererr.New("the server's model %q is not in the catalogue", checkpoint).Remedy(fitting.AddModel)
+		return usererr.New("the server's model %q is not in the catalogue", checkpoint).Remedy(fitting.AddModelRemedy)
 	}
 
 	// The server's gpu_memory_utilization wins, because the reported size of the KV cache results from it.
 	userUtilization := fmt.Sprint(userValues.Engine.GPUMemoryUtilization)
-	serverUtilization := reportedKeys[tunable.MemoryShare]
-	utilizationIsSet := userConfig.Mentions(tunable.MemoryShare)
+	serverUtilization := reportedKeys[tunable.GPUMemoryUtilization]
+	utilizationIsSet := userConfig.Mentions(tunable.GPUMemoryUtilization)
 	if utilizationIsSet && serverUtilization != "" && serverUtilization != userUtilization {
 		p.findings.Add("no_effect",
 			"The server reports a GPU memory utilization of %s, which replaces the configured %s.",
 			serverUtilization, userUtilization)
-		userConfig = userConfig.Without(tunable.MemoryShare)
+		userConfig = userConfig.Without(tunable.GPUMemoryUtilization)
 	}
 
 	p.mergedConfig, err = fitting.MergeServerReport(userConfig, report)
@@ -133,7 +133,7 @@ func planOf(base *config.Base) (*run.Plan, error) {
 
 	plan := resolved.Plan()
 	if plan.Pools[0].Sharded == nil {
-		return nil, fitting.RefuseLatencyModel(plan.Pools[0].Latency.Model)
+		return nil, fitting.LatencyModelError(plan.Pools[0].Latency.Model)
 	}
 	return plan, resolved.Explain(plan.BuildModels())
 }

@@ -2,7 +2,7 @@
 //
 //	QueryServer ─▶ New ─▶ Measure ─▶ Prepare ─▶ Solve
 //
-// [Ask] reads what the server says of itself, and generates nothing. [New] completes the user's configuration with
+// [QueryServer] reads what the server says of itself, and generates nothing. [New] completes the user's configuration with
 // that, and plans the loads. [Probe.Measure] replays them and keeps each in a folder, from which a later command
 // goes on. [Probe.Prepare] reads those runs, and [fitting.Correction.Solve] fits all but the last,
 // which checks the fit.

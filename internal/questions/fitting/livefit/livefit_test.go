@@ -124,7 +124,7 @@ func baseOf(t *testing.T, set ...string) *config.Base {
 }
 
 func (s *site) measure(ctx context.Context, set ...string) (*Probe, error) {
-	server, err := Ask(ctx, "http://server", &s.options.Live)
+	server, err := QueryServer(ctx, "http://server", &s.options.Live)
 	if err != nil {
 		return nil, err
 	}

@@ -86,9 +86,9 @@ func (c *statusClient) readActivity(ctx context.Context) serverinfo.Activity {
 	return serverinfo.ReadActivity(c.get(ctx, "/metrics"))
 }
 
-// Ask reads a server's description. Of several models that it serves, the first counts, as for a recording: vLLM and
+// QueryServer reads a server's description. Of several models that it serves, the first counts, as for a recording: vLLM and
 // SGLang list aliases and LoRA adapters after their model.
-func Ask(ctx context.Context, url string, o *live.Options) (*Server, error) {
+func QueryServer(ctx context.Context, url string, o *live.Options) (*Server, error) {
 	status := newStatusClient(strings.TrimRight(url, "/"), o)
 	defer status.client.Close()
 

@@ -23,7 +23,7 @@ func (s *Search) confirmationStages(winner *Outcome) (stages []*Search) {
 	}
 
 	// In this list, 0 stands for all copies.
-	for _, copies := range []int{sweep.LeastCopies, sweep.LeastCopies * sweep.LeastCopies, 0} {
+	for _, copies := range []int{sweep.MinCopies, sweep.MinCopies * sweep.MinCopies, 0} {
 		if 2*copies > full.Copies || copies > 0 && !s.usesShortcut(fewCopiesFirst) { // this stage would save too little work
 			continue
 		}
@@ -172,13 +172,13 @@ func steadyPrices(o *Outcome, r sweep.Repetition) (usdPerMillionOutput, usdPerMi
 	if r.Clocked {
 		timeFraction = r.LastsMs() / o.billedMs()
 	}
-	return study.Known(timeFraction * o.Figure(summarykey.USDPerMillionOutputTokens)), study.Known(timeFraction * o.Figure(summarykey.USDPerMillionTokens))
+	return study.FiniteOrNil(timeFraction * o.Figure(summarykey.USDPerMillionOutputTokens)), study.FiniteOrNil(timeFraction * o.Figure(summarykey.USDPerMillionTokens))
 }
 
 // Size finds the cheapest size of a shape that also passes the stages of the rivals. For a brief answer it finds
 // only a rough size on the given traffic, unless the copies have shown that this traffic is too short to size a fleet.
 // Once they have raised the answer by over a tenth, only hints are rough.
-// like is a guess of the size. It returns the run of s, which is [Uses.Checks] or [Uses.Hints], or nil.
+// like is a guess of the size. It returns the run of s, which is [TrafficSources.Checks] or [TrafficSources.Hints], or nil.
 func (sel *Selection) Size(ctx context.Context, s *Search, shape *space.Shape, like space.Candidate, limit Limit) (*Outcome, error) {
 	sizer := s.newSizer(limit)
 	uses := sel.Uses()

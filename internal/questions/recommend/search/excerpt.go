@@ -44,7 +44,7 @@ func (sel *Selection) exploreExcerpt(ctx context.Context, proposer *Selection, g
 		}
 	}
 
-	_, err = Each(ctx, sel.scope.Lab, proposals, func(ctx context.Context, o *Outcome) (*Outcome, error) {
+	_, err = MapParallel(ctx, sel.scope.Lab, proposals, func(ctx context.Context, o *Outcome) (*Outcome, error) {
 		return sel.baseSearch.Resize(ctx, o.Shape, o.Candidate, UpTo(sel.scope.MaxGPUs))
 	})
 	if err != nil {
@@ -89,7 +89,7 @@ func (sel *Selection) agreesWithExcerpt(ctx context.Context, excerpt *Search, pr
 	}
 
 	oneInstanceCost := max(space.Smallest(proposed.Shape).Cost(), space.Smallest(best.Shape).Cost()) // in each pool
-	if trial.Round(math.Abs(best.Cost()-proposed.Cost())) > max(oneInstanceCost, proposed.Cost()/10) {
+	if trial.RoundUSD(math.Abs(best.Cost()-proposed.Cost())) > max(oneInstanceCost, proposed.Cost()/10) {
 		return false, nil
 	}
 

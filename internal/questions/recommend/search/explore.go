@@ -33,7 +33,7 @@ func (s *Search) exploreWithLimit(ctx context.Context, gpus int, limitSplits spl
 	}
 
 	shapesByGPU := space.GroupBy(shapes, func(shape *space.Shape) string { return shape.GPU })
-	limits, err := Each(ctx, s.scope.Lab, shapesByGPU, func(ctx context.Context, shapes []*space.Shape) (Limit, error) {
+	limits, err := MapParallel(ctx, s.scope.Lab, shapesByGPU, func(ctx context.Context, shapes []*space.Shape) (Limit, error) {
 		return s.exploreGPU(ctx, shapes, gpus, limitSplits, prefetch)
 	})
 
@@ -69,7 +69,7 @@ func (s *Search) exploreGPU(ctx context.Context, shapes []*space.Shape, gpus int
 
 	// Each way to divide the prompts into buckets gets a search of its own.
 	shapesByBorder := space.GroupBy(space.OfKind(shapes, space.SeveralBuckets), func(shape *space.Shape) string { return shape.Labels()[space.PoolsAxis] })
-	_, err = Each(ctx, s.scope.Lab, shapesByBorder, func(ctx context.Context, borderShapes []*space.Shape) (*Outcome, error) {
+	_, err = MapParallel(ctx, s.scope.Lab, shapesByBorder, func(ctx context.Context, borderShapes []*space.Shape) (*Outcome, error) {
 		return s.findCheapest(ctx, borderShapes, limit, gpus)
 	})
 	return splits, err
@@ -141,7 +141,7 @@ func (s *Search) Prove(ctx context.Context, maxTrials int) (proven bool, err err
 	slices.SortStableFunc(untried, func(a, b space.Candidate) int { return cmp.Compare(a.Cost(), b.Cost()) })
 	for len(untried) > 0 {
 		n := sort.Search(len(untried), func(i int) bool { return untried[i].Cost() > untried[0].Cost() })
-		outcomes, err := Each(ctx, s.scope.Lab, untried[:n], s.Try)
+		outcomes, err := MapParallel(ctx, s.scope.Lab, untried[:n], s.Try)
 		if err != nil {
 			return false, err
 		}

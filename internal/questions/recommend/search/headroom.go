@@ -11,7 +11,7 @@ import (
 // HeadroomStep is the precision of a fleet's headroom, in percent of the given load.
 const HeadroomStep = 5
 
-// BisectLoad finds the highest percentage of the load, up to [sweep.MostPercent], at which a fleet holds. try tests a
+// BisectLoad finds the highest percentage of the load, up to [sweep.MaxHeadroomPercent], at which a fleet holds. try tests a
 // load by [Search.Scaled]. By chance, the fleet may fail at a lower load that was skipped. Idle cores begin the loads
 // that follow if a load fails and if it holds.
 func (s *Search) BisectLoad(fleet *Outcome, try func(percent float64) (sweep.Verdict, error)) (*sweep.Bracket, error) {
@@ -22,7 +22,7 @@ func (s *Search) BisectLoad(fleet *Outcome, try func(percent float64) (sweep.Ver
 	return b, b.Narrow(0, func(percent float64) (sweep.Verdict, error) {
 		var likely []int
 		for _, interval := range [][2]float64{{b.Meets, percent}, {percent, b.Fails}} {
-			if load := next(interval[0], interval[1]); interval[0] < load && load < interval[1] && load <= sweep.MostPercent {
+			if load := next(interval[0], interval[1]); interval[0] < load && load < interval[1] && load <= sweep.MaxHeadroomPercent {
 				likely = append(likely, int(load))
 			}
 		}
@@ -35,7 +35,7 @@ func (s *Search) BisectLoad(fleet *Outcome, try func(percent float64) (sweep.Ver
 // it fails, which may be +Inf.
 func nextLoad(meets, fails float64, fleet *Outcome, step int) float64 {
 	instancePercent := max(10, 100/slices.Max(fleet.Counts)) // the cheapest size seldom has more to spare
-	middle := (meets + min(fails, float64(sweep.MostPercent+step))) / 2
+	middle := (meets + min(fails, float64(sweep.MaxHeadroomPercent+step))) / 2
 	return float64(min(int(middle), int(meets)+instancePercent) / step * step)
 }
 

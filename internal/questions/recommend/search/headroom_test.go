@@ -11,7 +11,7 @@ import (
 func TestTheHeadroomIsBisectedFromOneInstancesShare(t *testing.T) {
 	sel, small := smallBurst(t, 1)
 	for instances, first := range map[int]float64{1: 150, 4: 125, 30: 110} {
-		for most := 100.0; most <= sweep.MostPercent; most += HeadroomStep {
+		for most := 100.0; most <= sweep.MaxHeadroomPercent; most += HeadroomStep {
 			var tried []float64
 			b, err := sel.baseSearch.BisectLoad(fared(small.WithCounts(instances), 1), func(percent float64) (sweep.Verdict, error) {
 				tried = append(tried, percent)

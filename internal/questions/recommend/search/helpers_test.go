@@ -19,8 +19,8 @@ import (
 // layouts has two shapes. An instance of "small" has one GPU and serves one call at a time, and one of "large" has two
 // and serves three.
 var layouts = sweep.Grid{{Name: "layout", Values: []keys.Value{
-	{Label: "small", Set: []keys.Assignment{space.Assign(tunable.TensorParallel, 1), space.Assign(tunable.Sequences, 1)}},
-	{Label: "large", Set: []keys.Assignment{space.Assign(tunable.TensorParallel, 2), space.Assign(tunable.Sequences, 3)}},
+	{Label: "small", Set: []keys.Assignment{space.Assign(tunable.TensorParallel, 1), space.Assign(tunable.MaxNumSeqs, 1)}},
+	{Label: "large", Set: []keys.Assignment{space.Assign(tunable.TensorParallel, 2), space.Assign(tunable.MaxNumSeqs, 3)}},
 }}}
 
 var smallLayout = sweep.Grid{{Name: "layout", Values: layouts[0].Values[:1]}}

@@ -105,7 +105,7 @@ func (m *costMinimizer) tryBelowBest(ctx context.Context, shapes []*space.Shape,
 		}
 
 		withdraw := m.search.prefetch(m.likelyAfter(round, shapes, limit)...)
-		outcomes, err := Each(ctx, m.search.scope.Lab, round, m.search.Try)
+		outcomes, err := MapParallel(ctx, m.search.scope.Lab, round, m.search.Try)
 		withdraw()
 		if err != nil {
 			return err

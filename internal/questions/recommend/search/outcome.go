@@ -92,8 +92,8 @@ func FleetOf(scope *space.Scope, o *Outcome) *study.Fleet {
 
 	fleet := &study.Fleet{
 		System: o.System(), Deployments: o.Deployments(), GPUs: *cmp.Or(o.GPUs, new(0.0)), USDPerHour: o.USDPerHour,
-		USDPerMillion:       study.Known(o.Figure(summarykey.USDPerMillionOutputTokens)),
-		USDPerMillionTokens: study.Known(o.Figure(summarykey.USDPerMillionTokens)),
+		USDPerMillion:       study.FiniteOrNil(o.Figure(summarykey.USDPerMillionOutputTokens)),
+		USDPerMillionTokens: study.FiniteOrNil(o.Figure(summarykey.USDPerMillionTokens)),
 		Attainment:          o.Attainment, Meets: o.Passed, Saturated: o.Saturated, WorstWindow: o.WorstWindow,
 		LongPrompts: o.LongPrompts, Misses: o.Misses, Digest: o.Digest,
 		Load: o.Load, Lowest: o.Lowest, MissedPeak: o.MissedPeak, Logged: o.Logged,
@@ -126,7 +126,7 @@ func FleetOf(scope *space.Scope, o *Outcome) *study.Fleet {
 	if o.Shape != nil {
 		fleet.Repairs = o.Repairs()
 	}
-	fleet.Settings = slices.DeleteFunc(sweep.Settings(o.Base, scope.Fixed), func(m study.Member) bool {
+	fleet.Settings = slices.DeleteFunc(sweep.ChangedSettings(o.Base, scope.Fixed), func(m study.Member) bool {
 		return strings.HasSuffix(m.Key, ".usd_per_gpu_hour") && !scope.UserAxes().Sets(scope.Fixed, m.Key)
 	})
 	fleet.Features = describeFeatures(plan, fleet.Settings)

@@ -34,7 +34,7 @@ func guessPoolGPUs(gpus int) [2]int { return [2]int{space.Prefill: gpus / 2, spa
 
 // findCheapestPair returns the cheapest pair that it finds, or nil. gpus is a guess of the size of each pool.
 func (s *Search) findCheapestPair(ctx context.Context, pairs []*space.Shape, limit Limit, gpus [2]int, prefetch prefetchFunc) (best *Outcome, err error) {
-	for _, group := range space.Combinable(pairs) {
+	for _, group := range space.CombinableGroups(pairs) {
 		p := &pairSearch{search: s, limit: limit.Below(best), prefetch: prefetch}
 		p.pairs = lists.Filter(group, func(shape *space.Shape) bool { return p.limit.allows(space.Smallest(shape)) })
 		if best != nil {
@@ -90,7 +90,7 @@ func (p *pairSearch) walk(ctx context.Context) (*Outcome, error) {
 		if err != nil {
 			return nil, err
 		}
-		outcomes, err := Each(ctx, p.search.scope.Lab, candidates, p.search.Try)
+		outcomes, err := MapParallel(ctx, p.search.scope.Lab, candidates, p.search.Try)
 		if err != nil {
 			return nil, err
 		}
@@ -122,7 +122,7 @@ func (p *pairSearch) walk(ctx context.Context) (*Outcome, error) {
 // poolCosts is what each pool of a pair costs.
 type poolCosts [2]float64
 
-func (c poolCosts) total() float64 { return trial.Round(c[space.Prefill] + c[space.Decode]) }
+func (c poolCosts) total() float64 { return trial.RoundUSD(c[space.Prefill] + c[space.Decode]) }
 
 // costLevels returns the lowest few totals at which each pool costs at least its minimum, each with the ways to
 // divide it between the pools.
@@ -131,7 +131,7 @@ func (p *pairSearch) costLevels() [][]poolCosts {
 	for pool, shapes := range p.isolatedShapes {
 		for _, shape := range shapes {
 			instanceCost := space.Smallest(shape).Cost()
-			minInstances := int(math.Ceil(trial.Round(p.minima[pool].Cost() / instanceCost)))
+			minInstances := int(math.Ceil(trial.RoundUSD(p.minima[pool].Cost() / instanceCost)))
 			for n := range costsToWalk {
 				costs[pool] = append(costs[pool], shape.WithCounts(minInstances+n).Cost())
 			}
@@ -156,7 +156,7 @@ func (p *pairSearch) costLevels() [][]poolCosts {
 // maxCost returns what the limit's GPUs cost at the higher price of the two minima.
 func (p *pairSearch) maxCost() float64 {
 	price := func(o *Outcome) float64 { return o.Cost() / float64(o.NumGPUs()) }
-	return trial.Round(float64(p.limit.maxGPUs) * max(price(p.minima[space.Prefill]), price(p.minima[space.Decode])))
+	return trial.RoundUSD(float64(p.limit.maxGPUs) * max(price(p.minima[space.Prefill]), price(p.minima[space.Decode])))
 }
 
 // likeliestPairs returns the pairs with the given pool costs whose parts missed least when they ran alone.
@@ -204,7 +204,7 @@ func (p *pairSearch) passingAt(ctx context.Context, pool int, cost float64) ([]*
 		}
 	}
 
-	outcomes, err := Each(ctx, p.search.scope.Lab, candidates, p.search.isolatedPoolSearch().Try)
+	outcomes, err := MapParallel(ctx, p.search.scope.Lab, candidates, p.search.isolatedPoolSearch().Try)
 	if err != nil {
 		return nil, err
 	}

@@ -47,7 +47,7 @@ func TestAfterAReplacementSplitsAreTriedUpToTheFinalSize(t *testing.T) {
 
 // Prompts of 10 s come every 9.5 s, which one prefill instance serves in time only at first.
 func TestAPairThatLacksOneInstanceIsReplacedInTwoLongerRuns(t *testing.T) {
-	sp := gridSpace(t, nil, 6, 9500, "latency.prefill_ms=10000", "sla.ttft_ms=15000", tunable.Sequences+"=1", "engine.max_num_batched_tokens=8192",
+	sp := gridSpace(t, nil, 6, 9500, "latency.prefill_ms=10000", "sla.ttft_ms=15000", tunable.MaxNumSeqs+"=1", "engine.max_num_batched_tokens=8192",
 		"cluster.prefill.num_instances=1", "cluster.decode.num_instances=1")
 	sel := NewSelection(sp, Effort{Large: true})
 	best, _ := selected(t, sel)
@@ -62,7 +62,7 @@ func TestAPairThatLacksOneInstanceIsReplacedInTwoLongerRuns(t *testing.T) {
 // A decode instance takes 1 s for a call, and 0.99 arrive in a second. None misses the SLO, but only 0.98 are sustainable.
 func TestAPairThatFailsAtFullLoadGrowsThePoolThatWasFull(t *testing.T) {
 	for latency, want := range map[string]string{"prefill_ms: 10, decode_ms: 1000": "[1 1][1 2]", "prefill_ms: 1000, decode_ms: 10": "[1 1][2 1]"} {
-		sp := gridSpace(t, nil, 100, 1010, "latency={model: fixed, "+latency+"}", "sla.ttft_ms=60000", tunable.Sequences+"=1",
+		sp := gridSpace(t, nil, 100, 1010, "latency={model: fixed, "+latency+"}", "sla.ttft_ms=60000", tunable.MaxNumSeqs+"=1",
 			"engine.max_num_batched_tokens=8192", "cluster.prefill.num_instances=1", "cluster.decode.num_instances=1")
 		sel := NewSelection(sp, Effort{Large: true})
 		selected(t, sel)

@@ -67,7 +67,7 @@ func (sel *Selection) Alternatives(best *Outcome) []study.Alternative {
 	for _, v := range sel.otherValues(best) {
 		o := sel.cheapestWith(sel.baseSearch.valueFilter(v))
 		list = append(list, study.Alternative{
-			Axis: v.axis, Value: study.Literal(v.label), Fleet: FleetOf(sel.scope, o), Border: sel.scope.Border(v.label),
+			Axis: v.axis, Value: study.LabelJSON(v.label), Fleet: FleetOf(sel.scope, o), Border: sel.scope.Border(v.label),
 			Excluded: sel.space.ShapesWith(v.axis, v.label) == nil, Advisory: o != nil && o.IsAdvisory(),
 			Asked: sel.scope.IsOwnAxis(v.axis),
 		})
@@ -95,7 +95,7 @@ func (sel *Selection) Comparisons() []study.Comparison {
 
 // MostAttaining runs candidates to their end, and returns the one with the highest attainment.
 func (s *Search) MostAttaining(ctx context.Context, list []space.Candidate) (*Outcome, error) {
-	outcomes, err := Each(ctx, s.scope.Lab, list, s.RunWhole)
+	outcomes, err := MapParallel(ctx, s.scope.Lab, list, s.RunWhole)
 	if err != nil || len(list) == 0 {
 		return nil, err
 	}

@@ -24,7 +24,7 @@ func (sel *Selection) Savings(ctx context.Context, best *Outcome, heldValues spa
 	}
 
 	leverSets := sel.scope.OpenLevers()
-	outcomes, err := Each(ctx, sel.scope.Lab, leverSets, func(ctx context.Context, added []string) (*Outcome, error) {
+	outcomes, err := MapParallel(ctx, sel.scope.Lab, leverSets, func(ctx context.Context, added []string) (*Outcome, error) {
 		if limit.affordableGPUs(sel.space.Shapes()) == 0 {
 			return nil, nil
 		}

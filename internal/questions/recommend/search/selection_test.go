@@ -83,7 +83,7 @@ func TestAWinnerThatFailsOnCopiesIsReplacedOrRefuted(t *testing.T) {
 	expect.Near(t, "two GPUs at 0.1 cents a second give a token in 9.5 s", *c.USDPerMillion, 1e6*2*0.001*9.5)
 	expect.Near(t, "and eight more of its prompt", *c.USDPerMillionTokens, *c.USDPerMillion/9)
 	u := sel.Uses()
-	expect.Same(t, "uses", u == Uses{Decisive: sel.stages[0], Checks: sel.baseSearch, Hints: sel.baseSearch, Headroom: sel.stages[0], Rivals: u.Rivals}, true)
+	expect.Same(t, "uses", u == TrafficSources{Decisive: sel.stages[0], Checks: sel.baseSearch, Hints: sel.baseSearch, Headroom: sel.stages[0], Rivals: u.Rivals}, true)
 	expect.Same(t, "the rivals' trials", u.Rivals.outcomes == sel.stages[0].outcomes, true)
 	expect.Same(t, "unrefuted", fleetIn(sel.Unrefuted()), "small[2]")
 	sized, err := sel.Size(t.Context(), u.Checks, best.Shape, best.Candidate, UpTo(4))

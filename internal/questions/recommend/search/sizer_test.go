@@ -61,7 +61,7 @@ func TestASizerStartsWithTheGPUsOfAnotherFleet(t *testing.T) {
 
 	s, pair := pairShape(t)
 	z := s.newSizer(UpTo(32))
-	s.outcomes.add(&Outcome{Candidate: pair.WithCounts(6, 3), Trial: sweep.Refusal(errors.New("no"))})
+	s.outcomes.add(&Outcome{Candidate: pair.WithCounts(6, 3), Trial: sweep.RefusedTrial(errors.New("no"))})
 	o, err := z.sizeFrom(t.Context(), pair, small.WithCounts(12))
 	expect.Same(t, "half for each pool, and no other size after a refusal", fmt.Sprint(z.guessedCounts, o, err, len(z.misses)), "[6 3] <nil> <nil> 1")
 }

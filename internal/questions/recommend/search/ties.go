@@ -45,7 +45,7 @@ type tieList func(best *Outcome) []space.Candidate
 
 // tryAsFinalists tries candidates on the given traffic, and makes finalists of those that pass.
 func (sel *Selection) tryAsFinalists(ctx context.Context, list []space.Candidate) error {
-	outcomes, err := Each(ctx, sel.scope.Lab, list, sel.baseSearch.Try)
+	outcomes, err := MapParallel(ctx, sel.scope.Lab, list, sel.baseSearch.Try)
 	if err != nil {
 		return err
 	}
@@ -173,15 +173,15 @@ func (s *Search) anyGains(ctx context.Context, incumbent *finalist, others []*fi
 		return false, err
 	}
 
-	passed, err := Each(ctx, s.scope.Lab, others, func(ctx context.Context, f *finalist) (bool, error) {
+	passed, err := MapParallel(ctx, s.scope.Lab, others, func(ctx context.Context, f *finalist) (bool, error) {
 		return s.passesAt(ctx, f, int(b.Meets)+minHeadroomGain)
 	})
 	return slices.Contains(passed, true), err
 }
 
-// passesAt reports whether a fleet meets the target at a percentage of the load, up to [sweep.MostPercent].
+// passesAt reports whether a fleet meets the target at a percentage of the load, up to [sweep.MaxHeadroomPercent].
 func (s *Search) passesAt(ctx context.Context, f *finalist, percent int) (bool, error) {
-	if percent > sweep.MostPercent {
+	if percent > sweep.MaxHeadroomPercent {
 		return false, nil
 	}
 	t, err := s.Scaled(ctx, f.Base, float64(percent)/100)
@@ -249,7 +249,7 @@ func (sel *Selection) pickContenders(ctx context.Context, best *Outcome, ties ti
 // bisectContenders returns the fleets that take the most traffic, up to twice the load. It bisects the percentage of
 // the load in steps, and drops a fleet when it fails where another passes. Each gets its handicap on top, in points.
 func (s *Search) bisectContenders(ctx context.Context, survivors []*finalist, step int, handicap func(*finalist) int) ([]*finalist, error) {
-	const maxPercent = sweep.MostPercent
+	const maxPercent = sweep.MaxHeadroomPercent
 	bracket := sweep.NewHeadroom(step)
 	bracket.Propose = func() float64 { return nextLoad(bracket.Meets, bracket.Fails, survivors[0].Outcome, step) }
 
@@ -260,7 +260,7 @@ func (s *Search) bisectContenders(ctx context.Context, survivors []*finalist, st
 
 		passedPercent := int(bracket.Meets)
 		percent := int(load)
-		passing, err := Each(ctx, s.scope.Lab, survivors, func(ctx context.Context, f *finalist) (*finalist, error) {
+		passing, err := MapParallel(ctx, s.scope.Lab, survivors, func(ctx context.Context, f *finalist) (*finalist, error) {
 			fleetPercent := percent + handicap(f)
 			if fleetPercent > maxPercent {
 				return nil, nil

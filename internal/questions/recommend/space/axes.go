@@ -32,15 +32,15 @@ const (
 	scoredBuckets = "scored" // a [study.Border.Routing]
 )
 
-// IsCount reports whether a key sets the number of instances of a pool.
-func IsCount(key string) bool { return strings.HasSuffix(key, ".num_instances") }
+// IsInstanceCountKey reports whether a key sets the number of instances of a pool.
+func IsInstanceCountKey(key string) bool { return strings.HasSuffix(key, ".num_instances") }
 
 // Assign returns the assignment of a value to a key, with the search as its origin.
 func Assign(key string, value any) keys.Assignment {
 	if text, ok := value.(string); ok {
 		value = strconv.Quote(text)
 	}
-	return keys.Assign(tunable.Search, key, fmt.Sprint(value)).As(keys.Searched)
+	return keys.Assign(tunable.SearchOrigin, key, fmt.Sprint(value)).As(keys.Searched)
 }
 
 // axisOf returns the axis of one key.
@@ -164,9 +164,9 @@ func (s *Scope) fleetGrids(b *config.Base) []fleetGrid {
 
 	split := s.pairGrid(b)
 	split.commonAxes = sweep.Grid{{Name: PoolsAxis, Values: []keys.Value{{Label: splitPools, Set: []keys.Assignment{
-		Assign(tunable.In(PrefillSection, tunable.Instances), 1),
-		Assign(tunable.In(DecodeSection, tunable.Instances), 1),
-		Assign(tunable.In(DecodeSection, tunable.Router), "least_loaded"),
+		Assign(tunable.PoolKey(PrefillSection, tunable.Instances), 1),
+		Assign(tunable.PoolKey(DecodeSection, tunable.Instances), 1),
+		Assign(tunable.PoolKey(DecodeSection, tunable.Router), "least_loaded"),
 	}}}}}
 	for _, key := range engineGrid(b).Names() {
 		split.commonAxes = append(split.commonAxes, keys.Axis{Name: key, Values: []keys.Value{{Label: DefaultValue}}})

@@ -34,7 +34,7 @@ func (c Candidate) Size() (gpus int, cost float64) {
 		gpus += poolGPUs
 		cost += float64(float64(poolGPUs) * *cmp.Or(p.USDPerGPUHour, new(1.0)))
 	}
-	return gpus, trial.Round(cost)
+	return gpus, trial.RoundUSD(cost)
 }
 
 // PoolGPUs returns the GPUs of one pool.
@@ -119,7 +119,7 @@ func (c Candidate) Configure() (b *config.Base, answerTokens int32, err error) {
 
 	var assignments []keys.Assignment
 	for i, section := range cfg.sections {
-		assignments = append(assignments, Assign(tunable.In(section, tunable.Instances), instances[i]))
+		assignments = append(assignments, Assign(tunable.PoolKey(section, tunable.Instances), instances[i]))
 	}
 	b, err = cfg.base.With(assignments...)
 	return b, cfg.answerTokens, err

@@ -45,22 +45,22 @@ func (s *Scope) isAdvisory(b *config.Base, router gridPoint, labels Labels) bool
 // combine with that of the other.
 func lacksThreshold(b *config.Base, mode string) bool {
 	cluster := &b.Written().Cluster
-	hasPrefillRouter, hasDecodeRouter := b.Mentions(tunable.In(PrefillSection, tunable.Router)), b.Mentions(tunable.In(DecodeSection, tunable.Router))
+	hasPrefillRouter, hasDecodeRouter := b.Mentions(tunable.PoolKey(PrefillSection, tunable.Router)), b.Mentions(tunable.PoolKey(DecodeSection, tunable.Router))
 	switch {
 	case !isPair(b) || hasPrefillRouter == hasDecodeRouter:
 		return false
 	case hasPrefillRouter:
-		return fleetcmd.ShareThreshold(cluster.Prefill.Router.Mode, mode)
+		return fleetcmd.ThresholdsConflict(cluster.Prefill.Router.Mode, mode)
 	}
-	return fleetcmd.ShareThreshold(mode, cluster.Decode.Router.Mode)
+	return fleetcmd.ThresholdsConflict(mode, cluster.Decode.Router.Mode)
 }
 
 // launchAssignments returns assignments for what the user has left open and launch.sh must decide, so that the
 // simulated fleet is the one that the script starts.
 func (s *Scope) launchAssignments(shape *Shape, p *sweep.Point) (assignments []keys.Assignment) {
 	pools := p.Plan.Pools
-	if s.Axes == nil && shape.labels[PoolsAxis] == splitPools && fleetcmd.ShareThreshold(pools[0].Router.Mode, pools[1].Router.Mode) {
-		assignments = append(assignments, Assign(tunable.In(DecodeSection, tunable.Router), fleetcmd.LoadPolicy))
+	if s.Axes == nil && shape.labels[PoolsAxis] == splitPools && fleetcmd.ThresholdsConflict(pools[0].Router.Mode, pools[1].Router.Mode) {
+		assignments = append(assignments, Assign(tunable.PoolKey(DecodeSection, tunable.Router), fleetcmd.LoadPolicy))
 	}
 
 	for i, section := range p.Sections {
@@ -75,12 +75,12 @@ func (s *Scope) launchAssignments(shape *Shape, p *sweep.Point) (assignments []k
 		chunk := pool.TokenBudget() / pool.Engine.DPSize
 		raisesLimit := pool.Engine.Backend == "sglang" && chunk > pool.Engine.SGLang.MaxPrefillTokens
 		if raisesLimit && !p.Base.Fixes(prefillTokensKey) {
-			assignments = append(assignments, Assign(tunable.In(section, prefillTokensKey), chunk))
+			assignments = append(assignments, Assign(tunable.PoolKey(section, prefillTokensKey), chunk))
 		}
 
 		// A max_model_len beyond the model's context is taken to mean that the user extends the context.
 		if slices.ContainsFunc(pool.Refusals(), func(r deploy.Refusal) bool { return r.Kind == deploy.BeyondContext }) {
-			assignments = append(assignments, Assign(tunable.In(section, positionsKey), *pool.Engine.MaxModelLen))
+			assignments = append(assignments, Assign(tunable.PoolKey(section, positionsKey), *pool.Engine.MaxModelLen))
 		}
 	}
 
@@ -100,12 +100,12 @@ func (s *Scope) withDeepEP(p *sweep.Point) (*sweep.Point, error) {
 		pool := &p.Plan.Pools[i]
 		assumesDeepEP := pool.Sharded != nil && pool.Sharded.Exchange == work.DeepEP && pool.Latency.AllToAll == "" && pool.Engine.Backend != "trtllm"
 		if assumesDeepEP {
-			assignments = append(assignments, Assign(tunable.In(section, launch.ExchangeKey), launch.DeepEP(pool)))
+			assignments = append(assignments, Assign(tunable.PoolKey(section, launch.ExchangeKey), launch.DeepEP(pool)))
 		}
 
 		userHasDeepEP := !assumesDeepEP && s.Base.Fleet() != nil && PoolSettings(s.Base, section)[launch.ExchangeKey] != nil
 		if n := pool.SequenceLimit(); n > 0 && !userHasDeepEP {
-			assignments = append(assignments, Assign(tunable.In(section, tunable.Sequences), n))
+			assignments = append(assignments, Assign(tunable.PoolKey(section, tunable.MaxNumSeqs), n))
 		}
 	}
 

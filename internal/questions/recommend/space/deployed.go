@@ -40,7 +40,7 @@ func (s *Scope) editableGrid(b *config.Base) (grid fleetGrid) {
 		for _, axis := range s.layoutGrid(b, roleBySection[section]) {
 			axis = withTodaysValue(axis, s.todaysLayout(section).label(axis.Name))
 			if p.Role != "" {
-				axis.Name = tunable.In(section, axis.Name)
+				axis.Name = tunable.PoolKey(section, axis.Name)
 			}
 			grid.addAxes(b, axis)
 		}
@@ -195,7 +195,7 @@ func withDeployedGPUs(b *config.Base, d *manifest.Deployment) *config.Base {
 		}
 		key := tunable.GPU
 		if len(d.Pools) > 1 {
-			key = tunable.In(section, tunable.GPU)
+			key = tunable.PoolKey(section, tunable.GPU)
 		}
 		b, _ = b.Without(tunable.Price).With(Assign(key, site.GPU)) // a valid assignment; the price is another GPU's
 	}

@@ -92,7 +92,7 @@ func scaleForRanks(values Labels, b *config.Base, section string) gridPoint {
 		point.labels[key] = values[key]
 		if n, err := strconv.Atoi(values[key]); err == nil && shared && e.DPSize > 1 {
 			point.labels[key] = strconv.Itoa(n * e.DPSize)
-			point.assignments = append(point.assignments, Assign(tunable.In(section, key), n*e.DPSize))
+			point.assignments = append(point.assignments, Assign(tunable.PoolKey(section, key), n*e.DPSize))
 		}
 	}
 	return point

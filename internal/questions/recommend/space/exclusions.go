@@ -140,7 +140,7 @@ func (sp *Space) Exclusions() []study.Exclusion {
 
 	for _, group := range groups {
 		reason, kind := sp.describeExclusion(group[0])
-		excluded := study.Exclusion{Reason: reason, Shapes: len(group), Advice: sweep.Refusal(group[0].err).ReasonAdvice}
+		excluded := study.Exclusion{Reason: reason, Shapes: len(group), Advice: sweep.RefusedTrial(group[0].err).ReasonAdvice}
 		if tooSmall, ok := errors.AsType[*tooSmallError](group[0].err); ok {
 			excluded.Remedy = tooSmall.remedy
 			excluded.Advice = tooSmall.advice
@@ -162,7 +162,7 @@ const tooManyGPUs = "GPUs"
 func (sp *Space) describeExclusion(e *excludedShape) (reason, kind string) {
 	tooSmall, ok := errors.AsType[*tooSmallError](e.err)
 	if !ok {
-		reason = sweep.Reason(e.err)
+		reason = sweep.ReasonOf(e.err)
 		return reason, reason
 	}
 	if tooSmall.kind == tooManyGPUs {

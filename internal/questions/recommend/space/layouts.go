@@ -62,21 +62,21 @@ func (l parallelLayout) assignments(section string) (list []keys.Assignment) {
 	names := []string{tunable.TensorParallel, tunable.DataParallel, tunable.ExpertParallel, tunable.PipelineParallel, deploy.DCPKey}
 	for i, size := range []int{l.tp, l.dp, l.ep, l.pp, l.dcp} {
 		if size > 0 {
-			list = append(list, Assign(tunable.In(section, names[i]), size))
+			list = append(list, Assign(tunable.PoolKey(section, names[i]), size))
 		}
 	}
 
 	if l.deepEP {
-		list = append(list, Assign(tunable.In(section, launch.ExchangeKey), work.DeepEP.String()))
+		list = append(list, Assign(tunable.PoolKey(section, launch.ExchangeKey), work.DeepEP.String()))
 	}
 	if l.eagerPrefill {
-		list = append(list, Assign(tunable.In(section, prefillGraphKey), 0))
+		list = append(list, Assign(tunable.PoolKey(section, prefillGraphKey), 0))
 	}
 	if l.noPrefixCache {
-		list = append(list, Assign(tunable.In(section, cachingKey), false))
+		list = append(list, Assign(tunable.PoolKey(section, cachingKey), false))
 	}
 	if l.noRedundantExperts {
-		list = append(list, Assign(tunable.In(section, redundantKey), 0))
+		list = append(list, Assign(tunable.PoolKey(section, redundantKey), 0))
 	}
 	return list
 }
@@ -104,7 +104,7 @@ func (s *Scope) layoutGrid(b *config.Base, role metrics.Pool) sweep.Grid {
 		search.section = SectionOf(role.String())
 		search.poolConfig = mirroredPair(b, search.section)
 	}
-	search.isFixed = func(key string) bool { return b.Fixes(key) || b.Fixes(tunable.In(search.section, key)) }
+	search.isFixed = func(key string) bool { return b.Fixes(key) || b.Fixes(tunable.PoolKey(search.section, key)) }
 	search.variesExperts = model.MoE() && !search.isFixed(tunable.ExpertParallel) && !search.isFixed(tunable.AllExpertParallel)
 
 	layouts := search.withinNode()

@@ -105,14 +105,14 @@ func (s *leverInput) enableMTP() ([]keys.Assignment, string) {
 	switch {
 	case s.config.Engine.Speculative != nil:
 		return nil, "the engine already uses speculative decoding"
-	case !checkpoint.HasOwnDrafts(m):
+	case !checkpoint.HasMTPLayers(m):
 		return nil, m.Name + " is not known to have MTP layers"
 	}
 
 	assignments := []keys.Assignment{Assign(tunable.Drafts+".method", tunable.MTP.Name), Assign(tunable.Drafts+".num_speculative_tokens", 2)}
 	hasStates := slices.ContainsFunc(m.Layers, func(l arch.Layer) bool { return l.Attention.Linear != nil })
 	if s.config.Engine.Backend == "sglang" && !s.setsSequences && !hasStates { // the linear-attention states of so many sequences may not fit
-		assignments = append(assignments, Assign(tunable.Sequences, draftingSequences))
+		assignments = append(assignments, Assign(tunable.MaxNumSeqs, draftingSequences))
 	}
 	return assignments, ""
 }
@@ -162,7 +162,7 @@ func (s *Scope) applyLever(l *leverRule, b *config.Base) (_ []keys.Assignment, w
 	if gpuErr != nil || modelErr != nil || !IsRoofline(b) {
 		return nil, "the times do not follow from a named GPU and model"
 	}
-	return l.apply(&leverInput{c, gpu, model, s.Traffic, setsAnywhere(b, tunable.Sequences), slices.Contains(s.admittedLevers, l)})
+	return l.apply(&leverInput{c, gpu, model, s.Traffic, setsAnywhere(b, tunable.MaxNumSeqs), slices.Contains(s.admittedLevers, l)})
 }
 
 // leverCombinations returns every subset of some levers that sets no key twice, the empty one first.

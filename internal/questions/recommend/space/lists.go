@@ -47,7 +47,7 @@ func HasUsualRouter(shapes []*Shape) bool {
 	return slices.ContainsFunc(shapes, func(shape *Shape) bool { return !shape.hasOtherRouter })
 }
 
-// Combinable divides pairs into groups within which any prefill part goes with any decode part.
-func Combinable(pairs []*Shape) [][]*Shape {
+// CombinableGroups divides pairs into groups within which any prefill part goes with any decode part.
+func CombinableGroups(pairs []*Shape) [][]*Shape {
 	return GroupBy(pairs, func(shape *Shape) *commonPoint { return shape.parts[Prefill].common })
 }

@@ -38,7 +38,7 @@ func (s *Scope) medianPromptCapacity(p *run.Pool) float64 {
 func (s *Scope) withSmallerGraphs(b *config.Base, role metrics.Pool, plain *startUpResult) *startUpResult {
 	const minSequences, maxSequences = 32, 256
 	e := &b.Written().Engine
-	if e.Backend != "sglang" || e.DPSize == 1 || setsAnywhere(b, tunable.Sequences) || setsAnywhere(b, tunable.MemoryShare) {
+	if e.Backend != "sglang" || e.DPSize == 1 || setsAnywhere(b, tunable.MaxNumSeqs) || setsAnywhere(b, tunable.GPUMemoryUtilization) {
 		return nil
 	}
 

@@ -79,9 +79,9 @@ func (s *Scope) startWithRepairs(b *config.Base, role metrics.Pool) *startUpResu
 		return plain
 	}
 
-	repair := sweep.Repair{FixedSequences: setsAnywhere(b, tunable.Sequences), LongestCall: s.Traffic.longestCall, Longest: true}
+	repair := sweep.Repair{FixedSequences: setsAnywhere(b, tunable.MaxNumSeqs), LongestCall: s.Traffic.longestCall, Longest: true}
 	model, err := b.Loader().Model(b.Written().Latency.ModelName)
-	if err == nil && !setsAnywhere(b, tunable.Context) {
+	if err == nil && !setsAnywhere(b, tunable.MaxModelLen) {
 		repair.Context = model.Positions
 	}
 	repair.Start = func(sequences, context int) *run.Pool {
@@ -119,7 +119,7 @@ func StartingFits(trialBuilder *sweep.TrialBuilder, base *config.Base, g sweep.G
 		changed, err := s.Fixed.With(keys.Assign("--set", fit.Key, string(fit.Value)))
 		return err == nil && s.startWithRepairs(changed, metrics.Aggregated).err == nil
 	}
-	int4 := study.Fit{Key: tunable.Weights, Value: study.Literal("int4")}
+	int4 := study.Fit{Key: tunable.Weights, Value: study.LabelJSON("int4")}
 
 	for _, fit := range fits {
 		if starts(fit) {
@@ -176,10 +176,10 @@ func setsAnywhere(b *config.Base, key string) bool {
 func (s *Scope) startWithLimits(b *config.Base, role metrics.Pool, sequences, context int) *startUpResult {
 	result := &startUpResult{}
 	if sequences > 0 {
-		result.repairs = append(result.repairs, study.Repair{Key: tunable.Sequences, Value: sequences})
+		result.repairs = append(result.repairs, study.Repair{Key: tunable.MaxNumSeqs, Value: sequences})
 	}
 	if context > 0 {
-		result.repairs = append(result.repairs, study.Repair{Key: tunable.Context, Value: context})
+		result.repairs = append(result.repairs, study.Repair{Key: tunable.MaxModelLen, Value: context})
 	}
 
 	p, err := s.Vary(withoutTotalInstances(b), repairAssignments(allPools, result.repairs)...)
@@ -201,7 +201,7 @@ func (s *Scope) startWithLimits(b *config.Base, role metrics.Pool, sequences, co
 // repairAssignments returns the assignments of repairs for the pool of a section.
 func repairAssignments(section string, repairs []study.Repair) (list []keys.Assignment) {
 	for _, r := range repairs {
-		list = append(list, Assign(tunable.In(section, r.Key), r.Value))
+		list = append(list, Assign(tunable.PoolKey(section, r.Key), r.Value))
 	}
 	return list
 }
@@ -217,7 +217,7 @@ func withoutTotalInstances(b *config.Base) *config.Base {
 // mirroredPair returns a pair whose two pools both have the servers of one pool of b, described by the common keys.
 // That pool can then be resolved before it has a partner, and still has the buffers of its KV connector.
 func mirroredPair(b *config.Base, section string) *config.Base {
-	assignments := []keys.Assignment{Assign(tunable.In(PrefillSection, tunable.Instances), 1), Assign(tunable.In(DecodeSection, tunable.Instances), 1)}
+	assignments := []keys.Assignment{Assign(tunable.PoolKey(PrefillSection, tunable.Instances), 1), Assign(tunable.PoolKey(DecodeSection, tunable.Instances), 1)}
 	chunkKey, _ := tunable.TokenBudget("sglang")
 	if section == DecodeSection { // it may lack the prefix cache that the tiers need
 		b = b.Without("cluster.cache")
@@ -255,8 +255,8 @@ func (s *Scope) checkCanServe(plan *run.Plan, role metrics.Pool) error {
 			if plan.Assumed == nil {
 				return usererr.New("the trace has calls of up to %d tokens, but the context of %s is %d", longestCall, pool.ModelName(), sharded.Model.Positions).
 					Wrap(errBeyondContext).
-					Advise(tunable.Context, "Add --set %s=%d, which counts longer calls as misses, or a larger value if your servers extend the context.",
-						tunable.Context, sharded.Model.Positions)
+					Advise(tunable.MaxModelLen, "Add --set %s=%d, which counts longer calls as misses, or a larger value if your servers extend the context.",
+						tunable.MaxModelLen, sharded.Model.Positions)
 			}
 			longestCall = sharded.Model.Positions // assumed calls are sampled to fit the context
 		}

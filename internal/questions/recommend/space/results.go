@@ -26,7 +26,7 @@ func (c Candidate) RowOf(trial study.Row, more Labels) Row {
 	maps.Copy(r.labels, more)
 	if cfg, err := c.resolveConfig(); err == nil {
 		for pool, section := range cfg.sections {
-			column := tunable.In(section, tunable.Instances)
+			column := tunable.PoolKey(section, tunable.Instances)
 			r.labels[column] = strconv.Itoa(c.Counts[pool])
 			r.countColumns = append(r.countColumns, column)
 		}
@@ -37,7 +37,7 @@ func (c Candidate) RowOf(trial study.Row, more Labels) Row {
 // ExcludedRows returns a row for each shape that cannot run.
 func (sp *Space) ExcludedRows() (rows []Row) {
 	for _, e := range sp.excludedShapes {
-		rows = append(rows, Row{Row: study.Row{Trial: sweep.Refusal(e.err)}, shapeIndex: e.gridIndex, labels: e.labels})
+		rows = append(rows, Row{Row: study.Row{Trial: sweep.RefusedTrial(e.err)}, shapeIndex: e.gridIndex, labels: e.labels})
 	}
 	return rows
 }

@@ -72,8 +72,8 @@ func TestALeverAppliesOnlyWhereItChangesSomething(t *testing.T) {
 		{"fp8-cache", "", tunable.KVCache, `"fp8"`},
 		{"fp8-cache", "latency.gpu=a100-80gb", "", "does not compute in FP8"},
 		{"mtp", "", "", "not known to have MTP"},
-		{"mtp", deepseek, tunable.Sequences, "-"},
-		{"mtp", deepseek + sglang, tunable.Sequences, "256"},
+		{"mtp", deepseek, tunable.MaxNumSeqs, "-"},
+		{"mtp", deepseek + sglang, tunable.MaxNumSeqs, "256"},
 		{"host-cache", "", tunable.HostRatio, "2"},
 		{"host-cache", tunable.HostGiB + "=5", "", "already on"},
 		{"host-cache", "engine.enable_prefix_caching=false", "", "prefix caching is off"},
@@ -180,7 +180,7 @@ func TestChangesAreCountedFromTodaysCommand(t *testing.T) {
 func TestOnePoolOfAPairRunsBesideAStandIn(t *testing.T) {
 	sp := spaceOf(t, smallModel+"cluster.prefill.engine.tensor_parallel_size=4 cluster.decode.num_instances=1 cluster.router.mode=random "+budgetKey+"=8192 sla.itl_ms=50",
 		func(c *Constraints) { c.MaxGPUs = 6 })
-	expect.Same(t, "decode pools of 1 and 2 GPUs", []int{len(sp.shapes), len(Combinable(sp.shapes)), len(sp.InitialShapes())}, "[2 1 2]")
+	expect.Same(t, "decode pools of 1 and 2 GPUs", []int{len(sp.shapes), len(CombinableGroups(sp.shapes)), len(sp.InitialShapes())}, "[2 1 2]")
 	found := sp.scope.Isolate(sp.shapes, Decode, nil)[1].WithCounts(5)
 	for _, c := range []struct {
 		pool, instances int

@@ -99,10 +99,10 @@ func TestARepairLowersOnlyDefaultsAndNoFurtherThanNeeded(t *testing.T) {
 		want string // the keys that are lowered, or the error
 	}{
 		"fits":              {[]string{hardwareOf("h100-sxm", "llama-3.1-8b")}, ""},
-		"context":           {[]string{hardwareOf("l4", "llama-3.1-8b")}, tunable.Context},
-		"states":            {[]string{hardwareOf("h100-sxm", "qwen3.5-27b")}, tunable.Sequences},
-		"the user's length": {[]string{hardwareOf("l4", "llama-3.1-8b"), tunable.Context + "=131072"}, "would not start"},
-		"the user's batch":  {[]string{hardwareOf("h100-sxm", "qwen3.5-27b"), tunable.Sequences + "=1024"}, "would not start"},
+		"context":           {[]string{hardwareOf("l4", "llama-3.1-8b")}, tunable.MaxModelLen},
+		"states":            {[]string{hardwareOf("h100-sxm", "qwen3.5-27b")}, tunable.MaxNumSeqs},
+		"the user's length": {[]string{hardwareOf("l4", "llama-3.1-8b"), tunable.MaxModelLen + "=131072"}, "would not start"},
+		"the user's batch":  {[]string{hardwareOf("h100-sxm", "qwen3.5-27b"), tunable.MaxNumSeqs + "=1024"}, "would not start"},
 	} {
 		sp := ask{trace: sparse(t), set: append(c.set, "sla.ttft_ms=1000"), vary: []string{"seed=1"}}.list(t)
 		start := sp.Scope().cachedStartUp(sp.Scope().Fixed, metrics.Aggregated)
@@ -119,7 +119,7 @@ func TestARepairLowersOnlyDefaultsAndNoFurtherThanNeeded(t *testing.T) {
 			t.Fatalf("%s: %v, want %s", name, start.repairs, c.want)
 		}
 		sequences, context := 2*start.repairs[0].Value, 0
-		if c.want == tunable.Context {
+		if c.want == tunable.MaxModelLen {
 			const room = 1_000_000_000 / (128 << 10) // the tokens of this model in a GB
 			if err := sp.Scope().startWithLimits(sp.Scope().Fixed, metrics.Aggregated, 0, start.repairs[0].Value+room-1).err; err != nil {
 				t.Errorf("%s: %v leaves no room: %v", name, start.repairs, err)
@@ -133,7 +133,7 @@ func TestARepairLowersOnlyDefaultsAndNoFurtherThanNeeded(t *testing.T) {
 }
 
 func TestDraftsOnSGLangLiftItsCapOnRequests(t *testing.T) {
-	for own, want := range map[string]int{"seed=1": draftingSequences, tunable.Sequences + "=32": 32} {
+	for own, want := range map[string]int{"seed=1": draftingSequences, tunable.MaxNumSeqs + "=32": 32} {
 		sp := ask{trace: sparse(t), vary: []string{"seed=1"}, change: func(q *Constraints) { q.Levers = []string{"mtp"} },
 			set: []string{hardwareOf("b200-sxm", "deepseek-v3"), "sla.ttft_ms=1000", tunable.TensorParallel + "=8", "engine.backend=sglang", own}}.list(t)
 		if got := sp.Shapes()[1].Pools()[0].Engine; got.Speculative == nil || got.MaxNumSeqs != want {

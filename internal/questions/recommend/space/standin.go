@@ -80,7 +80,7 @@ func (s *Scope) standInConfig(pairs []*Shape, pool int, decodePool *Candidate) (
 
 	var assignments []keys.Assignment
 	if !keepsAnswers {
-		assignments = append(assignments, Assign(tunable.In(cfg.sections[otherPool], "latency.speedup"), standInSpeedup))
+		assignments = append(assignments, Assign(tunable.PoolKey(cfg.sections[otherPool], "latency.speedup"), standInSpeedup))
 	}
 	if pool == Prefill && cfg.base.Written().SLA != nil {
 		assignments = append(assignments, withoutTPOT(cfg.base)...)

@@ -24,7 +24,7 @@ func (s *Scope) todaysLabels() Labels {
 	labels[tunable.Router] = s.todaysRouter()
 	for _, section := range []string{allPools, PrefillSection, DecodeSection} {
 		for _, axis := range []string{tunable.TensorParallel, layoutAxis} {
-			labels[tunable.In(section, axis)] = s.todaysLayout(section).label(axis)
+			labels[tunable.PoolKey(section, axis)] = s.todaysLayout(section).label(axis)
 		}
 	}
 	for _, key := range engineKeys(s.Fixed) {

@@ -63,7 +63,7 @@ func (s *Scope) firstLayout(b *config.Base, section string) sweep.Grid {
 	}
 
 	search := deploy.LayoutSearch[keys.Value]{
-		Excused: []deploy.Kind{deploy.BeyondContext}, // see [excludesShape]
+		Excused: []deploy.RefusalKind{deploy.BeyondContext}, // see [excludesShape]
 		Resolve: func(v keys.Value) (*deploy.Deployment, error) {
 			result := start(v.Set...) // its context holds the longest call
 			if result.err != nil {

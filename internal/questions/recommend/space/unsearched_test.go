@@ -20,7 +20,7 @@ func TestAnAxisThatIsNeitherGivenNorSearchedTakesItsFirstValue(t *testing.T) {
 		{name: "a given router", trace: chats, set: smallModel + tunable.Router + "=random", key: tunable.Router, want: `"random"`},
 		{name: "a model that fits", set: smallModel, key: tunable.TensorParallel, want: "-"},
 		{name: "a large model", set: large, key: tunable.TensorParallel, want: "4"},
-		{name: "its decode pool", set: large + pools, key: tunable.In(DecodeSection, tunable.TensorParallel), want: "4"},
+		{name: "its decode pool", set: large + pools, key: tunable.PoolKey(DecodeSection, tunable.TensorParallel), want: "4"},
 		{name: "a given layout", set: large + tunable.TensorParallel + "=2"},
 		{name: "a server's layout", set: large, command: "vllm serve meta-llama/Llama-3.1-70B-Instruct -tp 2"},
 	} {

@@ -9,9 +9,9 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// Tell formats the tasks with each node's dependencies, then the calls left out and the notes. If
+// Format formats the tasks with each node's dependencies, then the calls left out and the notes. If
 // withMessages is set, it includes the text of calls.
-func Tell(r *graph.Recording, withMessages bool) string {
+func Format(r *graph.Recording, withMessages bool) string {
 	var b strings.Builder
 	for task := range r.Tasks {
 		fmt.Fprintf(&b, "task %s\n", task.ID)

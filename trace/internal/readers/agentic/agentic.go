@@ -86,7 +86,7 @@ func (s *playOrdinals) parse(p *readerkit.Pass, v jsonrow.Value, row *taskgraph.
 	p.Record(&row.Node, row.StartMs, math.NaN(), row.StartMs+v.Opt("recorded_api_time_ms").Millis())
 
 	for _, dependency := range v.Opt("dependencies").List() {
-		edge := trace.Edge{DelayMs: readerkit.Known(dependency.Opt("delay_ms").Millis(), 0)}
+		edge := trace.Edge{DelayMs: readerkit.FirstKnown(dependency.Opt("delay_ms").Millis(), 0)}
 
 		// Word is called only to validate the relation. The trigger dispatch allows no other relation than spawn.
 		dependency.Opt("relation").Word("sequence", "spawn", "join", "replay_barrier")
@@ -117,7 +117,7 @@ func (s *playOrdinals) build(_ *readerkit.Pass, rows []taskgraph.Row, t *trace.T
 		return err
 	}
 	t.ID, t.Ordinal = rows[0].Task, max(0, s.byPlay[rows[0].Task].value)
-	return taskgraph.Graph(t, rows, index, "dependencies")
+	return taskgraph.BuildGraph(t, rows, index, "dependencies")
 }
 
 // validate requires that no play has an ordinal, or that the plays are numbered from 0.

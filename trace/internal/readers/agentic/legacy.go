@@ -28,7 +28,7 @@ func openLegacy(inputs []*trace.Input, h trace.Header, o readerkit.Options) (tra
 		p.Record(&row.Node, row.StartMs, math.NaN(), math.NaN())
 
 		// A row with dependencies starts after its delay, not at its timestamp.
-		delayMs := readerkit.Known(v.Opt("delay", "delay_ms").Millis(), 0) + readerkit.Known(v.Opt("tool_wait_ms").Millis(), 0)
+		delayMs := readerkit.FirstKnown(v.Opt("delay", "delay_ms").Millis(), 0) + readerkit.FirstKnown(v.Opt("tool_wait_ms").Millis(), 0)
 		for range row.Sources {
 			row.Node.After, row.StartMs = append(row.Node.After, trace.Edge{DelayMs: delayMs}), math.NaN()
 		}
@@ -51,5 +51,5 @@ func buildLegacy(_ *readerkit.Pass, rows []taskgraph.Row, t *trace.Task) error {
 			t.ID = id
 		}
 	}
-	return taskgraph.Graph(t, rows, index, "wait_for")
+	return taskgraph.BuildGraph(t, rows, index, "wait_for")
 }

@@ -27,8 +27,8 @@ var ClaudeBookkeeping = strings.Fields(`summary file-history-snapshot queue-oper
 	api-request api-request-blob api-request-route api-request-shape atis-latch tools-used cost-state`)
 
 var claudeUsageFields = []usageField{
-	{"input_tokens", usage.Named("input_tokens")}, {"output_tokens", usage.Named("output_tokens")},
-	{"cache_read_input_tokens", usage.Named("cache_read_input_tokens")}, {"cache_creation_input_tokens", usage.Named("cache_creation_input_tokens")},
+	{"input_tokens", usage.FieldAt("input_tokens")}, {"output_tokens", usage.FieldAt("output_tokens")},
+	{"cache_read_input_tokens", usage.FieldAt("cache_read_input_tokens")}, {"cache_creation_input_tokens", usage.FieldAt("cache_creation_input_tokens")},
 }
 
 // OpenClaude validates Claude Code's transcripts and returns their trace.
@@ -95,10 +95,10 @@ func (c *claudeParser) parseRow(kind string, v jsonrow.Value) bool {
 		c.parseUserRow(v, &h)
 	case "attachment": // how a notification reaches an agent in the middle of its turn
 		if a := v.Opt("attachment"); a.IsObject() && h.parseNotification(a.Opt("prompt")) {
-			h.lastRowMs = max(h.lastRowMs, readerkit.Known(v.Opt("timestamp").Date(), 0))
+			h.lastRowMs = max(h.lastRowMs, readerkit.FirstKnown(v.Opt("timestamp").Date(), 0))
 		}
 	case "system":
-		h.lastRowMs = max(h.lastRowMs, readerkit.Known(v.Opt("timestamp").Date(), 0))
+		h.lastRowMs = max(h.lastRowMs, readerkit.FirstKnown(v.Opt("timestamp").Date(), 0))
 		if v.Opt("subtype").Text() == "compact_boundary" {
 			h.historyRewritten = true
 		}

@@ -24,9 +24,9 @@ var CodexTypes = strings.Fields(`session_meta response_item event_msg turn_conte
 	world_state inter_agent_communication inter_agent_communication_metadata`)
 
 var codexUsageFields = []usageField{
-	{"input_tokens", usage.Named("input_tokens")}, {"cached_input_tokens", usage.Named("input_tokens_details.cached_tokens")},
-	{"output_tokens", usage.Named("output_tokens")}, {"reasoning_output_tokens", usage.Named("output_tokens_details.reasoning_tokens")},
-	{"total_tokens", usage.Named("total_tokens")},
+	{"input_tokens", usage.FieldAt("input_tokens")}, {"cached_input_tokens", usage.FieldAt("input_tokens_details.cached_tokens")},
+	{"output_tokens", usage.FieldAt("output_tokens")}, {"reasoning_output_tokens", usage.FieldAt("output_tokens_details.reasoning_tokens")},
+	{"total_tokens", usage.FieldAt("total_tokens")},
 }
 
 // copyGapMs separates the history that a fork writes at once from its own rows: hardly any model answers sooner. A

@@ -103,8 +103,8 @@ type logReader struct {
 	runningTools  map[uint64]*toolRun // by id, until the result
 
 	unknownRowsByType    map[string]int
-	unknownRowsWithUsage int              // rows of an unknown type that have token counts
-	unread               readerkit.Unread // counts in usage objects
+	unknownRowsWithUsage int                    // rows of an unknown type that have token counts
+	unread               readerkit.UnreadFields // counts in usage objects
 	numUsages            int
 	numCompactions       int
 	report               trace.Report // takes notes and rows left out
@@ -114,7 +114,7 @@ type logReader struct {
 var includedCounts = regexp.MustCompile(`^(cache_write_input_tokens|claude_cache_creation_\w+)$`)
 
 func newLogReader(format string) *logReader {
-	return &logReader{format: format, unread: readerkit.Unread{Known: includedCounts},
+	return &logReader{format: format, unread: readerkit.UnreadFields{Known: includedCounts},
 		agentByName: map[string]*agent{}, internedNames: map[string]string{}, runningTools: map[uint64]*toolRun{}, unknownRowsByType: map[string]int{}}
 }
 

@@ -63,7 +63,7 @@ func Open(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
 // OpenDAG validates dag_jsonl files and returns their trace. Each root session is a task. Sessions
 // stay in memory, since several tasks may spawn the same one.
 func OpenDAG(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
-	reader := &datasetReader{options: o, sessionByID: map[string]*conversation{}, isChild: map[string]bool{}, firstRows: readerkit.Names{}}
+	reader := &datasetReader{options: o, sessionByID: map[string]*conversation{}, isChild: map[string]bool{}, firstRows: readerkit.UniqueNames{}}
 	err := readerkit.Scan(inputs, func(v jsonrow.Value) {
 		c := readConversation(v)
 		reader.sessionByID[c.id] = &c
@@ -86,7 +86,7 @@ type datasetReader struct {
 	options     readerkit.Options
 	sessionByID map[string]*conversation // nil unless the format is DAG
 	isChild     map[string]bool
-	firstRows   readerkit.Names
+	firstRows   readerkit.UniqueNames
 }
 
 func (r *datasetReader) open(name string, inputs []*trace.Input) (trace.Trace, error) {

@@ -113,7 +113,7 @@ func (b *taskBuilder) addSession(c *conversation, name string, history turnHisto
 	for i, t := range c.turns {
 		n := b.buildCall(&t, fmt.Sprintf("%s:%d", name, i), c.contextMode, &history)
 		n.Session, n.Turn = name, int32(i)
-		edge := trace.Edge{DelayMs: readerkit.Known(t.delayMs, 0)}
+		edge := trace.Edge{DelayMs: readerkit.FirstKnown(t.delayMs, 0)}
 
 		// Without a stated delay, the gap between the timestamps stands in for it.
 		if i > 0 && math.IsNaN(t.delayMs) && !math.IsNaN(t.startMs-c.turns[i-1].startMs) {

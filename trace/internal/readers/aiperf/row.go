@@ -36,9 +36,9 @@ func readConversation(v jsonrow.Value) conversation {
 }
 
 func readTurn(v jsonrow.Value) turn {
-	t := turn{startMs: v.Opt("timestamp").Millis(), delayMs: v.Opt("delay").Millis(), outputLimit: cmp.Or(chatcalls.Limit(v), chatcalls.Limit(v.Opt("extra")))}
+	t := turn{startMs: v.Opt("timestamp").Millis(), delayMs: v.Opt("delay").Millis(), outputLimit: cmp.Or(chatcalls.TokenLimit(v), chatcalls.TokenLimit(v.Opt("extra")))}
 	if payload := v.Opt("payload"); payload.Exists() {
-		v, t.outputLimit = payload, cmp.Or(t.outputLimit, chatcalls.Limit(payload))
+		v, t.outputLimit = payload, cmp.Or(t.outputLimit, chatcalls.TokenLimit(payload))
 	}
 
 	t.messages = chatcalls.ReadAll(v.Opt("messages"))
@@ -62,7 +62,7 @@ func readTurn(v jsonrow.Value) turn {
 		texts = []string{text.Text()}
 	}
 
-	t.messages = []*chatcalls.Message{chatcalls.Text(cmp.Or(v.Opt("role").Text(), chatcalls.User), strings.Join(texts, "\n"))}
+	t.messages = []*chatcalls.Message{chatcalls.TextMessage(cmp.Or(v.Opt("role").Text(), chatcalls.User), strings.Join(texts, "\n"))}
 	t.onlySystem = t.messages[0].Role == systemRole && !t.hasMedia &&
 		!slices.ContainsFunc([]string{"timestamp", "delay", "output_length", "extra", "forks", "spawns"}, func(name string) bool { return v.Opt(name).Exists() })
 	return t
@@ -96,7 +96,7 @@ func readBranches(v jsonrow.Value, turnIndex, numTurns int) (branches []branch) 
 }
 
 func readRounds(v jsonrow.Value) (rounds []orchestratorRound) {
-	defaultThinkMs := readerkit.Known(v.Opt("think_time_ms").Millis(), 0)
+	defaultThinkMs := readerkit.FirstKnown(v.Opt("think_time_ms").Millis(), 0)
 	specs := []jsonrow.Value{v}
 	repeat := 1
 	thinkMs := defaultThinkMs
@@ -115,7 +115,7 @@ func readRounds(v jsonrow.Value) (rounds []orchestratorRound) {
 			spec.Get("spawns").Fail("a list of at least one session")
 		}
 		rounds = append(rounds, orchestratorRound{thinkMs, children})
-		thinkMs = readerkit.Known(spec.Opt("think_time_ms").Millis(), defaultThinkMs)
+		thinkMs = readerkit.FirstKnown(spec.Opt("think_time_ms").Millis(), defaultThinkMs)
 	}
 	return slices.Repeat(rounds, repeat)
 }

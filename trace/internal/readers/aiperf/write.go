@@ -53,7 +53,7 @@ func (w *Writer) Write(t *trace.Task) error {
 				outputNames[turn.Session] += "#" + strconv.Itoa(turn.Number)
 				w.Lose(true, "after")
 			}
-			if ms := readerkit.Known(turn.TimeMs, turn.DueMs); !math.IsNaN(ms) {
+			if ms := readerkit.FirstKnown(turn.TimeMs, turn.DueMs); !math.IsNaN(ms) {
 				w.line.Time("timestamp", ms)
 			}
 		}

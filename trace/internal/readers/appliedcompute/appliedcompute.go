@@ -18,7 +18,7 @@ const Name = "applied-compute"
 // Open validates the files and returns their trace.
 func Open(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
 	h := trace.Header{Format: Name, Reading: trace.Reading{Unit: "s", Prompts: trace.PromptsAdded}}
-	return readerkit.Tasks(h, parse).Open(inputs, o)
+	return readerkit.TaskPerRow(h, parse).Open(inputs, o)
 }
 
 func parse(p *readerkit.Pass, v jsonrow.Value, t *trace.Task) error {

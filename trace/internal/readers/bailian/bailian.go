@@ -82,5 +82,5 @@ func build(_ *readerkit.Pass, rows []taskgraph.Row, t *trace.Task) error {
 	}
 
 	t.ID = rows[0].Task
-	return taskgraph.Graph(t, rows, index, "parent_chat_id")
+	return taskgraph.BuildGraph(t, rows, index, "parent_chat_id")
 }

@@ -16,7 +16,7 @@ const Name = "openai-batch"
 
 // Open validates the files and returns their trace.
 func Open(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
-	return readerkit.Tasks(chatcalls.Header(Name, "", trace.PromptsWhole), func(p *readerkit.Pass, v jsonrow.Value, t *trace.Task) error {
+	return readerkit.TaskPerRow(chatcalls.Header(Name, "", trace.PromptsWhole), func(p *readerkit.Pass, v jsonrow.Value, t *trace.Task) error {
 		body := v.Get("body")
 		call := chatcalls.Call{API: "chat", Tools: chatcalls.List(body.Opt("tools"))}
 		switch url := v.Opt("url").Text(); {
@@ -30,7 +30,7 @@ func Open(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
 			return trace.LeaveOut("not a text generation request")
 		}
 
-		n := p.Call(v.Get("custom_id").Name(), 0, chatcalls.OutputLength(p, chatcalls.Limit(body), o))
+		n := p.Call(v.Get("custom_id").Name(), 0, chatcalls.OutputLength(p, chatcalls.TokenLimit(body), o))
 		p.Details(&n).Model = body.Opt("model").Text()
 		call.Set(p, &n)
 		p.Single(t, trace.Untimed(), n)
@@ -40,11 +40,11 @@ func Open(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
 
 func responsesInput(body jsonrow.Value) (messages []*chatcalls.Message) {
 	if text := body.Opt("instructions").Text(); text != "" {
-		messages = append(messages, chatcalls.Text("system", text))
+		messages = append(messages, chatcalls.TextMessage("system", text))
 	}
 	input := body.Get("input")
 	if input.IsText() {
-		return append(messages, chatcalls.Text(chatcalls.User, input.Text()))
+		return append(messages, chatcalls.TextMessage(chatcalls.User, input.Text()))
 	}
 	return append(messages, chatcalls.ReadAll(input)...)
 }

@@ -20,8 +20,8 @@ const Name = "chat"
 
 // Open validates the files and returns their trace.
 func Open(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
-	names := readerkit.Names{}
-	return readerkit.Tasks(chatcalls.Header(Name, "", trace.PromptsWhole), func(p *readerkit.Pass, v jsonrow.Value, t *trace.Task) error {
+	names := readerkit.UniqueNames{}
+	return readerkit.TaskPerRow(chatcalls.Header(Name, "", trace.PromptsWhole), func(p *readerkit.Pass, v jsonrow.Value, t *trace.Task) error {
 		if v.IsList() {
 			return build(p, t, p.RowName(), chatcalls.ReadAll(v), nil)
 		}
@@ -29,7 +29,7 @@ func Open(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
 		id := names.Unique(p, cmp.Or(v.Opt("id").Text(), v.Opt("conversation_id").Text(), v.Opt("session_id").Text()))
 		messages := chatcalls.ReadAll(v.Get("messages", "conversations", "conversation"))
 		if system := v.Opt("system").Text(); system != "" {
-			messages = slices.Insert(messages, 0, chatcalls.Text("system", system))
+			messages = slices.Insert(messages, 0, chatcalls.TextMessage("system", system))
 		}
 		return build(p, t, id, messages, chatcalls.List(v.Opt("tools")))
 	}).Open(inputs, o)

@@ -55,7 +55,7 @@ func Synthesized(head []byte) (hasDeltaRow bool) {
 // Open validates the files and returns their trace.
 func Open(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
 	tables := mooncaketable.Files{}
-	var declared mooncaketable.Declared
+	var declared mooncaketable.DeclaredBlockSize
 	for _, in := range inputs {
 		first, err := tables.Add(in)
 		if err := cmp.Or(err, declared.Add(in, first)); err != nil {

@@ -100,8 +100,8 @@ func (s *sessionLinks) parse(p *readerkit.Pass, v jsonrow.Value, e *event) error
 
 func (e *event) readRequest(p *readerkit.Pass, v jsonrow.Value) {
 	receivedMs, totalMs := v.Opt("request_received_ms").Millis(), math.Round(v.Opt("total_time_ms").Millis())
-	e.startMs = p.Origin(max(0, readerkit.Known(receivedMs, e.endMs-totalMs, e.endMs)))
-	e.endMs = max(e.startMs, readerkit.Known(receivedMs+totalMs, e.endMs))
+	e.startMs = p.Origin(max(0, readerkit.FirstKnown(receivedMs, e.endMs-totalMs, e.endMs)))
+	e.endMs = max(e.startMs, readerkit.FirstKnown(receivedMs+totalMs, e.endMs))
 
 	replay := v.Get("replay")
 	p.BlockSize(replay.Get("trace_block_size"))
@@ -115,8 +115,8 @@ func (e *event) readRequest(p *readerkit.Pass, v jsonrow.Value) {
 
 func (e *event) readTool(v jsonrow.Value) {
 	startMs, durationMs := v.Opt("started_at_unix_ms").Millis(), v.Opt("duration_ms").Millis()
-	e.endMs = readerkit.Known(v.Opt("ended_at_unix_ms").Millis(), startMs+durationMs, e.endMs)
-	e.startMs = readerkit.Known(startMs, e.endMs-durationMs, e.endMs)
+	e.endMs = readerkit.FirstKnown(v.Opt("ended_at_unix_ms").Millis(), startMs+durationMs, e.endMs)
+	e.startMs = readerkit.FirstKnown(startMs, e.endMs-durationMs, e.endMs)
 
 	claude := v.Opt("claude")
 	e.tool = &toolEvent{

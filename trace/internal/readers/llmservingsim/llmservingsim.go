@@ -18,7 +18,7 @@ const Name = "llmservingsim"
 // Open validates the files and returns their trace.
 func Open(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
 	h := trace.Header{Format: Name, Reading: trace.Reading{Unit: "ns", Origin: "0", Prompts: trace.PromptsWhole}}
-	return readerkit.Tasks(h, parse).Open(inputs, o)
+	return readerkit.TaskPerRow(h, parse).Open(inputs, o)
 }
 
 func parse(p *readerkit.Pass, v jsonrow.Value, t *trace.Task) error {

@@ -31,8 +31,8 @@ func newHeader(name, unit, origin string) trace.Header {
 // OpenLLMServingSim reads the requests.jsonl of a vLLM run measured by LLMServingSim. Its
 // _ts fields are on a monotonic clock, so only their differences count.
 func OpenLLMServingSim(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
-	h, names := newHeader(LLMServingSim, "s since 1970; s of another clock", "first row"), readerkit.Names{}
-	return readerkit.Tasks(h, func(p *readerkit.Pass, v jsonrow.Value, t *trace.Task) error {
+	h, names := newHeader(LLMServingSim, "s since 1970; s of another clock", "first row"), readerkit.UniqueNames{}
+	return readerkit.TaskPerRow(h, func(p *readerkit.Pass, v jsonrow.Value, t *trace.Task) error {
 		n := p.Call(names.Unique(p, v.Opt("request_id").Text()), v.Get("input_toks").Tokens(), v.Get("output_toks").Tokens())
 		startMs := p.Origin(v.Get("arrival_time").Seconds())
 		clockOffsetMs := startMs - v.Opt("queued_ts").Seconds()
@@ -44,7 +44,7 @@ func OpenLLMServingSim(inputs []*trace.Input, o readerkit.Options) (trace.Trace,
 
 // OpenAIPerf reads profile_export.jsonl (AIPerf 0.13, MetricRecordInfo).
 func OpenAIPerf(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
-	f := readerkit.Tasks(newHeader(AIPerf, "ns since 1970", "first start"), func(p *readerkit.Pass, v jsonrow.Value, t *trace.Task) error {
+	f := readerkit.TaskPerRow(newHeader(AIPerf, "ns since 1970", "first start"), func(p *readerkit.Pass, v jsonrow.Value, t *trace.Task) error {
 		meta, metrics := v.Get("metadata"), v.Get("metrics")
 		if !o.Plain && meta.Opt("benchmark_phase").Text() == "warmup" {
 			return trace.LeaveOut(trace.WarmUp)
@@ -108,7 +108,7 @@ func withCutOffOutputs(t trace.Trace, err error) (trace.Trace, error) {
 // benchmarks of a sweep follow each other as they ran.
 func OpenGuideLLM(inputs []*trace.Input, _ readerkit.Options) (trace.Trace, error) {
 	var limits concurrencyLimits
-	return limits.noteClosedLoop(withConversations(readerkit.Requests(inputs, newHeader(GuideLLM, "s since 1970", "first start"), func(p *readerkit.Pass, v jsonrow.Value) (calls []trace.Node) {
+	return limits.noteClosedLoop(withConversations(readerkit.OpenRequestLists(inputs, newHeader(GuideLLM, "s since 1970", "first start"), func(p *readerkit.Pass, v jsonrow.Value) (calls []trace.Node) {
 		var numCompleted, numUnfinished int
 		for _, benchmark := range v.Get("benchmarks").List() {
 			requests := benchmark.Get("requests")
@@ -170,7 +170,7 @@ func recordGuideLLM(p *readerkit.Pass, n trace.Node, r jsonrow.Value) trace.Node
 func OpenVLLMBench(inputs []*trace.Input, _ readerkit.Options) (trace.Trace, error) {
 	var limits concurrencyLimits
 	gapsMs := map[string][]float64{} // by call, since the files are read more than once
-	t, err := limits.noteClosedLoop(readerkit.Requests(inputs, newHeader(VLLMBench, "s", "first start"), func(p *readerkit.Pass, v jsonrow.Value) (calls []trace.Node) {
+	t, err := limits.noteClosedLoop(readerkit.OpenRequestLists(inputs, newHeader(VLLMBench, "s", "first start"), func(p *readerkit.Pass, v jsonrow.Value) (calls []trace.Node) {
 		limits.add(v.Opt("max_concurrency").Count())
 
 		// The result has one list for each field, with an element for each request.
@@ -197,7 +197,7 @@ func OpenVLLMBench(inputs []*trace.Input, _ readerkit.Options) (trace.Trace, err
 			startMs := p.Origin(starts[i].Seconds())
 			firstTokenMs := startMs + ttfts[i].Seconds()
 			var callGapsMs []float64
-			decodeMs := readerkit.Sum(gaps[i], func(gap jsonrow.Value) float64 {
+			decodeMs := readerkit.SumDurations(gaps[i], func(gap jsonrow.Value) float64 {
 				ms := gap.Seconds()
 				callGapsMs = append(callGapsMs, ms)
 				return ms

@@ -26,7 +26,7 @@ type round struct {
 	index, prefixTokens int32
 	call                trace.Node // with the new tokens only
 	startMs             float64
-	pauseCause          taskgraph.Pause
+	pauseCause          taskgraph.PauseCause
 	tools               []toolRun
 }
 
@@ -63,7 +63,7 @@ func parseCells(p *readerkit.Pass, c *readerkit.Cells, r *round) error {
 	r.session = cmp.Or(c.Text("session_id"), c.Text("id"))
 	r.index = c.Count("round_idx")
 	r.prefixTokens = c.Count("prefix_len")
-	r.call, r.startMs = p.Call("", c.Count("input_len"), c.Count("output_len")), readerkit.Known(c.Time("arrival_time", 1), 0)
+	r.call, r.startMs = p.Call("", c.Count("input_len"), c.Count("output_len")), readerkit.FirstKnown(c.Time("arrival_time", 1), 0)
 
 	if ms := c.Time("tool_wait_after_ms", 1); ms > 0 {
 		r.tools = []toolRun{{"", math.NaN(), ms}}
@@ -90,20 +90,20 @@ func parse(p *readerkit.Pass, v jsonrow.Value, r *round) error {
 	for _, e := range v.Get("timing_events").List() {
 		kind, ms := e.Get("event_type").Text(), p.Origin(e.Opt("timestamp").Date())
 		if kind == "user_message" || kind == "tool_result" {
-			lastInputMs = readerkit.Known(max(lastInputMs, ms), lastInputMs, ms)
+			lastInputMs = readerkit.FirstKnown(max(lastInputMs, ms), lastInputMs, ms)
 		} else {
-			firstOutputMs, endMs = readerkit.Known(firstOutputMs, ms), readerkit.Known(max(endMs, ms), endMs, ms)
+			firstOutputMs, endMs = readerkit.FirstKnown(firstOutputMs, ms), readerkit.FirstKnown(max(endMs, ms), endMs, ms)
 		}
 		if kind == "user_message" {
 			r.pauseCause = taskgraph.Person
 		}
 	}
-	r.startMs = readerkit.Known(lastInputMs, firstOutputMs)
+	r.startMs = readerkit.FirstKnown(lastInputMs, firstOutputMs)
 	p.Record(&r.call, r.startMs, math.NaN(), endMs)
 
 	for _, t := range v.Opt("tools").List() {
 		startMs := t.Opt("emitted_at").Date()
-		r.tools = append(r.tools, toolRun{t.Opt("tool_name").Text(), startMs, readerkit.Known(t.Opt("result_at").Date()-startMs, t.Opt("tool_wall_latency_ms").Millis())})
+		r.tools = append(r.tools, toolRun{t.Opt("tool_name").Text(), startMs, readerkit.FirstKnown(t.Opt("result_at").Date()-startMs, t.Opt("tool_wall_latency_ms").Millis())})
 	}
 	return nil
 }

@@ -84,7 +84,7 @@ func (h *yamlHeader) extractHeader(inputs []*trace.Input) (tables []*trace.Input
 			continue
 		}
 
-		switch err := yaml.Unmarshal(textfile.YAML(head), h); {
+		switch err := yaml.Unmarshal(textfile.RepairYAML(head), h); {
 		case err != nil:
 			return nil, usererr.New("the TraceV2 header cannot be read: %s", yaml.FormatError(err, false, false)).At(in.Name())
 		case !slices.Contains([]string{"", "us", "microseconds"}, h.Unit):

@@ -129,7 +129,7 @@ func (w *writer) shareableBlocks(n *trace.Node) []uint64 {
 func (w *writer) convertTurn(turn *flat.Turn) *outputRow {
 	n, d := turn.Node, cmp.Or(turn.Node.Details, &trace.Details{})
 	row := &outputRow{session: turn.Session, class: d.Class, model: d.Model, finish: d.Finish, round: turn.Number,
-		inputTokens: int(n.InputTokens), outputTokens: int(n.OutputTokens), arrivalMs: readerkit.Known(turn.TimeMs, turn.DueMs)}
+		inputTokens: int(n.InputTokens), outputTokens: int(n.OutputTokens), arrivalMs: readerkit.FirstKnown(turn.TimeMs, turn.DueMs)}
 	if turn.Previous != nil {
 		row.thinkUs = formatMicros(turn.PauseMs)
 	}
@@ -171,7 +171,7 @@ func (w *writer) writeRow(row *outputRow) error {
 }
 
 func formatMicros(ms float64) string {
-	return strconv.FormatFloat(readerkit.Known(ms, 0)*1000, 'f', 0, 64)
+	return strconv.FormatFloat(readerkit.FirstKnown(ms, 0)*1000, 'f', 0, 64)
 }
 
 func (w *writer) Close() error {

@@ -49,8 +49,8 @@ func stem(in *trace.Input) string { return extension.ReplaceAllString(filepath.B
 
 // newFormat returns a format that names a task after its file, and after its row too if that name is taken.
 func newFormat(name string, readSteps func(*readerkit.Pass, jsonrow.Value) []agentStep) *readerkit.Format[trace.Task] {
-	names := readerkit.Names{}
-	return readerkit.Tasks(chatcalls.Header(name, "s", trace.PromptsWhole), func(p *readerkit.Pass, v jsonrow.Value, t *trace.Task) error {
+	names := readerkit.UniqueNames{}
+	return readerkit.TaskPerRow(chatcalls.Header(name, "s", trace.PromptsWhole), func(p *readerkit.Pass, v jsonrow.Value, t *trace.Task) error {
 		steps := readSteps(p, v)
 		if len(steps) == 0 {
 			return trace.LeaveOut("no answer")
@@ -97,7 +97,7 @@ func sweSteps(p *readerkit.Pass, v jsonrow.Value) []agentStep {
 		// Without a history, the steps come from the trajectory, and each must have a query.
 		if len(history) == 0 {
 			s.Get("query").List()
-			steps = append(steps, agentStep{answer: chatcalls.Text(chatcalls.Assistant, s.Get("response").Text()), result: chatcalls.Text(chatcalls.User, s.Opt("observation").Text())})
+			steps = append(steps, agentStep{answer: chatcalls.TextMessage(chatcalls.Assistant, s.Get("response").Text()), result: chatcalls.TextMessage(chatcalls.User, s.Opt("observation").Text())})
 		}
 		if i == len(steps) {
 			break
@@ -118,7 +118,7 @@ func miniSteps(p *readerkit.Pass, v jsonrow.Value) []agentStep {
 	}
 	history := slices.DeleteFunc(v.List(), func(m jsonrow.Value) bool { return m.Opt("role").Text() == "exit" })
 	timestampMs := func(i int) float64 {
-		return readerkit.Known(history[i].Opt("extra").Opt("timestamp").Seconds(), history[i].Opt("timestamp").Seconds())
+		return readerkit.FirstKnown(history[i].Opt("extra").Opt("timestamp").Seconds(), history[i].Opt("timestamp").Seconds())
 	}
 
 	// The results of a step end just before the next step's answer, so the steps are visited backwards.

@@ -19,7 +19,7 @@ const Name = "vllm-vcr"
 
 // Open validates the files and returns their trace.
 func Open(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
-	f := readerkit.Tasks(trace.Header{Format: Name, IDs: trace.IDsGlobal, IDsCover: trace.CoverFull,
+	f := readerkit.TaskPerRow(trace.Header{Format: Name, IDs: trace.IDsGlobal, IDsCover: trace.CoverFull,
 		Reading: trace.Reading{Unit: "ms", Origin: "0", Prompts: trace.PromptsWhole}}, parse)
 	f.Begin = func(p *readerkit.Pass, v jsonrow.Value) bool {
 		meta := v.Opt("meta")
@@ -38,7 +38,7 @@ func Open(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
 func parse(p *readerkit.Pass, v jsonrow.Value, t *trace.Task) error {
 	n := p.Call(p.RowName(), v.Get("prompt_tokens").Tokens(), v.Get("output_tokens").Tokens())
 	n.Input = p.Blocks(blockIDs(p, v, n.InputTokens), n.InputTokens, 0)
-	readerkit.Complete(&n)
+	readerkit.PadPrompt(&n)
 	n.Output = p.Tokens(v.Opt("output_token_ids"), n.OutputTokens)
 	d := p.Details(&n)
 	d.Finish = v.Opt("finish_reason").Text()
@@ -55,7 +55,7 @@ func parse(p *readerkit.Pass, v jsonrow.Value, t *trace.Task) error {
 
 	startMs, summary := v.Opt("arrival_ms").Millis(), v.Opt("itl_summary")
 	firstTokenMs := startMs + v.Opt("ttft_ms").Millis()
-	decodeMs := readerkit.Known(readerkit.Sum(v.Opt("itl_ms"), jsonrow.Value.Millis), summary.Opt("mean_ms").Millis()*float64(summary.Opt("count").Count()))
+	decodeMs := readerkit.FirstKnown(readerkit.SumDurations(v.Opt("itl_ms"), jsonrow.Value.Millis), summary.Opt("mean_ms").Millis()*float64(summary.Opt("count").Count()))
 	if n.OutputTokens <= 1 {
 		decodeMs = 0
 	}

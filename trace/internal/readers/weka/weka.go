@@ -23,7 +23,7 @@ const Name = "weka"
 func Open(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
 	h := trace.Header{Format: Name, IDs: trace.IDsFile, IDsCover: trace.CoverFull,
 		Reading: trace.Reading{Unit: "s", Origin: "start of each conversation", Prompts: trace.PromptsWhole}}
-	t, err := readerkit.Tasks(h, parse).Open(inputs, o)
+	t, err := readerkit.TaskPerRow(h, parse).Open(inputs, o)
 	if err == nil && t.Report().Tasks > 1 {
 		note := "all conversations start at 0; " + usersAdvice.Text
 		r := t.Report()
@@ -87,7 +87,7 @@ func (c conversationReader) addEntries(agent *taskgraph.Owner, entries []jsonrow
 			pauseCause = taskgraph.Tool
 		}
 		agent.Call(n, pauseCause)
-		endMs = max(endMs, readerkit.Known(doneMs, atMs))
+		endMs = max(endMs, readerkit.FirstKnown(doneMs, atMs))
 	}
 	return endMs
 }
@@ -111,7 +111,7 @@ func (c conversationReader) addSubAgent(parent *taskgraph.Owner, e jsonrow.Value
 
 	// A nested time before the sub-agent's own t shows that the nested times count from the sub-agent's start.
 	if slices.ContainsFunc(entries, func(n jsonrow.Value) bool { return n.Get("t").Seconds() < atMs-0.001 }) {
-		c.addEntries(child, entries, atMs-readerkit.Known(durationMs, 0))
+		c.addEntries(child, entries, atMs-readerkit.FirstKnown(durationMs, 0))
 		background = math.IsNaN(durationMs)
 	} else {
 		joinMs = c.addEntries(child, entries, 0) - 0.001
