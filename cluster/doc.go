@@ -54,7 +54,7 @@
 //
 // A [Pair] keeps a state machine for each request (package handoff). Its instances report that a prompt is
 // computed or that blocks are allocated, and the pair answers with the next action, which waits for the end
-// of a pass if it changes a rank (pair_actions.go). A [Fleet] moves instances through their states (life.go),
+// of a pass if it changes a rank (pair_actions.go). A [Fleet] moves instances through their states (lifecycle.go),
 // and slows, hangs or crashes them (faults.go). A crash replaces the engine, and its requests are retried or
 // fail once the router notices (crash.go).
 package cluster

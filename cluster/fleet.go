@@ -15,7 +15,7 @@ import (
 // simulate calls Act after [Service.Settle], Reap after the last round, and Tick after sampling.
 // Each call advances only the affected instances.
 //
-// It owns the timers of faults and start-ups, and the state of each instance (life.go). Every change is reported as a
+// It owns the timers of faults and start-ups, and the state of each instance (lifecycle.go). Every change is reported as a
 // [fleet.Order], an entry in the fleet's log. The first error is kept, and stops the timers.
 type Fleet struct {
 	service   *Buckets

@@ -78,7 +78,7 @@ func (l *eventLoop) startAttempt(call *activeCall) {
 		}
 		request.PromptTokens = len(call.payload.call.Prompt)
 
-		// Remember the prefixes, to tell later whether this run explains a cache hit (warm.go).
+		// Remember the prefixes, to tell later whether this run explains a cache hit (warm_cache.go).
 		l.sentPrefixes.add(call.payload.prefixes)
 		answer := l.client.Do(l.sendCtx, request)
 		l.events <- func() { l.attemptEnded(call, answer) }

@@ -41,7 +41,7 @@ type payload struct {
 	modes       []force.Mode // forcing mode of each target; set from the start
 	call        *force.Call
 	expertTable *experts.Table // experts to force, or nil
-	prefixes    []prefixHash   // hashes with which to detect a warm cache (warm.go)
+	prefixes    []prefixHash   // hashes with which to detect a warm cache (warm_cache.go)
 	bodies      [][]byte       // request body of each target; targets with the same mode share one
 	err         error
 }

@@ -29,11 +29,11 @@ type eventLoop struct {
 	client       *wire.Client
 	clock        *runClock
 	repetition   int                       // from 1; 0 is the warm-up
-	refusalByID  map[string]*force.Refusal // calls that cannot be sent as recorded (check.go)
+	refusalByID  map[string]*force.Refusal // calls that cannot be sent as recorded (check_trace.go)
 	routeTables  *routeTables              // nil: experts are not forced
 	saltPrefix   string                    // prefix of every cache salt
 	foreignIDs   bool                      // the trace's ids come from another tokenizer
-	sentPrefixes sentPrefixes              // the prompts sent so far, to detect a warm cache (warm.go)
+	sentPrefixes sentPrefixes              // the prompts sent so far, to detect a warm cache (warm_cache.go)
 	usedSalts    map[saltUse]bool          // the salts that each server has seen, see [eventLoop.imitateSalt]
 
 	driver         *workload.Driver

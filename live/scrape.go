@@ -27,7 +27,7 @@ import (
 )
 
 // scraper samples each server's /metrics in its own goroutine. All values go to server_metrics.csv. The values that a
-// simulation also has are kept, and go to instances.csv at the end if they cover all workers of the run (counts.go). A
+// simulation also has are kept, and go to instances.csv at the end if they cover all workers of the run (server_counters.go). A
 // failed scrape writes no line.
 type scraper struct {
 	stop    context.CancelFunc

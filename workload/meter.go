@@ -7,7 +7,7 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// loadMeter follows the load that a driver really offers. At the end of the run, load.go checks from these records
+// loadMeter follows the load that a driver really offers. At the end of the run, load_checks.go checks from these records
 // whether that was the load that was asked for.
 type loadMeter struct {
 	driver   *Driver // only read, except that recordTime removes the slots that no task will use again

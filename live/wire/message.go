@@ -24,7 +24,7 @@ type message struct {
 	Code     flexibleCode
 	Type     string
 	Detail   errorFallback // error text of some gateways
-	Own      dialect.Reply // server-specific fields outside OpenAI's API (own.go)
+	Own      dialect.Reply // server-specific fields outside OpenAI's API (native_fields.go)
 
 	completion llamaCompletion
 }

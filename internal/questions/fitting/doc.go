@@ -13,7 +13,7 @@
 //	             ├─▶ prepare ─▶ factor ─▶ request time ─▶ refine ─▶ terms ─▶ check ─▶ card, or a refusal
 //	measurements ┘                 └───────────┴────────────┴────────┴── each step simulates all loads again
 //
-//	prepare       resolves the servers, and refuses what cannot be fitted (prepare.go, servers.go)
+//	prepare       resolves the servers, and refuses what cannot be fitted (prepare.go, measured_fleet.go)
 //	factor        is moved until the median of the primary metric, usually TPOT, matches (correction.go)
 //	image time    is fitted to the TTFT of loads with images, in turns with the factor (images.go)
 //	request time  is estimated from the part of the TTFT that the passes leave unexplained

@@ -21,7 +21,7 @@
 //	            and name it as the answer so far
 //	              │ a small question,      │ a large question
 //	              ▼ or --thorough          │ (a brief answer)
-//	            explore dearer splits      │                    search/steps.go
+//	            explore dearer splits      │                    search/final_steps.go
 //	            prove the leader           │                    search.Search.Prove
 //	              ▼                        ▼
 //	            size the alternatives, keep today's values,     search/alternatives.go

@@ -7,5 +7,5 @@
 //   - An [Opening] is the first screen of a page: what ran, the answer and a few figures.
 //   - [Files] writes the outputs of a command once all of them have been rendered.
 //
-// html.go, base.css and page.css have the elements of a page, and words.go has the wording that all pages share.
+// html.go, base.css and page.css have the elements of a page, and wording.go has the wording that all pages share.
 package page

@@ -30,7 +30,7 @@
 //
 // # Where a new benchmark tool goes
 //
-// Write a function like parseAIPerf in results.go, and let readJSON recognize the file; unread.go lists the
+// Write a function like parseAIPerf in results.go, and let readJSON recognize the file; unsupported.go lists the
 // forms that only get advice. What the tool
 // states about cache hits goes into reuse.go, and about speculative decoding into drafts.go. A file with
 // the start of each request needs a trace reader instead, and that format's name in benchmarkFormats.

@@ -4,7 +4,7 @@
 // [OpenStudy] reads a study's folder for "reprise report". A command that has just finished a study
 // prints [SweepScreen] or [RecommendationTables]. The first screens are in opening_study.go.
 //
-//   - Sweeps are in sweep.go and axis_words.go, and the load at which a fleet fails is in knee*.go.
+//   - Sweeps are in sweep.go and axis_labels.go, and the load at which a fleet fails is in knee*.go.
 //   - Recommendations are in recommendation*.go, fleet*.go, alternatives.go and levers.go.
 //   - Frontiers, which set cost against speed, are in frontier_search.go and tradeoff.go.
 package studypage

@@ -25,18 +25,18 @@
 //
 //	journal ─▶ collect the calls, and leave out failed and retried ones    build.go, tokens.go
 //	           read the marks that the agent sent                          marks.go
-//	           index what later calls will quote                           future.go
+//	           index what later calls will quote                           lookahead.go
 //	           read each call, in the order of their starts:
-//	               find its session and its task                           family.go
-//	               find the call that it continues                         follow.go, answers.go
+//	               find its session and its task                           session_tree.go
+//	               find the call that it continues                         call_index.go, answers.go
 //	               or the call that started it as a sub-agent              origin.go
 //	               collect its inputs                                      inputs.go
-//	           gather the tasks that only their timing connects            gather.go
+//	           gather the tasks that only their timing connects            merge_by_timing.go
 //	           order each task: find the causes of its calls               order.go
 //	           fill the time that is left with tool runs and think time    fill.go
-//	           find what prompts without token ids share                   opening.go, shared.go, prefixes.go
+//	           find what prompts without token ids share                   block_prompt.go, prefix_match.go, prefix_index.go
 //	           keep the time of the calls that are left out                attempts.go
-//	Recording ◀ group the nodes into tasks, and say what is in doubt       nodes.go, doubt.go
+//	Recording ◀ group the nodes into tasks, and say what is in doubt       nodes.go, task_split_warning.go
 //
 // No call gets an inferred edge before its task is complete. The aim is that no fixed time in the trace contains the
 // time of a call, because another server could not change it there.

@@ -11,7 +11,7 @@
 //	production       no load starts while the server is busy; if it does not tell, the user must say what is there (watch.go)
 //	other traffic    a load is dropped if the server has counted more tokens than it explains (watch.go)
 //	replicas         their number must be described, and a counter must not miss tokens (describe.go, watch.go)
-//	batch limit      growing bursts find it, but only on a server that is seen to be idle (batch.go)
+//	batch limit      growing bursts find it, but only on a server that is seen to be idle (batch_limit.go)
 //	stale runs       are reused only while the server's counter stands where they left it (folder.go)
 //	drafts           are refused, since random tokens give a false acceptance rate (describe.go)
 //	prefix cache     each load has new prompts and a new salt (plan.go, measure.go)

@@ -113,7 +113,7 @@ func (r *Replay) buildCall(l *eventLoop, ref nodeRef, payload *payload) error {
 		return err
 	}
 
-	// The hashes serve to detect a warm cache (warm.go). That needs a server that gets ids and reports its hits.
+	// The hashes serve to detect a warm cache (warm_cache.go). That needs a server that gets ids and reports its hits.
 	if !r.sendsText() && slices.ContainsFunc(r.servers, func(c *probe.Capabilities) bool { return c.CachedTokens }) {
 		payload.prefixes = prefixesOf(call)
 	}
