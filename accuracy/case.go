@@ -92,7 +92,12 @@ func Read(file string, r io.Reader) ([]*Case, error) {
 			cases = append(cases, byKey[key])
 		}
 		byKey[key].Values = append(byKey[key].Values, Value{
-			ID: r.Word("id"), Metric: r.Text("metric"), Stat: r.Text("stat"), Value: r.Number("value"), Unit: r.Text("unit"), Stage: r.Word("stage"),
+			ID:     r.Word("id"),
+			Metric: r.Text("metric"),
+			Stat:   r.Text("stat"),
+			Value:  r.Number("value"),
+			Unit:   r.Text("unit"),
+			Stage:  r.Word("stage"),
 		})
 	}
 	return cases, t.Err()
@@ -117,15 +122,39 @@ func caseKey(t *table.Table, r *table.Row) string {
 // newCase parses the configuration columns of a row.
 func newCase(r *table.Row) *Case {
 	c := &Case{
-		Line: r.Line(), Group: r.Word("group"), Source: r.Text("source"), Trust: r.Word("trust"), Day: r.Word("measured_on"),
-		Hardware: r.Text("hardware"), Model: r.Text("model"), Engine: r.Text("engine"), Version: r.Word("engine_version"),
-		Mode: r.Text("mode"), Arrival: r.Word("arrival"), Weights: r.Word("weight_dtype"), Cache: r.Word("kv_dtype"),
-		Spread: r.Word("length_spread"), GPUs: r.OptionalInt("n_gpus"),
-		TP: r.OptionalInt("tp"), PP: r.OptionalInt("pp"), DP: r.OptionalInt("attn_dp"), ExpertTP: r.OptionalInt("moe_tp"), ExpertEP: r.OptionalInt("moe_ep"),
-		Input: r.OptionalInt("isl"), Output: r.OptionalInt("osl"), Concurrency: r.OptionalInt("concurrency"), Batch: r.OptionalInt("batch_size"),
-		MaxSeqs: r.OptionalInt("max_num_seqs"), MaxTokens: r.OptionalInt("max_num_batched_tokens"), Utilization: r.Optional("gpu_mem_util"),
-		Requests: r.OptionalInt("num_requests"), Rate: r.Word("rate_rps"), Extra: map[string]string{},
-		Run: r.Word("run"), Feature: r.Word("feature"), Baseline: r.Word("baseline"),
+		Line:        r.Line(),
+		Group:       r.Word("group"),
+		Source:      r.Text("source"),
+		Trust:       r.Word("trust"),
+		Day:         r.Word("measured_on"),
+		Hardware:    r.Text("hardware"),
+		Model:       r.Text("model"),
+		Engine:      r.Text("engine"),
+		Version:     r.Word("engine_version"),
+		Mode:        r.Text("mode"),
+		Arrival:     r.Word("arrival"),
+		Weights:     r.Word("weight_dtype"),
+		Cache:       r.Word("kv_dtype"),
+		Spread:      r.Word("length_spread"),
+		GPUs:        r.OptionalInt("n_gpus"),
+		TP:          r.OptionalInt("tp"),
+		PP:          r.OptionalInt("pp"),
+		DP:          r.OptionalInt("attn_dp"),
+		ExpertTP:    r.OptionalInt("moe_tp"),
+		ExpertEP:    r.OptionalInt("moe_ep"),
+		Input:       r.OptionalInt("isl"),
+		Output:      r.OptionalInt("osl"),
+		Concurrency: r.OptionalInt("concurrency"),
+		Batch:       r.OptionalInt("batch_size"),
+		MaxSeqs:     r.OptionalInt("max_num_seqs"),
+		MaxTokens:   r.OptionalInt("max_num_batched_tokens"),
+		Utilization: r.Optional("gpu_mem_util"),
+		Requests:    r.OptionalInt("num_requests"),
+		Rate:        r.Word("rate_rps"),
+		Extra:       map[string]string{},
+		Run:         r.Word("run"),
+		Feature:     r.Word("feature"),
+		Baseline:    r.Word("baseline"),
 	}
 	for _, pair := range strings.Split(r.Word("extra"), ";") {
 		if key, value, ok := strings.Cut(pair, "="); ok {
@@ -151,7 +180,8 @@ var multiSourcePublishers = []string{"gpustack", "inferencex", "llm-d", "trtllm"
 // with its own runs.
 func (c *Case) Origin() string {
 	switch {
-	case c.Source == aicSampleSource && strings.HasPrefix(c.Extra["origin"], "gap-analysis/"), c.Source == "aisimulate-evidence":
+	case c.Source == aicSampleSource && strings.HasPrefix(c.Extra["origin"], "gap-analysis/"),
+		c.Source == "aisimulate-evidence":
 		return "aiconfigurator"
 	case c.Source == aicSampleSource:
 		return "inferencex"

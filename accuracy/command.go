@@ -21,7 +21,9 @@ func (c *Case) addCommandSettings(s *settingList) error {
 	if err != nil {
 		return fmt.Errorf("hardware %s: not in the catalogue", c.Hardware)
 	}
-	command, err := fleetcmd.Parse(c.Extra[commandKey], func(string) ([]byte, error) { return nil, errors.New("only the flags in the command itself are read") })
+	command, err := fleetcmd.Parse(c.Extra[commandKey], func(string) ([]byte, error) {
+		return nil, errors.New("only the flags in the command itself are read")
+	})
 	if err != nil {
 		return fmt.Errorf("%s: %w", commandKey, err)
 	}

@@ -60,7 +60,8 @@ func (c *Case) presetName() string {
 		return "plain"
 	case c.Source == aicSampleSource && c.Mode == "disagg": // the version is Dynamo's
 		return c.Engine
-	case strings.Contains(c.Engine, "trtllm") && (c.versionOlderThan(1, 1) || c.Engine != "trtllm" || strings.Contains(c.Version, "2025")):
+	case strings.Contains(c.Engine, "trtllm") &&
+		(c.versionOlderThan(1, 1) || c.Engine != "trtllm" || strings.Contains(c.Version, "2025")):
 		return "trtllm-1.0"
 	case c.Engine == "sglang" && c.versionOlderThan(0, 5):
 		return "sglang-0.4"
@@ -87,7 +88,7 @@ func (c *Case) vllmVersion() string {
 func (c *Case) versionOlderThan(major, minor int) bool {
 	var caseMajor, caseMinor int
 	n, _ := fmt.Sscanf(strings.TrimPrefix(c.Version, "v"), "%d.%d", &caseMajor, &caseMinor)
-	isOlder := caseMajor < major || caseMajor == major && caseMinor < minor
+	isOlder := caseMajor < major || (caseMajor == major && caseMinor < minor)
 	return n == 2 && isOlder
 }
 

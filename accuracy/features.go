@@ -38,16 +38,26 @@ func (t *passTimelines) split(v *Value, predicted, slowed *predictions) *Split {
 	}
 
 	// Add up the passes that ran on each call's instance during the phases that the metric covers.
-	includesPrefill, includesDecode := v.Metric == "ttft" || v.Metric == "request_latency", v.Metric == "tpot" || v.Metric == "itl" || v.Metric == "request_latency"
+	includesPrefill, includesDecode :=
+		v.Metric == "ttft" || v.Metric == "request_latency",
+		v.Metric == "tpot" || v.Metric == "itl" || v.Metric == "request_latency"
 	calls := predicted.calls.inStage(v.Stage)
 	for i := range calls {
 		c := &calls[i]
 		if includesPrefill {
-			t.byInstance[c.prefillInstance].addTimeBetween(&split.Pools[c.prefillInstance.pool].Parts, c.arrivalMs+c.frontMs, c.arrivalMs+c.ttftMs)
+			t.byInstance[c.prefillInstance].addTimeBetween(
+				&split.Pools[c.prefillInstance.pool].Parts,
+				c.arrivalMs+c.frontMs,
+				c.arrivalMs+c.ttftMs,
+			)
 			split.OtherMs += (c.frontMs + c.transferMs) / float64(len(calls))
 		}
 		if includesDecode {
-			t.byInstance[c.decodeInstance].addTimeBetween(&split.Pools[c.decodeInstance.pool].Parts, c.arrivalMs+c.ttftMs, c.arrivalMs+c.e2eMs)
+			t.byInstance[c.decodeInstance].addTimeBetween(
+				&split.Pools[c.decodeInstance.pool].Parts,
+				c.arrivalMs+c.ttftMs,
+				c.arrivalMs+c.e2eMs,
+			)
 		}
 	}
 
@@ -59,12 +69,15 @@ func (t *passTimelines) split(v *Value, predicted, slowed *predictions) *Split {
 	}
 
 	split.OtherMs = min(split.OtherMs, 0.95*totalMs) // a median may lie below the mean of its parts
-	split.PassMs, split.FrontMs = totalMs-split.OtherMs, min(split.OtherMs, split.Pools[0].Setup.FrontMs)
+	split.PassMs, split.FrontMs =
+		totalMs-split.OtherMs,
+		min(split.OtherMs, split.Pools[0].Setup.FrontMs)
 	split.OtherMs -= split.FrontMs
 
 	// Power is the exponent of slowdownFactor that gives the growth of the pass time in the slowed-down run.
 	if slowed != nil {
-		split.Pools[0].Power = math.Log(max(0.5, 1+(slowed.timeMs(v)-totalMs)/split.PassMs)) / math.Log(slowdownFactor)
+		split.Pools[0].Power = math.Log(max(0.5, 1+(slowed.timeMs(v)-totalMs)/split.PassMs)) /
+			math.Log(slowdownFactor)
 	}
 	if len(split.Pools) > 1 { // slowing both pools scales the whole time
 		split.Pools[1].Power = 1 - split.Pools[0].Power
@@ -103,8 +116,13 @@ func FeaturesAt(c *Case, s roofline.Setup) (Features, bool) {
 	}
 
 	samples := map[string]*fit.Sample{
-		"tpot mean": &features.Token, "itl mean": &features.Token, "ttft mean": &features.First,
-		"run_time total": &features.Run, singleRequestThroughput: &features.Run, "output_throughput total": &features.Run, "output_throughput_per_gpu total": &features.Run,
+		"tpot mean":                       &features.Token,
+		"itl mean":                        &features.Token,
+		"ttft mean":                       &features.First,
+		"run_time total":                  &features.Run,
+		singleRequestThroughput:           &features.Run,
+		"output_throughput total":         &features.Run,
+		"output_throughput_per_gpu total": &features.Run,
 	}
 	if c.isStaticBatch() {
 		samples["request_latency mean"] = &features.Run
@@ -117,7 +135,9 @@ func FeaturesAt(c *Case, s roofline.Setup) (Features, bool) {
 		}
 
 		// Recover the measured time, and divide the calibration factors out of the predicted parts.
-		sample.Value, sample.Parts = (split.FrontMs+split.OtherMs+split.PassMs)/o.Slower(), make([]float64, roofline.Groups+1)
+		sample.Value, sample.Parts =
+			(split.FrontMs+split.OtherMs+split.PassMs)/o.Slower(),
+			make([]float64, roofline.Groups+1)
 		for g, ms := range split.Pools[0].Parts {
 			sample.Parts[g] = ms / split.Pools[0].Parts.Ms() * (split.PassMs + split.OtherMs) / s.Factors[g]
 		}

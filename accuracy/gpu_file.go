@@ -22,5 +22,8 @@ func (c *Case) writeGPUFile() (path string, err error) {
 	if err != nil {
 		return "", err
 	}
-	return f.Name(), errors.Join(hardware.WriteCSV(f, []hardware.GPU{support.AtFullSlot(gpu)}), f.Close())
+	return f.Name(), errors.Join(
+		hardware.WriteCSV(f, []hardware.GPU{support.AtFullSlot(gpu)}),
+		f.Close(),
+	)
 }

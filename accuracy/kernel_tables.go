@@ -49,13 +49,18 @@ func CompareKernels(file string, r io.Reader, g *hardware.GPU, engine string) ([
 
 	lawAll, lawLong := lawErrors(kernels, g, engine)
 	if len(shapeErrors)+len(pointErrors) == 0 {
-		return nil, usererr.New("%s has too few measurements to leave one out", file).Remedy("Give a table of several shapes.")
+		return nil, usererr.New("%s has too few measurements to leave one out", file).
+			Remedy("Give a table of several shapes.")
 	}
 
 	var list []TableErrors
 	for _, format := range slices.Sorted(maps.Keys(lawAll)) {
 		list = append(list, TableErrors{
-			format, fit.SumUp(shapeErrors[format]), fit.SumUp(pointErrors[format]), fit.SumUp(lawAll[format]), fit.SumUp(lawLong[format]),
+			format,
+			fit.SumUp(shapeErrors[format]),
+			fit.SumUp(pointErrors[format]),
+			fit.SumUp(lawAll[format]),
+			fit.SumUp(lawLong[format]),
 		})
 	}
 	return list, nil

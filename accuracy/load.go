@@ -78,7 +78,12 @@ func (c *Case) loadSpec() (*loadSpec, error) {
 	}
 
 	output := cmp.Or(int(math.Round(c.extraNumber("mean_osl"))), c.Output)
-	spec := &loadSpec{Kind: kindIndependent, Requests: c.Requests, Input: c.lengthDistribution(c.Input), Output: c.lengthDistribution(output)}
+	spec := &loadSpec{
+		Kind:     kindIndependent,
+		Requests: c.Requests,
+		Input:    c.lengthDistribution(c.Input),
+		Output:   c.lengthDistribution(output),
+	}
 	if sigma := c.extraNumber("input_sigma"); sigma > 0 {
 		spec.Input = lengthDistribution{Mean: float64(c.Input), Sigma: sigma, Max: c.extraNumber("input_max")}
 	}
@@ -89,7 +94,9 @@ func (c *Case) loadSpec() (*loadSpec, error) {
 		spec.Concurrency, spec.Requests = c.Concurrency, cmp.Or(c.Requests, promptsPerSlot*c.Concurrency)
 	case c.hasRateStages():
 		spec.Kind, spec.Output = kindSharedPrefix, c.lengthDistribution(c.meanOutput())
-		spec.Groups, spec.Prefix = max(1, int(c.extraNumber("unique_prompts"))), int(c.extraNumber("shared_system_prompt"))
+		spec.Groups, spec.Prefix =
+			max(1, int(c.extraNumber("unique_prompts"))),
+			int(c.extraNumber("shared_system_prompt"))
 		spec.Question = c.Input - spec.Prefix
 		spec.PerGroup = int(c.extraNumber("users_per_prompt")) // inference-perf cycles through one list of prompts
 		spec.Stages, err = c.parseStages()

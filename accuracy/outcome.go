@@ -76,7 +76,8 @@ func Predict(ctx context.Context, cases []*Case, o Options) ([]Outcome, error) {
 	var wg sync.WaitGroup
 	for range o.Workers {
 		wg.Go(func() {
-			for i := int(next.Add(1)) - 1; i < len(cases) && ctx.Err() == nil; i = int(next.Add(1)) - 1 {
+			for i := int(next.Add(1)) - 1; i < len(cases) &&
+				ctx.Err() == nil; i = int(next.Add(1)) - 1 {
 				byCase[i] = predictCase(ctx, cases[i], o)
 				if n := int(done.Add(1)); o.Progress != nil {
 					o.Progress(n, len(cases))
@@ -101,7 +102,13 @@ func predictCase(ctx context.Context, c *Case, opts Options) []Outcome {
 
 	outcomes := make([]Outcome, len(c.Values))
 	for i, v := range c.Values {
-		outcomes[i] = Outcome{Case: c, Value: v, Deployments: predictor.deployments, Calibrated: predictor.calibrationApplies, Experts: predictor.isMoE}
+		outcomes[i] = Outcome{
+			Case:        c,
+			Value:       v,
+			Deployments: predictor.deployments,
+			Calibrated:  predictor.calibrationApplies,
+			Experts:     predictor.isMoE,
+		}
 		if err != nil {
 			outcomes[i].LeftOut = usererr.Of(err).Statement()
 			continue
@@ -115,7 +122,9 @@ func predictCase(ctx context.Context, c *Case, opts Options) []Outcome {
 			outcomes[i].LeftOut = fmt.Sprintf("%s of %s: nothing to compare with", v.Name(), c.Mode)
 		default:
 			outcomes[i].Predicted = predicted
-			outcomes[i].WaveMs, outcomes[i].SteadyMs = predictor.predictions.waveTTFTMs, predictor.predictions.steadyTTFTMs
+			outcomes[i].WaveMs, outcomes[i].SteadyMs =
+				predictor.predictions.waveTTFTMs,
+				predictor.predictions.steadyTTFTMs
 			if predictor.timelines != nil {
 				outcomes[i].Split = predictor.timelines.split(&v, predictor.predictions, predictor.slowedPredictions)
 			}
@@ -175,7 +184,11 @@ func (p *casePredictor) run(ctx context.Context, overrides ...string) (err error
 		return nil
 	}
 	firstPool := &p.plan.Pools[0]
-	firstPool.Model, err = latency.Scale(p.timelines.pools[0].model, cmp.Or(firstPool.Latency.Speedup, 1)/slowdownFactor, firstPool.Latency.DecodeSpeedup)
+	firstPool.Model, err = latency.Scale(
+		p.timelines.pools[0].model,
+		cmp.Or(firstPool.Latency.Speedup, 1)/slowdownFactor,
+		firstPool.Latency.DecodeSpeedup,
+	)
 	if err == nil {
 		p.slowedPredictions, err = p.simulateLoad(ctx, requests, nil)
 	}
@@ -196,7 +209,8 @@ func (p *casePredictor) buildLatencyModels() error {
 	for i := range p.plan.Pools {
 		pool := &p.plan.Pools[i]
 		if pool.Latency.Model != "roofline" {
-			return usererr.Invalid("the latency model", pool.Latency.Model, "the roofline of a GPU and a language model")
+			return usererr.Invalid("the latency model", pool.Latency.Model,
+				"the roofline of a GPU and a language model")
 		}
 
 		if !p.Calibrated || p.Weigh != nil {
@@ -224,14 +238,20 @@ func (p *casePredictor) buildLatencyModels() error {
 		p.calibrationApplies = setup.Ranged
 		p.isMoE = setup.Deployment.Model.MoE()
 		if p.timelines != nil {
-			p.timelines.pools = append(p.timelines.pools, poolBreakdown{setup: &setup, model: model, fractionsByBucket: map[passBucket]*roofline.Parts{}})
+			p.timelines.pools = append(p.timelines.pools, poolBreakdown{
+				setup:             &setup,
+				model:             model,
+				fractionsByBucket: map[passBucket]*roofline.Parts{},
+			})
 		}
 	}
 	return nil
 }
 
 // simulateLoad runs the requests on the plan.
-func (p *casePredictor) simulateLoad(ctx context.Context, requests *loadSpec, passes cluster.PassObserver) (_ *predictions, err error) {
+func (p *casePredictor) simulateLoad(
+	ctx context.Context, requests *loadSpec, passes cluster.PassObserver,
+) (_ *predictions, err error) {
 	var calls callResults
 	if requests.Kind == kindSteadyDecodes {
 		return predictSteadyDecodes(requests, p.plan.Pools[0].Model)

@@ -53,7 +53,9 @@ func predictionsOf(c *Case, plan *run.Plan, calls callResults) *predictions {
 	}
 
 	if n := plan.Arrival.Concurrency; n != nil && *n < len(calls) {
-		p.waveTTFTMs, p.steadyTTFTMs = Mean(calls[:*n].aggregate().TTFT), Mean(calls[*n:].aggregate().TTFT)
+		p.waveTTFTMs, p.steadyTTFTMs =
+			Mean(calls[:*n].aggregate().TTFT),
+			Mean(calls[*n:].aggregate().TTFT)
 	}
 	return p
 }
@@ -108,7 +110,15 @@ func staticBatchMetrics(batch *callResult) map[string]float64 {
 }
 
 func predictSteadyDecodes(l *loadSpec, m latency.Model) (*predictions, error) {
-	batch, err := predictStaticBatch(&Case{Batch: l.Requests, Input: int(l.Input.lowOrMean()), Output: 1 + int(l.Output.lowOrMean())}, m, nil)
+	batch, err := predictStaticBatch(
+		&Case{
+			Batch:  l.Requests,
+			Input:  int(l.Input.lowOrMean()),
+			Output: 1 + int(l.Output.lowOrMean()),
+		},
+		m,
+		nil,
+	)
 	if err != nil {
 		return nil, err
 	}
@@ -126,5 +136,7 @@ func predictKVBlocks(p *run.Pool) (*predictions, error) {
 	if p.Shortage != nil {
 		return nil, fmt.Errorf("capacity: %w", p.Shortage)
 	}
-	return &predictions{byStage: map[string]map[string]float64{"": {"kv_blocks value": float64(p.Memory.Blocks)}}}, nil
+	return &predictions{
+		byStage: map[string]map[string]float64{"": {"kv_blocks value": float64(p.Memory.Blocks)}},
+	}, nil
 }

@@ -65,7 +65,10 @@ func Recorded(folder string) ([]Outcome, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", folder, err)
 	}
-	workload, err := formats.Open([]string{filepath.Join(folder, "workload.jsonl")}, formats.Options{BlockSize: cfg.Engine.BlockSize})
+	workload, err := formats.Open(
+		[]string{filepath.Join(folder, "workload.jsonl")},
+		formats.Options{BlockSize: cfg.Engine.BlockSize},
+	)
 	if err != nil {
 		return nil, err
 	}
@@ -73,12 +76,23 @@ func Recorded(folder string) ([]Outcome, error) {
 	if err := engine.Resolve(&cfg.Engine); err != nil {
 		return nil, fmt.Errorf("%s: %w", folder, err)
 	}
-	served, err := simulateTrace(context.Background(), run.SingleBucketPlan(run.FixedPool(1, cfg.Engine, model)), workload, nil)
+	served, err := simulateTrace(
+		context.Background(),
+		run.SingleBucketPlan(run.FixedPool(1, cfg.Engine, model)),
+		workload,
+		nil,
+	)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", folder, err)
 	}
 
-	c := &Case{Source: cfg.Name, Hardware: cfg.Latency.GPU, Model: cfg.Latency.ModelName, Engine: cfg.Engine.Backend, Trust: "A"}
+	c := &Case{
+		Source:   cfg.Name,
+		Hardware: cfg.Latency.GPU,
+		Model:    cfg.Latency.ModelName,
+		Engine:   cfg.Engine.Backend,
+		Trust:    "A",
+	}
 	return compareLatencies(c, measured, served.aggregate()), nil
 }
 
@@ -121,7 +135,8 @@ func readRequests(path string) (*Served, error) {
 			return nil, fmt.Errorf("%s:%d: %w", path, n, err)
 		}
 		if r.First < r.Queued || r.Last < r.First {
-			return nil, usererr.New("%s:%d: queued_ts, first_token_ts and last_token_ts must be in that order, but are %v, %v and %v",
+			return nil, usererr.New(
+				"%s:%d: queued_ts, first_token_ts and last_token_ts must be in that order, but are %v, %v and %v",
 				path, n, r.Queued, r.First, r.Last)
 		}
 

@@ -53,12 +53,22 @@ type Report struct {
 func Summarize(outcomes []Outcome) *Report {
 	r := &Report{LeftOut: countLeftOut(outcomes)}
 	r.Totals = groupBy(outcomes, func(o *Outcome) Group {
-		return Group{Metric: o.Value.Name(), Source: o.Case.Source, Experts: o.Experts, Trust: o.Case.Trust}
+		return Group{
+			Metric:  o.Value.Name(),
+			Source:  o.Case.Source,
+			Experts: o.Experts,
+			Trust:   o.Case.Trust,
+		}
 	})
 	r.Groups = groupBy(outcomes, func(o *Outcome) Group {
 		return Group{
-			Metric: o.Value.Name(), Source: o.Case.Source, Engine: o.Case.Engine, Model: o.Case.Model, GPU: o.Case.Hardware,
-			Experts: o.Experts, Trust: o.Case.Trust,
+			Metric:  o.Value.Name(),
+			Source:  o.Case.Source,
+			Engine:  o.Case.Engine,
+			Model:   o.Case.Model,
+			GPU:     o.Case.Hardware,
+			Experts: o.Experts,
+			Trust:   o.Case.Trust,
 		}
 	})
 	return r
@@ -101,8 +111,12 @@ func (g *Group) compare(o *Group) int {
 		}
 		return 0
 	}
-	return cmp.Or(cmp.Compare(g.Metric, o.Metric), cmp.Compare(experts(g), experts(o)), cmp.Compare(g.Trust, o.Trust),
-		cmp.Compare(g.Source, o.Source), cmp.Compare(g.Engine, o.Engine), cmp.Compare(g.Model, o.Model), cmp.Compare(g.GPU, o.GPU))
+	return cmp.Or(cmp.Compare(g.Metric, o.Metric),
+		cmp.Compare(experts(g), experts(o)), cmp.Compare(g.Trust, o.Trust),
+		cmp.Compare(g.Source, o.Source),
+		cmp.Compare(g.Engine, o.Engine),
+		cmp.Compare(g.Model, o.Model),
+		cmp.Compare(g.GPU, o.GPU))
 }
 
 func (g *Group) computeErrors() {
@@ -119,7 +133,9 @@ func (g *Group) computeErrors() {
 	}
 
 	worst := slices.Clone(g.outcomes)
-	slices.SortStableFunc(worst, func(a, b *Outcome) int { return cmp.Compare(math.Abs(b.Error()), math.Abs(a.Error())) })
+	slices.SortStableFunc(worst, func(a, b *Outcome) int {
+		return cmp.Compare(math.Abs(b.Error()), math.Abs(a.Error()))
+	})
 	for _, o := range worst[:min(3, len(worst))] {
 		g.Worst = append(g.Worst, Miss{o.Value.ID, 100 * o.Error()})
 	}

@@ -72,7 +72,9 @@ func (l *loadSpec) validate() error {
 		// A stage is a rate and a duration in seconds. It may fill half of stageMs, which leaves time to drain.
 		for _, s := range l.Stages {
 			if !(s[0] > 0 && s[0]*s[1] >= 1 && s[1] <= stageMs/2000) {
-				return usererr.Invalid("a stage", s, fmt.Sprintf("a rate and at most %.0f seconds that give at least one request", stageMs/2000))
+				return usererr.Invalid("a stage", s, fmt.Sprintf(
+					"a rate and at most %.0f seconds that give at least one request",
+					stageMs/2000))
 			}
 			calls += float64(s[0] * s[1])
 		}
@@ -84,11 +86,14 @@ func (l *loadSpec) validate() error {
 			return usererr.Invalid("prefix", l.Prefix, "at least 0 tokens")
 		}
 		if l.Groups < 1 || l.Groups > maxCalls || l.PerGroup < 0 || l.PerGroup > maxCalls/l.Groups {
-			return usererr.New("the load must have 1 to %d prompts, but has %d groups of %d", maxCalls, l.Groups, l.PerGroup)
+			return usererr.New("the load must have 1 to %d prompts, but has %d groups of %d",
+				maxCalls, l.Groups, l.PerGroup)
 		}
 		shortest = float64(l.Question)
 	case kindSessions:
-		calls, shortest = float64(l.Sessions)*float64(1+len(l.Added)), float64(slices.Min(append([]int{l.First}, l.Added...)))
+		calls, shortest =
+			float64(l.Sessions)*float64(1+len(l.Added)),
+			float64(slices.Min(append([]int{l.First}, l.Added...)))
 	case kindRounds:
 		if l.Parallel < 1 {
 			return usererr.Invalid("the number of calls at once", l.Parallel, "at least 1")
@@ -106,7 +111,9 @@ func (l *loadSpec) validate() error {
 		}
 		calls, shortest = float64(l.Requests), l.Input.lowOrMean()
 	default:
-		return usererr.Unknown("", "kind", l.Kind, []string{kindIndependent, kindSharedPrefix, kindRounds, kindRepeats, kindSessions, kindSteadyDecodes})
+		return usererr.Unknown("", "kind", l.Kind, []string{
+			kindIndependent, kindSharedPrefix, kindRounds, kindRepeats, kindSessions, kindSteadyDecodes,
+		})
 	}
 
 	switch {
@@ -127,7 +134,8 @@ func (l *loadSpec) validate() error {
 // longestRequest returns the tokens of the longest request, or for lognormal lengths of a typical one.
 func (l *loadSpec) longestRequest() float64 {
 	output := max(l.Output.High, l.Output.Mean)
-	tokens := max(l.Input.High, l.Input.Mean) + float64(l.Prefix) + float64(l.Question) + float64(l.First) + output
+	tokens := max(l.Input.High, l.Input.Mean) + float64(l.Prefix) +
+		float64(l.Question) + float64(l.First) + output
 	for _, added := range l.Added {
 		tokens += float64(added) + output
 	}
@@ -150,7 +158,9 @@ func (d *lengthDistribution) UnmarshalJSON(text []byte) error {
 	case json.Unmarshal(text, &bounds) == nil && len(bounds) == 2 && bounds[0] <= bounds[1]:
 		d.Low, d.High = bounds[0], bounds[1]
 	case decodeStrictly(text, (*lognormal)(d)) != nil || d.Sigma < 0 || d.Sigma > 4:
-		return usererr.New("a length must be a number, [low, high], or an object of mean, sigma (at most 4) and max, but is %s", text)
+		return usererr.New(
+			"a length must be a number, [low, high], or an object of mean, sigma (at most 4) and max, but is %s",
+			text)
 	}
 	return nil
 }
@@ -252,7 +262,8 @@ func (l *loadSpec) stagedTasks(r *arrival.Rand) (tasks []*trace.Task) {
 		n := int(s[0] * s[1])
 		outputs := l.Output.sample(n, r)
 		for i, ms := range l.arrivalTimes(n, s[0], r) {
-			t := singleCallTask(len(tasks), float64(stageMs*float64(stage))+ms, int32(l.Prefix+l.Question), outputs[i])
+			t := singleCallTask(len(tasks), float64(stageMs*float64(stage))+ms,
+				int32(l.Prefix+l.Question), outputs[i])
 
 			// A prompt is its group's shared prefix, followed by its question. Equal names give equal tokens.
 			prompt, question := order[i%len(order)], t.ID
@@ -261,7 +272,11 @@ func (l *loadSpec) stagedTasks(r *arrival.Rand) (tasks []*trace.Task) {
 			}
 			t.Nodes[0].Input = trace.PrivatePrompt(question, l.Question)
 			if l.Prefix > 0 {
-				t.Nodes[0].Input = trace.PrivatePrompt(fmt.Sprint("group ", prompt%l.Groups), l.Prefix).Extend(l.Prefix, t.Nodes[0].Input)
+				t.Nodes[0].Input = trace.PrivatePrompt(
+					fmt.Sprint("group ", prompt%l.Groups),
+					l.Prefix,
+				).
+					Extend(l.Prefix, t.Nodes[0].Input)
 			}
 			tasks = append(tasks, t)
 		}
@@ -282,12 +297,18 @@ func (l *loadSpec) sessionTasks(r *arrival.Rand) (tasks []*trace.Task) {
 			}
 
 			// A later turn extends the previous turn's prompt and output, and is sent once the tool has run.
-			node.Input, node.Output = trace.PrivatePrompt(node.ID, added), trace.Generated(node.ID, int(node.OutputTokens))
+			node.Input, node.Output =
+				trace.PrivatePrompt(node.ID, added),
+				trace.Generated(node.ID, int(node.OutputTokens))
 			if turn > 0 {
-				node.Input, node.Keep = context.Extend(context.Len(), node.Input), int32(context.Len())
+				node.Input, node.Keep =
+					context.Extend(context.Len(), node.Input),
+					int32(context.Len())
 				node.After = []trace.Edge{{From: node.Extends, Trigger: trace.Completion, DelayMs: l.ToolMs}}
 			}
-			node.InputTokens, context = int32(node.Input.Len()), node.Input.Extend(node.Input.Len(), node.Output)
+			node.InputTokens, context =
+				int32(node.Input.Len()),
+				node.Input.Extend(node.Input.Len(), node.Output)
 			t.Nodes = append(t.Nodes, node)
 		}
 		tasks = append(tasks, t)

@@ -19,7 +19,12 @@ func (l *loadSpec) roundTasks(r *arrival.Rand) (tasks []*trace.Task) {
 	for round := 1; round <= l.Rounds; round++ {
 		t := &trace.Task{ID: fmt.Sprint(round), ReleaseMs: stageMs * float64(round)}
 		for i, client := range shuffle(order, r) {
-			n := trace.Node{ID: fmt.Sprint(round, "/", client), Kind: trace.LLM, Extends: -1, OutputTokens: int32(l.Output.lowOrMean())}
+			n := trace.Node{
+				ID:           fmt.Sprint(round, "/", client),
+				Kind:         trace.LLM,
+				Extends:      -1,
+				OutputTokens: int32(l.Output.lowOrMean()),
+			}
 			n.Input = trace.PrivatePrompt(n.ID, int(l.Input.lowOrMean()))
 			if past := histories[client]; past != nil {
 				n.Input = past.Extend(past.Len(), n.Input)
@@ -31,7 +36,10 @@ func (l *loadSpec) roundTasks(r *arrival.Rand) (tasks []*trace.Task) {
 				n.After = []trace.Edge{{From: int32(i - l.Parallel), Trigger: trace.Completion}}
 			}
 
-			histories[client] = n.Input.Extend(n.Input.Len(), trace.Generated(n.ID, int(n.OutputTokens)))
+			histories[client] = n.Input.Extend(
+				n.Input.Len(),
+				trace.Generated(n.ID, int(n.OutputTokens)),
+			)
 			t.Nodes = append(t.Nodes, n)
 		}
 		tasks = append(tasks, t)
@@ -44,7 +52,8 @@ func (l *loadSpec) roundTasks(r *arrival.Rand) (tasks []*trace.Task) {
 func (l *loadSpec) repeatedTasks(r *arrival.Rand) (tasks []*trace.Task) {
 	const evictingTokens = 8192
 	send := func(stage int, name string, tokens int) {
-		t := singleCallTask(len(tasks), stageMs*float64(stage), int32(tokens), int32(l.Output.lowOrMean()))
+		t := singleCallTask(len(tasks), stageMs*float64(stage),
+			int32(tokens), int32(l.Output.lowOrMean()))
 		t.Nodes[0].Input = trace.PrivatePrompt(name, tokens)
 		tasks = append(tasks, t)
 	}

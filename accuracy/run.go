@@ -79,31 +79,45 @@ type callResult struct {
 }
 
 // simulateTrace runs a trace. Every call must complete.
-func simulateTrace(ctx context.Context, plan *run.Plan, t trace.Trace, passes cluster.PassObserver) (calls callResults, err error) {
+func simulateTrace(
+	ctx context.Context, plan *run.Plan, t trace.Trace, passes cluster.PassObserver,
+) (calls callResults, err error) {
 	var incompleteErr error
-	_, err = run.Rows(ctx, plan, t, run.Options{Workers: 1, Passes: passes, Row: func(r *metrics.Row) {
-		if r.Status != metrics.Completed && incompleteErr == nil {
-			incompleteErr = fmt.Errorf("requests are %v (%s)", r.Status, r.Reason)
-			if r.Status == metrics.Rejected {
-				incompleteErr = memoryError{incompleteErr}
+	_, err = run.Rows(ctx, plan, t, run.Options{
+		Workers: 1,
+		Passes:  passes,
+		Row: func(r *metrics.Row) {
+			if r.Status != metrics.Completed && incompleteErr == nil {
+				incompleteErr = fmt.Errorf("requests are %v (%s)", r.Status, r.Reason)
+				if r.Status == metrics.Rejected {
+					incompleteErr = memoryError{incompleteErr}
+				}
 			}
-		}
 
-		c := callResult{
-			arrivalMs: r.ArrivalMs, ttftMs: r.TTFTMs(), tpotMs: r.TPOTMs(), e2eMs: r.E2EMs(), frontMs: r.SubmitMs - r.ArrivalMs,
-			inputTokens: r.InputTokens, outputTokens: r.OutputTokens, cachedTokens: r.CachedTokens, task: r.Task,
-			prefillInstance: instanceKey{0, r.Instance}, decodeInstance: instanceKey{0, r.Instance},
-		}
-
-		// A call with a handoff had its prefill in the first pool and its decode in the second.
-		if h := r.Handoff; h != nil {
-			c.prefillInstance.instance, c.decodeInstance.pool = h.PrefillInstance, 1
-			if ms := h.ActivatedMs - max(h.HeldMs, h.ReservedMs); ms > 0 {
-				c.transferMs = ms
+			c := callResult{
+				arrivalMs:       r.ArrivalMs,
+				ttftMs:          r.TTFTMs(),
+				tpotMs:          r.TPOTMs(),
+				e2eMs:           r.E2EMs(),
+				frontMs:         r.SubmitMs - r.ArrivalMs,
+				inputTokens:     r.InputTokens,
+				outputTokens:    r.OutputTokens,
+				cachedTokens:    r.CachedTokens,
+				task:            r.Task,
+				prefillInstance: instanceKey{0, r.Instance},
+				decodeInstance:  instanceKey{0, r.Instance},
 			}
-		}
-		calls = append(calls, c)
-	}})
+
+			// A call with a handoff had its prefill in the first pool and its decode in the second.
+			if h := r.Handoff; h != nil {
+				c.prefillInstance.instance, c.decodeInstance.pool = h.PrefillInstance, 1
+				if ms := h.ActivatedMs - max(h.HeldMs, h.ReservedMs); ms > 0 {
+					c.transferMs = ms
+				}
+			}
+			calls = append(calls, c)
+		},
+	})
 	return calls, cmp.Or(err, ctx.Err(), incompleteErr)
 }
 
@@ -112,7 +126,9 @@ func (list callResults) inStage(name string) callResults {
 	if name == "" {
 		return list
 	}
-	return slices.DeleteFunc(slices.Clone(list), func(c callResult) bool { return fmt.Sprint(int(c.arrivalMs/stageMs)) != name })
+	return slices.DeleteFunc(slices.Clone(list), func(c callResult) bool {
+		return fmt.Sprint(int(c.arrivalMs/stageMs)) != name
+	})
 }
 
 // aggregate gathers the results of some calls, of which there must be one.
@@ -127,7 +143,9 @@ func (list callResults) aggregate() *Served {
 		served.TPOT = append(served.TPOT, c.tpotMs)
 		served.E2E = append(served.E2E, c.e2eMs)
 		served.Arrival = append(served.Arrival, c.arrivalMs)
-		served.Tokens, served.promptTokens = served.Tokens+int64(c.outputTokens), served.promptTokens+int64(c.inputTokens)
+		served.Tokens, served.promptTokens =
+			served.Tokens+int64(c.outputTokens),
+			served.promptTokens+int64(c.inputTokens)
 		served.cachedTokens += int64(c.cachedTokens)
 
 		// The pause between stages is no part of the run.
@@ -179,7 +197,12 @@ func predictStaticBatch(c *Case, m latency.Model, passes cluster.PassObserver) (
 			passes.Passes(nil, &decodes, ends[0], ends[1:])
 		}
 	}
-	return callResults{{ttftMs: ends[0], tpotMs: (ends[steps] - ends[0]) / float64(steps), e2eMs: ends[steps], inputTokens: int32(c.Input)}}, nil
+	return callResults{{
+		ttftMs:      ends[0],
+		tpotMs:      (ends[steps] - ends[0]) / float64(steps),
+		e2eMs:       ends[steps],
+		inputTokens: int32(c.Input),
+	}}, nil
 }
 
 // Mean returns the mean of the non-NaN values, or NaN if there are none.

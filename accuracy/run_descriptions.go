@@ -48,7 +48,8 @@ func readDescriptions(file string, text []byte) (map[string]*runDescription, err
 			err = d.Load.validate()
 		}
 		if err == nil && runs[d.Run] != nil {
-			err = usererr.New("an earlier line already describes the run %q", d.Run).Remedy("Give each run its own name.")
+			err = usererr.New("an earlier line already describes the run %q", d.Run).
+				Remedy("Give each run its own name.")
 		}
 		if err != nil {
 			return nil, fmt.Errorf("%s:%d: %w", file, i+1, err)

@@ -90,7 +90,13 @@ func (c *Case) addColumnSettings(s *settingList) error {
 	}
 
 	if c.Mode != "disagg" {
-		c.addPoolSettings(s, model, "", "cluster.", poolSizes{c.TP, c.DP, c.PP, c.ExpertEP, int(c.extraNumber("num_workers"))})
+		c.addPoolSettings(s, model, "", "cluster.", poolSizes{
+			c.TP,
+			c.DP,
+			c.PP,
+			c.ExpertEP,
+			int(c.extraNumber("num_workers")),
+		})
 		return nil
 	}
 
@@ -101,7 +107,13 @@ func (c *Case) addColumnSettings(s *settingList) error {
 			return usererr.Needs("mode disagg", role+"_tp_size in the column extra")
 		}
 		key := "cluster." + role + "."
-		c.addPoolSettings(s, model, key, key, poolSizes{size("tp_size"), size("attention_dp_size"), size("pp_size"), size("moe_ep_size"), max(1, size("num_workers"))})
+		c.addPoolSettings(s, model, key, key, poolSizes{
+			size("tp_size"),
+			size("attention_dp_size"),
+			size("pp_size"),
+			size("moe_ep_size"),
+			max(1, size("num_workers")),
+		})
 	}
 	return nil
 }

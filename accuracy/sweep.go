@@ -55,12 +55,28 @@ func readSweeps(file string, text []byte) ([]sweepSettings, error) {
 	var list []sweepSettings
 	for r := range t.Rows() {
 		list = append(list, sweepSettings{
-			engine: r.Text("engine"), gpu: r.Text("gpu"), model: r.Text("model"), weights: r.Text("weights"),
-			version: r.Text("version"), origin: r.Text("origin"), since: r.Text("since"), until: r.Text("until"),
-			tp: r.OptionalInt("tp"), ep: r.OptionalInt("ep"), minConcurrency: r.OptionalInt("from"), skipReason: r.Text("doubt"),
-			maxSeqs: r.OptionalInt("seqs"), maxGraphSize: r.OptionalInt("graphs"), baseTokens: r.OptionalInt("tokens"),
-			perInput: r.OptionalInt("per_input"), perSlot: r.OptionalInt("per_slot"),
-			cacheFormat: r.Text("cache"), moeBackend: r.Text("moe_backend"), utilization: r.Optional("utilization"), asyncScheduling: r.Text("async") == "yes", delaysStreaming: r.Text("late") == "yes",
+			engine:          r.Text("engine"),
+			gpu:             r.Text("gpu"),
+			model:           r.Text("model"),
+			weights:         r.Text("weights"),
+			version:         r.Text("version"),
+			origin:          r.Text("origin"),
+			since:           r.Text("since"),
+			until:           r.Text("until"),
+			tp:              r.OptionalInt("tp"),
+			ep:              r.OptionalInt("ep"),
+			minConcurrency:  r.OptionalInt("from"),
+			skipReason:      r.Text("doubt"),
+			maxSeqs:         r.OptionalInt("seqs"),
+			maxGraphSize:    r.OptionalInt("graphs"),
+			baseTokens:      r.OptionalInt("tokens"),
+			perInput:        r.OptionalInt("per_input"),
+			perSlot:         r.OptionalInt("per_slot"),
+			cacheFormat:     r.Text("cache"),
+			moeBackend:      r.Text("moe_backend"),
+			utilization:     r.Optional("utilization"),
+			asyncScheduling: r.Text("async") == "yes",
+			delaysStreaming: r.Text("late") == "yes",
 		})
 	}
 	return list, t.Err()
@@ -70,7 +86,10 @@ func readSweeps(file string, text []byte) ([]sweepSettings, error) {
 func (s *sweepSettings) covers(c *Case, gpu, model string) bool {
 	same := func(condition, value string) bool { return condition == "" || condition == value }
 	sameSize := func(condition, value int) bool { return condition == 0 || condition == max(value, 1) }
-	sameStack := same(s.engine, c.Engine) && same(s.gpu, gpu) && same(s.model, model) && same(s.weights, c.Weights)
+	sameStack := same(s.engine, c.Engine) &&
+		same(s.gpu, gpu) &&
+		same(s.model, model) &&
+		same(s.weights, c.Weights)
 	sameSource := strings.HasPrefix(c.Version, s.version) && strings.HasPrefix(c.Extra["origin"], s.origin)
 	inPeriod := s.since <= c.Day && (s.until == "" || c.Day < s.until)
 	sameLayout := sameSize(s.tp, c.TP) && sameSize(s.ep, c.ExpertEP)

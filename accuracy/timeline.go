@@ -41,7 +41,9 @@ func (t *passTimelines) Passes(in *cluster.Instance, first *latency.Pass, startM
 	timeline := t.byInstance[key]
 	middle.Advance(int64(len(ends) / 2))
 	fractions, ms := pool.groupFractions(&middle), ends[len(ends)-1]-startMs
-	timeline.startMs, timeline.cumulativeMs = append(timeline.startMs, startMs), append(timeline.cumulativeMs, timeline.totalMs)
+	timeline.startMs, timeline.cumulativeMs =
+		append(timeline.startMs, startMs),
+		append(timeline.cumulativeMs, timeline.totalMs)
 	addScaled(&timeline.totalMs, fractions, ms)
 	addScaled(&pool.totalMs, fractions, ms)
 }
@@ -61,7 +63,12 @@ type passBucket [4]uint64
 func (b *poolBreakdown) groupFractions(p *latency.Pass) *roofline.Parts {
 	// The shift keeps the exponent and the first two bits of the mantissa.
 	coarse := func(n int64) uint64 { return math.Float64bits(float64(n)) >> 50 }
-	bucket := passBucket{coarse(p.PrefillNew), coarse(p.PrefillDeepest), coarse(p.DecodeSeqs), coarse(p.DecodeContext)}
+	bucket := passBucket{
+		coarse(p.PrefillNew),
+		coarse(p.PrefillDeepest),
+		coarse(p.DecodeSeqs),
+		coarse(p.DecodeContext),
+	}
 	if b.fractionsByBucket[bucket] == nil {
 		parts := b.model.Parts(p)
 		for g := range parts {

@@ -39,7 +39,9 @@ type Clipped struct {
 }
 
 // Draw implements [Distribution].
-func (c Clipped) Draw(r *Rand) float64 { return min(max(c.Of.Draw(r), c.Min), c.Max) }
+func (c Clipped) Draw(r *Rand) float64 {
+	return min(max(c.Of.Draw(r), c.Min), c.Max)
+}
 
 // Expected returns NaN: the mean depends on how much is clipped.
 func (c Clipped) Expected() float64 { return math.NaN() }

@@ -37,7 +37,11 @@ type Empirical struct {
 func NewEmpirical(values, weights []float64) (*Empirical, error) {
 	var problems setting.Problems
 	if len(values) == 0 {
-		problems.Add(invalid.Setting("values", "an empty list", usererr.Invalid(usererr.This, "", "a list of at least one number")))
+		problems.Add(invalid.Setting(
+			"values",
+			"an empty list",
+			usererr.Invalid(usererr.This, "", "a list of at least one number"),
+		))
 	}
 	for i, v := range values {
 		problems.Check(notNegative(v), fmt.Sprintf("values.%d", i), v, wantNotNegative)
@@ -46,7 +50,8 @@ func NewEmpirical(values, weights []float64) (*Empirical, error) {
 	e := &Empirical{values: values}
 	if weights != nil {
 		if len(weights) != len(values) {
-			mismatch := usererr.New("%s must have one number for each value, but has %d for %d", usererr.This, len(weights), len(values))
+			mismatch := usererr.New("%s must have one number for each value, but has %d for %d",
+				usererr.This, len(weights), len(values))
 			problems.Add(invalid.Setting("weights", fmt.Sprintf("%d numbers", len(weights)), mismatch))
 		}
 
@@ -85,7 +90,8 @@ func (e *Empirical) Expected() float64 {
 			sum += v / float64(len(e.values))
 			continue
 		}
-		sum += float64(v * (e.cumWeights[i] - prevCumWeight) / e.cumWeights[len(e.cumWeights)-1])
+		sum += float64(v * (e.cumWeights[i] - prevCumWeight) /
+			e.cumWeights[len(e.cumWeights)-1])
 		prevCumWeight = e.cumWeights[i]
 	}
 	return sum

@@ -19,7 +19,8 @@ func newGamma(s ProcessSettings, p *setting.Problems) Process {
 	g := Gamma{PerSecond: validateRate(s, p)}
 	switch {
 	case s.Smoothness != nil && s.CV != nil:
-		conflict := usererr.Conflict(usererr.This, usererr.Sibling("smoothness")).Because("both set the burstiness (smoothness is 1/cv²)").
+		conflict := usererr.Conflict(usererr.This, usererr.Sibling("smoothness")).
+			Because("both set the burstiness (smoothness is 1/cv²)").
 			Remedy("Remove one of them.")
 		p.Add(invalid.Setting("cv", *s.CV, conflict))
 	case s.Smoothness != nil:
@@ -31,7 +32,8 @@ func newGamma(s ProcessSettings, p *setting.Problems) Process {
 	default:
 		cv := usererr.Sibling("cv")
 		missing := usererr.Needs("the gamma process", usererr.Words("%s or %s", cv, usererr.This)).
-			Remedy("Add the gaps' coefficient of variation, such as %s. Poisson arrivals have 1, and more is burstier.", cv.To(2))
+			Remedy("Add the gaps' coefficient of variation, such as %s. Poisson arrivals have 1, and more is burstier.",
+				cv.To(2))
 		p.Add(invalid.Setting("smoothness", "not set", missing))
 	}
 	return g

@@ -23,7 +23,9 @@ func init() {
 type Normal struct{ Mean, StdDev float64 }
 
 // Draw implements [Distribution].
-func (n Normal) Draw(r *Rand) float64 { return n.Mean + float64(n.StdDev*r.Normal()) }
+func (n Normal) Draw(r *Rand) float64 {
+	return n.Mean + float64(n.StdDev*r.Normal())
+}
 
 // Expected is m.
 func (n Normal) Expected() float64 { return n.Mean }

@@ -36,7 +36,9 @@ func (r *Rand) Below(n uint64) uint64 {
 
 // Float64 returns a uniform multiple of 2^-53 in [0, 1). (The division may be compiled to a product,
 // which must not be fused with a caller's sum.)
-func (r *Rand) Float64() float64 { return float64(float64(r.Uint64()>>11) / (1 << 53)) }
+func (r *Rand) Float64() float64 {
+	return float64(float64(r.Uint64()>>11) / (1 << 53))
+}
 
 // Exponential returns an exponential variate with mean 1: −ln(1 − U).
 func (r *Rand) Exponential() float64 { return -portablemath.Ln(1 - r.Float64()) }

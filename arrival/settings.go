@@ -112,7 +112,9 @@ func numberParameter(key string, v *float64) parameter {
 }
 
 // buildPolicy creates the named policy. It rejects missing and inapplicable parameters.
-func buildPolicy[S, P any](kinds map[string]policyKind[S, P], category, name string, s S, parameters []parameter) (P, error) {
+func buildPolicy[S, P any](
+	kinds map[string]policyKind[S, P], category, name string, s S, parameters []parameter,
+) (P, error) {
 	var problems setting.Problems
 	var zero P
 	kind, known := kinds[name]
@@ -125,7 +127,8 @@ func buildPolicy[S, P any](kinds map[string]policyKind[S, P], category, name str
 		switch {
 		case param.isSet && !kind.hasParameter(param.key):
 			unused := usererr.New("%s does not apply to the %s %s", usererr.This, name, category).
-				Remedy("Remove it, or set %s to %s.", usererr.Sibling(category), usererr.Or(kindsUsing(kinds, param.key)))
+				Remedy("Remove it, or set %s to %s.",
+					usererr.Sibling(category), usererr.Or(kindsUsing(kinds, param.key)))
 			problems.Add(invalid.Setting(param.key, "set", unused))
 		case !param.isSet && slices.Contains(kind.required, param.key):
 			missing := usererr.Needs("the "+name+" "+category, usererr.This)
@@ -154,7 +157,9 @@ func (k policyKind[S, P]) hasParameter(key string) bool {
 
 // kindsUsing returns the sorted names of the kinds that have a parameter.
 func kindsUsing[S, P any](kinds map[string]policyKind[S, P], key string) []string {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(kinds)), func(name string) bool { return !kinds[name].hasParameter(key) })
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(kinds)), func(name string) bool {
+		return !kinds[name].hasParameter(key)
+	})
 }
 
 const wantNotNegative = "a finite number of at least 0"
@@ -163,7 +168,8 @@ func notNegative(v float64) bool { return v >= 0 && v <= math.MaxFloat64 }
 
 // validateRate validates and returns the rate of a process.
 func validateRate(s ProcessSettings, p *setting.Problems) float64 {
-	p.Check(*s.Rate >= 1e-9 && *s.Rate <= 1e9, "rate", *s.Rate, "a positive number of arrivals per second (1e-9 to 1e9)")
+	p.Check(*s.Rate >= 1e-9 && *s.Rate <= 1e9, "rate", *s.Rate,
+		"a positive number of arrivals per second (1e-9 to 1e9)")
 	return *s.Rate
 }
 

@@ -79,7 +79,9 @@ func (o *options) compareBuilds(jobs []job) (err error) {
 const currentBuild = ""
 
 // timeInRounds times a workload in rounds, each of which runs the current build and the earlier versions.
-func timeInRounds(workload string, versions []string, rounds int, cpuS func(version string) (float64, error)) ([]cpuComparison, error) {
+func timeInRounds(
+	workload string, versions []string, rounds int, cpuS func(version string) (float64, error),
+) ([]cpuComparison, error) {
 	comparisons := make([]cpuComparison, len(versions))
 	for i, version := range versions {
 		comparisons[i] = cpuComparison{Workload: workload, Before: version}
@@ -124,7 +126,9 @@ func isUsageError(err error) bool {
 	return exited && exit.ExitCode() == 2
 }
 
-func median(values []float64) float64 { return slices.Sorted(slices.Values(values))[len(values)/2] }
+func median(values []float64) float64 {
+	return slices.Sorted(slices.Values(values))[len(values)/2]
+}
 
 // checkRegressions fails if a workload is too slow, or if none was compared.
 func checkRegressions(comparisons []cpuComparison) error {

@@ -58,7 +58,11 @@ func (j *job) run(trace, out string) (runResult, error) {
 	case j.printsScreen:
 		return j.timeProcess(slices.Concat([]string{j.program}, expand(j.command)), out, false)
 	case j.command != nil:
-		return j.timeProcess(slices.Concat([]string{j.program}, expand(j.command), []string{"--quiet", "--json"}), out, false)
+		return j.timeProcess(
+			slices.Concat([]string{j.program}, expand(j.command), []string{"--quiet", "--json"}),
+			out,
+			false,
+		)
 	case j.maxInstances == 0:
 		return j.runReprise(trace, out, append([]string{"simulate"}, j.flags...)...)
 	case j.oneByOne:
@@ -84,7 +88,11 @@ func (j *job) runEachSize(trace, out string) (sum runResult, err error) {
 }
 
 func (j *job) runReprise(trace, out string, command ...string) (runResult, error) {
-	args := slices.Concat([]string{j.program}, command, []string{"--quiet", "--out", out, "--trace", trace})
+	args := slices.Concat(
+		[]string{j.program},
+		command,
+		[]string{"--quiet", "--out", out, "--trace", trace},
+	)
 	for _, s := range j.settings {
 		args = append(args, "--set", s)
 	}
@@ -108,7 +116,7 @@ func (j *job) timeProcess(args []string, out string, hasSummary bool) (runResult
 
 	// It is no failure if the watcher has killed the process, or if a search that may find no fleet says so with status
 	// 3.
-	isAnswer := output.hasStopped || j.mayFindNone && cmd.ProcessState.ExitCode() == 3
+	isAnswer := output.hasStopped || (j.mayFindNone && cmd.ProcessState.ExitCode() == 3)
 	if err != nil && !isAnswer {
 		return runResult{}, fmt.Errorf("%w: %s", err, output.text)
 	}

@@ -17,7 +17,8 @@ const eagleRates = "0.8,0.6,0.4"
 // speculativeSetting returns the setting of a method that drafts one token for each rate.
 func speculativeSetting(method, rates string) string {
 	tokens := strconv.Itoa(1 + strings.Count(rates, ","))
-	return "engine.speculative={method: " + method + ", num_speculative_tokens: " + tokens + ", acceptance: [" + rates + "], seed: 42}"
+	return "engine.speculative={method: " + method + ", num_speculative_tokens: " +
+		tokens + ", acceptance: [" + rates + "], seed: 42}"
 }
 
 // nvidiaWorkloads lists runs with speculation and data-parallel ranks that NVIDIA's replay can run too. The wanted
@@ -25,12 +26,20 @@ func speculativeSetting(method, rates string) string {
 func nvidiaWorkloads(chat traceSource, isMooncake bool) []workload {
 	mtp, ranks := speculativeSetting("mtp", eagleRates), "engine.dp_size=8"
 	list := []workload{
-		{name: "chat-drafts", settings: poolSettings(referenceRules, 8, mtp), replayArgs: []string{"8", "{out}", "1", eagleRates},
-			want: summaryMetrics{3538823.546516999, 322.21800659686625, 0.07623043422232176}},
+		{
+			name:       "chat-drafts",
+			settings:   poolSettings(referenceRules, 8, mtp),
+			replayArgs: []string{"8", "{out}", "1", eagleRates},
+			want:       summaryMetrics{3538823.546516999, 322.21800659686625, 0.07623043422232176},
+		},
 		{name: "chat-ranks", settings: poolSettings(referenceRules, 1, ranks), replayArgs: []string{"1", "{out}", "8"},
 			want: summaryMetrics{3543578.075315004, 399.40849042711335, 0.08174890167793968}},
-		{name: "chat-ranks-drafts", settings: poolSettings(referenceRules, 1, ranks, mtp), replayArgs: []string{"1", "{out}", "8", eagleRates},
-			want: summaryMetrics{3538841.2518939935, 393.1690374727668, 0.07623043422232176}},
+		{
+			name:       "chat-ranks-drafts",
+			settings:   poolSettings(referenceRules, 1, ranks, mtp),
+			replayArgs: []string{"1", "{out}", "8", eagleRates},
+			want:       summaryMetrics{3538841.2518939935, 393.1690374727668, 0.07623043422232176},
+		},
 	}
 
 	for i := range list {
@@ -79,12 +88,15 @@ func largeWorkloads(chat traceSource) (list []workload) {
 		flags  []string
 	}{
 		{"ranks", false, deepSeekFlags("--gpu h200-sxm --instances 12", "engine.dp_size=8")},
-		{"pools", true, deepSeekFlags("--gpu gb200", "latency.weights=nvfp4", "cluster.prefill.num_instances=4", "cluster.prefill.engine.dp_size=4",
+		{"pools", true, deepSeekFlags("--gpu gb200", "latency.weights=nvfp4",
+			"cluster.prefill.num_instances=4", "cluster.prefill.engine.dp_size=4",
 			"cluster.decode.num_instances=1", "cluster.decode.engine.dp_size=32")},
 		{"tp8", false, commandArgs("--gpu h200-sxm --model deepseek-v3 --tp 8 --instances 8")},
 		{"eagle", true, commandArgs(llama70Flags+"--tp 4 --instances 8", eagle)},
 		{"stages", false, commandArgs(llama70Flags+"--tp 2 --instances 8", stages)},
-		{"offload", true, commandArgs("--gpu b200-sxm --model kimi-k2.5 --tp 8 --instances 4 --router kv_router", "cluster.cache.l1_gib=1024")},
+		{"offload", true,
+			commandArgs("--gpu b200-sxm --model kimi-k2.5 --tp 8 --instances 4 --router kv_router",
+				"cluster.cache.l1_gib=1024")},
 		{"gpt-oss", true, commandArgs(hybrid + "gpt-oss-120b")},
 		{"gemma", false, commandArgs(hybrid + "gemma-4-31b")},
 		{"ranks-vllm", false, commandArgs("--model deepseek-v3 --gpu h200-sxm --tp 1 --instances 12 --router kv_router",
@@ -92,10 +104,17 @@ func largeWorkloads(chat traceSource) (list []workload) {
 		{"stages-sglang", false, commandArgs(llama70Flags+"--tp 2 --instances 8 --engine sglang", stages)},
 		{"gpt-oss-eagle", false, commandArgs(hybrid+"gpt-oss-120b", eagle)},
 	} {
-		list = append(list, workload{name: "large-" + d.name, trace: chat, command: slices.Concat([]string{"simulate", "{trace}"}, d.flags)})
+		list = append(list, workload{
+			name:    "large-" + d.name,
+			trace:   chat,
+			command: slices.Concat([]string{"simulate", "{trace}"}, d.flags),
+		})
 		if d.agents && len(runsAgents) > 0 {
 			load := commandArgs("--concurrency 64", "arrival.profile.duration_s=1800")
-			list = append(list, workload{name: "large-" + d.name + "-agents", command: slices.Concat([]string{"simulate"}, runsAgents, load, d.flags)})
+			list = append(list, workload{
+				name:    "large-" + d.name + "-agents",
+				command: slices.Concat([]string{"simulate"}, runsAgents, load, d.flags),
+			})
 		}
 	}
 	return list
@@ -106,12 +125,17 @@ func searchWorkloads(chat traceSource) []workload {
 	ask := commandArgs("recommend {trace} --limit 3000 --slo ttft<=10s,tpot<=100ms --attain 95%")
 	return []workload{
 		{name: "ask-70b", trace: chat, command: slices.Concat(ask,
-			commandArgs(llama70Flags+"--max-gpus 32 --vary tp=2,4,8 --vary router=least_tokens,kv_router", speculativeSetting("eagle", eagleRates)))},
+			commandArgs(llama70Flags+"--max-gpus 32 --vary tp=2,4,8 --vary router=least_tokens,kv_router",
+				speculativeSetting("eagle", eagleRates)))},
 		{name: "ask-deepseek", trace: chat, command: slices.Concat(ask,
 			commandArgs("--model deepseek-v3 --engine sglang --gpu h200-sxm --tp 8 --router kv_router --max-gpus 64 "+
-				"--vary latency.enable_expert_parallel=false,true --vary engine.sglang.chunked_prefill_size=2048,8192", speculativeSetting("mtp", "0.85,0.6")))},
-		{name: "ask-log", command: commandArgs("recommend examples/gateway.csv --model gpt-oss-120b --gpu h100-sxm --slo ttft<=1s,tpot<=30ms --attain 95% " +
-			"--vary tp=1,2,4,8 --vary router=least_loaded,round_robin,power_of_two,random --vary engine.max_num_batched_tokens=512,2048,8192")},
+				"--vary latency.enable_expert_parallel=false,true --vary engine.sglang.chunked_prefill_size=2048,8192",
+				speculativeSetting("mtp", "0.85,0.6")))},
+		{
+			name: "ask-log",
+			command: commandArgs("recommend examples/gateway.csv --model gpt-oss-120b --gpu h100-sxm --slo ttft<=1s,tpot<=30ms --attain 95% " +
+				"--vary tp=1,2,4,8 --vary router=least_loaded,round_robin,power_of_two,random --vary engine.max_num_batched_tokens=512,2048,8192"),
+		},
 	}
 }
 
@@ -128,7 +152,12 @@ func defaultSearches() (list []workload) {
 		{"replaced", "--input 3000 --output 300 --cached 40% --rate 20 --model qwen3-32b --gpu a100-sxm-80 --slo ttft<=2s,tpot<=40ms --attain 95%", true},
 		{"gemma", "--input 2000 --output 350 --cached 30% --rate 30 --model gemma-3-27b --gpu h100-sxm --slo ttft<=1s,tpot<=35ms --attain 95%", true},
 	} {
-		w := workload{name: "ask-" + q.name, command: commandArgs("recommend --jobs 2 " + q.flags), printsScreen: true, mayFindNone: q.name == "one-client"}
+		w := workload{
+			name:         "ask-" + q.name,
+			command:      commandArgs("recommend --jobs 2 " + q.flags),
+			printsScreen: true,
+			mayFindNone:  q.name == "one-client",
+		}
 		list = append(list, w)
 		if q.timesAnswer {
 			w.relativeTo = w.name
@@ -146,6 +175,7 @@ func agentSizing() []workload {
 	if len(agentFiles) == 0 {
 		return nil
 	}
-	ask := commandArgs("recommend --users 50 --model kimi-k2.5 --gpu h200-sxm --slo ttft<=5s,tpot<=50ms --attain 95% --jobs 2")
+	ask := commandArgs(
+		"recommend --users 50 --model kimi-k2.5 --gpu h200-sxm --slo ttft<=5s,tpot<=50ms --attain 95% --jobs 2")
 	return []workload{{name: "ask-kimi-agents", command: append(ask, agentFiles...), printsScreen: true}}
 }

@@ -37,7 +37,8 @@ func main() {
 	var o options
 	flag.StringVar(&o.only, "only", "", "regular expression for the names of workloads; default: all")
 	flag.IntVar(&o.numRuns, "n", 7, "runs of each workload; medians are reported")
-	flag.StringVar(&o.before, "before", "", "commits or programs, with commas between them; fail if a workload is over 15 % slower than there")
+	flag.StringVar(&o.before, "before", "",
+		"commits or programs, with commas between them; fail if a workload is over 15 % slower than there")
 	flag.StringVar(&o.after, "after", "", "the commit or program to measure; default: this checkout")
 	flag.StringVar(&o.nvidiaPython, "nvidia", "", "a Python that has ai-dynamo-runtime, to compare with its replay")
 	flag.StringVar(&o.outDir, "out", filepath.Join("bench", "out"), "folder for traces, runs and bench.json")
@@ -117,7 +118,11 @@ func (o *options) selectJobs() ([]job, error) {
 			w.replayArgs = []string{"{instances}", "{out}"}
 		}
 		if w.replayArgs != nil && o.nvidiaPython != "" {
-			addPeerJob(nvidiaSuffix, job{peerCommand: append([]string{o.nvidiaPython, filepath.Join("bench", "dynamo_replay.py"), "{trace}"}, w.replayArgs...), peerWritesSummary: true})
+			addPeerJob(nvidiaSuffix, job{
+				peerCommand: append([]string{o.nvidiaPython, filepath.Join("bench", "dynamo_replay.py"), "{trace}"},
+					w.replayArgs...),
+				peerWritesSummary: true,
+			})
 		}
 		if w.runsOnPeers && baseline != "" {
 			addPeerJob(baselineSuffix, job{peerCommand: strings.Fields(baseline)})
@@ -197,7 +202,14 @@ func printResults(results []runResult) {
 		if r.Against != "" {
 			ratio = fmt.Sprintf("%5.2f × %s", r.Ratio, r.Against)
 		}
-		t.AppendRow(table.Row{r.Workload, r.Requests, fmt.Sprintf("%.3f", r.CPUS), fmt.Sprintf("%.3f", r.WallS), fmt.Sprintf("%.0f", r.PeakMiB), ratio})
+		t.AppendRow(table.Row{
+			r.Workload,
+			r.Requests,
+			fmt.Sprintf("%.3f", r.CPUS),
+			fmt.Sprintf("%.3f", r.WallS),
+			fmt.Sprintf("%.0f", r.PeakMiB),
+			ratio,
+		})
 	}
 	t.Render()
 }

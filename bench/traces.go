@@ -55,7 +55,8 @@ const mooncakeTrace = "bench/testdata/conversation_trace.jsonl.gz" // below REPR
 func hourOfChat() (traceSource, summaryMetrics) {
 	dir := externaldata.Folder(externaldata.DataVariable)
 	if dir == "" {
-		return generatedTrace("long-prompts.jsonl", 12_000, "--spec", filepath.Join("examples", "long-prompts.yaml"), "--to", "mooncake"), summaryMetrics{}
+		return generatedTrace("long-prompts.jsonl", 12_000, "--spec",
+			filepath.Join("examples", "long-prompts.yaml"), "--to", "mooncake"), summaryMetrics{}
 	}
 	return traceSource{"conversation_trace.jsonl", 12_031, func(w io.Writer, _ string) error {
 		f, err := os.Open(filepath.Join(dir, mooncakeTrace))
@@ -83,24 +84,30 @@ func generatedTrace(file string, requests int64, flags ...string) traceSource {
 
 // reasoningTrace returns 20 sessions of 12 turns, whose outputs of 8,000 tokens stay in the context.
 func reasoningTrace() traceSource {
-	return generatedTrace("reasoning.jsonl", 240, commandArgs("--tasks 20 --rate 0.002 --input 2000 --output 8000 --turns 12",
-		"keep_output=true", "turn_input.distribution=fixed", "turn_input.value=300")...)
+	return generatedTrace("reasoning.jsonl", 240,
+		commandArgs("--tasks 20 --rate 0.002 --input 2000 --output 8000 --turns 12",
+			"keep_output=true", "turn_input.distribution=fixed", "turn_input.value=300")...)
 }
 
 // uniformTrace returns equal requests that share nothing. Row k arrives at k × gapMs.
 func uniformTrace(rows, input, output int, gapMs float64) traceSource {
-	return traceSource{fmt.Sprintf("%dx%d-%d-gap%v.jsonl", rows, input, output, gapMs), int64(rows), func(w io.Writer, _ string) error {
-		blocks := (input + 511) / 512
-		for k := range rows {
-			timestamp := strconv.FormatFloat(float64(k)*gapMs, 'g', -1, 64)
-			fmt.Fprintf(w, `{"timestamp":%s,"input_length":%d,"output_length":%d,"hash_ids":[%d`, timestamp, input, output, k*blocks)
-			for i := 1; i < blocks; i++ {
-				fmt.Fprintf(w, ",%d", k*blocks+i)
+	return traceSource{
+		fmt.Sprintf("%dx%d-%d-gap%v.jsonl", rows, input, output, gapMs),
+		int64(rows),
+		func(w io.Writer, _ string) error {
+			blocks := (input + 511) / 512
+			for k := range rows {
+				timestamp := strconv.FormatFloat(float64(k)*gapMs, 'g', -1, 64)
+				fmt.Fprintf(w, `{"timestamp":%s,"input_length":%d,"output_length":%d,"hash_ids":[%d`,
+					timestamp, input, output, k*blocks)
+				for i := 1; i < blocks; i++ {
+					fmt.Fprintf(w, ",%d", k*blocks+i)
+				}
+				fmt.Fprintln(w, "]}")
 			}
-			fmt.Fprintln(w, "]}")
-		}
-		return nil
-	}}
+			return nil
+		},
+	}
 }
 
 // sessionTrace returns 4,000 calls in sessions that grow to 40,000 tokens in the given number of turns.
@@ -114,10 +121,14 @@ func sessionTrace(turns int) traceSource {
 			added := tokens / turns
 			start, extends := fmt.Sprintf(`"not_before_ms":%d`, 200*k), ""
 			if turn > 0 {
-				start, extends = fmt.Sprintf(`"after":[{"id":"c%d"}]`, k-1), fmt.Sprintf(`"extends":"c%d","keep":%d,`, k-1, turn*added)
+				start, extends =
+					fmt.Sprintf(`"after":[{"id":"c%d"}]`, k-1),
+					fmt.Sprintf(`"extends":"c%d","keep":%d,`, k-1, turn*added)
 			}
 
-			fmt.Fprintf(w, `{"id":"c%d","task":"s%d","kind":"llm",%s,"input":{%s"length":%d},"output":{"length":%d}}`+"\n", k, task, start, extends, added-output, output)
+			fmt.Fprintf(w,
+				`{"id":"c%d","task":"s%d","kind":"llm",%s,"input":{%s"length":%d},"output":{"length":%d}}`+"\n",
+				k, task, start, extends, added-output, output)
 		}
 		return nil
 	}}
@@ -130,7 +141,8 @@ func agentTrace() traceSource {
 	return traceSource{"agents.jsonl", 550, func(w io.Writer, _ string) error {
 		fmt.Fprintln(w, `{"schema":"reprise.trace","version":1}`)
 		for task := range tasks {
-			fmt.Fprintf(w, `{"id":"a%d/0","task":"a%[1]d","kind":"llm","not_before_ms":0,"input":{"length":%d},"output":{"length":%d}}`+"\n", task, first, output)
+			fmt.Fprintf(w, `{"id":"a%d/0","task":"a%[1]d","kind":"llm","not_before_ms":0,"input":{"length":%d},"output":{"length":%d}}`+"\n",
+				task, first, output)
 			for turn := 1; turn < 10*(task+1); turn++ {
 				pauseMs := 10_000 + 7919*(task+turn)%30_000
 				if turn%20 == 0 {

@@ -62,7 +62,10 @@ func poolSettings(rules string, instances int, more ...string) []string {
 // modelSettings returns the settings of eight instances of a model on a GPU.
 func modelSettings(model, gpu string, tp int, more ...string) []string {
 	return append([]string{
-		"latency.gpu=" + gpu, "latency.model_name=" + model, "engine.tensor_parallel_size=" + strconv.Itoa(tp), "cluster.num_instances=8",
+		"latency.gpu=" + gpu,
+		"latency.model_name=" + model,
+		"engine.tensor_parallel_size=" + strconv.Itoa(tp),
+		"cluster.num_instances=8",
 	}, more...)
 }
 
@@ -78,7 +81,9 @@ const (
 )
 
 var (
-	pdPools = []string{"cluster.num_instances=null", "cluster.prefill.num_instances=4", "cluster.decode.num_instances=4"}
+	pdPools = []string{
+		"cluster.num_instances=null", "cluster.prefill.num_instances=4", "cluster.decode.num_instances=4",
+	}
 	offload = []string{"cluster.router.mode=cache_affinity", "cluster.cache.l1_blocks=65536", noLog}
 	buckets = []string{
 		"cluster.num_instances=null", "cluster.cache.remote_gbps=25",
@@ -93,8 +98,10 @@ func allWorkloads() []workload {
 		{name: "chat", trace: chat, settings: poolSettings(referenceRules, 8), want: chatFigures, runsOnPeers: true},
 		{name: "uniform-10k", trace: uniformTrace(10_000, 512, 512, 5), settings: poolSettings(referenceRules, 8),
 			want: summaryMetrics{70660.53450800032, 6561.707295156094, 0}, runsOnPeers: true},
-	}, nvidiaWorkloads(chat, chatFigures != summaryMetrics{}), deploymentWorkloads(chat), largeWorkloads(chat), searchWorkloads(chat), defaultSearches(),
-		agentSizing(), hybridWorkloads(chat), growthWorkloads(), depthWorkloads(), scaleWorkloads(chat), populationWorkloads(), longOutputWorkloads())
+	}, nvidiaWorkloads(chat, chatFigures != summaryMetrics{}), deploymentWorkloads(chat),
+		largeWorkloads(chat), searchWorkloads(chat), defaultSearches(),
+		agentSizing(), hybridWorkloads(chat), growthWorkloads(), depthWorkloads(),
+		scaleWorkloads(chat), populationWorkloads(), longOutputWorkloads())
 }
 
 // deploymentWorkloads are what users simulate: named GPUs and models behind real routers.
@@ -111,24 +118,59 @@ func deploymentWorkloads(chat traceSource) []workload {
 		{name: "llama-kv-router-logged", settings: llama(kvRouter), relativeTo: "llama-kv-router"},
 		{name: "llama-cache-aware", settings: llama("cluster.router.mode=cache_aware", noLog), relativeTo: "llama"},
 		{name: "llama-llm-d", settings: llama("cluster.router.mode=llm_d", noLog), relativeTo: "llama"},
-		{name: "llama-llm-d-optimized", settings: llama("cluster.router={mode: llm_d, profile: optimized_baseline}", noLog), relativeTo: "llama"},
+		{
+			name:       "llama-llm-d-optimized",
+			settings:   llama("cluster.router={mode: llm_d, profile: optimized_baseline}", noLog),
+			relativeTo: "llama",
+		},
 		{name: "llama-least-loaded", settings: llama("cluster.router.mode=least_loaded", noLog), relativeTo: "llama"},
 		{
 			name: "llama-python", settings: llama(noLog), relativeTo: "llama-least-loaded",
 			flags: []string{"--policy=python3 examples/policies/least_loaded.py"}, env: []string{"PYTHONPATH=python"},
 		},
 		{name: "llama-offload", settings: llama(offload...)},
-		{name: "llama-offload-store", settings: llama(slices.Concat(offload, []string{sharedStore})...), relativeTo: "llama-offload"},
-		{name: "llama-offload-store-petabyte", settings: llama(slices.Concat(offload, []string{petabyteStore})...), relativeTo: "llama-offload"},
+		{
+			name:       "llama-offload-store",
+			settings:   llama(slices.Concat(offload, []string{sharedStore})...),
+			relativeTo: "llama-offload",
+		},
+		{
+			name:       "llama-offload-store-petabyte",
+			settings:   llama(slices.Concat(offload, []string{petabyteStore})...),
+			relativeTo: "llama-offload",
+		},
 		{name: "llama-buckets", settings: llama(slices.Concat(offload, buckets)...)},
 		{name: "llama-pools", settings: llama(pdPools...)},
 		{name: "llama-pools-kv-router", settings: append(llama(pdPools...), kvRouter, noLog)},
-		{name: "llama-70b-stages", settings: modelSettings("llama-3.3-70b", "h200-sxm", 2, "engine.pipeline_parallel_size=2"), relativeTo: "llama"},
-		{name: "deepseek-v3-ranks", settings: modelSettings("deepseek-v3", "h200-sxm", 1, "engine.dp_size=8", sglang), relativeTo: "deepseek-v3"},
+		{
+			name:       "llama-70b-stages",
+			settings:   modelSettings("llama-3.3-70b", "h200-sxm", 2, "engine.pipeline_parallel_size=2"),
+			relativeTo: "llama",
+		},
+		{
+			name:       "deepseek-v3-ranks",
+			settings:   modelSettings("deepseek-v3", "h200-sxm", 1, "engine.dp_size=8", sglang),
+			relativeTo: "deepseek-v3",
+		},
 		{name: "llama-drafts", settings: llama(speculativeSetting("eagle", eagleRates)), relativeTo: "llama"},
-		{name: "llama-scaling", settings: llama("cluster.scaling={policy: slo, min: 8, max: 8, interval_ms: 10000}", "sla.ttft_ms=1000"), relativeTo: "llama"},
-		{name: "16-runs", settings: poolSettings(referenceRules, 8, "sla.ttft_ms=1000"), maxInstances: 16, oneByOne: true, relativeTo: "chat"},
-		{name: "fleet-of-16-sizes", settings: poolSettings(referenceRules, 8, "sla.ttft_ms=1000"), maxInstances: 16, relativeTo: "16-runs"},
+		{
+			name:       "llama-scaling",
+			settings:   llama("cluster.scaling={policy: slo, min: 8, max: 8, interval_ms: 10000}", "sla.ttft_ms=1000"),
+			relativeTo: "llama",
+		},
+		{
+			name:         "16-runs",
+			settings:     poolSettings(referenceRules, 8, "sla.ttft_ms=1000"),
+			maxInstances: 16,
+			oneByOne:     true,
+			relativeTo:   "chat",
+		},
+		{
+			name:         "fleet-of-16-sizes",
+			settings:     poolSettings(referenceRules, 8, "sla.ttft_ms=1000"),
+			maxInstances: 16,
+			relativeTo:   "16-runs",
+		},
 	}
 
 	for i := range list {
@@ -144,11 +186,18 @@ func deploymentWorkloads(chat traceSource) []workload {
 // hybridWorkloads are models with sliding windows or recurrent states, against a dense one.
 func hybridWorkloads(chat traceSource) (list []workload) {
 	for _, backend := range []string{"vllm", "sglang"} {
-		settingsFor := func(model string) []string { return modelSettings(model, "h200-sxm", 2, "engine.backend="+backend) }
+		settingsFor := func(model string) []string {
+			return modelSettings(model, "h200-sxm", 2, "engine.backend="+backend)
+		}
 		dense := "dense-" + backend
 		list = append(list, workload{name: dense, trace: chat, settings: settingsFor("qwen3-32b")})
 		for _, model := range []string{"gpt-oss-120b", "gemma-4-31b", "qwen3.6-35b-a3b", "nemotron-3-nano-30b-a3b"} {
-			list = append(list, workload{name: "hybrid-" + model + "-" + backend, trace: chat, settings: settingsFor(model), relativeTo: dense})
+			list = append(list, workload{
+				name:       "hybrid-" + model + "-" + backend,
+				trace:      chat,
+				settings:   settingsFor(model),
+				relativeTo: dense,
+			})
 		}
 	}
 	return list
@@ -160,7 +209,11 @@ func growthWorkloads() []workload {
 	few := uniformTrace(20_000, 2000, 40, 5)
 	const leastOf1000 = "cluster={num_instances: 1000, router: {mode: least_tokens}}"
 	paired := func(n int) []string {
-		return llama("cluster.num_instances=null", "cluster.prefill.num_instances="+strconv.Itoa(n), "cluster.decode.num_instances="+strconv.Itoa(n))
+		return llama(
+			"cluster.num_instances=null",
+			"cluster.prefill.num_instances="+strconv.Itoa(n),
+			"cluster.decode.num_instances="+strconv.Itoa(n),
+		)
 	}
 
 	// 1,000 faults of 200 ms: hangs and slowdowns, with 0, 10 and 334 crashes among them.
@@ -170,28 +223,93 @@ func growthWorkloads() []workload {
 
 	return []workload{
 		{name: "uniform-10k-vllm", trace: short, settings: poolSettings(vllmRules, 8), relativeTo: "uniform-10k"},
-		{name: "uniform-10k-ranks", trace: short, settings: poolSettings(referenceRules, 1, "engine.dp_size=8"), relativeTo: "uniform-10k"},
-		{name: "uniform-100k", trace: large, settings: poolSettings(referenceRules, 64), want: summaryMetrics{87990.30067900053, 8743.233021406422, 0}, relativeTo: "uniform-10k"},
-		{name: "uniform-100k-one-thread", trace: large, settings: poolSettings(referenceRules, 64), env: []string{"GOMAXPROCS=1"},
-			want: summaryMetrics{87990.30067900053, 8743.233021406422, 0}, relativeTo: "uniform-100k"},
+		{
+			name:       "uniform-10k-ranks",
+			trace:      short,
+			settings:   poolSettings(referenceRules, 1, "engine.dp_size=8"),
+			relativeTo: "uniform-10k",
+		},
+		{
+			name:       "uniform-100k",
+			trace:      large,
+			settings:   poolSettings(referenceRules, 64),
+			want:       summaryMetrics{87990.30067900053, 8743.233021406422, 0},
+			relativeTo: "uniform-10k",
+		},
+		{
+			name:       "uniform-100k-one-thread",
+			trace:      large,
+			settings:   poolSettings(referenceRules, 64),
+			env:        []string{"GOMAXPROCS=1"},
+			want:       summaryMetrics{87990.30067900053, 8743.233021406422, 0},
+			relativeTo: "uniform-100k",
+		},
 		{name: "uniform-100k-faults", trace: large, settings: faults("faults.csv.gz"), relativeTo: "uniform-100k"},
-		{name: "uniform-100k-10-crashes", trace: large, settings: faults("few-crashes.csv.gz"), relativeTo: "uniform-100k"},
-		{name: "uniform-100k-334-crashes", trace: large, settings: faults("crashes.csv.gz"), relativeTo: "uniform-100k"},
-		{name: "uniform-1m", trace: uniformTrace(1_000_000, 512, 512, 1), settings: poolSettings(referenceRules, 64), relativeTo: "uniform-100k"},
-		{name: "closed-loop", trace: uniformTrace(1000, 1024, 128, 0), settings: poolSettings(referenceRules, 1, "arrival.mode=concurrency", "arrival.concurrency=16"),
-			want: summaryMetrics{74834.50896799992, 143.60551515299932, 0}},
-		{name: "outputs-64", trace: uniformTrace(1000, 512, 64, 40), settings: poolSettings(referenceRules, 1), want: summaryMetrics{durationMs: 40380.64532499993}},
+		{
+			name:       "uniform-100k-10-crashes",
+			trace:      large,
+			settings:   faults("few-crashes.csv.gz"),
+			relativeTo: "uniform-100k",
+		},
+		{
+			name:       "uniform-100k-334-crashes",
+			trace:      large,
+			settings:   faults("crashes.csv.gz"),
+			relativeTo: "uniform-100k",
+		},
+		{
+			name:       "uniform-1m",
+			trace:      uniformTrace(1_000_000, 512, 512, 1),
+			settings:   poolSettings(referenceRules, 64),
+			relativeTo: "uniform-100k",
+		},
+		{
+			name:     "closed-loop",
+			trace:    uniformTrace(1000, 1024, 128, 0),
+			settings: poolSettings(referenceRules, 1, "arrival.mode=concurrency", "arrival.concurrency=16"),
+			want:     summaryMetrics{74834.50896799992, 143.60551515299932, 0},
+		},
+		{
+			name:     "outputs-64",
+			trace:    uniformTrace(1000, 512, 64, 40),
+			settings: poolSettings(referenceRules, 1),
+			want:     summaryMetrics{durationMs: 40380.64532499993},
+		},
 		{name: "outputs-4096", trace: uniformTrace(1000, 512, 4096, 40), settings: poolSettings(referenceRules, 1),
 			want: summaryMetrics{durationMs: 479208.2456779982}, relativeTo: "outputs-64"},
 		{name: "instances-10", trace: few, settings: llama("cluster.num_instances=10")},
 		{name: "instances-1000", trace: few, settings: llama("cluster.num_instances=1000"), relativeTo: "instances-10"},
-		{name: "instances-10-offload", trace: few, settings: llama("cluster.num_instances=10", "cluster.cache.l1_gib=64")},
-		{name: "instances-1000-offload", trace: few, settings: llama("cluster.num_instances=1000", "cluster.cache.l1_gib=64"), relativeTo: "instances-10-offload"},
-		{name: "instances-1000-offload-store", trace: few, settings: llama("cluster.num_instances=1000", "cluster.cache.l1_gib=64", petabyteStore), relativeTo: "instances-1000-offload"},
+		{
+			name:     "instances-10-offload",
+			trace:    few,
+			settings: llama("cluster.num_instances=10", "cluster.cache.l1_gib=64"),
+		},
+		{
+			name:       "instances-1000-offload",
+			trace:      few,
+			settings:   llama("cluster.num_instances=1000", "cluster.cache.l1_gib=64"),
+			relativeTo: "instances-10-offload",
+		},
+		{
+			name:       "instances-1000-offload-store",
+			trace:      few,
+			settings:   llama("cluster.num_instances=1000", "cluster.cache.l1_gib=64", petabyteStore),
+			relativeTo: "instances-1000-offload",
+		},
 		{name: "instances-10-pools", trace: few, settings: paired(10)},
 		{name: "instances-1000-pools", trace: few, settings: paired(1000), relativeTo: "instances-10-pools"},
-		{name: "instances-1000-least-tokens", trace: few, settings: llama(leastOf1000, noLog), relativeTo: "instances-1000"},
-		{name: "instances-1000-logged", trace: few, settings: llama(leastOf1000), relativeTo: "instances-1000-least-tokens"},
+		{
+			name:       "instances-1000-least-tokens",
+			trace:      few,
+			settings:   llama(leastOf1000, noLog),
+			relativeTo: "instances-1000",
+		},
+		{
+			name:       "instances-1000-logged",
+			trace:      few,
+			settings:   llama(leastOf1000),
+			relativeTo: "instances-1000-least-tokens",
+		},
 	}
 }
 
@@ -209,9 +327,16 @@ func scaleWorkloads(chat traceSource) []workload {
 // populationWorkloads show how cost follows the users and the time. Each instance has 25 users.
 func populationWorkloads() []workload {
 	newWorkload := func(name string, users, windowS int, against string, more ...string) workload {
-		settings := llama("arrival.users="+strconv.Itoa(users), "cluster.num_instances="+strconv.Itoa(users/25), "metrics.window_s="+strconv.Itoa(windowS),
+		settings := llama("arrival.users="+strconv.Itoa(users),
+			"cluster.num_instances="+strconv.Itoa(users/25), "metrics.window_s="+strconv.Itoa(windowS),
 			"cluster.router.mode=session_affinity", noLog)
-		return workload{name: name, trace: agentTrace(), numUsers: users, relativeTo: against, settings: slices.Concat(settings, more)}
+		return workload{
+			name:       name,
+			trace:      agentTrace(),
+			numUsers:   users,
+			relativeTo: against,
+			settings:   slices.Concat(settings, more),
+		}
 	}
 	return []workload{
 		newWorkload("users-200", 200, 1800, ""),
@@ -225,13 +350,19 @@ func populationWorkloads() []workload {
 // longOutputWorkloads show that a generated block costs the same, however long the session before it is.
 func longOutputWorkloads() []workload {
 	newWorkload := func(name, against string, more ...string) workload {
-		return workload{name: name, trace: reasoningTrace(), relativeTo: against, settings: llama(append(more, noLog)...)}
+		return workload{
+			name:       name,
+			trace:      reasoningTrace(),
+			relativeTo: against,
+			settings:   llama(append(more, noLog)...),
+		}
 	}
 	return []workload{
 		newWorkload("reasoning", ""),
 		newWorkload("reasoning-kv-router", "reasoning", kvRouter),
 		newWorkload("reasoning-offload", "reasoning", "cluster.num_instances=2", hostCache),
-		newWorkload("reasoning-offload-pools", "reasoning-offload", "cluster.num_instances=null", "cluster.prefill.num_instances=1", "cluster.decode.num_instances=2", hostCache),
+		newWorkload("reasoning-offload-pools", "reasoning-offload", "cluster.num_instances=null",
+			"cluster.prefill.num_instances=1", "cluster.decode.num_instances=2", hostCache),
 	}
 }
 
@@ -239,15 +370,30 @@ func longOutputWorkloads() []workload {
 func depthWorkloads() (list []workload) {
 	// A variant is a name, followed by its settings.
 	for _, variant := range [][]string{
-		{"vllm"}, {"sglang", sglang}, {"kv-router", kvRouter}, {"estimated-ttft", "cluster.router.mode=estimated_ttft"},
-		{"cache-aware", "cluster.router.mode=cache_aware"}, {"llm-d", "cluster.router.mode=llm_d"}, append([]string{"offload"}, offload...),
+		{"vllm"},
+		{"sglang", sglang},
+		{"kv-router", kvRouter},
+		{"estimated-ttft", "cluster.router.mode=estimated_ttft"},
+		{"cache-aware", "cluster.router.mode=cache_aware"},
+		{"llm-d", "cluster.router.mode=llm_d"},
+		append([]string{"offload"}, offload...),
 	} {
 		name, settings := variant[0], llama(append(variant[1:], "cluster.num_instances=4", noLog)...)
 		list = append(list,
 			workload{name: "queue-2k-" + name, trace: uniformTrace(2000, 2000, 40, 0.5), settings: settings},
-			workload{name: "queue-20k-" + name, trace: uniformTrace(20_000, 2000, 40, 0.5), settings: settings, relativeTo: "queue-2k-" + name},
+			workload{
+				name:       "queue-20k-" + name,
+				trace:      uniformTrace(20_000, 2000, 40, 0.5),
+				settings:   settings,
+				relativeTo: "queue-2k-" + name,
+			},
 			workload{name: "turns-20-" + name, trace: sessionTrace(20), settings: settings},
-			workload{name: "turns-2000-" + name, trace: sessionTrace(2000), settings: settings, relativeTo: "turns-20-" + name},
+			workload{
+				name:       "turns-2000-" + name,
+				trace:      sessionTrace(2000),
+				settings:   settings,
+				relativeTo: "turns-20-" + name,
+			},
 		)
 	}
 	return list

@@ -31,7 +31,7 @@ func (in *Instance) AdvanceTo(tMs float64) error {
 		}
 
 		eventMs, passEnds := in.nextEventMs()
-		if eventMs > tMs || eventMs == tMs && !passEnds { // a submission at tMs waits for Start
+		if eventMs > tMs || (eventMs == tMs && !passEnds) { // a submission at tMs waits for Start
 			break
 		}
 

@@ -179,7 +179,9 @@ func (d *delayedView) Bucket() *routing.Bucket { return &d.bucket.Bucket }
 func (d *delayedView) Counts() routing.Counts { return d.state().counts }
 
 // DrainMs implements [routing.BucketView].
-func (d *delayedView) DrainMs() (float64, bool) { return d.bucket.drainMs(d.state().prefillTokens) }
+func (d *delayedView) DrainMs() (float64, bool) {
+	return d.bucket.drainMs(d.state().prefillTokens)
+}
 
 // AgeMs implements [routing.BucketView].
 func (d *delayedView) AgeMs() float64 { return d.delayMs }

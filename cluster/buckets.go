@@ -58,7 +58,13 @@ type ServiceSetup struct {
 // NewBuckets returns a service over pools, given in order of bucket id. For a [Pair], pass its
 // prefill pool.
 func NewBuckets(ranges []routing.Bucket, pools []*Cluster, setup ServiceSetup) *Buckets {
-	b := &Buckets{router: setup.Router, ledger: setup.Ledger, writeDecision: setup.Log, modes: setup.Modes, viewDelayMs: setup.ViewDelayMs}
+	b := &Buckets{
+		router:        setup.Router,
+		ledger:        setup.Ledger,
+		writeDecision: setup.Log,
+		modes:         setup.Modes,
+		viewDelayMs:   setup.ViewDelayMs,
+	}
 	for i, c := range pools {
 		bucket := &bucket{Bucket: ranges[i], Cluster: c, service: c, pools: []*Cluster{c}}
 		if c.pair != nil {

@@ -181,7 +181,11 @@ func NewBucket(instances []*Instance, setup Setup) (*Cluster, error) {
 	for i := range instances {
 		instances[i].placementNeeds = placement.Needs()
 		instances[i].lifecycle.isRegistered = true
-		placement.Topology(routing.Change{State: routing.Ready, Worker: int32(i), Targets: instances[i].targets()}, 0, nil)
+		placement.Topology(
+			routing.Change{State: routing.Ready, Worker: int32(i), Targets: instances[i].targets()},
+			0,
+			nil,
+		)
 	}
 	placement.Settled(0, nil)
 	return c, nil
@@ -205,7 +209,9 @@ func (c *Cluster) Kept() int { return len(c.queuedByRow) + len(c.parkedRequests)
 
 // checkChoice returns an error if the chosen target does not exist or is not ready.
 func (c *Cluster) checkChoice(choice routing.Choice) error {
-	if choice.Target >= 0 && int(choice.Target) < c.view.Len() && c.isReady(int(choice.Target)/c.dpSize) {
+	if choice.Target >= 0 &&
+		int(choice.Target) < c.view.Len() &&
+		c.isReady(int(choice.Target)/c.dpSize) {
 		return nil
 	}
 	return fmt.Errorf("request row %d: the placement of bucket %d chose target %d of %d",
@@ -248,7 +254,10 @@ func (c *Cluster) submit(choice routing.Choice, r *routing.Request, e *engine.Re
 
 	frontMs := c.frontMs
 	if c.front != nil {
-		frontMs = c.front.For(e.Tokenized).At(e.Row, in.inbound.burst.addPrompt(e.InputTokens, nowMs))
+		frontMs = c.front.For(e.Tokenized).At(
+			e.Row,
+			in.inbound.burst.addPrompt(e.InputTokens, nowMs),
+		)
 	}
 	delayMs := choice.DelayMs + frontMs + c.preprocessImages(in, e, nowMs+choice.DelayMs)
 

@@ -16,7 +16,8 @@ import (
 // recordLoss records in a request's row that the request is on a dead instance.
 func (in *Instance) recordLoss(rowID int32, willRetry bool, nowMs float64) {
 	row := in.ledger.Row(rowID)
-	row.Lose(in.id, nowMs, willRetry, &in.timeline.passLog, in.wantedGaps(), in.ledger.KeepTokens)
+	row.Lose(in.id, nowMs, willRetry, &in.timeline.passLog,
+		in.wantedGaps(), in.ledger.KeepTokens)
 	if in.partsMeter != nil {
 		in.partsMeter.undoPreemption(rowID, &row.Parts, nowMs)
 		row.LoseParts(in.partsMeter.mark(nowMs))

@@ -17,7 +17,8 @@ import (
 // set.
 func recordUndeclaredRead(err *error, method, need string) {
 	if *err == nil {
-		*err = fmt.Errorf("the router calls %s but does not declare routing.%s: add it to the router's needs", method, need)
+		*err = fmt.Errorf("the router calls %s but does not declare routing.%s: add it to the router's needs",
+			method, need)
 	}
 }
 

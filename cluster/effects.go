@@ -49,7 +49,8 @@ func (in *Instance) applyEffects(nowMs float64) {
 		case engine.Tokens: // N tokens, one in each pass
 			row.Tokens(event.Pass, event.N)
 		case engine.Burst: // N tokens in one pass, as with speculative decoding
-			row.Burst(event.Pass, event.N, event.Drafted, event.Accepted, &in.timeline.passLog, in.ledger.KeepTokens)
+			row.Burst(event.Pass, event.N, event.Drafted, event.Accepted,
+				&in.timeline.passLog, in.ledger.KeepTokens)
 		case engine.Discarded:
 			in.timeline.passLog.Discard(event.Pass)
 		case engine.Finished:
@@ -74,7 +75,8 @@ func (in *Instance) endRequest(rowID int32, status metrics.Status, reason string
 		return
 	}
 
-	row.End(status, in.withPoolName(reason), atMs, &in.timeline.passLog, in.wantedGaps(), in.ledger.KeepTokens)
+	row.End(status, in.withPoolName(reason), atMs, &in.timeline.passLog,
+		in.wantedGaps(), in.ledger.KeepTokens)
 	in.queueNotice(routing.Ends, engine.Finished, rowID)
 	if status == metrics.Completed && row.OutputTokens < row.RequestedTokens {
 		row.Reason = metrics.ContextClipped
@@ -96,7 +98,13 @@ func (in *Instance) queueNotice(need routing.Needs, kind engine.Kind, row int32)
 func (in *Instance) noticeOf(kind engine.Kind, row int32) routing.Notice {
 	r := in.ledger.Row(row)
 	_, rank := r.Seat(in.role)
-	notice := routing.Notice{Kind: kind, Row: row, Target: in.targetOf(*rank), CachedTokens: r.CachedTokens, OutputTokens: r.OutputTokens}
+	notice := routing.Notice{
+		Kind:         kind,
+		Row:          row,
+		Target:       in.targetOf(*rank),
+		CachedTokens: r.CachedTokens,
+		OutputTokens: r.OutputTokens,
+	}
 	if r.Admissions == 0 {
 		notice.CachedTokens = -1
 	}

@@ -21,7 +21,12 @@ func (f *Fleet) scheduleFaults(faults []fleet.Fault) {
 		}
 
 		p := f.pools[i]
-		f.timers = append(f.timers, fleetTimer{*fault.AtMs, faultBegins, p, func() { p.injectFault(&fault) }})
+		f.timers = append(f.timers, fleetTimer{
+			*fault.AtMs,
+			faultBegins,
+			p,
+			func() { p.injectFault(&fault) },
+		})
 		if losesRequests(&fault) {
 			p.bucket.keepsRetryCopies = true
 			p.mayCrash[int32(*fault.Instance)] = true
@@ -29,12 +34,14 @@ func (f *Fleet) scheduleFaults(faults []fleet.Fault) {
 	}
 
 	f.numPendingFaults = len(f.timers)
-	slices.SortStableFunc(f.timers, func(a, b fleetTimer) int { return cmp.Compare(b.atMs, a.atMs) })
+	slices.SortStableFunc(f.timers, func(a, b fleetTimer) int {
+		return cmp.Compare(b.atMs, a.atMs)
+	})
 }
 
 // losesRequests reports whether a fault loses the requests of its instance: a crash, or a hang that never ends.
 func losesRequests(f *fleet.Fault) bool {
-	return f.Kind == fleet.Crash || f.Kind == fleet.Hang && f.ForMs == nil
+	return f.Kind == fleet.Crash || (f.Kind == fleet.Hang && f.ForMs == nil)
 }
 
 // Fail injects a fault at an instant that has been settled; its AtMs is ignored. It needs
@@ -54,7 +61,8 @@ func (f *Fleet) Fail(fault fleet.Fault, nowMs float64) error {
 	p := f.pools[i]
 	if fault.Kind != fleet.Restart {
 		if in := p.findInstance(*fault.Instance); in != nil && in.faults.active != nil {
-			return usererr.New("instance %d cannot have another fault, because its %s fault is not over", in.id, in.faults.active.Kind).
+			return usererr.New("instance %d cannot have another fault, because its %s fault is not over",
+				in.id, in.faults.active.Kind).
 				Remedy("Choose another instance, or wait until that fault has ended.")
 		}
 	}
@@ -65,7 +73,9 @@ func (f *Fleet) Fail(fault fleet.Fault, nowMs float64) error {
 
 // findInstance returns the instance with an id, or nil if it is gone or was never started.
 func (p *managedPool) findInstance(id int) *Instance {
-	if id >= len(p.instances) || p.instances[id] == nil || p.instances[id].lifecycle.state == fleet.Gone {
+	if id >= len(p.instances) ||
+		p.instances[id] == nil ||
+		p.instances[id].lifecycle.state == fleet.Gone {
 		return nil
 	}
 	return p.instances[id]

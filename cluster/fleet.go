@@ -90,7 +90,13 @@ func NewFleet(b *Buckets, setup FleetSetup) (*Fleet, error) {
 	f := &Fleet{service: b, onOrder: setup.Orders, stopsEachPass: b.viewDelayMs > 0}
 	for _, bucket := range b.buckets {
 		for _, c := range bucket.pools {
-			f.pools = append(f.pools, &managedPool{Cluster: c, fleet: f, index: int32(len(f.pools)), bucket: bucket, mayCrash: map[int32]bool{}})
+			f.pools = append(f.pools, &managedPool{
+				Cluster:  c,
+				fleet:    f,
+				index:    int32(len(f.pools)),
+				bucket:   bucket,
+				mayCrash: map[int32]bool{},
+			})
 		}
 	}
 	if len(setup.Pools) != len(f.pools) {
@@ -147,7 +153,8 @@ func (f *Fleet) NextMs() float64 {
 // Act begins and ends the faults and start-ups that are due.
 func (f *Fleet) Act(nowMs float64) error {
 	f.nowMs = nowMs
-	for n := len(f.timers); n > 0 && f.timers[n-1].atMs <= nowMs && f.err == nil; n = len(f.timers) {
+	for n := len(f.timers); n > 0 && f.timers[n-1].atMs <= nowMs &&
+		f.err == nil; n = len(f.timers) {
 		t := f.timers[n-1]
 		f.timers = f.timers[:n-1]
 		if t.phase == faultBegins {
@@ -221,7 +228,11 @@ func Uses(s Service) (uses []metrics.Use) {
 		uses = append(uses, in.Use())
 	}
 	slices.SortFunc(uses, func(a, b metrics.Use) int {
-		return cmp.Or(cmp.Compare(a.Bucket, b.Bucket), cmp.Compare(a.Pool, b.Pool), cmp.Compare(a.Instance, b.Instance))
+		return cmp.Or(
+			cmp.Compare(a.Bucket, b.Bucket),
+			cmp.Compare(a.Pool, b.Pool),
+			cmp.Compare(a.Instance, b.Instance),
+		)
 	})
 	return uses
 }

@@ -34,7 +34,9 @@ func (q *handoffQueue) queueEvent(e *engine.Event) {
 
 // deferAction keeps an action until the pass ends, behind the other actions for the same rank.
 func (q *handoffQueue) deferAction(a handoffAction) {
-	index := sort.Search(len(q.deferredActions), func(i int) bool { return q.deferredActions[i].rank > a.rank })
+	index := sort.Search(len(q.deferredActions), func(i int) bool {
+		return q.deferredActions[i].rank > a.rank
+	})
 	q.deferredActions = slices.Insert(q.deferredActions, index, a)
 }
 
@@ -111,7 +113,12 @@ func (in *Instance) applyHandoff(e *engine.Event, h *metrics.Handoff, nowMs floa
 	case engine.Held:
 		h.HeldMs = in.timeline.passLog.End(e.Pass)
 		// A scaling policy needs to know whether the prefill had the instance to itself.
-		h.PrefillAlone = in.lifecycle.hasScaler() && in.scalingMeter.recordDeparture(in.runsOtherRequests(e.Row), in.ledger.Row(e.Row).AdmitMs, h.HeldMs)
+		h.PrefillAlone = in.lifecycle.hasScaler() &&
+			in.scalingMeter.recordDeparture(
+				in.runsOtherRequests(e.Row),
+				in.ledger.Row(e.Row).AdmitMs,
+				h.HeldMs,
+			)
 		in.queueNotice(routing.FirstToken, engine.First, e.Row)
 		in.handoffQueue.queueEvent(e)
 	case engine.Reserved:

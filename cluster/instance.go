@@ -262,9 +262,15 @@ func (in *Instance) Sample(nowMs float64) (metrics.Sample, error) {
 
 	l := in.Load(nowMs)
 	s := metrics.Sample{
-		TimeMs: nowMs, Bucket: in.bucketID, Instance: in.id, Pool: in.role, State: in.lifecycle.state.String(),
-		Queue: int32(l.Waiting + in.inbound.transitTimes.countAt(nowMs)), Running: int32(l.Running),
-		KVUsed: int32(l.BlocksUsed), KVTotal: int32(l.BlocksTotal),
+		TimeMs:   nowMs,
+		Bucket:   in.bucketID,
+		Instance: in.id,
+		Pool:     in.role,
+		State:    in.lifecycle.state.String(),
+		Queue:    int32(l.Waiting + in.inbound.transitTimes.countAt(nowMs)),
+		Running:  int32(l.Running),
+		KVUsed:   int32(l.BlocksUsed),
+		KVTotal:  int32(l.BlocksTotal),
 	}
 	s.BusyFraction = in.sampleMeter.read(&in.timeline, nowMs)
 

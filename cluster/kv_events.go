@@ -112,14 +112,17 @@ func (x *eventIndex) flush(in *Instance, nowMs float64) {
 // Neighbouring events are merged first, which saves walks through the index.
 func (x *eventIndex) deliverEvents(in *Instance, nowMs float64) {
 	outbox := &in.blockFeed.outbox
-	for ; outbox.numSent < len(outbox.events) && outbox.events[outbox.numSent].Pass < in.timeline.numCompleted; outbox.numSent++ {
+	for ; outbox.numSent < len(outbox.events) &&
+		outbox.events[outbox.numSent].Pass < in.timeline.numCompleted; outbox.numSent++ {
 		outbox.events[outbox.numSent].dueMs = in.timeline.passLog.End(outbox.events[outbox.numSent].Pass) + x.lagMs
 	}
 
 	numApplied := 0
 	for ; numApplied < outbox.numSent && outbox.events[numApplied].dueMs <= nowMs; numApplied++ {
 		e := &outbox.events[numApplied]
-		if numApplied+1 < outbox.numSent && outbox.events[numApplied+1].dueMs <= nowMs && mergeAdjacent(&outbox.events[numApplied+1].BlockEvent, &e.BlockEvent) {
+		if numApplied+1 < outbox.numSent &&
+			outbox.events[numApplied+1].dueMs <= nowMs &&
+			mergeAdjacent(&outbox.events[numApplied+1].BlockEvent, &e.BlockEvent) {
 			continue
 		}
 		if target := in.targetOf(e.Rank); e.Kind == engine.Stored {

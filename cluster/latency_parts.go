@@ -50,7 +50,9 @@ func (m *partsMeter) meterEvent(t *timeline, e *engine.Event, row *metrics.Row, 
 		row.Parts.Admit(m.mark(nowMs))
 	case engine.Preempted: // the request still takes part in the passes in flight
 		atMs := max(nowMs, t.endMs)
-		m.pendingPreemptions = slices.DeleteFunc(m.pendingPreemptions, func(p pendingPreemption) bool { return p.atMs <= nowMs })
+		m.pendingPreemptions = slices.DeleteFunc(m.pendingPreemptions, func(p pendingPreemption) bool {
+			return p.atMs <= nowMs
+		})
 		m.pendingPreemptions = append(m.pendingPreemptions, pendingPreemption{e.Row, atMs, row.Parts})
 		row.Parts.Preempt(m.mark(atMs))
 	case engine.Finished:
@@ -128,7 +130,8 @@ func addImages(p *latency.Pass, chunk engine.Share, r *metrics.Row) {
 	if r.Images == nil {
 		return
 	}
-	p.AddImages(int64(chunk.New), int64(chunk.Before), r.Images.Count, r.Images.Tokens, r.InputTokens)
+	p.AddImages(int64(chunk.New), int64(chunk.Before),
+		r.Images.Count, r.Images.Tokens, r.InputTokens)
 	if chunk.Before == r.CachedTokens { // the scheduler unpacks all images with the first chunk
 		p.ImageUnpacked = int64(r.Images.Tokens)
 	}

@@ -33,7 +33,7 @@ func (s *loadKey) before(other *loadKey) bool {
 	if s.count != other.count {
 		return s.count < other.count
 	}
-	return s.load < other.load || s.load == other.load && s.target < other.target
+	return s.load < other.load || (s.load == other.load && s.target < other.target)
 }
 
 // Lowest implements [routing.Ordered].

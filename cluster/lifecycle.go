@@ -30,7 +30,9 @@ type lifecycle struct {
 }
 
 // hasScaler reports whether a scaling policy watches the instance's bucket.
-func (l *lifecycle) hasScaler() bool { return l.pool != nil && len(l.pool.bucket.trafficWindows) > 0 }
+func (l *lifecycle) hasScaler() bool {
+	return l.pool != nil && len(l.pool.bucket.trafficWindows) > 0
+}
 
 // setRoutingState records the state that the placement is to be told, and reports whether the placement believed
 // otherwise.

@@ -22,7 +22,9 @@ type passReporter struct {
 }
 
 // reportPasses reports back-to-back passes that begin at startMs.
-func (r *passReporter) reportPasses(in *Instance, first *latency.Pass, peers []latency.Pass, startMs float64, ends []float64) {
+func (r *passReporter) reportPasses(
+	in *Instance, first *latency.Pass, peers []latency.Pass, startMs float64, ends []float64,
+) {
 	// A scaling policy sees only the last of the passes.
 	if in.lifecycle.hasScaler() {
 		_, work := busiestRank(first, peers)

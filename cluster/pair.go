@@ -71,13 +71,17 @@ func NewPair(prefill, decode *Cluster, s PairSetup) (*Pair, error) {
 	_, receives := decode.instances[0].ranks[0].(engine.Destination)
 	rolesFit := prefill.role == metrics.PrefillPool && decode.role == metrics.DecodePool
 	if !sends || !receives || !rolesFit {
-		return nil, errors.New("P/D disaggregation needs a prefill pool and a decode pool whose engine supports KV transfer")
+		return nil, errors.New(
+			"P/D disaggregation needs a prefill pool and a decode pool whose engine supports KV transfer")
 	}
 
 	prefill.pair = &Pair{
 		PairSetup: s, prefill: prefill, decode: decode, handoffByRow: map[int32]*pendingHandoff{},
 		instances: slices.Concat(prefill.instances, decode.instances),
-		links:     [2]linkSet{newLinkSet(s.Links[0], prefill.dpSize), newLinkSet(s.Links[1], decode.dpSize)},
+		links: [2]linkSet{
+			newLinkSet(s.Links[0], prefill.dpSize),
+			newLinkSet(s.Links[1], decode.dpSize),
+		},
 	}
 	return prefill.pair, nil
 }
@@ -139,7 +143,8 @@ func (p *Pair) Settle(nowMs float64, ended func(Ended)) error {
 	}
 
 	err := p.poll()
-	for ; len(p.transfers) > 0 && p.transfers[0].transferEndMs <= nowMs; p.transfers = p.transfers[1:] {
+	for ; len(p.transfers) > 0 &&
+		p.transfers[0].transferEndMs <= nowMs; p.transfers = p.transfers[1:] {
 		p.recordEvent(p.transfers[0], handoff.Transferred)
 	}
 
@@ -261,7 +266,8 @@ func (p *Pair) withdraw(h *pendingHandoff) (err error) {
 		err = p.decode.Cancel(h.request.Row, h.row.Status, h.row.Reason, p.nowMs)
 	}
 	if h.inPrefill && !h.Reached(handoff.Held) {
-		err = cmp.Or(err, p.prefill.Cancel(h.request.Row, h.row.Status, h.row.Reason, p.nowMs))
+		err = cmp.Or(err,
+			p.prefill.Cancel(h.request.Row, h.row.Status, h.row.Reason, p.nowMs))
 		p.pollPools() // a zero-length pass may just have ended
 	}
 

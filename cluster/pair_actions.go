@@ -83,14 +83,19 @@ func (p *Pair) startTransfer(h *pendingHandoff) {
 	}
 
 	index, _ := slices.BinarySearchFunc(p.transfers, h, func(a, b *pendingHandoff) int {
-		return cmp.Or(cmp.Compare(a.transferEndMs, b.transferEndMs), cmp.Compare(a.request.Row, b.request.Row))
+		return cmp.Or(
+			cmp.Compare(a.transferEndMs, b.transferEndMs),
+			cmp.Compare(a.request.Row, b.request.Row),
+		)
 	})
 	p.transfers = slices.Insert(p.transfers, index, h)
 }
 
 // runBetweenPasses runs an action on the request's rank in a pool. If the instance is in
 // the middle of a pass, the action waits for its end.
-func (p *Pair) runBetweenPasses(c *Cluster, action handoffAction, do func(*pendingHandoff, engine.Rank, *engine.Effects)) error {
+func (p *Pair) runBetweenPasses(
+	c *Cluster, action handoffAction, do func(*pendingHandoff, engine.Rank, *engine.Effects),
+) error {
 	i, rank := action.handoff.row.Seat(c.role)
 	in := c.instances[*i]
 	c.markChanged(int(*i))
@@ -103,7 +108,9 @@ func (p *Pair) runBetweenPasses(c *Cluster, action handoffAction, do func(*pendi
 		in.handoffQueue.deferAction(action)
 		return nil
 	}
-	in.changeRank(*rank, p.nowMs, func(r engine.Rank) { do(action.handoff, r, &in.effects) })
+	in.changeRank(*rank, p.nowMs, func(r engine.Rank) {
+		do(action.handoff, r, &in.effects)
+	})
 	return nil
 }
 

@@ -43,7 +43,9 @@ func (p *Pair) delayTransfers(in *Instance, ms float64) {
 			h.transferEndMs += ms
 		}
 	}
-	slices.SortStableFunc(p.transfers, func(a, b *pendingHandoff) int { return cmp.Compare(a.transferEndMs, b.transferEndMs) })
+	slices.SortStableFunc(p.transfers, func(a, b *pendingHandoff) int {
+		return cmp.Compare(a.transferEndMs, b.transferEndMs)
+	})
 }
 
 // abortHandoffs aborts the hand-offs that depend on a dead instance. It returns their requests and the
@@ -61,7 +63,9 @@ func (p *Pair) abortHandoffs(in *Instance) (lost []retryCopy, err error) {
 		}
 	}
 	// Sort the hand-offs, so that the order of the map does not reach the results.
-	slices.SortFunc(affected, func(a, b *pendingHandoff) int { return cmp.Compare(a.request.Row, b.request.Row) })
+	slices.SortFunc(affected, func(a, b *pendingHandoff) int {
+		return cmp.Compare(a.request.Row, b.request.Row)
+	})
 
 	for _, h := range affected {
 		isSource := in.role == metrics.PrefillPool
@@ -104,7 +108,9 @@ func (p *Pair) abort(h *pendingHandoff, dead *Instance) (err error) {
 	case otherPool == p.prefill && h.Reached(handoff.Held): // the prefill is done, and only its blocks are left
 		in := otherPool.instances[*id]
 		if !h.Reached(handoff.Released) {
-			in.changeRank(*rank, p.nowMs, func(r engine.Rank) { p.releaseBlocks(h, r, &in.effects) })
+			in.changeRank(*rank, p.nowMs, func(r engine.Rank) {
+				p.releaseBlocks(h, r, &in.effects)
+			})
 		}
 		in.queueNotice(routing.Ends, engine.Finished, row)
 		otherPool.markChanged(int(*id))

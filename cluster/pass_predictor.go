@@ -20,7 +20,13 @@ type passPredictor struct {
 }
 
 func newPassPredictor(e *Equipment, ranks int) passPredictor {
-	p := passPredictor{model: e.Model, pricer: latency.NewPricer(e.Model), phase: metrics.Aggregated, offloadMsPerToken: e.StoreMs, images: e.Images}
+	p := passPredictor{
+		model:             e.Model,
+		pricer:            latency.NewPricer(e.Model),
+		phase:             metrics.Aggregated,
+		offloadMsPerToken: e.StoreMs,
+		images:            e.Images,
+	}
 	if e.PricesOwnPhase {
 		p.phase = e.Pool
 	}
@@ -72,7 +78,9 @@ func (p *passPredictor) predictHypothetical(ranks []latency.Pass) (cost latency.
 
 // addPromptCosts adds the time to offload a pass's prompt tokens to the host memory, and to encode their images. The
 // ranks do both in parallel, so the slowest counts.
-func (p *passPredictor) addPromptCosts(cost latency.Duration, first *latency.Pass, peers []latency.Pass) latency.Duration {
+func (p *passPredictor) addPromptCosts(
+	cost latency.Duration, first *latency.Pass, peers []latency.Pass,
+) latency.Duration {
 	tokens := first.PrefillNew
 	for i := range peers {
 		tokens = max(tokens, peers[i].PrefillNew)

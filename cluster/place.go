@@ -30,7 +30,8 @@ func (c *Cluster) Place(r *routing.Request, e *engine.Request, nowMs float64) er
 // have been reset for r. bestPrefix returns the longest cached prefix anywhere, and is called only for the log.
 func (c *Cluster) place(r *routing.Request, e *engine.Request, bestPrefix func() int32, nowMs float64) error {
 	if int(r.Rank) >= c.dpSize {
-		return usererr.New("request %d asks for data-parallel rank %d, but the highest rank is %d", r.Row, r.Rank, c.dpSize-1)
+		return usererr.New("request %d asks for data-parallel rank %d, but the highest rank is %d",
+			r.Row, r.Rank, c.dpSize-1)
 	}
 
 	// Park the request if no instance is ready. A new request must not overtake the parked ones either.

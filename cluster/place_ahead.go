@@ -31,7 +31,8 @@ func PlaceAhead(s Service) *Ahead {
 			a.pools = append(a.pools, bucket.Cluster)
 		}
 	}
-	if len(a.pools) == 0 || slices.ContainsFunc(a.pools, func(c *Cluster) bool { return c.pair != nil || !c.routesStatelessly() }) {
+	if len(a.pools) == 0 ||
+		slices.ContainsFunc(a.pools, func(c *Cluster) bool { return c.pair != nil || !c.routesStatelessly() }) {
 		return nil
 	}
 

@@ -145,7 +145,8 @@ func (in *Instance) commitStretch(untilMs float64) bool {
 
 	n := p.passesBefore(t, untilMs)
 	in.engine.Skip(n) // the engine's state changes as if it had scheduled n passes
-	in.reporter.reportPasses(in, &p.stretch.First, p.stretch.Peers, t.markBusy(), p.endTimesMs[:n])
+	in.reporter.reportPasses(in, &p.stretch.First,
+		p.stretch.Peers, t.markBusy(), p.endTimesMs[:n])
 	in.predictor.commit(n)
 	p.moveTo(t, n)
 	in.tiers.collectEventsSince(in, t.numScheduled-n, t.nowMs)

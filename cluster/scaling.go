@@ -117,7 +117,9 @@ func (s *scalerState) tick(nowMs float64) error {
 	*traffic = fleet.Traffic{Completed: traffic.Completed[:0]}
 	if bucket := s.pools[0].bucket; s.nextTickMs <= nowMs {
 		s.nextTickMs = math.Inf(1)
-		bucket.trafficWindows = slices.DeleteFunc(bucket.trafficWindows, func(w *fleet.Traffic) bool { return w == traffic })
+		bucket.trafficWindows = slices.DeleteFunc(bucket.trafficWindows, func(w *fleet.Traffic) bool {
+			return w == traffic
+		})
 	}
 	return nil
 }

@@ -124,8 +124,15 @@ func (m *scalingMeter) recordEnd(p *managedPool, row *metrics.Row, othersRun boo
 	}
 	decoded := max(row.OutputTokens-1, 0)
 	completion := fleet.Completion{
-		InputTokens: row.InputTokens, CachedTokens: row.CachedTokens, OutputTokens: row.OutputTokens,
-		DecodeTokens: decoded, DecodePasses: decoded, TTFTMs: row.TTFTMs(), TPOTMs: row.TPOTMs(), E2EMs: row.E2EMs(), ArrivalMs: row.ArrivalMs,
+		InputTokens:  row.InputTokens,
+		CachedTokens: row.CachedTokens,
+		OutputTokens: row.OutputTokens,
+		DecodeTokens: decoded,
+		DecodePasses: decoded,
+		TTFTMs:       row.TTFTMs(),
+		TPOTMs:       row.TPOTMs(),
+		E2EMs:        row.E2EMs(),
+		ArrivalMs:    row.ArrivalMs,
 	}
 
 	// With speculative decoding, a pass may yield several tokens.
@@ -149,7 +156,9 @@ func (m *scalingMeter) recordDeparture(othersRun bool, admitMs, nowMs float64) b
 // runsOtherRequests reports whether another request runs beside one that is leaving. The engine no longer counts those
 // that leave with it.
 func (in *Instance) runsOtherRequests(row int32) bool {
-	leavesToo := func(e engine.Event) bool { return e.Row != row && (e.Kind == engine.Finished || e.Kind == engine.Held) }
+	leavesToo := func(e engine.Event) bool {
+		return e.Row != row && (e.Kind == engine.Finished || e.Kind == engine.Held)
+	}
 	return in.engine.Load().Running > 0 || slices.ContainsFunc(in.effects.Events, leavesToo)
 }
 

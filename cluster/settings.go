@@ -40,7 +40,8 @@ const MaxRanks = 1 << 20
 // FewerRanks is the expectation for a size that gives a service more than [MaxRanks]. The pool at
 // fault has dpSize ranks per instance, set by dpKey.
 func FewerRanks(dpKey string, dpSize int, ranks int64) string {
-	return fmt.Sprintf("small enough that all pools have at most %s data-parallel ranks (with %s %d they would have %s)",
+	return fmt.Sprintf(
+		"small enough that all pools have at most %s data-parallel ranks (with %s %d they would have %s)",
 		human.Count(MaxRanks), dpKey, dpSize, human.Count(float64(ranks)))
 }
 
@@ -78,7 +79,8 @@ func CheckBuckets(buckets []BucketSettings) error {
 		keyPrefix := fmt.Sprintf("buckets.%d.", i)
 		safeName := bucketName.MatchString(b.Name) && strings.Trim(b.Name, ".") != ""
 		if !safeName {
-			unsafe := usererr.Invalid(usererr.This, b.Name, `a name of letters, digits, "-", "_" and "." (not of dots alone)`)
+			unsafe := usererr.Invalid(usererr.This, b.Name,
+				`a name of letters, digits, "-", "_" and "." (not of dots alone)`)
 			problems.Add(invalid.Setting(keyPrefix+"name", fmt.Sprintf("%q", b.Name), unsafe))
 		}
 		if earlier, isDuplicate := indexByName[b.Name]; isDuplicate {
@@ -91,9 +93,12 @@ func CheckBuckets(buckets []BucketSettings) error {
 		invalid.CheckRange(&problems, keyPrefix+"input_length_min", b.InputLengthMin, 0, math.MaxInt32)
 		if maxLength := b.InputLengthMax; maxLength != nil {
 			if *maxLength < 0 || *maxLength >= routing.Unlimited {
-				problems.Add(optionalValueError(keyPrefix+"input_length_max", *maxLength, "from 0 to 2,147,483,646 tokens", "for no limit"))
+				problems.Add(optionalValueError(keyPrefix+"input_length_max", *maxLength,
+					"from 0 to 2,147,483,646 tokens",
+					"for no limit"))
 			}
-			problems.Check(*maxLength < 0 || b.InputLengthMin <= *maxLength, keyPrefix+"input_length_min", b.InputLengthMin,
+			problems.Check(*maxLength < 0 || b.InputLengthMin <= *maxLength,
+				keyPrefix+"input_length_min", b.InputLengthMin,
 				fmt.Sprintf("at most %d, the input_length_max of bucket %s", *maxLength, b.Name))
 		}
 		if !b.Paired() {
@@ -109,7 +114,8 @@ func CheckBuckets(buckets []BucketSettings) error {
 
 // optionalValueError rejects the value of a setting that may be left out, and says for what purpose.
 func optionalValueError(field string, value any, valid, purpose string) error {
-	return invalid.Setting(field, value, usererr.Invalid(usererr.This, value, valid).Remedy("Correct it, or remove it %s.", purpose))
+	return invalid.Setting(field, value,
+		usererr.Invalid(usererr.This, value, valid).Remedy("Correct it, or remove it %s.", purpose))
 }
 
 // checkOverlaps reports ranges that share a length.
@@ -180,10 +186,12 @@ func MetaStoreDefaults() MetaStoreSettings {
 func (s *MetaStoreSettings) Validate() error {
 	var p setting.Problems
 	if ttl := s.TTLSeconds; ttl != nil {
-		p.Check(*ttl > 0 && *ttl <= math.MaxFloat64/1000, "ttl_seconds", *ttl, "a finite number above 0 (or null for no limit)")
+		p.Check(*ttl > 0 && *ttl <= math.MaxFloat64/1000, "ttl_seconds", *ttl,
+			"a finite number above 0 (or null for no limit)")
 	}
 	if delay := s.WithdrawDelayMs; delay != nil {
-		p.Check(*delay >= 0 && *delay <= math.MaxFloat64, "withdraw_delay_ms", *delay, "a finite number of at least 0 (or null for never)")
+		p.Check(*delay >= 0 && *delay <= math.MaxFloat64, "withdraw_delay_ms", *delay,
+			"a finite number of at least 0 (or null for never)")
 	}
 	return p.Err()
 }
@@ -242,11 +250,13 @@ func (s *CacheSettings) Validate() error {
 	}
 
 	p.Check(s.L1GBps >= 0, "l1_gbps", s.L1GBps, "at least 0 GB/s")
-	p.Check(s.L1StoreGBps == 0 || s.L1StoreGBps >= 1e-9, "l1_store_gbps", s.L1StoreGBps, "above 0 GB/s (or .inf to store in the background)")
+	p.Check(s.L1StoreGBps == 0 || s.L1StoreGBps >= 1e-9, "l1_store_gbps", s.L1StoreGBps,
+		"above 0 GB/s (or .inf to store in the background)")
 	p.Check(s.L1Write == "" || s.L1Write == "through" || s.WritesBack(), "l1_write", s.L1Write, "through or back")
 	p.Check(s.L1Scope == "instance", "l1_scope", s.L1Scope, `"instance"`)
 	p.Check(s.RemoteGBps >= 0, "remote_gbps", s.RemoteGBps, "at least 0 GB/s")
-	p.Check(s.RemoteLatencyUs >= 0 && s.RemoteLatencyUs <= math.MaxFloat64, "remote_latency_us", s.RemoteLatencyUs, "a finite number of at least 0")
+	p.Check(s.RemoteLatencyUs >= 0 && s.RemoteLatencyUs <= math.MaxFloat64, "remote_latency_us", s.RemoteLatencyUs,
+		"a finite number of at least 0")
 	p.Check(s.LoadPolicy == "always" || s.LoadPolicy == "cheaper", "load_policy", s.LoadPolicy, "always or cheaper")
 	p.Check(s.Storage == nil, "storage", "a tier", "a section with the keys of a store, such as gib")
 	if s.Store != nil {
@@ -275,7 +285,9 @@ func (s *CacheSettings) Remote() bool { return s.RemoteGBps > 0 }
 func (s *CacheSettings) WritesBack() bool { return s.L1Write == "back" }
 
 // Tiered reports whether any tier lies below device memory.
-func (s *CacheSettings) Tiered() bool { return s.Host() || s.Store.On() || s.Remote() }
+func (s *CacheSettings) Tiered() bool {
+	return s.Host() || s.Store.On() || s.Remote()
+}
 
 // Tiers converts valid settings for a bucket whose blocks hold blockSize tokens of tokenBytes bytes
 // each. The host memory must be given in blocks.

@@ -43,8 +43,14 @@ func (s *TransferSettings) Validate() error {
 	if s.GBps != nil && !(*s.GBps >= 1e-9 && *s.GBps <= math.MaxFloat64) {
 		p.Add(optionalValueError("gbps", *s.GBps, "a finite bandwidth above 0 GB/s", "for the default"))
 	}
-	p.Check(s.LatencyMs >= 0 && s.LatencyMs <= math.MaxFloat64, "latency_ms", s.LatencyMs, "a finite number of at least 0")
-	p.Check(s.Mode == "" || s.Mode == "full_prompt" || s.Mode == "missing", "mode", s.Mode, `"full_prompt" or "missing"`)
+	p.Check(s.LatencyMs >= 0 && s.LatencyMs <= math.MaxFloat64, "latency_ms", s.LatencyMs,
+		"a finite number of at least 0")
+	p.Check(
+		s.Mode == "" || s.Mode == "full_prompt" || s.Mode == "missing",
+		"mode",
+		s.Mode,
+		`"full_prompt" or "missing"`,
+	)
 	return p.Err()
 }
 

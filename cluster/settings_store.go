@@ -42,7 +42,8 @@ func (s *StoreSettings) Validate() error {
 	gib, perGPU := s.Sizes()
 	if s.GiB == nil && s.GiBPerGPU == nil {
 		missing := usererr.Needs("the shared store", "a size").
-			Remedy("Add one, such as %s, or set %s. A size of 0 runs without the store.", usererr.This.To("1TiB"), usererr.Sibling("gib_per_gpu"))
+			Remedy("Add one, such as %s, or set %s. A size of 0 runs without the store.",
+				usererr.This.To("1TiB"), usererr.Sibling("gib_per_gpu"))
 		p.Add(invalid.Setting("gib", "not set", missing))
 	}
 	p.Check(gib >= 0 && gib <= maxValue, "gib", gib, "from 0 to 1e12 GiB")

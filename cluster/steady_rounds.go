@@ -67,7 +67,8 @@ func (in *Instance) runSteadyRounds(untilMs float64) bool {
 	r := in.steadyRunner
 	r.yields = r.EndRounds(numRounds, r.yields[:0])
 	for _, y := range r.yields {
-		in.ledger.Row(y.Row).BurstsEvery(y.Pass, y.Stride, y.Passes, y.Tokens, y.Drafts, &in.timeline.passLog)
+		in.ledger.Row(y.Row).BurstsEvery(
+			y.Pass, y.Stride, y.Passes, y.Tokens, y.Drafts, &in.timeline.passLog)
 	}
 	return true
 }

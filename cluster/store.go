@@ -55,8 +55,12 @@ type storeWrite struct {
 
 func newSharedStores(s *StoreSetup) *sharedStores {
 	return &sharedStores{
-		StoreSetup: *s, blocks: kvcache.NewStores(), links: newLinkSet(Link{GBps: s.TotalGBps}, 1),
-		prefetchingByRow: map[int32]delayedRequest{}, prefetchedByRow: map[int32]kvcache.Source{}, prefetchQueuedMs: math.Inf(1),
+		StoreSetup:       *s,
+		blocks:           kvcache.NewStores(),
+		links:            newLinkSet(Link{GBps: s.TotalGBps}, 1),
+		prefetchingByRow: map[int32]delayedRequest{},
+		prefetchedByRow:  map[int32]kvcache.Source{},
+		prefetchQueuedMs: math.Inf(1),
 	}
 }
 
@@ -165,15 +169,20 @@ func (t *cacheTiers) findResumable(target int32, hashes []uint64, from, limit in
 // storeRoute returns the route from the stores into a rank. Its Link also counts the reads for [StoreUse].
 func (t *cacheTiers) storeRoute() fetch.Route {
 	s := t.stores
-	return fetch.Route{GBps: s.GBps, LatencyMs: s.LatencyMs, Holds: fetch.Pinned, Link: func(target int32, bytes, atMs float64) float64 {
-		store := t.storeOf(target)
-		use := &s.uses[store]
-		use.Read += bytes
-		s.readerMs[target] += bytes / (s.GBps * 1e6)
-		use.ReaderBusyMs = max(use.ReaderBusyMs, s.readerMs[target])
-		use.LinkBusyMs += bytes / (s.TotalGBps * 1e6)
-		return s.links.enqueue(store, 0, bytes, atMs)
-	}}
+	return fetch.Route{
+		GBps:      s.GBps,
+		LatencyMs: s.LatencyMs,
+		Holds:     fetch.Pinned,
+		Link: func(target int32, bytes, atMs float64) float64 {
+			store := t.storeOf(target)
+			use := &s.uses[store]
+			use.Read += bytes
+			s.readerMs[target] += bytes / (s.GBps * 1e6)
+			use.ReaderBusyMs = max(use.ReaderBusyMs, s.readerMs[target])
+			use.LinkBusyMs += bytes / (s.TotalGBps * 1e6)
+			return s.links.enqueue(store, 0, bytes, atMs)
+		},
+	}
 }
 
 // StoreUses returns what the shared stores of a bucket have done in a run that has ended, or nil.

@@ -62,7 +62,8 @@ func (t *cacheTiers) beginPrefetch(in *Instance, r *routing.Request, e *engine.R
 // the host memory. Under load_policy: cheaper, it returns none unless both hops together are faster than a prefill.
 func (t *cacheTiers) findPrefetch(target int32, hashes []uint64, limit int32) kvcache.Source {
 	from := t.metaStore.Holds(target, hashes, 0, limit)
-	source := t.findResumable(target, hashes, from, int32(min(int(limit), int(from)+t.HostBlocks)))
+	source := t.findResumable(target, hashes, from,
+		int32(min(int(limit), int(from)+t.HostBlocks)))
 	if t.Cheaper && !t.beatsComputing(t.loadMs(source)+t.network.Ms(tier.Host, source.Blocks), source.Blocks) {
 		source.Blocks = 0
 	}
@@ -129,7 +130,8 @@ func (t *cacheTiers) creditStore(row int32, counts *metrics.Tiers) {
 
 	// Blocks [0, L0) were on the GPU, and the L1 hits in the host memory lie in [L0, Found). Count the overlap of that
 	// range with the prefetched blocks.
-	n := min(counts.L1, min(read.From+read.Blocks, counts.Found())-max(read.From, counts.L0))
+	n := min(counts.L1,
+		min(read.From+read.Blocks, counts.Found())-max(read.From, counts.L0))
 	if n > 0 {
 		counts.L1 -= n
 		counts.Storage += n

@@ -64,9 +64,14 @@ func newCacheTiers(c *Cluster, s *Setup) (*cacheTiers, error) {
 	instances := c.liveInstances
 	ranks := c.dpSize
 	t := &cacheTiers{
-		TierSettings: *s.Tiers,
-		metaStore:    kvcache.NewDirectory(len(instances)*ranks, s.Tiers.HostBlocks, s.Tiers.Visibility),
-		pool:         c, dpSize: int32(ranks), ledger: s.Ledger, predictPrefillMs: s.Price, loadByRow: map[int32]*fetch.Load{}, blockObserver: s.Blocks,
+		TierSettings:     *s.Tiers,
+		metaStore:        kvcache.NewDirectory(len(instances)*ranks, s.Tiers.HostBlocks, s.Tiers.Visibility),
+		pool:             c,
+		dpSize:           int32(ranks),
+		ledger:           s.Ledger,
+		predictPrefillMs: s.Price,
+		loadByRow:        map[int32]*fetch.Load{},
+		blockObserver:    s.Blocks,
 	}
 
 	if t.Store != nil {
@@ -171,7 +176,12 @@ func (t *cacheTiers) applyEvent(in *Instance, event *engine.BlockEvent, atMs flo
 	if event.Kind == engine.Resumable { // the sliding windows and Mamba states at block event.To are stored
 		t.markResumable(in.targetOf(event.Rank), event.Words, event.To, atMs)
 		if t.Wires.ResumeBlocks > 0 {
-			t.queueStoreWrite(in.targetOf(event.Rank), storeWrite{atMs: atMs, hashes: event.Words, to: event.To, isResumePoint: true})
+			t.queueStoreWrite(in.targetOf(event.Rank), storeWrite{
+				atMs:          atMs,
+				hashes:        event.Words,
+				to:            event.To,
+				isResumePoint: true,
+			})
 		}
 		return
 	}
@@ -188,7 +198,12 @@ func (t *cacheTiers) applyEvent(in *Instance, event *engine.BlockEvent, atMs flo
 	case engine.Stored:
 		t.metaStore.Store(target, event.Words, event.From, event.To, atMs)           // the GPU has the blocks
 		t.metaStore.Keep(target, event.Words, event.From, t.offloadEnd(event), atMs) // the host memory gets a copy
-		t.queueStoreWrite(target, storeWrite{atMs: atMs, hashes: event.Words, from: event.From, to: t.offloadEnd(event)})
+		t.queueStoreWrite(target, storeWrite{
+			atMs:   atMs,
+			hashes: event.Words,
+			from:   event.From,
+			to:     t.offloadEnd(event),
+		})
 		// A later chunk of a prompt renews the earlier ones, so that the host memory evicts the prompt from its end.
 		if end := t.offloadEnd(event); 0 < event.From && event.From < end {
 			t.copyHitsToHost(target, event.Words, end, atMs)

@@ -86,7 +86,12 @@ func (t *cacheTiers) publishLoaded(in *Instance, l *fetch.Load, nowMs float64) {
 			t.metaStore.Keep(l.Target, l.Hashes, s.From, to, nowMs)
 		}
 		if s.Tier() > tier.Store {
-			t.queueStoreWrite(l.Target, storeWrite{atMs: nowMs, hashes: l.Hashes, from: s.From, to: to})
+			t.queueStoreWrite(l.Target, storeWrite{
+				atMs:   nowMs,
+				hashes: l.Hashes,
+				from:   s.From,
+				to:     to,
+			})
 		}
 	}
 	t.markResumable(l.Target, l.Hashes, l.ToBlock, nowMs)

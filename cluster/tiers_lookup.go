@@ -35,12 +35,14 @@ func (l *lowerTiers) Find(row int32, hashes []uint64, from, limit int32) int32 {
 	if l.tiers.Remote { // without fetches between instances, only this instance's blocks matter
 		l.tiers.syncPromptBlocks(l.instance.timeline.nowMs, l.instance)
 	}
-	l.sources = l.tiers.metaStore.Find(l.sources[:0], &l.finder, hashes, from, limit, l.instance.timeline.nowMs)
+	l.sources = l.tiers.metaStore.Find(
+		l.sources[:0], &l.finder, hashes, from, limit, l.instance.timeline.nowMs)
 	if l.tiers.Remote && len(l.sources) > 0 {
 		// syncPromptBlocks skips the instances that only decode. They add no blocks, so a miss is certain, but they may
 		// have evicted the blocks of a hit. Syncing them all is costly, so it is done only to confirm a hit.
 		l.tiers.syncAllBlocks(l.instance.timeline.nowMs, l.instance)
-		l.sources = l.tiers.metaStore.Find(l.sources[:0], &l.finder, hashes, from, limit, l.instance.timeline.nowMs)
+		l.sources = l.tiers.metaStore.Find(
+			l.sources[:0], &l.finder, hashes, from, limit, l.instance.timeline.nowMs)
 	}
 
 	if l.needsStoreLookup(row, from) {
@@ -72,7 +74,13 @@ func (l *lowerTiers) Find(row int32, hashes []uint64, from, limit int32) int32 {
 	if len(l.sources) == 0 {
 		return 0
 	}
-	l.plannedLoad = &fetch.Load{Row: row, Target: l.finder.Instance, Hashes: hashes, FromBlock: from, ToBlock: endOf(l.sources)}
+	l.plannedLoad = &fetch.Load{
+		Row:       row,
+		Target:    l.finder.Instance,
+		Hashes:    hashes,
+		FromBlock: from,
+		ToBlock:   endOf(l.sources),
+	}
 	return l.plannedLoad.ToBlock - from
 }
 
@@ -175,7 +183,8 @@ func (l *lowerTiers) numCheaperSources() int {
 func (t *cacheTiers) loadMs(s kvcache.Source) float64 {
 	ms := t.network.Ms(s.Tier(), s.Blocks)
 	if s.Store { // a read must pass both the rank's link and the store's
-		return max(ms, t.stores.LatencyMs+t.network.Bytes(s.Blocks)/(t.stores.TotalGBps*1e6))
+		return max(ms, t.stores.LatencyMs+
+			t.network.Bytes(s.Blocks)/(t.stores.TotalGBps*1e6))
 	}
 	return ms
 }
@@ -203,7 +212,12 @@ func (l *lowerTiers) LoadInPass() bool {
 	load := l.plannedLoad
 	in := l.instance
 	load.Sources = l.sources
-	move := fetch.Move{Load: load, Source: load.Sources[0], Moved: load.Sources[0].Blocks, AskedMs: in.timeline.nowMs}
+	move := fetch.Move{
+		Load:    load,
+		Source:  load.Sources[0],
+		Moved:   load.Sources[0].Blocks,
+		AskedMs: in.timeline.nowMs,
+	}
 	ms := l.tiers.network.Ms(tier.Host, move.Moved)
 	move.StartMs = in.timeline.nextStartMs() + in.predictor.hostLoads.add(l.rank, ms)
 	move.EndMs = move.StartMs + ms

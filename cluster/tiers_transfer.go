@@ -34,9 +34,18 @@ type Transfer struct {
 // newNetwork gives each tier its route. onStart, if set, is called for each transfer that starts.
 func (t *cacheTiers) newNetwork(targets int, onStart func(*Transfer)) *fetch.Network {
 	w := &t.Wires
-	network := &fetch.Network{BlockBytes: w.BlockBytes, Extra: w.ResumeBlocks, HangEndMs: t.hangEndMs, Arrived: t.alreadyArrived}
+	network := &fetch.Network{
+		BlockBytes: w.BlockBytes,
+		Extra:      w.ResumeBlocks,
+		HangEndMs:  t.hangEndMs,
+		Arrived:    t.alreadyArrived,
+	}
 	network.Routes[tier.Host] = fetch.Route{GBps: w.HostGBps, Holds: fetch.Pinned}
-	network.Routes[tier.Remote] = fetch.Route{GBps: w.RemoteGBps, LatencyMs: w.RemoteLatMs, Holds: t.stillHolds}
+	network.Routes[tier.Remote] = fetch.Route{
+		GBps:      w.RemoteGBps,
+		LatencyMs: w.RemoteLatMs,
+		Holds:     t.stillHolds,
+	}
 	if t.stores != nil {
 		network.Routes[tier.Store] = t.storeRoute()
 	}

@@ -15,7 +15,9 @@ func (s *idSet) add(i int) {
 	(*s)[i>>6] |= 1 << (i & 63)
 }
 
-func (s idSet) has(i int) bool { return i>>6 < len(s) && s[i>>6]&(1<<(i&63)) != 0 }
+func (s idSet) has(i int) bool {
+	return i>>6 < len(s) && s[i>>6]&(1<<(i&63)) != 0
+}
 
 func (s idSet) remove(i int) {
 	if i>>6 < len(s) {

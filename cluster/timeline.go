@@ -58,7 +58,7 @@ func (t *timeline) zeroLengthPass() bool { return t.inFlight() > 0 && t.oldestEn
 // betweenPasses reports whether the instance is idle, or has completed a pass at nowMs and not yet
 // scheduled the next.
 func (t *timeline) betweenPasses(nowMs float64) bool {
-	return t.inFlight() == 0 || t.schedulerDue && t.nowMs == nowMs
+	return t.inFlight() == 0 || (t.schedulerDue && t.nowMs == nowMs)
 }
 
 // wakeScheduler makes the scheduler run at nowMs unless a pass is in flight.
@@ -147,7 +147,9 @@ func (t *timeline) hang(nowMs, ms float64) {
 }
 
 // cutShort ends the busy period at nowMs, because the passes in flight will never complete.
-func (t *timeline) cutShort(nowMs float64) { t.endMs = max(t.busyFromMs, min(t.endMs, nowMs)) }
+func (t *timeline) cutShort(nowMs float64) {
+	t.endMs = max(t.busyFromMs, min(t.endMs, nowMs))
+}
 
 // takeOver continues the timeline of an engine that has crashed at nowMs. Passes count from 0 again.
 func (t *timeline) takeOver(dead *timeline, nowMs float64) {

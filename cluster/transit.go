@@ -20,7 +20,10 @@ type delayedRequest struct {
 }
 
 func (u *delayedRequest) compare(o *delayedRequest) int {
-	return cmp.Or(cmp.Compare(u.dueMs, o.dueMs), cmp.Compare(u.request.Row, o.request.Row))
+	return cmp.Or(
+		cmp.Compare(u.dueMs, o.dueMs),
+		cmp.Compare(u.request.Row, o.request.Row),
+	)
 }
 
 func (o *transitQueue) push(delayed delayedRequest) {

@@ -57,7 +57,8 @@ func isConfiguration(path string) bool {
 
 	info, err := os.Stat(path)
 	switch {
-	case path == "-" || slices.Contains([]string{".csv", ".tsv", ".jsonl", ".ndjson", ".gz", ".zst", ".parquet"}, extension):
+	case path == "-" ||
+		slices.Contains([]string{".csv", ".tsv", ".jsonl", ".ndjson", ".gz", ".zst", ".parquet"}, extension):
 		return false
 	case err != nil:
 		return isYAML
@@ -70,7 +71,7 @@ func isConfiguration(path string) bool {
 	// A run.json counts even if it cannot be read here.
 	text, err := readFile(path)
 	if err != nil || isYAML {
-		return isYAML && !traceV2.Match(text) || filepath.Base(path) == rundir.InfoFile
+		return (isYAML && !traceV2.Match(text)) || filepath.Base(path) == rundir.InfoFile
 	}
 	return startsLikeConfiguration(text)
 }

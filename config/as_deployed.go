@@ -53,7 +53,7 @@ func (b *Base) AsDeployed() (*Base, error) {
 	case c.userServers.sourceKind == keys.File:
 		for _, l := range c.storedRun.leaves {
 			wasUnset := withinAny(toCommonKey(l.Path), keysToUnset...) || withinAny(l.Path, keysToUnset...)
-			if wasUnset || !c.isSet(l.Path) && c.isFromServer(l.Path) {
+			if wasUnset || (!c.isSet(l.Path) && c.isFromServer(l.Path)) {
 				c.keyTracker.SetAs(keys.Server, c.storedRun.file, l.Path+"="+string(l.Value))
 			}
 		}
@@ -107,7 +107,10 @@ func (s serverKeySync) needsOtherFlags(path string, extraValues map[string]json.
 			return s.showsRouter(p)
 		case !withinAny(key, "engine", "latency", "cluster.cache"), s.leavesOpen(command, key):
 			return false
-		case section != "" && !slices.ContainsFunc(s.commandRecord.Keys, func(serverKey string) bool { return keys.Within(commonKey(p.Role, serverKey), section) }):
+		case section != "" &&
+			!slices.ContainsFunc(s.commandRecord.Keys, func(serverKey string) bool {
+				return keys.Within(commonKey(p.Role, serverKey), section)
+			}):
 			return true
 		case keys.Within(key, "engine") && s.config.Engine.Backend != command.Engine():
 			return true

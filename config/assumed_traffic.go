@@ -69,9 +69,13 @@ func (t *Trace) checkAssumed() error {
 // assumedTraffic returns the assumed traffic of calls that fit a context, which is 0 if there is no limit.
 func (t *Trace) assumedTraffic(contextTokens int) *frommeans.Traffic {
 	return &frommeans.Traffic{
-		Input: *t.Input, Output: *t.Output, Cached: *cmp.Or(t.Cached, new(float64(t.SharedPrefix)/max(1, *t.Input))),
-		Spread: *cmp.Or(t.Spread, new(frommeans.DefaultSpread)), PauseS: *cmp.Or(t.PauseS, new(frommeans.DefaultPauseS)),
-		SystemPrompt: t.SharedPrefix, Context: cmp.Or(t.Context, contextTokens),
+		Input:        *t.Input,
+		Output:       *t.Output,
+		Cached:       *cmp.Or(t.Cached, new(float64(t.SharedPrefix)/max(1, *t.Input))),
+		Spread:       *cmp.Or(t.Spread, new(frommeans.DefaultSpread)),
+		PauseS:       *cmp.Or(t.PauseS, new(frommeans.DefaultPauseS)),
+		SystemPrompt: t.SharedPrefix,
+		Context:      cmp.Or(t.Context, contextTokens),
 	}
 }
 
@@ -105,7 +109,9 @@ func (c *Config) assumedTraffic() *frommeans.Traffic {
 // needsUsualDuration reports whether a brief run could end before a limit, a fault or an autoscaler has had its effect.
 func (c *Config) needsUsualDuration() bool {
 	hasLimit := c.Limits.Requests != nil || c.Limits.MaxSimTimeMs != nil
-	hasAutoscaler := slices.ContainsFunc(c.pools(), func(p *pool) bool { return p.Cluster.Scaling.Policy != fleet.None })
+	hasAutoscaler := slices.ContainsFunc(c.pools(), func(p *pool) bool {
+		return p.Cluster.Scaling.Policy != fleet.None
+	})
 	return hasLimit || hasAutoscaler || len(c.Cluster.Faults) > 0
 }
 
@@ -137,7 +143,10 @@ func (c *Config) checkTraffic() error {
 	if t == nil {
 		return nil
 	}
-	return errors.Join(invalid.InSection("trace", t.Validate()), frommeans.CheckLoad(&c.Arrival, c.Limits))
+	return errors.Join(
+		invalid.InSection("trace", t.Validate()),
+		frommeans.CheckLoad(&c.Arrival, c.Limits),
+	)
 }
 
 // sampleTraffic returns calls of assumed traffic. Each run samples its own, as many as its load needs.
@@ -155,7 +164,9 @@ func (c *Config) trafficFindings() (findings metrics.Findings) {
 		return nil
 	}
 
-	trafficKeys := []string{"path", "input", "output", "cached", "spread", "pause_s", "context", "shared_prefix", "images", "image_size"}
+	trafficKeys := []string{
+		"path", "input", "output", "cached", "spread", "pause_s", "context", "shared_prefix", "images", "image_size",
+	}
 	for _, key := range keys.Diff(Defaults().Trace, c.Trace) {
 		if !slices.Contains(trafficKeys, key) {
 			findings.Join(metrics.NoEffect(c.nameOf("trace."+key), "the traffic is assumed, so no trace is read"))
@@ -165,5 +176,6 @@ func (c *Config) trafficFindings() (findings metrics.Findings) {
 }
 
 // errNoTrace rejects assumed traffic in commands that need the calls outside a simulation.
-var errNoTrace = usererr.Needs("this command", "a trace").Because("only a simulation can generate requests from mean lengths").
+var errNoTrace = usererr.Needs("this command", "a trace").
+	Because("only a simulation can generate requests from mean lengths").
 	Remedy("Write one with your figures, and use that: reprise trace generate --input 1000 --output 200 --cached 0 --rate 2 --out t.jsonl")

@@ -39,7 +39,8 @@ func (r *fleetReader) readAutoscaler(poolIndex int, autoscaler *manifest.Autosca
 	if autoscaler.NeedsOverrides {
 		remedy = describeScalingAdvice
 	}
-	r.addNote(policyKey, "An autoscaler controls the number of servers (%s), but this run has a fixed number: %s.", location, remedy)
+	r.addNote(policyKey, "An autoscaler controls the number of servers (%s), but this run has a fixed number: %s.",
+		location, remedy)
 
 	if r.configReplacesAutoscaler(role, autoscaler) {
 		return
@@ -50,7 +51,8 @@ func (r *fleetReader) readAutoscaler(poolIndex int, autoscaler *manifest.Autosca
 		r.addSetting(poolIndex, autoscaler.At, setting)
 	}
 	if autoscaler.OlderVersion != "" {
-		r.addRoutineNote("", "The image has Dynamo %s, but Reprise knows only the rules and defaults of the Planner of 1.6.1.",
+		r.addRoutineNote("",
+			"The image has Dynamo %s, but Reprise knows only the rules and defaults of the Planner of 1.6.1.",
 			autoscaler.OlderVersion)
 	}
 }

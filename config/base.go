@@ -126,7 +126,11 @@ func (b *Base) Fixes(key string) bool {
 	}
 
 	within := func(other string) bool { return keys.Within(other, key) }
-	return c.storedRun == nil || slices.ContainsFunc(slices.Concat(c.keyTracker.Overrides(), keys.Diff(new(Defaults()), c)), within)
+	return c.storedRun == nil ||
+		slices.ContainsFunc(
+			slices.Concat(c.keyTracker.Overrides(), keys.Diff(new(Defaults()), c)),
+			within,
+		)
 }
 
 // Given lists the keys to which the user gave another value than the default, in arguments and in a
@@ -136,9 +140,12 @@ func (b *Base) Given() (inArguments, inFile []string) {
 	for _, l := range b.Leaves() {
 		key := listItem.ReplaceAllString(l.Path, "")
 		origin, _ := b.config.keyTracker.Written(l.Path)
-		isChanged := slices.ContainsFunc(changed, func(other string) bool { return keys.Within(key, other) || keys.Within(other, key) })
+		isChanged := slices.ContainsFunc(changed, func(other string) bool {
+			return keys.Within(key, other) || keys.Within(other, key)
+		})
 		switch {
-		case !isChanged, b.config.isFromServer(l.Path), origin.Kind == keys.Server, origin.Kind == keys.Varied, origin.Kind == keys.Code:
+		case !isChanged, b.config.isFromServer(l.Path), origin.Kind == keys.Server,
+			origin.Kind == keys.Varied, origin.Kind == keys.Code:
 		case origin.Kind != keys.File:
 			inArguments = append(inArguments, key)
 		default:
@@ -166,10 +173,18 @@ func (b *Base) Leaves() []keys.Leaf {
 		defaultValue, known := keys.Lookup(new(Defaults()), l.Path)
 
 		// A default value still counts if it replaces a server's flag, a version's default or a derived value.
-		replacesFlag := slices.ContainsFunc(b.config.userServers.Overridden, func(key string) bool { return keys.Within(key, l.Path) })
+		replacesFlag := slices.ContainsFunc(b.config.userServers.Overridden, func(key string) bool {
+			return keys.Within(key, l.Path)
+		})
 		replacesVersion := l.Path == deploy.AsyncKey &&
-			(support.SchedulesSynchronously(b.config.userServers.Version, "") || support.SchedulesSynchronously("", b.config.Latency.Engine))
-		if b.config.storedRun == nil || !known || replacesFlag || replacesVersion || slices.Contains(derivableKeys, l.Path) || b.config.isHostRate(l.Path) {
+			(support.SchedulesSynchronously(b.config.userServers.Version, "") ||
+				support.SchedulesSynchronously("", b.config.Latency.Engine))
+		if b.config.storedRun == nil ||
+			!known ||
+			replacesFlag ||
+			replacesVersion ||
+			slices.Contains(derivableKeys, l.Path) ||
+			b.config.isHostRate(l.Path) {
 			return false
 		}
 

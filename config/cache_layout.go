@@ -23,7 +23,9 @@ func (u *ungroupedEngine) cacheBytes(current *deploy.Deployment) float64 {
 	if u == nil || !predict.Hardware(u.latency) {
 		return 0
 	}
-	stored, err := current.With(func(e *engine.Settings, l *latency.Settings) { *e, *l = u.engine, u.latency })
+	stored, err := current.With(func(e *engine.Settings, l *latency.Settings) {
+		*e, *l = u.engine, u.latency
+	})
 	if err != nil {
 		return 0
 	}
@@ -36,7 +38,7 @@ func (u *ungroupedEngine) cacheBytes(current *deploy.Deployment) float64 {
 func (c *Config) convertLegacyBlocks(d *derivedEngine, old *ungroupedEngine, repeated bool) {
 	e := &c.Engine
 	repeatsUngrouped := old != nil && repeated
-	if e.Layout == nil || !c.isSet("engine.num_gpu_blocks") && !repeatsUngrouped {
+	if e.Layout == nil || (!c.isSet("engine.num_gpu_blocks") && !repeatsUngrouped) {
 		return
 	}
 
@@ -48,7 +50,9 @@ func (c *Config) convertLegacyBlocks(d *derivedEngine, old *ungroupedEngine, rep
 	}
 
 	memory := d.Memory // the start-up check reports a lack of memory
-	overridden := slices.ContainsFunc(c.keyTracker.Overrides(), func(key string) bool { return strings.HasSuffix(key, "num_gpu_blocks") })
+	overridden := slices.ContainsFunc(c.keyTracker.Overrides(), func(key string) bool {
+		return strings.HasSuffix(key, "num_gpu_blocks")
+	})
 	if e.Layout.States > 0 && e.NumGPUBlocks <= memory.Blocks { // SGLang's pages never included the states
 		return
 	}
@@ -58,7 +62,8 @@ func (c *Config) convertLegacyBlocks(d *derivedEngine, old *ungroupedEngine, rep
 		if e.NumGPUBlocks == old.engine.NumGPUBlocks || e.NumGPUBlocks == blocks { // Resolve may run again
 			e.NumGPUBlocks = blocks
 			d.Engine.NumGPUBlocks = blocks
-			d.notes.Findings.Add("converted_blocks", "The %d KV blocks of the older run.json were %.1f GB, which are now %d blocks that sliding-window and Mamba layers share with full attention: results differ from that run's.",
+			d.notes.Findings.Add("converted_blocks",
+				"The %d KV blocks of the older run.json were %.1f GB, which are now %d blocks that sliding-window and Mamba layers share with full attention: results differ from that run's.",
 				old.engine.NumGPUBlocks, bytes/1e9, blocks)
 			return
 		}
@@ -71,7 +76,9 @@ func (c *Config) convertLegacyBlocks(d *derivedEngine, old *ungroupedEngine, rep
 	// Work out what the number of blocks would have meant to an earlier version, which by default halved max_num_seqs
 	// until the states fitted.
 	legacyMemory := memory.Reserved
-	for fewer := *e; legacyMemory.States > legacyMemory.Cache && fewer.MaxNumSeqs > 1 && !c.isSet("engine.max_num_seqs"); {
+	for fewer := *e; legacyMemory.States > legacyMemory.Cache &&
+		fewer.MaxNumSeqs > 1 &&
+		!c.isSet("engine.max_num_seqs"); {
 		fewer.MaxNumSeqs /= 2
 		withFewer, _ := d.MemoryUnder(fewer)
 		legacyMemory = withFewer.Reserved
@@ -79,7 +86,8 @@ func (c *Config) convertLegacyBlocks(d *derivedEngine, old *ungroupedEngine, rep
 
 	bytes := legacyMemory.Bytes(e.NumGPUBlocks)
 	if equivalentBlocks := int(bytes / memory.BlockBytes); equivalentBlocks > e.NumGPUBlocks {
-		d.notes.Findings.Add("hybrid_blocks", "The %d KV blocks are %.1f GB and hold this model's sliding-window or Mamba layers too, as in vLLM: if the number is from an earlier Reprise, it meant %.1f GB, so set engine.num_gpu_blocks=%d.",
+		d.notes.Findings.Add("hybrid_blocks",
+			"The %d KV blocks are %.1f GB and hold this model's sliding-window or Mamba layers too, as in vLLM: if the number is from an earlier Reprise, it meant %.1f GB, so set engine.num_gpu_blocks=%d.",
 			e.NumGPUBlocks, memory.Bytes(e.NumGPUBlocks)/1e9, bytes/1e9, min(equivalentBlocks, memory.Blocks))
 	}
 }

@@ -148,7 +148,8 @@ func (p *pool) storeTokens() int {
 	}
 
 	baseBlocks, perInstance := run.StoreBlocks(p.deployment(), s)
-	stores := math.Ceil(float64(p.numInstances) / float64(*cmp.Or(s.SharedBy, &p.numInstances)))
+	stores := math.Ceil(float64(p.numInstances) /
+		float64(*cmp.Or(s.SharedBy, &p.numInstances)))
 	blocks := float64(stores*baseBlocks) + float64(float64(p.numInstances)*perInstance)
 	return int(min(blocks*float64(p.deployment().Engine.BlockSize), 1<<53))
 }

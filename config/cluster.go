@@ -42,9 +42,14 @@ const soleBucket = "default"
 
 func clusterDefaults() Cluster {
 	return Cluster{
-		Topology: topologyAggregated, Transfer: cluster.TransferDefaults(), Router: routing.Defaults(), GlobalRouter: routing.GlobalDefaults(),
-		MetaStore: cluster.MetaStoreDefaults(), Cache: cluster.CacheDefaults(), OnUnroutable: unroutableRefuse,
-		Scaling: Scaling{Policy: fleet.None, Settings: fleet.Defaults()},
+		Topology:     topologyAggregated,
+		Transfer:     cluster.TransferDefaults(),
+		Router:       routing.Defaults(),
+		GlobalRouter: routing.GlobalDefaults(),
+		MetaStore:    cluster.MetaStoreDefaults(),
+		Cache:        cluster.CacheDefaults(),
+		OnUnroutable: unroutableRefuse,
+		Scaling:      Scaling{Policy: fleet.None, Settings: fleet.Defaults()},
 	}
 }
 
@@ -74,7 +79,12 @@ func (c *Cluster) resolve() error {
 	p.Under("global_router", c.GlobalRouter.Validate())
 	p.Under("meta_store", c.MetaStore.Validate())
 	p.Under("cache", c.Cache.Validate())
-	p.Check(c.OnUnroutable == unroutableRefuse || c.OnUnroutable == unroutableReject, "on_unroutable", c.OnUnroutable, "refuse or reject")
+	p.Check(
+		c.OnUnroutable == unroutableRefuse || c.OnUnroutable == unroutableReject,
+		"on_unroutable",
+		c.OnUnroutable,
+		"refuse or reject",
+	)
 	return p.Err()
 }
 
@@ -92,9 +102,11 @@ func (c *Config) checkCluster(enginesResolved bool) error {
 	c.resolveTopology(&p)
 	errs, pools := []error{p.Err()}, c.pools()
 	for i, pool := range pools {
-		errs = append(errs, pool.checkTiers(enginesResolved), pool.renameErrorKeys(pool.deployment().CheckDCP(run.Use(pool.role, &c.Cluster.Cache))))
+		errs = append(errs, pool.checkTiers(enginesResolved),
+			pool.renameErrorKeys(pool.deployment().CheckDCP(run.Use(pool.role, &c.Cluster.Cache))))
 		if slices.ContainsFunc(pool.layers, func(l overrideLayer) bool { return l.Router != nil }) {
-			errs = append(errs, pool.renameErrorKeys(invalid.InSection("cluster.router", pool.Cluster.Router.Validate())))
+			errs = append(errs,
+				pool.renameErrorKeys(invalid.InSection("cluster.router", pool.Cluster.Router.Validate())))
 		}
 
 		// A decode pool directly follows the prefill pool of its bucket.
@@ -138,11 +150,16 @@ func (p *pool) checkTiers(enginesResolved bool) error {
 		{p.Cluster.Cache.Remote(), "cluster.cache.remote_gbps", float64(p.Cluster.Cache.RemoteGBps)},
 	} {
 		if tier.on && enginesResolved && p.Engine.KVCacheBytesPerToken == nil {
-			problems.Add(invalid.Setting(tier.field, tier.value, needsTokenBytes("the time to load a block depends on it")))
+			problems.Add(invalid.Setting(
+				tier.field,
+				tier.value,
+				needsTokenBytes("the time to load a block depends on it"),
+			))
 		}
 		if tier.on && !p.Engine.EnablePrefixCaching && p.role != metrics.DecodePool {
 			needs := usererr.Needs(usererr.This, "prefix caching").Because("a cache tier holds only prefixes").
-				Remedy("Use %s, or remove %s.", usererr.Key(p.keyOf("engine.enable_prefix_caching")).To(true), usererr.This)
+				Remedy("Use %s, or remove %s.",
+					usererr.Key(p.keyOf("engine.enable_prefix_caching")).To(true), usererr.This)
 			problems.Add(invalid.Setting(tier.field, tier.value, needs))
 		}
 	}
@@ -163,7 +180,8 @@ func (c *Config) checkFleet() error {
 	var p setting.Problems
 	checkPrice := func(key string, usd *float64) {
 		if usd != nil {
-			p.Check(*usd >= 0 && *usd <= 1e9, key+".usd_per_gpu_hour", *usd, "from 0 to 1,000,000,000 US dollars per GPU-hour")
+			p.Check(*usd >= 0 && *usd <= 1e9, key+".usd_per_gpu_hour", *usd,
+				"from 0 to 1,000,000,000 US dollars per GPU-hour")
 		}
 	}
 	checkPrice("cluster", c.Cluster.USDPerGPUHour)

@@ -77,11 +77,16 @@ func (s serverKeySync) recordToStore() *rundir.ServerCommand {
 	record := s.effectiveRecord()
 	if record != nil && s.Engine != "" {
 		facts := s.serverFacts
-		facts.Overridden = sortedSet(slices.Concat(facts.Overridden, lists.Filter(s.commandRecord.Keys, s.isOverridden)))
+		facts.Overridden = sortedSet(slices.Concat(
+			facts.Overridden,
+			lists.Filter(s.commandRecord.Keys, s.isOverridden),
+		))
 
 		notes := slices.Concat(slices.Collect(maps.Values(record.Notes))...)
 		facts.AdviceByNote = maps.Clone(facts.AdviceByNote)
-		maps.DeleteFunc(facts.AdviceByNote, func(note string, _ advice.Advice) bool { return !slices.Contains(notes, note) })
+		maps.DeleteFunc(facts.AdviceByNote, func(note string, _ advice.Advice) bool {
+			return !slices.Contains(notes, note)
+		})
 
 		record.Servers, _ = json.Marshal(storedServers{facts, s.fleet}) // texts and finite numbers
 	}
@@ -126,7 +131,8 @@ func (b *Base) Fleet() *fleetcmd.Fleet { return b.config.userServers.fleet }
 func (s serverKeySync) applySources(sources *Sources) error {
 	switch deployed := len(sources.Deployments) > 0; {
 	case deployed && sources.ServerCommand != "":
-		return usererr.New("%s cannot be used with %s", deploymentFlag, commandFlag).Because("both describe the servers").
+		return usererr.New("%s cannot be used with %s", deploymentFlag, commandFlag).
+			Because("both describe the servers").
 			Remedy("Remove one of them.")
 	case deployed:
 		return s.applyDeployment(sources)
@@ -160,7 +166,9 @@ func sortedSet(list []string) []string { return slices.Compact(slices.Sorted(sli
 
 // namesGPU reports whether any pool names a GPU, or a correction does.
 func (c *Config) namesGPU() bool {
-	return c.Latency.GPU != "" || c.hasCorrection() || slices.ContainsFunc(c.pools(), func(p *pool) bool { return p.Latency.GPU != "" })
+	return c.Latency.GPU != "" ||
+		c.hasCorrection() ||
+		slices.ContainsFunc(c.pools(), func(p *pool) bool { return p.Latency.GPU != "" })
 }
 
 // acceptsKey reports whether the configuration has a use for a key from the command line of an engine.
@@ -229,7 +237,11 @@ func (s serverKeySync) effectiveRecord() *rundir.ServerCommand {
 func (s serverKeySync) isOverridden(key string) bool {
 	_, exists := keys.Lookup(s.config, key)
 	origin, written := s.config.keyTracker.Written(key)
-	return !exists || written && !slices.Contains([]keys.Kind{keys.File, keys.Server, keys.Described}, origin.Kind)
+	return !exists ||
+		(written && !slices.Contains(
+			[]keys.Kind{keys.File, keys.Server, keys.Described},
+			origin.Kind,
+		))
 }
 
 // yieldToKey takes back or adjusts the servers' keys that an assigned key contradicts. With includePools, these include
@@ -240,7 +252,11 @@ func (s serverKeySync) yieldToKey(assignedKey string, includePools bool) {
 	}
 
 	for _, role := range poolRoles {
-		if key := poolKey(role, assignedKey); includePools && s.Engine != "" && key != assignedKey && s.config.isSet(key) && s.config.isFromServer(key) {
+		if key := poolKey(role, assignedKey); includePools &&
+			s.Engine != "" &&
+			key != assignedKey &&
+			s.config.isSet(key) &&
+			s.config.isFromServer(key) {
 			s.config.keyTracker.Forget(key)
 			s.config.resetValue(key)
 		}
@@ -256,7 +272,10 @@ func (s serverKeySync) yieldToKey(assignedKey string, includePools bool) {
 	}
 
 	// The logged size of a checkpoint does not hold for another model.
-	if assignedKey == tunable.Model && includePools && s.sourceKind != keys.Described && s.config.isFromServer(checkpointBytesKey) {
+	if assignedKey == tunable.Model &&
+		includePools &&
+		s.sourceKind != keys.Described &&
+		s.config.isFromServer(checkpointBytesKey) {
 		s.config.unsetKey(checkpointBytesKey)
 	}
 
@@ -279,7 +298,9 @@ func (s serverKeySync) blameUnreadFlags(err error) error {
 	var p setting.Problems
 	for _, e := range setting.All(err) {
 		if shortage, ok := errors.AsType[*capacity.Shortage](e); ok {
-			e.Wording = e.Message().Remedy("Check whether the real server needs less, because these flags are not modelled: %s.", unreadFlags)
+			e.Wording = e.Message().
+				Remedy("Check whether the real server needs less, because these flags are not modelled: %s.",
+					unreadFlags)
 			// A search reports only the cause.
 			shortage.Text += "; the real server may need less, because these flags are not modelled: " + unreadFlags
 		}
@@ -293,7 +314,9 @@ func (s serverKeySync) unmodelledFlags(pools []*pool) []string {
 	names := slices.Clone(s.commandRecord.Unmodelled)
 	for _, serverPool := range cmp.Or(s.fleet, &fleetcmd.Fleet{}).Pools {
 		command := serverPool.Command()
-		poolIndex := max(0, slices.IndexFunc(pools, func(p *pool) bool { return p.role.String() == string(serverPool.Role) }))
+		poolIndex := max(0, slices.IndexFunc(pools, func(p *pool) bool {
+			return p.role.String() == string(serverPool.Role)
+		}))
 		for i, flag := range s.commandRecord.Unmodelled {
 			name := strings.TrimPrefix(flag, "--")
 			choices := command.Choices(name)
@@ -302,7 +325,11 @@ func (s serverKeySync) unmodelledFlags(pools []*pool) []string {
 			}
 
 			used, exists := keys.Lookup(pools[poolIndex].Config, servercmd.Key(command.Engine(), name))
-			names[i] = fmt.Sprintf("%s %.40q (it uses %s, and knows %s)", flag, command.Value(name), cmp.Or(textIf(exists, used.String()), "the default"), strings.Join(choices, ", "))
+			names[i] = fmt.Sprintf("%s %.40q (it uses %s, and knows %s)",
+				flag,
+				command.Value(name),
+				cmp.Or(textIf(exists, used.String()), "the default"),
+				strings.Join(choices, ", "))
 		}
 	}
 	return names
@@ -323,7 +350,8 @@ func (s serverKeySync) findings(pools []*pool) (findings metrics.Findings) {
 	unmodelled := s.unmodelledFlags(pools)
 	if i := slices.Index(unmodelled, "--no-enable-prefix-caching"); i >= 0 && s.config.Engine.EnablePrefixCaching {
 		unmodelled = slices.Delete(unmodelled, i, i+1)
-		findings.Add("unmodelled_flag", "This run does not model --no-enable-prefix-caching beside a cache tier, and keeps prefixes in GPU memory too: expect the server to load those hits from the tier, which takes longer.")
+		findings.Add("unmodelled_flag",
+			"This run does not model --no-enable-prefix-caching beside a cache tier, and keeps prefixes in GPU memory too: expect the server to load those hits from the tier, which takes longer.")
 	}
 
 	remedy := "check the figures against a replay on that server"
@@ -332,15 +360,19 @@ func (s serverKeySync) findings(pools []*pool) (findings metrics.Findings) {
 	}
 	switch names, tuning := strings.Join(unmodelled, ", "), len(s.commandRecord.Tuning); {
 	case names != "" && tuning > 0:
-		findings.Add("unmodelled_flag", "This run does not model %s of the server command, nor %s of its kernels: %s.", names, human.Plural(tuning, "setting"), remedy)
+		findings.Add("unmodelled_flag", "This run does not model %s of the server command, nor %s of its kernels: %s.",
+			names, human.Plural(tuning, "setting"), remedy)
 	case names != "":
 		findings.Add("unmodelled_flag", "This run does not model %s of the server command: %s.", names, remedy)
 	case tuning > 0:
-		findings.Add("tuned_kernels", "The server command has %s of kernels, but this run assumes the default kernels: %s.", human.Plural(tuning, "setting"),
+		findings.Add("tuned_kernels",
+			"The server command has %s of kernels, but this run assumes the default kernels: %s.",
+			human.Plural(tuning, "setting"),
 			advice.On("", "correct the times with reprise fit --requests"))
 	}
 	if slices.Contains(s.commandRecord.Unmodelled, "--prefill-context-parallel-size") {
-		findings.Add("unmodelled_flag", "vLLM's --prefill-context-parallel-size multiplies the GPUs of an instance, so this run's GPU count and cost are too low: multiply them by that size.")
+		findings.Add("unmodelled_flag",
+			"vLLM's --prefill-context-parallel-size multiplies the GPUs of an instance, so this run's GPU count and cost are too low: multiply them by that size.")
 	}
 
 	instances, maxTargets := 0, 0
@@ -358,19 +390,27 @@ func (s serverKeySync) findings(pools []*pool) (findings metrics.Findings) {
 	if maxTargets < 2 {
 		delete(notes, servercmd.RouterKey)
 	}
-	maps.DeleteFunc(notes, func(key string, _ []string) bool { return isAutoscalerNote(key) && hasAutoscaler(pools, key) })
+	maps.DeleteFunc(notes, func(key string, _ []string) bool {
+		return isAutoscalerNote(key) && hasAutoscaler(pools, key)
+	})
 	for _, key := range slices.Sorted(maps.Keys(notes)) {
 		for _, note := range notes[key] {
 			severity := metrics.Caution
 			if slices.Contains(s.commandRecord.Routine, note) {
 				severity = metrics.Note
 			}
-			findings.Join(metrics.Finding{Code: "deployment_reading", Text: note, Advice: s.AdviceByNote[note]}.AtMost(severity))
+			findings.Join(metrics.Finding{
+				Code:   "deployment_reading",
+				Text:   note,
+				Advice: s.AdviceByNote[note],
+			}.AtMost(severity))
 		}
 	}
 
 	if n := s.commandRecord.Replicas; n > 1 && n != instances && !s.searchChoseCount() {
-		findings.Add("server_replicas", "The server command starts %d data-parallel replicas, each an instance, but the run has %d in all: count the replicas of all servers, and leave the flag out.", n, instances)
+		findings.Add("server_replicas",
+			"The server command starts %d data-parallel replicas, each an instance, but the run has %d in all: count the replicas of all servers, and leave the flag out.",
+			n, instances)
 	}
 	return findings
 }

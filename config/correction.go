@@ -42,7 +42,7 @@ func describesServers(key string) bool {
 	isSection := !strings.Contains(common, ".")
 	isOfServers := withinAny(common, "engine", "latency", "cluster.cache", "cluster.router")
 	choosesLatencyModel := withinAny(common, "latency.model", "latency.path")
-	return isCount || isOfServers && !isSection && !choosesLatencyModel
+	return isCount || (isOfServers && !isSection && !choosesLatencyModel)
 }
 
 // StoreIn gives a correction the description of the servers, without secrets. That is one server, or a prefill and
@@ -59,7 +59,8 @@ func (b *Base) StoreIn(card *fit.Card) (err error) {
 
 	// The size of the fleet, a router that the servers' commands lack, and the choices of a search do not describe a
 	// server.
-	hasRouter := servers.fleet != nil && (servers.fleet.Router != nil || servers.fleet.Pools[0].Command().BalancesRanks())
+	hasRouter := servers.fleet != nil &&
+		(servers.fleet.Router != nil || servers.fleet.Pools[0].Command().BalancesRanks())
 	pools := c.pools()
 	for _, l := range b.Leaves() {
 		key := l.Path
@@ -71,7 +72,7 @@ func (b *Base) StoreIn(card *fit.Card) (err error) {
 
 		origin, _ := c.keyTracker.Written(l.Path)
 		isOfRouter := keys.Within(toCommonKey(key), "cluster.router")
-		isOfFleet := key == numInstancesKey || isOfRouter && !(hasRouter && c.isFromServer(key))
+		isOfFleet := key == numInstancesKey || (isOfRouter && !(hasRouter && c.isFromServer(key)))
 		if describesServers(key) && !isOfFleet && origin.Kind != keys.Searched {
 			stored.Keys[key] = l.Value
 		}
@@ -93,7 +94,10 @@ func (b *Base) StoreIn(card *fit.Card) (err error) {
 
 	// The number of servers in a single pool is not stored.
 	if servers.fleet != nil && len(servers.fleet.Pools) == 1 {
-		servers.fleet = &fleetcmd.Fleet{Pools: []servercmd.Pool{{Commands: servers.fleet.Pools[0].Commands}}, Router: servers.fleet.Router}
+		servers.fleet = &fleetcmd.Fleet{
+			Pools:  []servercmd.Pool{{Commands: servers.fleet.Pools[0].Commands}},
+			Router: servers.fleet.Router,
+		}
 	}
 
 	limits := card.Server
@@ -134,8 +138,12 @@ func (c *Config) correctionPaths() map[string]string {
 func (c *Config) readCorrection(path string) *reportedSettings {
 	var stored storedDescription
 	description := &reportedSettings{sourceName: filepath.Base(path)}
-	err := jsonfield.UnmarshalText(c.loader.CorrectionOf(latency.Settings{Model: "fitted", Path: path}).Description, &stored)
-	err = cmp.Or(err, description.servers.restore(cmp.Or(stored.Command, &rundir.ServerCommand{})))
+	err := jsonfield.UnmarshalText(
+		c.loader.CorrectionOf(latency.Settings{Model: "fitted", Path: path}).Description,
+		&stored,
+	)
+	err = cmp.Or(err,
+		description.servers.restore(cmp.Or(stored.Command, &rundir.ServerCommand{})))
 
 	for _, key := range slices.Sorted(maps.Keys(stored.Keys)) {
 		if !describesServers(key) || strings.ContainsAny(key, "=[]") {
@@ -154,7 +162,9 @@ func (c *Config) readCorrection(path string) *reportedSettings {
 }
 
 // checkpointSpecificKeys lists the keys that describe a checkpoint rather than its architecture.
-var checkpointSpecificKeys = []string{tunable.Model, checkpointBytesKey, tunable.Weights, "latency.linear_backend", tunable.KVCache}
+var checkpointSpecificKeys = []string{
+	tunable.Model, checkpointBytesKey, tunable.Weights, "latency.linear_backend", tunable.KVCache,
+}
 
 // applicableSettings returns the part of a correction's description that holds beside the other inputs. The description
 // applies wherever the correction's factor does, and another model gets only its GPU. A command replaces the
@@ -165,7 +175,8 @@ func (c *Config) applicableSettings(description *reportedSettings, section strin
 	sameShape, sameCheckpoint := c.compareModels(measuredModel, configuredModel)
 	report := cmp.Or(c.descriptions.report, &reportedSettings{})
 	isReplaced := func(key string) bool {
-		return withinAny(key, report.reportedKeys...) || !sameCheckpoint && slices.Contains(checkpointSpecificKeys, key)
+		return withinAny(key, report.reportedKeys...) ||
+			(!sameCheckpoint && slices.Contains(checkpointSpecificKeys, key))
 	}
 
 	part := &reportedSettings{sourceName: description.sourceName, valuesByKey: maps.Clone(description.valuesByKey)}
@@ -177,7 +188,9 @@ func (c *Config) applicableSettings(description *reportedSettings, section strin
 			return true
 		case !hasCommand && !report.hasAllArgs, common == rulesKey, common == tunable.Model:
 			return false
-		case hasCommand && keys.Within(common, "cluster") && slices.Contains(description.servers.commandRecord.Keys, key):
+		case hasCommand &&
+			keys.Within(common, "cluster") &&
+			slices.Contains(description.servers.commandRecord.Keys, key):
 			return true
 		}
 		return c.serverSync().needsOtherFlags(key, description.valuesByKey)
@@ -196,13 +209,18 @@ func (c *Config) applicableSettings(description *reportedSettings, section strin
 
 	// Beside a command, the defaults of an old measured version still hold, unless other keys decide the matter.
 	utilization, isOld := servercmd.EarlierMemoryUtilization(description.servers.Engine, description.servers.Version)
-	if isOld && hasCommand && !c.isSet(rulesKey) && !c.isSet(cacheBytesKey) && !c.isSet(tunable.Blocks) {
+	if isOld && hasCommand && !c.isSet(rulesKey) &&
+		!c.isSet(cacheBytesKey) && !c.isSet(tunable.Blocks) {
 		part.valuesByKey[utilization.Key] = json.RawMessage(utilization.Value)
 	}
 
 	model, _ := c.loader.Model(configuredModel) // Resolve reports an unknown one
 	caching, isOff := servercmd.EarlierCaching(description.servers.Engine, description.servers.Version, model)
-	if isOff && hasCommand && !c.isSet(rulesKey) && !c.isExplicit("cluster.cache") && description.valuesByKey[caching.Key] != nil {
+	if isOff &&
+		hasCommand &&
+		!c.isSet(rulesKey) &&
+		!c.isExplicit("cluster.cache") &&
+		description.valuesByKey[caching.Key] != nil {
 		part.valuesByKey[caching.Key] = json.RawMessage(caching.Value)
 	}
 	return part
@@ -228,7 +246,8 @@ func (c *Config) adaptAcceptance(part, description *reportedSettings) {
 		case !isRates || json.Unmarshal(value, &rates) != nil || len(rates) == 0:
 		case method != "" && method != gjson.ParseBytes(description.valuesByKey[section+".method"]).Str:
 			delete(part.valuesByKey, key)
-		case tokens > 0 && int64(tokens) != gjson.ParseBytes(description.valuesByKey[section+".num_speculative_tokens"]).Int():
+		case tokens > 0 &&
+			int64(tokens) != gjson.ParseBytes(description.valuesByKey[section+".num_speculative_tokens"]).Int():
 			part.valuesByKey[key] = ratesFor(tokens, rates)
 		}
 	}
@@ -252,9 +271,14 @@ func (c *Config) adoptLegacyCorrection() (adopted []string) {
 	server := card.Deployment
 	limits := cmp.Or(card.Server, &fit.ServerCard{})
 	measured := keys.Copy(Config{Latency: *card.Settings, Engine: engine.Settings{
-		Backend: server.Backend, Rules: server.Rules, TensorParallelSize: server.TensorParallel, DPSize: server.DataParallel,
-		DecodeContextParallelSize: &server.DecodeContextParallel, MaxNumSeqs: limits.Sequences,
-		MaxNumBatchedTokens: limits.BatchedTokens, MaxModelLen: limits.Context,
+		Backend:                   server.Backend,
+		Rules:                     server.Rules,
+		TensorParallelSize:        server.TensorParallel,
+		DPSize:                    server.DataParallel,
+		DecodeContextParallelSize: &server.DecodeContextParallel,
+		MaxNumSeqs:                limits.Sequences,
+		MaxNumBatchedTokens:       limits.BatchedTokens,
+		MaxModelLen:               limits.Context,
 	}})
 
 	adopt := func(applies bool, section, names string) {
@@ -274,12 +298,18 @@ func (c *Config) adoptLegacyCorrection() (adopted []string) {
 	l.GPU = cmp.Or(l.GPU, measured.Latency.GPU)
 	l.ModelName = cmp.Or(l.ModelName, measured.Latency.ModelName)
 	adopt(namesNoModel, "engine", "backend tensor_parallel_size dp_size")
-	adopt(namesNoModel && server.DecodeContextParallel > 1 && c.Engine.TensorParallelSize == server.TensorParallel, "engine", "decode_context_parallel_size")
-	adopt(namesNoModel, "latency", "pipeline_parallel_size expert_parallel_size enable_expert_parallel weights kv_cache_dtype")
+	adopt(
+		namesNoModel && server.DecodeContextParallel > 1 && c.Engine.TensorParallelSize == server.TensorParallel,
+		"engine",
+		"decode_context_parallel_size",
+	)
+	adopt(namesNoModel, "latency",
+		"pipeline_parallel_size expert_parallel_size enable_expert_parallel weights kv_cache_dtype")
 
 	sameEngine := c.Engine.Backend == server.Backend
 	adopt(namesNoModel && sameEngine, "engine", "max_num_seqs max_num_batched_tokens max_model_len")
-	adopt(namesNoModel && sameEngine, "latency", "engine max_position_embeddings language_model_only mm_encoder_tp_mode mm_feature_transport")
+	adopt(namesNoModel && sameEngine, "latency",
+		"engine max_position_embeddings language_model_only mm_encoder_tp_mode mm_feature_transport")
 
 	// The remaining keys are adopted only where the correction applies.
 	if correction := c.loader.Correction(*l, deploy.Server(c.Engine)); correction == nil || !correction.Applies {
@@ -291,8 +321,10 @@ func (c *Config) adoptLegacyCorrection() (adopted []string) {
 	adopt(hasBasis && sameEngine && c.Engine.Rules == "", "engine", "rules") // a stored run keeps its own
 	adopt(hasBasis, "latency", "calibration kernels")
 	isMeasured := c.loader.Correction(*l, deploy.Server(c.Engine)).Measured()
-	adopt(hasBasis && isMeasured && noCommand && l.AllToAll == "" && !l.TwoBatches, "latency", "all2all_backend two_batch_overlap")
-	adopt(terms.PresentIn(card) && sameEngine && noCommand, "latency", "max_cudagraph_capture_size max_prefill_cudagraph_size")
+	adopt(hasBasis && isMeasured && noCommand && l.AllToAll == "" && !l.TwoBatches, "latency",
+		"all2all_backend two_batch_overlap")
+	adopt(terms.PresentIn(card) && sameEngine && noCommand, "latency",
+		"max_cudagraph_capture_size max_prefill_cudagraph_size")
 	return adopted
 }
 
@@ -306,5 +338,7 @@ func (c *Config) compareModels(measured, named string) (sameShape, sameCheckpoin
 
 	namedModel, err := c.loader.Model(named)
 	sameShape = err == nil && measuredModel.SameShape(namedModel)
-	return sameShape, sameShape && (measuredModel.Name == namedModel.Name || sameFile) && measuredModel.Weights == namedModel.Weights
+	return sameShape, sameShape &&
+		(measuredModel.Name == namedModel.Name || sameFile) &&
+		measuredModel.Weights == namedModel.Weights
 }

@@ -46,13 +46,18 @@ func (s serverKeySync) applyDeployment(sources *Sources) error {
 
 	d, err := manifest.Read(files, sources.Workload)
 	// A single file that is no manifest may be a script that starts the servers.
-	if err != nil && len(files) == 1 && sources.Workload == "" && !mappingLine.Match(files[0].Text) {
+	if err != nil &&
+		len(files) == 1 &&
+		sources.Workload == "" &&
+		!mappingLine.Match(files[0].Text) {
 		fleet, scriptErr := fleetcmd.ParseFleet(string(files[0].Text), readFile)
 		switch {
 		case scriptErr == nil:
 			r := s.newFleetReader(sources, filepath.Base(files[0].Name), fleet)
 			if manifest.PlannerProgram.Match(files[0].Text) {
-				r.addNote(scalingPolicyKey, "The script starts Dynamo's Planner, but this run has a fixed number of servers: %s.", describeScalingAdvice)
+				r.addNote(scalingPolicyKey,
+					"The script starts Dynamo's Planner, but this run has a fixed number of servers: %s.",
+					describeScalingAdvice)
 			}
 			return prefixWithFlag(deploymentFlag, r.applyKeys())
 		case filepath.Ext(files[0].Name) == ".sh":
@@ -103,9 +108,11 @@ func (r *fleetReader) requireWholeGPUs(d *manifest.Deployment) error {
 	isCustomGPU := gpu != "" && notInCatalogue != nil
 	for i, site := range d.Sites {
 		if site.Fraction != "" && !isCustomGPU {
-			err := usererr.New("a server gets only a part of a GPU (%s), but only whole GPUs are modelled", site.Fraction).
+			err := usererr.New("a server gets only a part of a GPU (%s), but only whole GPUs are modelled",
+				site.Fraction).
 				Remedy("Give the server whole GPUs.").
-				Advise("", "Or add --gpu with a .csv file that gives the memory, bandwidth and arithmetic of that part.")
+				Advise("",
+					"Or add --gpu with a .csv file that gives the memory, bandwidth and arithmetic of that part.")
 			return r.errorAt(d.Pools[i].Command().Start(), err)
 		}
 	}
@@ -115,17 +122,20 @@ func (r *fleetReader) requireWholeGPUs(d *manifest.Deployment) error {
 // noteUnread names what the files hold beside the fleet.
 func (r *fleetReader) noteUnread(u *manifest.Unread) {
 	if u.Limits != nil {
-		r.addNote("", "The run does not model what may limit or steer the servers' requests: %s. Check the figures against a replay.", strings.Join(u.Limits, ", "))
+		r.addNote("", "The run does not model what may limit or steer the servers' requests: %s. Check the figures against a replay.",
+			strings.Join(u.Limits, ", "))
 	}
 	if u.Timeouts != nil {
-		r.addNote("", "The run lets every request finish, but the files have a timeout: %s. %s.", strings.Join(u.Timeouts, ", "), timeoutAdvice)
+		r.addNote("", "The run lets every request finish, but the files have a timeout: %s. %s.",
+			strings.Join(u.Timeouts, ", "), timeoutAdvice)
 	}
 
 	if u.Others != nil {
 		r.addRoutineNote("", "These parts of the deployment are not read: %s.", strings.Join(u.Others, ", "))
 	}
 	if u.Picker != "" {
-		r.addNote(servercmd.RouterKey, "The EndpointPickerConfig at %s only chooses the profile of llm_d, so the run does not have its weights and thresholds: %s.",
+		r.addNote(servercmd.RouterKey,
+			"The EndpointPickerConfig at %s only chooses the profile of llm_d, so the run does not have its weights and thresholds: %s.",
 			filepath.Base(u.Picker), pickerAdvice)
 	}
 }
@@ -136,7 +146,12 @@ func (r *fleetReader) requireHardware(d *manifest.Deployment) {
 	for i, p := range d.Pools {
 		command := p.Command()
 		if d.Sites[i].GPU == "" && !r.finalConfig.namesGPU() {
-			r.addGaps(p.Role, servercmd.Gap{Key: gpuKey, Subject: "the GPU", Cause: "no node selector names a GPU of the catalogue", Word: command.Start()})
+			r.addGaps(p.Role, servercmd.Gap{
+				Key:     gpuKey,
+				Subject: "the GPU",
+				Cause:   "no node selector names a GPU of the catalogue",
+				Word:    command.Start(),
+			})
 		}
 
 		commandModel, _ := r.config.modelOf(command)
@@ -149,7 +164,13 @@ func (r *fleetReader) requireHardware(d *manifest.Deployment) {
 			} else if hub.IsID(name) {
 				cause += " (to download it, run: reprise catalog add " + name + ")"
 			}
-			r.addGaps(p.Role, servercmd.Gap{Key: modelKey, Subject: "the model", Variables: script.Variables(word.Text()), Cause: cause, Word: word})
+			r.addGaps(p.Role, servercmd.Gap{
+				Key:       modelKey,
+				Subject:   "the model",
+				Variables: script.Variables(word.Text()),
+				Cause:     cause,
+				Word:      word,
+			})
 		}
 	}
 }
@@ -173,7 +194,10 @@ func (r *fleetReader) readSite(poolIndex int, site *manifest.Site) {
 func (r *fleetReader) readVersion(poolIndex int, model *arch.Model) (defaults []servercmd.Setting) {
 	command := r.fleet.Pools[poolIndex].Command()
 	backend := command.Engine()
-	source := cmp.Or(textIf(command.IsLogged, "log"), textIf(command.Image != "" || r.sourceName == deploymentFlag, "image"))
+	source := cmp.Or(
+		textIf(command.IsLogged, "log"),
+		textIf(command.Image != "" || r.sourceName == deploymentFlag, "image"),
+	)
 	if !r.finalConfig.acceptsKey(rulesKey, backend) || r.isOverridden(rulesKey) {
 		return nil
 	}
@@ -181,24 +205,35 @@ func (r *fleetReader) readVersion(poolIndex int, model *arch.Model) (defaults []
 	// A command without a version gets the newest rules.
 	rules, exact := rulesFor(backend, cmp.Or(command.Version, "9999.0"))
 	if command.Version == "" {
-		if card := r.finalConfig.loader.CorrectionOf(r.finalConfig.Latency); card != nil && card.Server != nil && card.Deployment.Backend == backend {
+		if card := r.finalConfig.loader.CorrectionOf(r.finalConfig.Latency); card != nil &&
+			card.Server != nil &&
+			card.Deployment.Backend == backend {
 			rules = card.Deployment.Rules + " for the measured model"
 		}
 		if source != "" && !r.finalConfig.isSet(rulesKey) {
-			r.addRoutineNote("", "The %s does not give the version of %s, so the run assumes the rules and defaults of %s: %s.",
+			r.addRoutineNote("",
+				"The %s does not give the version of %s, so the run assumes the rules and defaults of %s: %s.",
 				source, backend, rules, versionAdvice)
 		}
 		return nil
 	}
 
-	r.addSetting(poolIndex, command.Start(), servercmd.Setting{Key: rulesKey, Value: cmp.Or(rules, backend)})
-	utilization, isOld := servercmd.EarlierMemoryUtilization(backend, command.Version)
-	isSized := slices.ContainsFunc([]string{tunable.GPUMemoryUtilization, cacheBytesKey, tunable.Blocks}, func(key string) bool {
-		return r.finalConfig.isSet(key) || slices.ContainsFunc(r.settingsByPool[poolIndex], func(s servercmd.Setting) bool { return s.Key == key })
+	r.addSetting(poolIndex, command.Start(), servercmd.Setting{
+		Key:   rulesKey,
+		Value: cmp.Or(rules, backend),
 	})
+	utilization, isOld := servercmd.EarlierMemoryUtilization(backend, command.Version)
+	isSized := slices.ContainsFunc([]string{tunable.GPUMemoryUtilization, cacheBytesKey, tunable.Blocks},
+		func(key string) bool {
+			return r.finalConfig.isSet(key) ||
+				slices.ContainsFunc(r.settingsByPool[poolIndex], func(s servercmd.Setting) bool { return s.Key == key })
+		})
 	if !exact && source != "" {
-		except := textIf(isOld && !isSized, ", except for the "+source+"'s default GPU memory utilization of "+utilization.Value)
-		r.addRoutineNote("", "The %s has %s %s, and the run follows the rules and defaults of %s%s: write out the flags whose defaults differ.", source, backend, command.Version, rules, except)
+		except := textIf(isOld && !isSized,
+			", except for the "+source+"'s default GPU memory utilization of "+utilization.Value)
+		r.addRoutineNote("",
+			"The %s has %s %s, and the run follows the rules and defaults of %s%s: write out the flags whose defaults differ.",
+			source, backend, command.Version, rules, except)
 	}
 	if isOld && !isSized && r.finalConfig.namesGPU() {
 		defaults = append(defaults, utilization)
@@ -206,8 +241,12 @@ func (r *fleetReader) readVersion(poolIndex int, model *arch.Model) (defaults []
 
 	caching, isOff := servercmd.EarlierCaching(backend, command.Version, model)
 	hasTier := r.setsCache(poolIndex) || r.finalConfig.isExplicit("cluster.cache")
-	if isOff && !hasTier && r.isUnset(poolIndex, caching.Key) && !command.Resolved.Get("enable_prefix_caching").Bool() {
-		r.addRoutineNote(caching.Key, "Prefix caching is off, as it is by default for models with Mamba layers before vLLM 0.28.")
+	if isOff &&
+		!hasTier &&
+		r.isUnset(poolIndex, caching.Key) &&
+		!command.Resolved.Get("enable_prefix_caching").Bool() {
+		r.addRoutineNote(caching.Key,
+			"Prefix caching is off, as it is by default for models with Mamba layers before vLLM 0.28.")
 		defaults = append(defaults, caching)
 	}
 	return defaults

@@ -76,9 +76,10 @@ func (c *Config) resolveEngine(derived *derivedEngine, stored *engine.Settings, 
 	adopted := c.adoptLegacyCorrection()
 	isSet := func(key string) bool {
 		isCleared := key == "cluster.cache.l1_blocks" && c.Cluster.Cache.L1Blocks == 0 // by a run.json, or for another unit
-		return c.isSet(key) && !isCleared || slices.Contains(adopted, key)
+		return (c.isSet(key) && !isCleared) || slices.Contains(adopted, key)
 	}
-	derived.Deployment, derived.notes, err = c.serverSync().facts(derived.role).Resolve(c.loader, *e, c.Latency, derived.role, isSet)
+	derived.Deployment, derived.notes, err = c.serverSync().facts(derived.role).
+		Resolve(c.loader, *e, c.Latency, derived.role, isSet)
 
 	if stored != nil && repeated {
 		stored.Speculative = e.Speculative
@@ -96,7 +97,10 @@ func (c *Config) resolveEngine(derived *derivedEngine, stored *engine.Settings, 
 // model.
 func (c *Config) chooseLatencyModel() {
 	s := &c.Latency
-	if (s.GPU != "" || s.ModelName != "") && s.Path == "" && !c.isSet("latency.model") && s.Model == latency.Defaults().Model {
+	if (s.GPU != "" || s.ModelName != "") &&
+		s.Path == "" &&
+		!c.isSet("latency.model") &&
+		s.Model == latency.Defaults().Model {
 		s.Model = "roofline"
 	}
 }

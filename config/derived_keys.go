@@ -13,7 +13,8 @@ import (
 // derivableKeys lists the keys that Resolve fills in unless the user sets them. Beyond these, a pool's
 // own section takes its unset keys from the common one.
 var derivableKeys = []string{
-	"engine.rules", "engine.block_size", "engine.num_gpu_blocks", "engine.max_num_seqs", "engine.max_num_batched_tokens",
+	"engine.rules", "engine.block_size", "engine.num_gpu_blocks",
+	"engine.max_num_seqs", "engine.max_num_batched_tokens",
 	"engine.kv_cache_bytes_per_token", "engine.gpu_memory_utilization", "engine.sglang.chunked_prefill_size",
 	"latency.model", "cluster.topology", "cluster.num_instances",
 }
@@ -83,8 +84,10 @@ func (c *Config) unresolve() {
 // looksUnset reports whether a derivable field that code has changed is still to be derived: it
 // holds its default, or it came into a new pool with a copy of the resolved common section.
 func (c *Config) looksUnset(key string) bool {
-	i := slices.IndexFunc(derivableKeys, func(common string) bool { return key == common || strings.HasSuffix(key, "."+common) })
-	if i < 0 || key != derivableKeys[i] && c.isSet(derivableKeys[i]) {
+	i := slices.IndexFunc(derivableKeys, func(common string) bool {
+		return key == common || strings.HasSuffix(key, "."+common)
+	})
+	if i < 0 || (key != derivableKeys[i] && c.isSet(derivableKeys[i])) {
 		return false
 	}
 
@@ -94,7 +97,7 @@ func (c *Config) looksUnset(key string) bool {
 		return reflect.DeepEqual(value.Interface(), v.Interface())
 	}
 	_, existed := keys.Lookup(c.lastResolved, key)
-	return equals(new(Defaults())) || !existed && equals(c.lastResolved)
+	return equals(new(Defaults())) || (!existed && equals(c.lastResolved))
 }
 
 // resetValue gives a key its default value, or the zero value where sections have no defaults.

@@ -32,9 +32,14 @@ func (c *Config) resolveTopology(p *setting.Problems) {
 	clusterCfg := &c.Cluster
 	if !clusterCfg.isDisaggregated() {
 		if clusterCfg.Topology == topologyDisaggregated {
-			p.Add(invalid.Setting(topologyKey, clusterCfg.Topology, needsPair(usererr.Words("%s disaggregated", usererr.This))))
+			p.Add(invalid.Setting(
+				topologyKey,
+				clusterCfg.Topology,
+				needsPair(usererr.Words("%s disaggregated", usererr.This)),
+			))
 		} else {
-			invalid.CheckName(p, topologyKey, "topology", clusterCfg.Topology, topologyAggregated, topologyDisaggregated)
+			invalid.CheckName(p, topologyKey, "topology", clusterCfg.Topology,
+				topologyAggregated, topologyDisaggregated)
 		}
 		if clusterCfg.Transfer != cluster.TransferDefaults() && clusterCfg.Transfer != (cluster.TransferSettings{}) {
 			p.Add(invalid.Setting("cluster.transfer", "settings", needsPair(usererr.This)))
@@ -42,7 +47,8 @@ func (c *Config) resolveTopology(p *setting.Problems) {
 		return
 	}
 
-	p.Check(clusterCfg.Topology == topologyDisaggregated || !c.isSet(topologyKey), topologyKey, clusterCfg.Topology, "disaggregated with prefill and decode pools")
+	p.Check(clusterCfg.Topology == topologyDisaggregated || !c.isSet(topologyKey), topologyKey, clusterCfg.Topology,
+		"disaggregated with prefill and decode pools")
 	clusterCfg.Topology = topologyDisaggregated
 	p.Under("cluster.transfer", clusterCfg.Transfer.Validate())
 
@@ -51,7 +57,8 @@ func (c *Config) resolveTopology(p *setting.Problems) {
 			p.Add(countBesidePair("cluster", *clusterCfg.NumInstances, firstPoolKey))
 		}
 		if clusterCfg.Buckets != nil {
-			conflict := usererr.Conflict(usererr.This, firstPoolKey).Remedy("Give each bucket its own prefill and decode instead.")
+			conflict := usererr.Conflict(usererr.This, firstPoolKey).
+				Remedy("Give each bucket its own prefill and decode instead.")
 			p.Add(invalid.Setting("cluster.buckets", "a list", conflict))
 		}
 	}
@@ -84,7 +91,8 @@ func pairSizes(section string, instances int) fmt.Stringer {
 
 // needsPair returns the error for a setting of disaggregated serving in a fleet that has no such pools.
 func needsPair(subject any) *usererr.Error {
-	return usererr.Needs(subject, "a prefill and a decode pool").Remedy("Remove it, or add the pools: %s", pairSizes("cluster", 1))
+	return usererr.Needs(subject, "a prefill and a decode pool").
+		Remedy("Remove it, or add the pools: %s", pairSizes("cluster", 1))
 }
 
 // countBesidePair returns the error for the number of instances of a section whose pools have their own.
@@ -96,7 +104,9 @@ func countBesidePair(section string, instances int, pool usererr.Key) error {
 
 // checkPoolSizes validates the prefill and decode pools under key. It returns the key of
 // the first one present, or "".
-func (c *Config) checkPoolSizes(p *setting.Problems, key string, prefill, decode *cluster.PoolSettings) (firstPoolKey usererr.Key) {
+func (c *Config) checkPoolSizes(
+	p *setting.Problems, key string, prefill, decode *cluster.PoolSettings,
+) (firstPoolKey usererr.Key) {
 	names, pools := [...]string{"prefill", "decode"}, [...]*cluster.PoolSettings{prefill, decode}
 	for i, s := range pools {
 		if s == nil {
@@ -134,7 +144,11 @@ func checkPair(prefill, decode *pool) error {
 			blamed, other = prefill, decode
 		}
 		if valueOf(blamed) != valueOf(other) {
-			differs := usererr.Invalid(usererr.This, valueOf(blamed), fmt.Sprintf("%v as in the %s pool", valueOf(other), other.role)).
+			differs := usererr.Invalid(
+				usererr.This,
+				valueOf(blamed),
+				fmt.Sprintf("%v as in the %s pool", valueOf(other), other.role),
+			).
 				Remedy("Give both pools the same value, since the KV cache moves only between equal engines.")
 			p.Add(invalid.Setting(blamed.keyOf(key), valueOf(blamed), differs))
 		}
@@ -152,7 +166,11 @@ func checkPair(prefill, decode *pool) error {
 	// Named hardware either supplies the bytes per token or reports its own error.
 	knowsTokenBytes := predict.Hardware(prefill.Latency) || prefill.Engine.KVCacheBytesPerToken != nil
 	if t := prefill.Cluster.Transfer; t.GBps != nil && t.Validate() == nil && !knowsTokenBytes {
-		p.Add(invalid.Setting("cluster.transfer.gbps", *t.GBps, needsTokenBytes("the time of a transfer depends on it")))
+		p.Add(invalid.Setting(
+			"cluster.transfer.gbps",
+			*t.GBps,
+			needsTokenBytes("the time of a transfer depends on it"),
+		))
 	}
 	return p.Err()
 }
@@ -160,5 +178,7 @@ func checkPair(prefill, decode *pool) error {
 // differentModels reports whether two known models differ in width or depth. Comparing names would
 // fail on aliases and quantized checkpoints.
 func differentModels(a, b *work.Deployment) bool {
-	return a != nil && b != nil && (a.Model.Hidden != b.Model.Hidden || a.Model.Depth() != b.Model.Depth())
+	return a != nil &&
+		b != nil &&
+		(a.Model.Hidden != b.Model.Hidden || a.Model.Depth() != b.Model.Depth())
 }

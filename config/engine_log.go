@@ -26,7 +26,8 @@ var serverCountAdvice = advice.On(numInstancesKey, "give their number with --ins
 // applyLog sets the keys that an engine's log stands for, with the precedence of a command.
 func (s serverKeySync) applyLog(sources *Sources, path string) error {
 	if len(sources.Deployments) > 1 || sources.Workload != "" {
-		return usererr.Conflict("an engine's log", "another file or --workload").Because("it describes its server alone").
+		return usererr.Conflict("an engine's log", "another file or --workload").
+			Because("it describes its server alone").
 			Remedy("Give only the log, or only the other files.")
 	}
 
@@ -46,7 +47,9 @@ func (s serverKeySync) applyLog(sources *Sources, path string) error {
 	}
 
 	name := filepath.Base(log.Name)
-	r := s.newFleetReader(sources, name, &fleetcmd.Fleet{Pools: []servercmd.Pool{{Commands: []*servercmd.Command{command}}}})
+	r := s.newFleetReader(sources, name, &fleetcmd.Fleet{
+		Pools: []servercmd.Pool{{Commands: []*servercmd.Command{command}}},
+	})
 	description, err := r.finalConfig.readLogSettings(report)
 	if err != nil {
 		return err
@@ -79,7 +82,9 @@ func (c *Config) readLogSettings(report *serverinfo.Report) (*reportedSettings, 
 	}
 
 	description, err := readForGPU(card.Settings.GPU)
-	if err == nil && description.servers.Cache != nil && math.Abs(card.Server.CacheBytes/description.servers.Cache.CacheBytes-1) < tolerance {
+	if err == nil &&
+		description.servers.Cache != nil &&
+		math.Abs(card.Server.CacheBytes/description.servers.Cache.CacheBytes-1) < tolerance {
 		return description, nil
 	}
 	return readForGPU(cmp.Or(c.Latency.GPU, card.Settings.GPU))
@@ -96,14 +101,18 @@ func (r *fleetReader) noteLog(report *serverinfo.Report, description *reportedSe
 		r.addNote("", "%s", warning.Text)
 	}
 	if log.CacheTokens > 0 && description.servers.Cache == nil && description.cacheWarnings == nil {
-		r.addRoutineNote("", "The run does not use the logged KV cache of %s tokens. To use it, name the GPU and set no flag that sizes the cache; for a model with sliding-window or Mamba layers, the log must also give the size in bytes.", human.Count(log.CacheTokens))
+		r.addRoutineNote("",
+			"The run does not use the logged KV cache of %s tokens. To use it, name the GPU and set no flag that sizes the cache; for a model with sliding-window or Mamba layers, the log must also give the size in bytes.",
+			human.Count(log.CacheTokens))
 	}
 	if log.Acceptance() != nil && description.drafts == nil {
-		r.addRoutineNote("", "The run does not use the logged acceptance rates: they apply only to the logged model with speculative decoding, and not to ngram, whose rates count only the forward passes with draft tokens.")
+		r.addRoutineNote("",
+			"The run does not use the logged acceptance rates: they apply only to the logged model with speculative decoding, and not to ngram, whose rates count only the forward passes with draft tokens.")
 	}
 
 	if log.Servers > 1 && !r.finalConfig.isSet(numInstancesKey) {
-		r.addNote("", "%s has lines of %d servers, but the fleet takes only their settings from it: %s.", description.sourceName, log.Servers, serverCountAdvice)
+		r.addNote("", "%s has lines of %d servers, but the fleet takes only their settings from it: %s.",
+			description.sourceName, log.Servers, serverCountAdvice)
 	}
 	if log.Memory.Lacking {
 		r.addNote("", "The server of %s ran out of memory: give that log to reprise explain.", description.sourceName)
@@ -139,12 +148,18 @@ func (c *Config) fillAcceptanceRates() {
 	s := c.Engine.Speculative
 	isLogged := d != nil && s != nil && s.Method == d.method && s.NumTokens > 0
 	if isLogged && !c.keyTracker.Mentions(key) {
-		c.keyTracker.SetAs(keys.Described, d.logName, key+"="+string(ratesFor(s.NumTokens, d.rates)))
+		c.keyTracker.SetAs(
+			keys.Described,
+			d.logName,
+			key+"="+string(ratesFor(s.NumTokens, d.rates)),
+		)
 	}
 }
 
 // readCheckpoint takes what a log states of its checkpoint, unless the run has another. model may be nil.
-func (r *fleetReader) readCheckpoint(command *servercmd.Command, model *arch.Model, translation *servercmd.Translation) {
+func (r *fleetReader) readCheckpoint(
+	command *servercmd.Command, model *arch.Model, translation *servercmd.Translation,
+) {
 	if !command.IsLogged || model == nil || !r.finalConfig.runsCheckpointOf(command) {
 		return
 	}
@@ -155,10 +170,15 @@ func (r *fleetReader) readCheckpoint(command *servercmd.Command, model *arch.Mod
 		return
 	}
 	if minBytes, maxBytes := checkpoint.SizeRange(model); size < minBytes || size > maxBytes {
-		r.addNote("", "The logged checkpoint has %.1f GB, which %s cannot have, so the run estimates its size: check the model.", float64(size)/1e9, model.Name)
+		r.addNote("",
+			"The logged checkpoint has %.1f GB, which %s cannot have, so the run estimates its size: check the model.",
+			float64(size)/1e9, model.Name)
 		return
 	}
-	translation.Defaults = append(translation.Defaults, servercmd.Setting{Key: checkpointBytesKey, Value: fmt.Sprint(size)})
+	translation.Defaults = append(translation.Defaults, servercmd.Setting{
+		Key:   checkpointBytesKey,
+		Value: fmt.Sprint(size),
+	})
 }
 
 // runsCheckpointOf reports whether the configured model is that of a command, or stands for an unknown one.

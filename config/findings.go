@@ -13,8 +13,11 @@ func (c *Config) findings() (findings metrics.Findings) {
 	pools := c.pools()
 	for _, p := range pools {
 		findings.Join(c.derivedEngines[p.engineKey()].notes.Findings...)
-		if memory := p.deployment().Memory; c.storedRun.keepsDerived(c.keyTracker) && memory != nil && memory.Blocks != p.Engine.NumGPUBlocks {
-			findings.Add("kept_blocks", "The run keeps the %d KV blocks of an older run.json, although %d fit with the changed settings: start from your configuration, or set engine.num_gpu_blocks=%[2]d.",
+		if memory := p.deployment().Memory; c.storedRun.keepsDerived(c.keyTracker) &&
+			memory != nil &&
+			memory.Blocks != p.Engine.NumGPUBlocks {
+			findings.Add("kept_blocks",
+				"The run keeps the %d KV blocks of an older run.json, although %d fit with the changed settings: start from your configuration, or set engine.num_gpu_blocks=%[2]d.",
 				p.Engine.NumGPUBlocks, memory.Blocks)
 		}
 	}
@@ -47,20 +50,27 @@ func stalePriceFindings(c *Config) (findings metrics.Findings) {
 	pricedGPU, pricedErr := c.loader.GPU(c.pricedGPU)
 	currentGPU, currentErr := c.loader.GPU(c.Latency.GPU)
 	if pricedErr == nil && currentErr == nil && pricedGPU.Name != currentGPU.Name {
-		findings.Add("kept_price", "The cost on %s uses the price of %s, $%g an hour, which your configuration or earlier run gives: %s.", currentGPU.Name, pricedGPU.Name, *price, advice.On("cluster.usd_per_gpu_hour", "add --price"))
+		findings.Add("kept_price",
+			"The cost on %s uses the price of %s, $%g an hour, which your configuration or earlier run gives: %s.",
+			currentGPU.Name, pricedGPU.Name, *price, advice.On("cluster.usd_per_gpu_hour", "add --price"))
 	}
 	return findings
 }
 
 // The advice in the notes on a deployment.
 var (
-	checkOrDescribeAdvice  = advice.On("latency.gpu", "check the GPU, --tp and the number formats, or give --server-command")
+	checkOrDescribeAdvice = advice.On("latency.gpu",
+		"check the GPU, --tp and the number formats, or give --server-command")
 	checkLayoutAdvice      = advice.On("latency.gpu", "check the GPU, --tp and the number formats")
 	describeScalingAdvice  = advice.On("cluster.scaling", "describe it with cluster.scaling")
-	followAutoscalerAdvice = advice.On("cluster.num_instances", "without --instances and cluster.scaling it follows the autoscaler")
-	timeoutAdvice          = advice.On("sla.ttft_ms", "To count slower requests as missed, put it into --slo, as e2e or, for a wait between bytes, as ttft")
-	pickerAdvice           = advice.On("cluster.router.mode", "set them under cluster.router, or name the nearest --router")
-	versionAdvice          = advice.On("engine.rules", "for an older one, set engine.rules")
-	optionsAdvice          = advice.On("", "Give yours with --set")
-	routerAdvice           = advice.On("cluster.router.mode", "name yours with --router, or for recommend in a configuration file")
+	followAutoscalerAdvice = advice.On("cluster.num_instances",
+		"without --instances and cluster.scaling it follows the autoscaler")
+	timeoutAdvice = advice.On("sla.ttft_ms",
+		"To count slower requests as missed, put it into --slo, as e2e or, for a wait between bytes, as ttft")
+	pickerAdvice = advice.On("cluster.router.mode",
+		"set them under cluster.router, or name the nearest --router")
+	versionAdvice = advice.On("engine.rules", "for an older one, set engine.rules")
+	optionsAdvice = advice.On("", "Give yours with --set")
+	routerAdvice  = advice.On("cluster.router.mode",
+		"name yours with --router, or for recommend in a configuration file")
 )

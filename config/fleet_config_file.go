@@ -35,13 +35,16 @@ func (r *fleetReader) noteConfigFileSettings(fileSettings map[string]string) {
 	leavesSizeOpen := func(s *manifest.Site) bool {
 		return s.Autoscaler != nil && (s.Autoscaler.NotModelled != nil || s.Autoscaler.NeedsOverrides)
 	}
-	statesSize := r.config.userServers.deployment != nil && !slices.ContainsFunc(r.config.userServers.deployment.Sites, leavesSizeOpen)
+	statesSize := r.config.userServers.deployment != nil &&
+		!slices.ContainsFunc(r.config.userServers.deployment.Sites, leavesSizeOpen)
 
 	var kept, replaced []string
 	for _, key := range slices.Sorted(maps.Keys(fileSettings)) {
 		switch {
 		case slices.Contains(r.record.Keys, key):
-			isSame := func(l keys.Leaf) bool { return l.Path+"="+strings.Trim(string(l.Value), `"`) == fileSettings[key] }
+			isSame := func(l keys.Leaf) bool {
+				return l.Path+"="+strings.Trim(string(l.Value), `"`) == fileSettings[key]
+			}
 			if key != "latency.model_name" && !slices.ContainsFunc(r.config.keyTracker.Leaves(), isSame) { // a model has several names
 				replaced = append(replaced, fileSettings[key])
 			}
@@ -52,7 +55,8 @@ func (r *fleetReader) noteConfigFileSettings(fileSettings map[string]string) {
 	}
 
 	if kept != nil {
-		r.addNote("", "The run has %s from the configuration, which %s does not say: to simulate the servers as they are started, remove that from the configuration.", strings.Join(kept, ", "), r.sourceName)
+		r.addNote("", "The run has %s from the configuration, which %s does not say: to simulate the servers as they are started, remove that from the configuration.",
+			strings.Join(kept, ", "), r.sourceName)
 	}
 	if replaced != nil {
 		r.addRoutineNote("", "%s replaces %s of the configuration.", r.sourceName, strings.Join(replaced, ", "))

@@ -59,8 +59,12 @@ func (s serverKeySync) newFleetReader(sources *Sources, flag string, fleet *flee
 	final.applyArguments(sources)
 
 	return &fleetReader{
-		config: s.config, sourceName: flag, fleet: fleet, finalConfig: final,
-		locationOf: func(script.Word) string { return "" }, settingsByPool: make([][]servercmd.Setting, len(fleet.Pools)),
+		config:         s.config,
+		sourceName:     flag,
+		fleet:          fleet,
+		finalConfig:    final,
+		locationOf:     func(script.Word) string { return "" },
+		settingsByPool: make([][]servercmd.Setting, len(fleet.Pools)),
 	}
 }
 
@@ -82,7 +86,9 @@ func poolKey(role, common string) string {
 
 // isOverridden reports whether an argument sets a key, or one below it.
 func (r *fleetReader) isOverridden(key string) bool {
-	return slices.ContainsFunc(r.finalConfig.keyTracker.Overrides(), func(other string) bool { return keys.Within(other, key) })
+	return slices.ContainsFunc(r.finalConfig.keyTracker.Overrides(), func(other string) bool {
+		return keys.Within(other, key)
+	})
 }
 
 // addGaps records the gaps of a pool that no argument fills.
@@ -128,7 +134,8 @@ func (r *fleetReader) applyKeys() error {
 		return r.addFootprintToGaps(err)
 	}
 	if r.finalConfig.namesGPU() && r.finalConfig.Latency.ModelName == "" {
-		noModel := usererr.New("the command names no model, or names it only by a variable").Advise(tunable.Model, "Add --model MODEL.")
+		noModel := usererr.New("the command names no model, or names it only by a variable").
+			Advise(tunable.Model, "Add --model MODEL.")
 		return r.errorAt(r.fleet.Pools[0].Command().Start(), noModel)
 	}
 
@@ -188,7 +195,8 @@ func (r *fleetReader) readPool(poolIndex int) error {
 	r.record.Tuning = append(r.record.Tuning, translation.Tuning...)
 	r.record.OfImages = append(r.record.OfImages, command.UnmodelledForImages()...)
 	if r.assumesSingleNode(command) {
-		r.addNote("", "The run assumes that the %d GPUs of a server are in one node, but --nnodes spreads a tensor-parallel group over the network: expect slower forward passes.", command.GPUs())
+		r.addNote("", "The run assumes that the %d GPUs of a server are in one node, but --nnodes spreads a tensor-parallel group over the network: expect slower forward passes.",
+			command.GPUs())
 	}
 	r.checkDtype(command, model)
 	r.checkQuantization(command, model)
@@ -218,7 +226,9 @@ func (r *fleetReader) readDefaults(poolIndex int, defaults []servercmd.Setting) 
 	command := r.fleet.Pools[poolIndex].Command()
 	var assumed []string
 	for _, s := range defaults {
-		if r.finalConfig.Engine.Backend == command.Engine() && r.finalConfig.acceptsKey(s.Key, command.Engine()) && r.isUnset(poolIndex, s.Key) {
+		if r.finalConfig.Engine.Backend == command.Engine() &&
+			r.finalConfig.acceptsKey(s.Key, command.Engine()) &&
+			r.isUnset(poolIndex, s.Key) {
 			r.addSetting(poolIndex, command.Start(), s)
 			assumed = append(assumed, s.Key+"="+s.Value)
 		}
@@ -232,7 +242,8 @@ func (r *fleetReader) readDefaults(poolIndex int, defaults []servercmd.Setting) 
 
 // isUnset reports whether neither the user nor the servers of a pool set a key.
 func (r *fleetReader) isUnset(poolIndex int, key string) bool {
-	return !r.finalConfig.keyTracker.Mentions(key) && !slices.ContainsFunc(r.settingsByPool[poolIndex], func(s servercmd.Setting) bool { return s.Key == key })
+	return !r.finalConfig.keyTracker.Mentions(key) &&
+		!slices.ContainsFunc(r.settingsByPool[poolIndex], func(s servercmd.Setting) bool { return s.Key == key })
 }
 
 // assumesSingleNode reports whether the run takes a tensor-parallel group on several nodes for one on a single node.
@@ -255,11 +266,13 @@ func (r *fleetReader) checkDtype(command *servercmd.Command, model *arch.Model) 
 	switch dtype := command.Value("dtype"); dtype {
 	case "bfloat16":
 		if gpu, err := r.config.loader.GPU(r.finalConfig.Latency.GPU); err == nil && support.OnlyFloat16(&gpu) {
-			r.addNote("", "vLLM does not start with --dtype bfloat16 on %s, which lacks that format, so the run assumes --dtype auto: leave the flag out.", gpu.Name)
+			r.addNote("", "vLLM does not start with --dtype bfloat16 on %s, which lacks that format, so the run assumes --dtype auto: leave the flag out.",
+				gpu.Name)
 		}
 	case "half", "float16":
 		if model != nil && support.OverflowsFloat16(model) {
-			r.addNote("", "vLLM does not start %s with --dtype %s, in which it overflows, so the run assumes --dtype auto: leave the flag out.", model.Name, dtype)
+			r.addNote("", "vLLM does not start %s with --dtype %s, in which it overflows, so the run assumes --dtype auto: leave the flag out.",
+				model.Name, dtype)
 		}
 	}
 }
@@ -274,14 +287,17 @@ func (r *fleetReader) checkQuantization(command *servercmd.Command, model *arch.
 	stored := model.Weights[arch.Experts]
 	if stored.Bytes < 2 || !r.isOverridden("latency.model_name") {
 		r.addNote("", "The weights of %s are in %s, and the server does not convert them for --quantization %s: it refuses to start, or ignores the flag. "+
-			"So this run may have another format than your server: leave the flag out, or name the checkpoint that has its format.", model.Name, stored.Name, command.Value("quantization"))
+			"So this run may have another format than your server: leave the flag out, or name the checkpoint that has its format.",
+			model.Name, stored.Name, command.Value("quantization"))
 	}
 }
 
 // shareStore says which instances share a store that each node has, unless the user does.
 func (r *fleetReader) shareStore(translation *servercmd.Translation, command *servercmd.Command) {
 	const key = servercmd.StoreKey + ".shared_by"
-	storeIndex := slices.IndexFunc(translation.Settings, func(s servercmd.Setting) bool { return s.Key == servercmd.StoreKey })
+	storeIndex := slices.IndexFunc(translation.Settings, func(s servercmd.Setting) bool {
+		return s.Key == servercmd.StoreKey
+	})
 	if !translation.StorePerNode || r.finalConfig.keyTracker.Mentions(key) {
 		return
 	}
@@ -292,8 +308,14 @@ func (r *fleetReader) shareStore(translation *servercmd.Translation, command *se
 	}
 
 	instances := max(1, gpusPerNode*translation.Replicas/command.GPUs())
-	translation.Settings = append(translation.Settings, servercmd.Setting{Flag: translation.Settings[storeIndex].Flag, Key: key, Value: fmt.Sprint(instances)})
-	r.addNote(key, "Each node has its own store, so the run lets %s share one: set %s if the nodes hold another number.", human.Plural(instances, "instance"), key)
+	translation.Settings = append(translation.Settings, servercmd.Setting{
+		Flag:  translation.Settings[storeIndex].Flag,
+		Key:   key,
+		Value: fmt.Sprint(instances),
+	})
+	r.addNote(key,
+		"Each node has its own store, so the run lets %s share one: set %s if the nodes hold another number.",
+		human.Plural(instances, "instance"), key)
 }
 
 // assumeDisk gives a store in a folder the speed of one disk, unless the user states another.
@@ -304,9 +326,16 @@ func (r *fleetReader) assumeDisk(translation *servercmd.Translation) {
 		return
 	}
 
-	storeIndex := slices.IndexFunc(translation.Settings, func(s servercmd.Setting) bool { return s.Key == servercmd.StoreKey })
-	translation.Settings = append(translation.Settings, servercmd.Setting{Flag: translation.Settings[storeIndex].Flag, Key: key, Value: gbps})
-	r.addNote(key, "The KV store is a folder, so the run reads it at the %s GB/s of one PCIe 4.0 NVMe disk: set %s for other storage.", gbps, key)
+	storeIndex := slices.IndexFunc(translation.Settings, func(s servercmd.Setting) bool {
+		return s.Key == servercmd.StoreKey
+	})
+	translation.Settings = append(translation.Settings, servercmd.Setting{
+		Flag:  translation.Settings[storeIndex].Flag,
+		Key:   key,
+		Value: gbps,
+	})
+	r.addNote(key, "The KV store is a folder, so the run reads it at the %s GB/s of one PCIe 4.0 NVMe disk: set %s for other storage.",
+		gbps, key)
 }
 
 // readCount sets the number of a pool's instances.
@@ -320,14 +349,26 @@ func (r *fleetReader) readCount(poolIndex, enginesPerServer int) {
 		r.record.Replicas = enginesPerServer
 	case configHasPools:
 	case p.Uncounted:
-		r.addGaps(p.Role, servercmd.Gap{Key: poolKey(p.Role, numInstancesKey), Subject: "the number of servers", Cause: "it is 0 or not stated", Word: p.Command().Start()})
+		r.addGaps(p.Role, servercmd.Gap{
+			Key:     poolKey(p.Role, numInstancesKey),
+			Subject: "the number of servers",
+			Cause:   "it is 0 or not stated",
+			Word:    p.Command().Start(),
+		})
 		r.addSetting(poolIndex, script.Word{}, servercmd.Setting{Key: numInstancesKey, Value: "1"})
 	case p.Servers > 0 || p.Role != "":
-		r.addSetting(poolIndex, script.Word{}, servercmd.Setting{Key: numInstancesKey, Value: fmt.Sprint(p.Servers * enginesPerServer)})
+		r.addSetting(poolIndex, script.Word{}, servercmd.Setting{
+			Key:   numInstancesKey,
+			Value: fmt.Sprint(p.Servers * enginesPerServer),
+		})
 	case enginesPerServer > 1:
 		r.record.Replicas = enginesPerServer
 		if clusterCfg.NumInstances == nil {
-			r.addSetting(poolIndex, script.Word{}, servercmd.Setting{Flag: "--data-parallel-size", Key: numInstancesKey, Value: fmt.Sprint(enginesPerServer)})
+			r.addSetting(poolIndex, script.Word{}, servercmd.Setting{
+				Flag:  "--data-parallel-size",
+				Key:   numInstancesKey,
+				Value: fmt.Sprint(enginesPerServer),
+			})
 		}
 	}
 }
@@ -353,19 +394,24 @@ func (r *fleetReader) readRouter(poolIndex, enginesPerServer int) {
 
 		r.record.Unmodelled = append(r.record.Unmodelled, translation.Unmodelled...)
 		if flag := router.RanksFlag(p.Command().Ranks()); flag != "" {
-			r.addNote("", "The run lets the router choose among each server's data-parallel ranks, but %s does so only with %s: without it, expect fewer cache hits.", router.Name(), flag)
+			r.addNote("", "The run lets the router choose among each server's data-parallel ranks, but %s does so only with %s: without it, expect fewer cache hits.",
+				router.Name(), flag)
 		}
 	case r.finalConfig.keyTracker.Mentions(servercmd.RouterKey):
 	case p.Command().BalancesRanks() && r.finalConfig.Engine.Backend == "vllm":
 		for _, s := range p.Command().Balancer(enginesPerServer) {
 			r.addSetting(poolIndex, script.Word{}, s)
 		}
-		if n := r.finalConfig.Cluster.NumInstances; p.Servers > 1 || n != nil && *n > enginesPerServer {
-			r.addNote(servercmd.RouterKey, "No router was found, so the run picks a server at random, as a Kubernetes Service does, and vLLM picks its data-parallel rank: %s.", routerAdvice)
+		if n := r.finalConfig.Cluster.NumInstances; p.Servers > 1 || (n != nil && *n > enginesPerServer) {
+			r.addNote(servercmd.RouterKey,
+				"No router was found, so the run picks a server at random, as a Kubernetes Service does, and vLLM picks its data-parallel rank: %s.",
+				routerAdvice)
 		}
 	case p.Servers > 0:
 		r.addSetting(poolIndex, script.Word{}, servercmd.Setting{Key: servercmd.RouterKey, Value: "random"})
-		r.addNote(servercmd.RouterKey, "No router was found, so the run assumes \"random\", as a Kubernetes Service balances: %s.", routerAdvice)
+		r.addNote(servercmd.RouterKey,
+			"No router was found, so the run assumes \"random\", as a Kubernetes Service balances: %s.",
+			routerAdvice)
 	}
 }
 
@@ -389,7 +435,9 @@ func (r *fleetReader) replacesRouter(role string) bool {
 // applySetting applies a pool's setting: to the common key if all pools agree, and otherwise to the pool's own.
 func (r *fleetReader) applySetting(poolIndex int, s servercmd.Setting) {
 	poolsDiffer := slices.ContainsFunc(r.settingsByPool, func(settings []servercmd.Setting) bool {
-		return !slices.ContainsFunc(settings, func(other servercmd.Setting) bool { return other.Key == s.Key && other.Value == s.Value })
+		return !slices.ContainsFunc(settings, func(other servercmd.Setting) bool {
+			return other.Key == s.Key && other.Value == s.Value
+		})
 	})
 
 	key := s.Key
@@ -405,19 +453,26 @@ func (r *fleetReader) applySetting(poolIndex int, s servercmd.Setting) {
 			r.addNote("", "Only the prefill servers offload KV, but the run gives the decode pool a CPU offload cache too, from which it reloads preempted requests.")
 		}
 	default: // the key exists only for all pools, and the prefill pool's cache is the one that saves work
-		r.record.Unmodelled = append(r.record.Unmodelled, s.Flag[strings.LastIndexByte(s.Flag, ' ')+1:])
+		r.record.Unmodelled = append(r.record.Unmodelled,
+			s.Flag[strings.LastIndexByte(s.Flag, ' ')+1:])
 		if poolIndex > 0 {
 			return
 		}
 	}
 
-	r.config.keyTracker.SetAs(keys.Server, strings.TrimSpace(r.sourceName+" "+s.Flag), key+"="+s.Value)
+	r.config.keyTracker.SetAs(
+		keys.Server,
+		strings.TrimSpace(r.sourceName+" "+s.Flag),
+		key+"="+s.Value,
+	)
 	r.record.Keys = append(r.record.Keys, key)
 }
 
 // setsCache reports whether the servers of a pool have a cache tier.
 func (r *fleetReader) setsCache(pool int) bool {
-	return slices.ContainsFunc(r.settingsByPool[pool], func(s servercmd.Setting) bool { return keys.Within(s.Key, "cluster.cache") })
+	return slices.ContainsFunc(r.settingsByPool[pool], func(s servercmd.Setting) bool {
+		return keys.Within(s.Key, "cluster.cache")
+	})
 }
 
 // gapError reports the settings that cannot be read, and says how to give each.
@@ -433,7 +488,8 @@ func (r *fleetReader) gapError() error {
 	hasVariables := slices.ContainsFunc(r.gaps, func(gap servercmd.Gap) bool { return gap.Variables != nil })
 	if hasVariables && r.sourceName == deploymentFlag {
 		// The remedy for all variables is the list's last item, so that programs get its advice as a problem of its own.
-		fillVariables := usererr.New(`To fill in the variables, give the output of "kustomize build" or "docker compose config"`).
+		fillVariables := usererr.New(
+			`To fill in the variables, give the output of "kustomize build" or "docker compose config"`).
 			Advise("", "Or add the ConfigMap as another --deployment.")
 		gapErrors = append(gapErrors, fillVariables)
 	}
@@ -441,7 +497,8 @@ func (r *fleetReader) gapError() error {
 	if len(gapErrors) < 2 {
 		return cmp.Or(gapErrors...)
 	}
-	return usererr.New("%s", usererr.List("some settings of the servers cannot be read", gapErrors, 0)).Wrap(errors.Join(gapErrors...))
+	return usererr.New("%s", usererr.List("some settings of the servers cannot be read", gapErrors, 0)).
+		Wrap(errors.Join(gapErrors...))
 }
 
 // gapMessage says why a setting cannot be read, and which argument gives it.

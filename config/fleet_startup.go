@@ -26,7 +26,8 @@ func (s serverKeySync) startupFindings(pools []*pool) (findings metrics.Findings
 
 		for _, reason := range reasons {
 			if reason != "" {
-				findings.Add("would_not_start", "Your %s would not start: %s.", strings.TrimSpace(serverPool.Role+" server"), reason)
+				findings.Add("would_not_start", "Your %s would not start: %s.",
+					strings.TrimSpace(serverPool.Role+" server"), reason)
 			}
 		}
 	}

@@ -17,7 +17,11 @@ import (
 // withFootprint wraps an error so that a command can go on to show the model's memory footprint.
 func (c *Config) withFootprint(err error) *footprint.Refusal {
 	return &footprint.Refusal{Cause: err, Question: footprint.Question{
-		Loader: c.loader, Latency: c.Latency, Context: c.Engine.MaxModelLen, GPUs: []string{c.Latency.GPU}, Count: c.userServers.ownedGPUs,
+		Loader:  c.loader,
+		Latency: c.Latency,
+		Context: c.Engine.MaxModelLen,
+		GPUs:    []string{c.Latency.GPU},
+		Count:   c.userServers.ownedGPUs,
 	}}
 }
 
@@ -59,7 +63,8 @@ func (c *Config) addFootprintIfOtherEngine(err error, s *Sources) error {
 func (r *fleetReader) addFootprintToGaps(err error) error {
 	model, _ := r.config.loader.Model(r.finalConfig.Latency.ModelName)
 	translation, translateErr := r.fleet.Pools[0].Translate(model)
-	if translateErr != nil || !slices.ContainsFunc(r.gaps, func(g servercmd.Gap) bool { return namesHardware(g.Key) }) {
+	if translateErr != nil ||
+		!slices.ContainsFunc(r.gaps, func(g servercmd.Gap) bool { return namesHardware(g.Key) }) {
 		return err
 	}
 

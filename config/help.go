@@ -22,15 +22,20 @@ func Help(key string) (string, error) {
 	var visit func(sectionKeys []keys.Key, parentShown bool)
 
 	// The key may be typed with hyphens, with a list index, or as an alias.
-	name := strings.NewReplacer("-", "_", "[]", "", "[0]", "", ".0", "").Replace(strings.ToLower(key))
-	suffix, aliasedKey := "."+name, cmp.Or(keysByAlias()[name], keysByAlias()["engine."+name], keysByAlias()["sla."+name])
+	name := strings.NewReplacer("-", "_", "[]", "", "[0]", "", ".0", "").
+		Replace(strings.ToLower(key))
+	suffix, aliasedKey := "."+name, cmp.Or(
+		keysByAlias()[name],
+		keysByAlias()["engine."+name],
+		keysByAlias()["sla."+name],
+	)
 
 	visit = func(sectionKeys []keys.Key, parentShown bool) {
 		for _, k := range sectionKeys {
 			path := strings.ReplaceAll(k.Path, "[]", "")
 			paths = append(paths, path)
 			isAskedFor := strings.HasSuffix("."+path, suffix) || path == aliasedKey
-			shown := parentShown && !hasOneValue(k) || isAskedFor
+			shown := (parentShown && !hasOneValue(k)) || isAskedFor
 			if shown {
 				describeKey(&b, &k)
 			}

@@ -32,9 +32,15 @@ func (t *Trace) checkImages() error {
 	}
 
 	n := *t.Images
-	p.Check(n >= 0 && n <= imagesize.MaxImages, "images", n, "from 0 to "+human.Count(imagesize.MaxImages)+" images in a request")
+	p.Check(
+		n >= 0 && n <= imagesize.MaxImages,
+		"images",
+		n,
+		"from 0 to "+human.Count(imagesize.MaxImages)+" images in a request",
+	)
 	if len(t.Path) > 0 {
-		conflict := usererr.Conflict(usererr.This, "a trace").Because("the trace's columns num_images and image_tokens give its images").
+		conflict := usererr.Conflict(usererr.This, "a trace").
+			Because("the trace's columns num_images and image_tokens give its images").
 			Remedy("Remove %s.", usererr.This)
 		p.Add(invalid.Setting("images", n, conflict))
 	} else if n > 0 && t.isAssumed() && t.ImageSize == "" {
@@ -85,7 +91,8 @@ func (c *Config) checkEncoders() error {
 				Remedy("Remove %s, or the images.", textOnly)
 		case c.imageEncoder(l).Hidden == 0 && p.role != metrics.DecodePool:
 			message = usererr.New("the traffic has images, but no image encoder of %s is known", l.ModelName).
-				Remedy("Name a vision model, such as %s, or give its config.json.", usererr.Key(p.keyOf(tunable.Model)).To("qwen3-vl-8b"))
+				Remedy("Name a vision model, such as %s, or give its config.json.",
+					usererr.Key(p.keyOf(tunable.Model)).To("qwen3-vl-8b"))
 		default:
 			continue
 		}

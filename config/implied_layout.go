@@ -42,7 +42,10 @@ func (c *Config) layoutOffers(starting []int, widest int) (offers []deploy.Layou
 	ownedGPUs := c.userServers.ownedGPUs
 	if starting == nil {
 		if stages, _ := c.trySizes(tunable.PipelineParallel, []int{ownedGPUs}); stages != nil && widest < ownedGPUs {
-			return []deploy.LayoutOffer{{Flags: fmt.Sprint("--set ", tunable.PipelineParallel, "=", ownedGPUs), Purpose: "for a pipeline stage on each"}}
+			return []deploy.LayoutOffer{{
+				Flags:   fmt.Sprint("--set ", tunable.PipelineParallel, "=", ownedGPUs),
+				Purpose: "for a pipeline stage on each",
+			}}
 		}
 		return nil
 	}

@@ -26,7 +26,7 @@ func (c *Config) inputDigests() (inputs []rundir.Input) {
 	for _, f := range c.filesToRead() {
 		for _, path := range f.filesRead() {
 			info, err := input.Stat(path)
-			if err != nil || !info.Mode().IsRegular() && !info.IsDir() { // a pipe cannot be read again
+			if err != nil || (!info.Mode().IsRegular() && !info.IsDir()) { // a pipe cannot be read again
 				continue
 			}
 			digest, _ := input.Digest(path) // the reader of the file reports an error
@@ -113,7 +113,11 @@ func (c *Config) userModelDigest(f pathSetting) []rundir.Input {
 			}
 		}
 	}
-	return []rundir.Input{{Key: f.key, Name: name, Digest: hex.EncodeToString(sum.Sum(nil)[:16])}}
+	return []rundir.Input{{
+		Key:    f.key,
+		Name:   name,
+		Digest: hex.EncodeToString(sum.Sum(nil)[:16]),
+	}}
 }
 
 // checkInputs refuses to repeat a run if a file that it read has changed, unless the user names that anew.
@@ -131,18 +135,25 @@ func (c *Config) checkInputs() error {
 
 	// A model name that stood for a built-in model in the stored run must not stand for a downloaded one now.
 	for _, current := range currentInputs {
-		wasRead := slices.ContainsFunc(c.storedRun.inputs, func(stored rundir.Input) bool { return stored.Key == current.Key })
+		wasRead := slices.ContainsFunc(c.storedRun.inputs, func(stored rundir.Input) bool {
+			return stored.Key == current.Key
+		})
 		if id, ok := strings.CutPrefix(current.Name, hub.Scheme); ok && !wasRead && !namedAnew(current) {
-			return usererr.New("the run used the built-in model for %s, but that name now stands for a downloaded config.json", id).
+			return usererr.New(
+				"the run used the built-in model for %s, but that name now stands for a downloaded config.json",
+				id).
 				Remedy("Add --model %s to repeat the run, or --model %s to use the config.json.", filepath.Base(id), id)
 		}
 	}
 
 	for _, stored := range c.storedRun.inputs {
 		named := namedAnew(stored)
-		i := slices.IndexFunc(currentInputs, func(current rundir.Input) bool { return current.Key == stored.Key && current.Name == stored.Name })
+		i := slices.IndexFunc(currentInputs, func(current rundir.Input) bool {
+			return current.Key == stored.Key && current.Name == stored.Name
+		})
 		if id, ok := strings.CutPrefix(stored.Name, hub.Scheme); ok && i < 0 && !named {
-			return usererr.Needs("the run", "the config.json of "+id).At(c.storedRun.file).Remedy("Download it: reprise catalog add %s", id)
+			return usererr.Needs("the run", "the config.json of "+id).At(c.storedRun.file).
+				Remedy("Download it: reprise catalog add %s", id)
 		}
 
 		if named || i < 0 || currentInputs[i].Digest == stored.Digest {

@@ -134,7 +134,10 @@ func (c *Config) applyArguments(s *Sources) {
 	}
 
 	// A concurrency in an argument implies the arrival mode, as its flag does.
-	if origin, set := c.keyTracker.Written("arrival.concurrency"); set && c.Arrival.Concurrency != nil && origin.Kind != keys.File && !c.isSet("arrival.mode") {
+	if origin, set := c.keyTracker.Written("arrival.concurrency"); set &&
+		c.Arrival.Concurrency != nil &&
+		origin.Kind != keys.File &&
+		!c.isSet("arrival.mode") {
 		c.keyTracker.SetBy(origin.At, "arrival.mode="+workload.ModeConcurrency)
 	}
 
@@ -184,7 +187,8 @@ func readFile(path string) ([]byte, error) {
 	}
 	defer f.Close()
 	if info, err := f.Stat(); err == nil && info.IsDir() {
-		return nil, usererr.New("%s is a folder, not a configuration", path).Remedy("Name a YAML file, or the run.json of a run.")
+		return nil, usererr.New("%s is a folder, not a configuration", path).
+			Remedy("Name a YAML file, or the run.json of a run.")
 	}
 
 	r, err := textfile.NewReader(f)
@@ -203,7 +207,8 @@ func readFile(path string) ([]byte, error) {
 			Remedy("To take the server's settings from it, use %s %s", deploymentFlag, shell.Quote(path))
 	}
 	if len(text) > maxConfigBytes {
-		return nil, usererr.New("%s has more than %s bytes, which is too large for a configuration", path, human.Count(maxConfigBytes)).
+		return nil, usererr.New("%s has more than %s bytes, which is too large for a configuration",
+			path, human.Count(maxConfigBytes)).
 			Remedy("If it is a trace, use --trace %s", shell.Quote(path))
 	}
 	return textfile.Clean(text), nil
@@ -218,7 +223,9 @@ func newKeyTracker(c *Config) *keys.Reading {
 
 // helpCommand returns the command that lists the keys of a section. A pool's own has those of the common one.
 func helpCommand(section string) string {
-	parts := slices.DeleteFunc(strings.Split(section, "."), func(part string) bool { return strings.Trim(part, "0123456789") == "" })
+	parts := slices.DeleteFunc(strings.Split(section, "."), func(part string) bool {
+		return strings.Trim(part, "0123456789") == ""
+	})
 	for i, part := range parts {
 		if index := slices.IndexFunc(overridableSections[:], func(s [2]string) bool { return s[0] == part }); index >= 0 {
 			parts = append([]string{overridableSections[index][1]}, parts[i+1:]...)

@@ -88,17 +88,24 @@ func callsAtArrivals(input trace.Trace, arrivals map[uint64]float64) (trace.Trac
 				call.NotBeforeMs = 0
 				call.Extends = -1
 				call.Keep = 0
-				calls = append(calls, &trace.Task{ID: call.ID, ReleaseMs: atMs, Nodes: []trace.Node{call}})
+				calls = append(calls, &trace.Task{
+					ID:        call.ID,
+					ReleaseMs: atMs,
+					Nodes:     []trace.Node{call},
+				})
 			}
 		}
 		return nil
 	})
 
 	if err == nil && len(calls) != len(arrivals) {
-		err = usererr.New("the run completed %d requests, but %d calls of the trace match them", len(arrivals), len(calls)).
+		err = usererr.New("the run completed %d requests, but %d calls of the trace match them",
+			len(arrivals), len(calls)).
 			Remedy("Give the trace that this run replayed.")
 	}
-	slices.SortStableFunc(calls, func(a, b *trace.Task) int { return cmp.Compare(a.ReleaseMs, b.ReleaseMs) })
+	slices.SortStableFunc(calls, func(a, b *trace.Task) int {
+		return cmp.Compare(a.ReleaseMs, b.ReleaseMs)
+	})
 	return trace.Of(input.Header(), calls...), err
 }
 
@@ -137,20 +144,30 @@ func (p *LoadPoint) readRequests(r *rundir.Run) (arrivals map[uint64]float64, er
 
 		id := token.Identity(trace.CurrentID(row.Request))
 		arrivals[id] = row.ArrivalMs
-		p.Requests = append(p.Requests, fit.Request{TTFTMs: row.TTFTMs, TPOTMs: row.TPOTMs, E2EMs: row.E2EMs, ID: id})
+		p.Requests = append(p.Requests, fit.Request{
+			TTFTMs: row.TTFTMs,
+			TPOTMs: row.TPOTMs,
+			E2EMs:  row.E2EMs,
+			ID:     id,
+		})
 		cacheHits.add(row.Admissions > 0, row.CachedTokens, row.InputTokens)
 	}
 
 	p.Cached = cacheHits.hitRate()
 	if len(p.Requests) == 0 {
-		return nil, usererr.New("no request completed in this run").At(p.Dir).Remedy("Leave it out, or measure it again.")
+		return nil, usererr.New("no request completed in this run").At(p.Dir).
+			Remedy("Leave it out, or measure it again.")
 	}
 	return arrivals, nil
 }
 
 // Simulate runs the calls again, timed by m, with requestUs of front-end time per request.
-func (p *LoadPoint) Simulate(ctx context.Context, m latency.Model, requestUs float64) (requests []fit.Request, cached float64, err error) {
-	return p.simulate(ctx, m, func(l *latency.Settings) { l.RequestUs, l.PromptTokenUs = &requestUs, nil })
+func (p *LoadPoint) Simulate(
+	ctx context.Context, m latency.Model, requestUs float64,
+) (requests []fit.Request, cached float64, err error) {
+	return p.simulate(ctx, m, func(l *latency.Settings) {
+		l.RequestUs, l.PromptTokenUs = &requestUs, nil
+	})
 }
 
 // SimulateFitted reruns the calls with a model that already includes host and front-end time.
@@ -164,7 +181,9 @@ func (p *LoadPoint) SimulateFitted(ctx context.Context, m latency.Model) ([]fit.
 }
 
 // simulate runs the calls with m and the adjusted settings in each pool without an engine of its own.
-func (p *LoadPoint) simulate(ctx context.Context, m latency.Model, adjust func(*latency.Settings)) (requests []fit.Request, cached float64, err error) {
+func (p *LoadPoint) simulate(
+	ctx context.Context, m latency.Model, adjust func(*latency.Settings),
+) (requests []fit.Request, cached float64, err error) {
 	plan := p.config.Plan()
 	plan.Arrival = workload.Defaults()
 	plan.Limits = workload.Limits{}
@@ -182,12 +201,17 @@ func (p *LoadPoint) simulate(ctx context.Context, m latency.Model, adjust func(*
 	var incompleteErr error
 	_, err = run.Rows(ctx, plan, p.calls, run.Options{Row: func(r *metrics.Row) {
 		if r.Status != metrics.Completed && incompleteErr == nil {
-			incompleteErr = usererr.New("request %s completed in the run but not in the simulation (%s)", r.Request, r.Reason).
+			incompleteErr = usererr.New("request %s completed in the run but not in the simulation (%s)",
+				r.Request, r.Reason).
 				Remedy("Check that the configuration has the context length and the KV cache of the real servers.")
 		}
 		requests = append(requests, fit.Request{
-			TTFTMs: r.TTFTMs(), TPOTMs: r.TPOTMs(), E2EMs: r.E2EMs(), ID: token.Identity(r.Request),
-			Prompt: r.InputTokens, QueueMs: r.QueueMs(),
+			TTFTMs:  r.TTFTMs(),
+			TPOTMs:  r.TPOTMs(),
+			E2EMs:   r.E2EMs(),
+			ID:      token.Identity(r.Request),
+			Prompt:  r.InputTokens,
+			QueueMs: r.QueueMs(),
 		})
 		cacheHits.add(true, r.CachedTokens, r.InputTokens)
 	}})

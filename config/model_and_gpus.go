@@ -51,7 +51,8 @@ func (c *Config) modelOf(command *servercmd.Command) (name, flag string) {
 // family, so the served name must not state another member either.
 func hintAgrees(command *servercmd.Command, hint servercmd.Hint, spelling string) bool {
 	served := command.Hints()[0]
-	return arch.MayHold(cmp.Or(command.Model(), command.Value("model")), spelling) && (hint == served || arch.MayHold(served.Name, spelling))
+	return arch.MayHold(cmp.Or(command.Model(), command.Value("model")), spelling) &&
+		(hint == served || arch.MayHold(served.Name, spelling))
 }
 
 // inferModel gives a translation the model that another flag than the command's path names, and notes what a mount adds.
@@ -65,9 +66,16 @@ func (r *fleetReader) inferModel(command *servercmd.Command, translation *server
 		return
 	}
 
-	translation.Settings = slices.DeleteFunc(translation.Settings, func(s servercmd.Setting) bool { return s.Key == tunable.Model })
-	translation.Settings = append(translation.Settings, servercmd.Setting{Flag: flag, Key: tunable.Model, Value: strconv.Quote(name)})
-	r.addNote(tunable.Model, "The command's checkpoint is not on this machine, so the run takes %s from %s: %s.", name, flag, modelAdvice)
+	translation.Settings = slices.DeleteFunc(translation.Settings, func(s servercmd.Setting) bool {
+		return s.Key == tunable.Model
+	})
+	translation.Settings = append(translation.Settings, servercmd.Setting{
+		Flag:  flag,
+		Key:   tunable.Model,
+		Value: strconv.Quote(name),
+	})
+	r.addNote(tunable.Model, "The command's checkpoint is not on this machine, so the run takes %s from %s: %s.",
+		name, flag, modelAdvice)
 }
 
 // inferWeights keeps the number format in the name of an unknown checkpoint, of which --model gives only the
@@ -77,19 +85,28 @@ func (r *fleetReader) inferWeights(command *servercmd.Command, model *arch.Model
 	isStated := modelname.Quantized(r.finalConfig.Latency.ModelName) || r.finalConfig.isSet(tunable.Weights) ||
 		slices.ContainsFunc(translation.Settings, func(s servercmd.Setting) bool { return s.Key == tunable.Weights })
 	if format := command.NamedWeights(model); loadErr != nil && !isStated && format != "" {
-		translation.Settings = append(translation.Settings, servercmd.Setting{Flag: "--model", Key: tunable.Weights, Value: strconv.Quote(format)})
-		r.addNote(tunable.Weights, "The run takes weights in %s from the name of the command's checkpoint: if it has another format, set %s.", format, tunable.Weights)
+		translation.Settings = append(translation.Settings, servercmd.Setting{
+			Flag:  "--model",
+			Key:   tunable.Weights,
+			Value: strconv.Quote(format),
+		})
+		r.addNote(tunable.Weights,
+			"The run takes weights in %s from the name of the command's checkpoint: if it has another format, set %s.",
+			format, tunable.Weights)
 	}
 }
 
-var modelAdvice = advice.On(tunable.Model, "if it has another architecture or number format, give --model its config.json")
+var modelAdvice = advice.On(tunable.Model,
+	"if it has another architecture or number format, give --model its config.json")
 
 // modelAndGPUFindings says which models were taken from a part of their names, and whether GPUs of the user's stay
 // unused.
 func (c *Config) modelAndGPUFindings(pools []*pool) (findings metrics.Findings) {
 	for _, p := range pools {
-		if spelling, isFullMatch := checkpoint.MatchedName(p.Latency.ModelName, p.deployment().Checkpoint()); spelling != "" && !isFullMatch {
-			findings.Add("deployment_reading", "%s is not on this machine, so the run takes %s from its name: %s.", p.Latency.ModelName, spelling, modelAdvice)
+		if spelling, isFullMatch := checkpoint.MatchedName(p.Latency.ModelName, p.deployment().Checkpoint()); spelling != "" &&
+			!isFullMatch {
+			findings.Add("deployment_reading", "%s is not on this machine, so the run takes %s from its name: %s.",
+				p.Latency.ModelName, spelling, modelAdvice)
 		}
 	}
 
@@ -101,7 +118,11 @@ func (c *Config) modelAndGPUFindings(pools []*pool) (findings metrics.Findings) 
 		if c.userServers.commandRecord != nil && c.userServers.sourceKind != keys.Described && !c.mentionsLayout() {
 			subject = "This command"
 		}
-		findings.Add("deployment_reading", "%s uses %d of your %d GPUs: %s.", subject, used, c.userServers.ownedGPUs, advice.On("cluster.num_instances", "to use more, raise --instances or --tp"))
+		findings.Add("deployment_reading", "%s uses %d of your %d GPUs: %s.",
+			subject,
+			used,
+			c.userServers.ownedGPUs,
+			advice.On("cluster.num_instances", "to use more, raise --instances or --tp"))
 	}
 	return findings
 }
@@ -123,7 +144,8 @@ func (c *Config) checkOwnedGPUs() error {
 	enough := usererr.This.To(fmt.Sprintf("%dx%s", used, c.Latency.GPU))
 	maxInstances, sizeKey := largest.maxInstances()
 	message := usererr.New("the layout takes %d GPUs, but %s gives only %s", used, usererr.This, owned).
-		Remedy("Lower %s or %s, or use %s.", usererr.Key(largest.keyOf(tunable.TensorParallel)), usererr.Key(sizeKey), enough)
+		Remedy("Lower %s or %s, or use %s.",
+			usererr.Key(largest.keyOf(tunable.TensorParallel)), usererr.Key(sizeKey), enough)
 	if maxInstances > largest.numInstances {
 		message = usererr.New("the autoscaler may take %d GPUs, but %s gives only %s", used, usererr.This, owned).
 			Remedy("Lower %s, or use %s.", usererr.Key(sizeKey), enough)
@@ -132,7 +154,10 @@ func (c *Config) checkOwnedGPUs() error {
 }
 
 func (c *Config) mentionsLayout() bool {
-	layout := []string{tunable.TensorParallel, tunable.DataParallel, "latency.pipeline_parallel_size", numInstancesKey, "cluster.buckets", "cluster.prefill", "cluster.scaling"}
+	layout := []string{
+		tunable.TensorParallel, tunable.DataParallel, "latency.pipeline_parallel_size",
+		numInstancesKey, "cluster.buckets", "cluster.prefill", "cluster.scaling",
+	}
 	return slices.ContainsFunc(layout, c.keyTracker.Mentions)
 }
 
@@ -148,7 +173,10 @@ func (c *Config) blameMissingFlag(err error) error {
 
 	problems, _ := errors.AsType[keys.Problems](err)
 	origin, _ := c.keyTracker.Written(presentKey)
-	byFlag := origin.Kind == keys.Flag || origin.Kind == keys.Server || origin.Kind == keys.Described || origin.Kind == keys.Varied
+	byFlag := origin.Kind == keys.Flag ||
+		origin.Kind == keys.Server ||
+		origin.Kind == keys.Described ||
+		origin.Kind == keys.Varied
 	for _, p := range problems {
 		if p.Key == missingKey && !c.keyTracker.Mentions(missingKey) && byFlag {
 			p.At = "--" + tunable.Lookup(missingKey).Flag

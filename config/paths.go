@@ -22,10 +22,18 @@ type pathSetting struct {
 // latencyFiles returns the latency and tokenizer settings that may be paths.
 func (c *Config) latencyFiles() []pathSetting {
 	pathSettingsOf := func(key string, s *latency.Settings) []pathSetting {
-		files := []pathSetting{{key + ".gpu", &s.GPU}, {key + ".model_name", &s.ModelName}, {key + ".kernels", &s.Kernels}, {key + ".path", &s.Path}}
+		files := []pathSetting{
+			{key + ".gpu", &s.GPU},
+			{key + ".model_name", &s.ModelName},
+			{key + ".kernels", &s.Kernels},
+			{key + ".path", &s.Path},
+		}
 		if e := s.Experts; e != nil {
 			key += ".experts."
-			files = append(files, pathSetting{key + "profile", &e.Profile}, pathSetting{key + "placement_profile", &e.PlacementProfile})
+			files = append(files,
+				pathSetting{key + "profile", &e.Profile},
+				pathSetting{key + "placement_profile", &e.PlacementProfile},
+			)
 			if e.Listed() {
 				files = append(files, pathSetting{key + "placement", &e.Placement})
 			}
@@ -127,7 +135,9 @@ func (c *Config) portableJSON() (json.RawMessage, error) {
 // filesToRead returns the settings that name a file or a folder to read.
 func (c *Config) filesToRead() []pathSetting {
 	files := slices.DeleteFunc(c.latencyFiles(), func(f pathSetting) bool { return !f.isPath("") })
-	isNoFile := func(f pathSetting) bool { return *f.path == "" || *f.path == "-" || traffic.IsURL(*f.path) }
+	isNoFile := func(f pathSetting) bool {
+		return *f.path == "" || *f.path == "-" || traffic.IsURL(*f.path)
+	}
 	return append(files, slices.DeleteFunc(c.inputFiles(), isNoFile)...)
 }
 

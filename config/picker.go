@@ -22,7 +22,11 @@ func (r *fleetReader) chooseBaselineProfile() {
 	}
 
 	for i := range r.fleet.Pools {
-		r.addSetting(i, script.Word{}, servercmd.Setting{Flag: "EndpointPickerConfig", Key: "cluster.router.profile", Value: routing.OptimizedBaseline})
+		r.addSetting(i, script.Word{}, servercmd.Setting{
+			Flag:  "EndpointPickerConfig",
+			Key:   "cluster.router.profile",
+			Value: routing.OptimizedBaseline,
+		})
 	}
 }
 

@@ -16,12 +16,29 @@ import (
 func (c *Config) Plan() *run.Plan {
 	pools, clusterCfg := c.pools(), &c.Cluster
 	plan := &run.Plan{
-		GlobalRouter: clusterCfg.GlobalRouter, LocalRouter: clusterCfg.Router, RejectUnroutable: clusterCfg.OnUnroutable == unroutableReject,
-		Cache: clusterCfg.Cache, DerivesHostGBps: clusterCfg.Cache.Host() && !c.isSet(hostRateKey),
-		MetaStore: clusterCfg.MetaStore, Transfer: clusterCfg.Transfer, Faults: clusterCfg.Faults, Adapters: c.serverSync().hasAdapters(),
-		Assumed: c.assumedTraffic(), Arrival: c.Arrival, Limits: c.Limits, SLA: c.SLA, Window: c.Metrics, Seed: c.Seed,
-		Tasks: c.Output.Tasks, Output: output.Settings{Settings: c.Output.Settings, Passes: c.Output.Passes, Trace: c.Output.Trace},
-		Findings: c.findings(), Program: c.policyProgram,
+		GlobalRouter:     clusterCfg.GlobalRouter,
+		LocalRouter:      clusterCfg.Router,
+		RejectUnroutable: clusterCfg.OnUnroutable == unroutableReject,
+		Cache:            clusterCfg.Cache,
+		DerivesHostGBps:  clusterCfg.Cache.Host() && !c.isSet(hostRateKey),
+		MetaStore:        clusterCfg.MetaStore,
+		Transfer:         clusterCfg.Transfer,
+		Faults:           clusterCfg.Faults,
+		Adapters:         c.serverSync().hasAdapters(),
+		Assumed:          c.assumedTraffic(),
+		Arrival:          c.Arrival,
+		Limits:           c.Limits,
+		SLA:              c.SLA,
+		Window:           c.Metrics,
+		Seed:             c.Seed,
+		Tasks:            c.Output.Tasks,
+		Output: output.Settings{
+			Settings: c.Output.Settings,
+			Passes:   c.Output.Passes,
+			Trace:    c.Output.Trace,
+		},
+		Findings: c.findings(),
+		Program:  c.policyProgram,
 	}
 	plan.GlobalRouter.Parameters = c.Policy
 	if c.policyProgram != nil {
@@ -37,7 +54,8 @@ func (c *Config) Plan() *run.Plan {
 			command := f.Pools[min(i, len(f.Pools)-1)].Command()
 			use.NoFullGraphs = command.LacksFullGraphs()
 			use.NamesAllToAll = command.Value("moe-a2a-backend")+command.Value("all2all-backend") != ""
-			use.ShardsTokens = command.Value("moe-a2a-backend") == "megamoe" || command.Value("enable-layernorm-sp") == "true"
+			use.ShardsTokens = command.Value("moe-a2a-backend") == "megamoe" ||
+				command.Value("enable-layernorm-sp") == "true"
 		}
 
 		d := p.deployment().For(use)
@@ -46,9 +64,14 @@ func (c *Config) Plan() *run.Plan {
 		}
 
 		plan.Pools = append(plan.Pools, run.Pool{
-			Name: p.name, Bucket: p.bucket, Role: p.role, Instances: p.numInstances,
-			Deployment: d,
-			Router:     p.Cluster.Router, Scaling: fleet.Scaling(p.Cluster.Scaling), USDPerGPUHour: p.Cluster.USDPerGPUHour,
+			Name:          p.name,
+			Bucket:        p.bucket,
+			Role:          p.role,
+			Instances:     p.numInstances,
+			Deployment:    d,
+			Router:        p.Cluster.Router,
+			Scaling:       fleet.Scaling(p.Cluster.Scaling),
+			USDPerGPUHour: p.Cluster.USDPerGPUHour,
 		})
 		plan.Pools[i].ImageTokens = int32(c.imageTokens(&p.Latency))
 		plan.Pools[i].Router.Parameters = c.Policy
@@ -65,7 +88,9 @@ func (c *Config) fillRunInfo(plan *run.Plan, tool rundir.Tool) (err error) {
 		Tool: tool, KeptDerived: c.storedRun.keepsDerived(c.keyTracker),
 		ServerCommand: c.serverSync().recordToStore(), Inputs: c.inputDigests(),
 	}
-	plan.Info.CacheGroups = slices.ContainsFunc(plan.Pools, func(p run.Pool) bool { return p.Engine.Layout != nil })
+	plan.Info.CacheGroups = slices.ContainsFunc(plan.Pools, func(p run.Pool) bool {
+		return p.Engine.Layout != nil
+	})
 
 	// An empty list of derived keys must not be nil, which means that the derived keys are unknown.
 	if c.storedRun == nil || !c.storedRun.lacksDerivedList {

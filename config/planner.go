@@ -23,7 +23,10 @@ func (p *pool) minInstances() int {
 	if !p.usesPlanner() {
 		return s.Min
 	}
-	minByRole := map[metrics.Pool]*int{metrics.PrefillPool: s.Planner.PrefillMinEndpoint, metrics.DecodePool: s.Planner.DecodeMinEndpoint}
+	minByRole := map[metrics.Pool]*int{
+		metrics.PrefillPool: s.Planner.PrefillMinEndpoint,
+		metrics.DecodePool:  s.Planner.DecodeMinEndpoint,
+	}
 	return optional.Or(minByRole[p.role], s.Planner.MinEndpoint)
 }
 
@@ -49,7 +52,8 @@ func (p *pool) checkPlanner(pools []*pool) error {
 		for _, name := range keys.Diff(&other.Cluster.Scaling.Planner, &p.Cluster.Scaling.Planner) {
 			key := "cluster.scaling.planner." + name
 			if p.keyOf(key) != key {
-				differs := usererr.New("%s differs from the other pool's, but %s", usererr.This, sizesBoth).Remedy("Set %s instead.", key)
+				differs := usererr.New("%s differs from the other pool's, but %s", usererr.This, sizesBoth).
+					Remedy("Set %s instead.", key)
 				problems.Add(invalid.Setting(p.keyOf(key), "differs from the other pool's", differs))
 			}
 		}
@@ -64,7 +68,8 @@ func (p *pool) checkPlannerRanks() error {
 	if p.Engine.DPSize <= 1 {
 		return nil
 	}
-	message := usererr.New("the Planner is not simulated for data-parallel ranks, but %s is %d", usererr.This, p.Engine.DPSize).
+	message := usererr.New("the Planner is not simulated for data-parallel ranks, but %s is %d",
+		usererr.This, p.Engine.DPSize).
 		Remedy("Use %s, or choose another %s.", usererr.This.To(1), usererr.Key(scalingPolicyKey))
 	return invalid.Setting(dpSizeKey, p.Engine.DPSize, message)
 }
@@ -75,14 +80,19 @@ func (p *pool) checkPlannerBudget() error {
 	if ownedGPUs == 0 || (budget >= 0 && budget <= ownedGPUs) {
 		return nil
 	}
-	return &setting.Error{Field: plannerPrefix + "max_gpu_budget", Value: budget, Want: fmt.Sprintf("within the %d GPUs of --gpu", ownedGPUs)}
+	return &setting.Error{
+		Field: plannerPrefix + "max_gpu_budget",
+		Value: budget,
+		Want:  fmt.Sprintf("within the %d GPUs of --gpu", ownedGPUs),
+	}
 }
 
 // whyPlannerKeyUnused says why the pool's Planner does not read a key of cluster.scaling.
 func (p *pool) whyPlannerKeyUnused(name string) string {
 	s := &p.Cluster.Scaling.Planner
 	unlessTarget := func(target string) string {
-		return textIf(s.OptimizationTarget != target, "the Planner ignores it unless its optimization_target is "+target)
+		return textIf(s.OptimizationTarget != target,
+			"the Planner ignores it unless its optimization_target is "+target)
 	}
 	ifAggregated := textIf(p.role == metrics.Aggregated, "the fleet is not disaggregated")
 
@@ -90,7 +100,10 @@ func (p *pool) whyPlannerKeyUnused(name string) string {
 	case "min", "max":
 		return "the Planner has min_endpoint and max_gpu_budget instead"
 	case "min_endpoint":
-		return textIf(ifAggregated == "" && s.PrefillMinEndpoint != nil && s.DecodeMinEndpoint != nil, "both pools have their own")
+		return textIf(
+			ifAggregated == "" && s.PrefillMinEndpoint != nil && s.DecodeMinEndpoint != nil,
+			"both pools have their own",
+		)
 	case "prefill_min_endpoint", "decode_min_endpoint":
 		return ifAggregated
 	case "prefill_scale_up_queue_tokens", "prefill_scale_down_queue_tokens":
@@ -98,13 +111,20 @@ func (p *pool) whyPlannerKeyUnused(name string) string {
 	case "decode_scale_up_kv_rate", "decode_scale_down_kv_rate":
 		return unlessTarget("load")
 	case "ttft_ms": // a deployment sets both limits, also if its files have none
-		return textIf(!p.isFromServer("cluster.scaling."+name) || optional.Or(s.TTFTMs, 0) != manifest.PlannerTTFTMs, unlessTarget("sla"))
+		return textIf(
+			!p.isFromServer("cluster.scaling."+name) || optional.Or(s.TTFTMs, 0) != manifest.PlannerTTFTMs,
+			unlessTarget("sla"),
+		)
 	case "itl_ms":
-		return textIf(!p.isFromServer("cluster.scaling."+name) || optional.Or(s.ITLMs, 0) != manifest.PlannerITLMs, unlessTarget("sla"))
+		return textIf(
+			!p.isFromServer("cluster.scaling."+name) || optional.Or(s.ITLMs, 0) != manifest.PlannerITLMs,
+			unlessTarget("sla"),
+		)
 	case "enable_throughput_scaling", "enable_load_scaling":
 		return unlessTarget("sla")
 	case "throughput_adjustment_interval_seconds", "max_throughput_scaling_replicas", "load_predictor":
-		return cmp.Or(unlessTarget("sla"), textIf(!s.EnableThroughputScaling, "the Planner's enable_throughput_scaling is false"))
+		return cmp.Or(unlessTarget("sla"), textIf(!s.EnableThroughputScaling,
+			"the Planner's enable_throughput_scaling is false"))
 	case "load_scaling_down_sensitivity":
 		return cmp.Or(unlessTarget("sla"), textIf(!s.EnableLoadScaling, "the Planner's enable_load_scaling is false"))
 	}

@@ -30,7 +30,9 @@ func (c *Config) restatesPlanner() bool {
 	if c.Cluster.Scaling.Policy != "planner" || c.isFromServer(scalingPolicyKey) || c.userServers.commandRecord == nil {
 		return false
 	}
-	return slices.ContainsFunc(c.userServers.commandRecord.Keys, func(key string) bool { return strings.HasPrefix(key, plannerPrefix) })
+	return slices.ContainsFunc(c.userServers.commandRecord.Keys, func(key string) bool {
+		return strings.HasPrefix(key, plannerPrefix)
+	})
 }
 
 // settlePlanner decides whether the Planner of a deployment can be simulated, now that all arguments are applied and
@@ -71,7 +73,11 @@ func (c *Config) plannerObstacles(pools []*pool) []*setting.Error {
 	plan := run.Plan{Buckets: c.bucketRanges()}
 	for _, p := range pools {
 		problems.Add(p.checkPlannerRanks())
-		plan.Pools = append(plan.Pools, run.Pool{Bucket: p.bucket, Role: p.role, Deployment: *p.deployment()})
+		plan.Pools = append(plan.Pools, run.Pool{
+			Bucket:     p.bucket,
+			Role:       p.role,
+			Deployment: *p.deployment(),
+		})
 	}
 
 	setup := fleet.Setup{Settings: fleet.Defaults(), All: plan.PoolInfos()}
@@ -97,7 +103,8 @@ func (c *Config) describeObstacle(obstacle *setting.Error) string {
 	case name == scalingPolicyKey:
 		return "it knows no length buckets"
 	case name == "load_predictor" && manifest.IsUnsimulatedPredictor(predictor):
-		return fmt.Sprintf("its load_predictor %s is not simulated (%s simulates constant instead)", predictor, c.plannerWithConstantPredictor())
+		return fmt.Sprintf("its load_predictor %s is not simulated (%s simulates constant instead)",
+			predictor, c.plannerWithConstantPredictor())
 	case name == "load_predictor":
 		return "its load_predictor is neither constant nor kalman"
 	case name == "optimization_target" && !slices.Contains(plannerTargets, planner.OptimizationTarget):
@@ -119,13 +126,16 @@ func (c *Config) plannerWithConstantPredictor() string {
 			entries = append(entries, name+": "+strings.Trim(string(leaf.Value), `"`))
 		}
 	}
-	return fmt.Sprintf("cluster.scaling={policy: planner, planner: {%s, load_predictor: constant}}", strings.Join(entries, ", "))
+	return fmt.Sprintf("cluster.scaling={policy: planner, planner: {%s, load_predictor: constant}}",
+		strings.Join(entries, ", "))
 }
 
 // dropPlanner takes back the keys of a deployment's Planner, and leaves a warning with the reason. The fleet is then fixed,
 // unless the user has asked for the Planner too.
 func (c *Config) dropPlanner(reason string) {
-	plannerKeys := lists.Filter(c.serverSync().effectiveRecord().Keys, func(key string) bool { return keys.Within(key, "cluster.scaling") })
+	plannerKeys := lists.Filter(c.serverSync().effectiveRecord().Keys, func(key string) bool {
+		return keys.Within(key, "cluster.scaling")
+	})
 	for _, key := range plannerKeys {
 		c.keyTracker.Forget(key)
 		c.resetValue(key)
@@ -138,11 +148,18 @@ func (c *Config) dropPlanner(reason string) {
 	if d := c.userServers.deployment; d != nil {
 		where = d.Where(d.Sites[0].Autoscaler.At)
 	}
-	note := c.userServers.formatNote(fixedFleetNote, filepath.Base(where), "it is Dynamo's Planner, and "+reason, describeScalingAdvice)
+	note := c.userServers.formatNote(
+		fixedFleetNote,
+		filepath.Base(where),
+		"it is Dynamo's Planner, and "+reason,
+		describeScalingAdvice,
+	)
 
 	// The points of a sweep share the record.
 	record := *c.userServers.commandRecord
-	record.Keys = lists.Filter(record.Keys, func(key string) bool { return !slices.Contains(plannerKeys, key) })
+	record.Keys = lists.Filter(record.Keys, func(key string) bool {
+		return !slices.Contains(plannerKeys, key)
+	})
 	record.Notes = maps.Clone(record.Notes)
 	for key := range record.Notes {
 		if isAutoscalerNote(key) {
@@ -150,7 +167,8 @@ func (c *Config) dropPlanner(reason string) {
 		}
 	}
 	if c.restatesPlanner() && record.Notes != nil {
-		unusedNote := fmt.Sprintf("The run does not use the settings of the deployment's Planner (%s), because %s.", filepath.Base(where), reason)
+		unusedNote := fmt.Sprintf("The run does not use the settings of the deployment's Planner (%s), because %s.",
+			filepath.Base(where), reason)
 		record.Notes[""] = append(slices.Clone(record.Notes[""]), unusedNote)
 	}
 	c.userServers.commandRecord = &record

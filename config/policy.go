@@ -30,7 +30,9 @@ type PolicyCommand struct {
 
 // roleKeys maps the roles of a program to the keys that hand them to it.
 var roleKeys = map[string]string{
-	policy.Router: "cluster.router.mode", policy.BucketRouter: "cluster.global_router.mode", policy.Scaler: "cluster.scaling.policy",
+	policy.Router:       "cluster.router.mode",
+	policy.BucketRouter: "cluster.global_router.mode",
+	policy.Scaler:       "cluster.scaling.policy",
 }
 
 // describePolicy asks the program what it is, which adds its keys to the configuration.
@@ -42,7 +44,10 @@ func (c *Config) describePolicy(p PolicyCommand) (err error) {
 	if err != nil {
 		return fmt.Errorf("%s: %w", policyFlag, err)
 	}
-	c.Policy = cmp.Or(parameter.Section(slices.Concat(c.policies().programKeys(), registeredKeys())), c.policyProgram.DefaultKeys())
+	c.Policy = cmp.Or(
+		parameter.Section(slices.Concat(c.policies().programKeys(), registeredKeys())),
+		c.policyProgram.DefaultKeys(),
+	)
 	return nil
 }
 
@@ -97,10 +102,12 @@ func (ps policySet) missingProgram(role string) *usererr.Error {
 		return usererr.New("%s is program, but the program of %s is no %s", usererr.This, policyFlag, role).
 			Remedy("Give %s the command of a %s, or choose a built-in policy.", policyFlag, role)
 	case ps.storedProgram != nil:
-		return usererr.New("%s needs the policy program %q, but a run.json never starts a program", usererr.This, ps.storedProgram.Name).
+		return usererr.New("%s needs the policy program %q, but a run.json never starts a program",
+			usererr.This, ps.storedProgram.Name).
 			Remedy("Add %s with the command of that program, or choose a built-in policy.", policyFlag)
 	}
-	return usererr.New("%s is program, which needs %s", usererr.This, policyFlag).Because("a configuration never starts a program").
+	return usererr.New("%s is program, which needs %s", usererr.This, policyFlag).
+		Because("a configuration never starts a program").
 		Advise("", "Add the command of a %s, such as %s 'python3 my_%[1]s.py'.", role, policyFlag)
 }
 
@@ -141,7 +148,9 @@ func (ps policySet) record(findings *metrics.Findings) (*rundir.Policy, error) {
 	}
 
 	if ps.storedProgram != nil && ps.storedProgram.Digest != digest {
-		findings.Add("policy_changed", "The command of %s, or a file that it names, differs from the one that made this run.json, so the results may differ too.", policyFlag)
+		findings.Add("policy_changed",
+			"The command of %s, or a file that it names, differs from the one that made this run.json, so the results may differ too.",
+			policyFlag)
 	}
 	return &rundir.Policy{Name: ps.program.Name, Digest: digest}, nil
 }

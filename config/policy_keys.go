@@ -95,7 +95,10 @@ func (c *Config) readWithoutProgram(config json.RawMessage, d *keys.Document) {
 	}
 
 	// The section exists even if it has no keys, as older runs stored it.
-	c.Policy = cmp.Or(parameter.Section(slices.Concat(known, skipped)), any(&struct{}{}))
+	c.Policy = cmp.Or(
+		parameter.Section(slices.Concat(known, skipped)),
+		any(&struct{}{}),
+	)
 	c.keyTracker.Document(d)
 	c.Policy = parameter.Fill(parameter.Section(known), c.Policy)
 	for _, p := range skipped {

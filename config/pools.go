@@ -31,20 +31,35 @@ type overrideLayer struct {
 }
 
 // overridableSections pairs each key of [cluster.Overrides] with the common section that it overrides.
-var overridableSections = [...][2]string{{"engine", "engine"}, {"latency", "latency"}, {"router", "cluster.router"}, {"scaling", "cluster.scaling"}}
+var overridableSections = [...][2]string{
+	{"engine", "engine"},
+	{"latency", "latency"},
+	{"router", "cluster.router"},
+	{"scaling", "cluster.scaling"},
+}
 
 // pools lists the pools by (bucket, role).
 func (c *Config) pools() (pools []*pool) {
 	clusterCfg := &c.Cluster
 	if clusterCfg.Buckets == nil {
-		return c.poolsOf(pool{numInstances: *cmp.Or(clusterCfg.NumInstances, new(1))}, "cluster", clusterCfg.Prefill, clusterCfg.Decode)
+		return c.poolsOf(
+			pool{numInstances: *cmp.Or(clusterCfg.NumInstances, new(1))},
+			"cluster",
+			clusterCfg.Prefill,
+			clusterCfg.Decode,
+		)
 	}
 
 	sorted, _ := cluster.ByLength(clusterCfg.Buckets)
 	for id := range sorted {
 		i := slices.Index(clusterCfg.Buckets, sorted[id])
 		b, key := &clusterCfg.Buckets[i], fmt.Sprintf("cluster.buckets.%d", i)
-		bucketPool := pool{bucket: int32(id), numInstances: b.NumInstances, name: b.Name, layers: []overrideLayer{{key, &b.Overrides}}}
+		bucketPool := pool{
+			bucket:       int32(id),
+			numInstances: b.NumInstances,
+			name:         b.Name,
+			layers:       []overrideLayer{{key, &b.Overrides}},
+		}
 		pools = append(pools, c.poolsOf(bucketPool, key, b.Prefill, b.Decode)...)
 	}
 	return pools
@@ -61,7 +76,10 @@ func (c *Config) poolsOf(bucketPool pool, key string, prefill, decode *cluster.P
 		p.role = role
 		p.numInstances = *cmp.Or(s.NumInstances, new(1))
 		p.name = strings.TrimSpace(p.name + " " + role.String())
-		p.layers = append(slices.Clip(p.layers), overrideLayer{key + "." + role.String(), &s.Overrides})
+		p.layers = append(slices.Clip(p.layers), overrideLayer{
+			key + "." + role.String(),
+			&s.Overrides,
+		})
 		return c.withLayers(p)
 	}
 	return []*pool{poolFor(metrics.PrefillPool, prefill), poolFor(metrics.DecodePool, decode)}
@@ -179,7 +197,9 @@ func (p *pool) renameErrorKeys(err error) error {
 func (p *pool) keyOf(common string) string {
 	for _, l := range slices.Backward(p.layers) {
 		for _, s := range overridableSections {
-			if rest, ok := strings.CutPrefix(common, s[1]+"."); ok && p.keyTracker != nil && p.keyTracker.Mentions(l.key+"."+s[0]+"."+rest) {
+			if rest, ok := strings.CutPrefix(common, s[1]+"."); ok &&
+				p.keyTracker != nil &&
+				p.keyTracker.Mentions(l.key+"."+s[0]+"."+rest) {
 				return l.key + "." + s[0] + "." + rest
 			}
 		}

@@ -36,10 +36,12 @@ func (t *Trace) rebuildFromMetrics(files []*trace.Input, contextTokens int) (tra
 	}
 
 	for _, key := range keys.Diff(Defaults().Trace, *t) {
-		applies := slices.Contains([]string{"path", "match", "period", "sharing"}, key) || key == "rows" && t.fillsGaps()
+		applies := slices.Contains([]string{"path", "match", "period", "sharing"}, key) ||
+			(key == "rows" && t.fillsGaps())
 		if !applies {
 			conflict := usererr.Conflict(usererr.This, "a server's metrics or log").
-				Remedy("Remove it. Only %s, %s and %s apply to them.", usererr.Sibling("match"), usererr.Sibling("period"), usererr.Sibling("sharing"))
+				Remedy("Remove it. Only %s, %s and %s apply to them.",
+					usererr.Sibling("match"), usererr.Sibling("period"), usererr.Sibling("sharing"))
 			p.Add(invalid.Setting(key, "set", conflict))
 		}
 	}
@@ -107,8 +109,10 @@ func (c *Config) checkRebuiltTraffic(t trace.Trace) trace.Trace {
 	})
 
 	if rebuilt.Router != "" && !rebuilt.IgnoresPrefixes && rebuilt.HitRate() > 0 && c.addsRouter() {
-		rebuilt.Notes = slices.Concat([]string{"your deployment shows no router, so the cache hits are taken to be those of " + rebuilt.Router +
-			"; if that router is new, its gain is missing, so save a run with today's router and try the new one on that run"}, rebuilt.Notes)
+		rebuilt.Notes = slices.Concat([]string{
+			"your deployment shows no router, so the cache hits are taken to be those of " + rebuilt.Router +
+				"; if that router is new, its gain is missing, so save a run with today's router and try the new one on that run",
+		}, rebuilt.Notes)
 	}
 	return rebuilt.Trace(t.Report().Files[0].Path)
 }
@@ -169,11 +173,14 @@ func (c *Config) observedFleet(t *frommetrics.Traffic) (_ *run.Plan, hasRouter b
 func simulateRows(plan *run.Plan, t trace.Trace, row func(*metrics.Row) bool) error {
 	ctx, stop := context.WithCancel(context.Background())
 	defer stop()
-	_, err := run.Rows(ctx, plan, t, run.Options{Workers: 1, Row: func(r *metrics.Row) {
-		if !row(r) {
-			stop()
-		}
-	}})
+	_, err := run.Rows(ctx, plan, t, run.Options{
+		Workers: 1,
+		Row: func(r *metrics.Row) {
+			if !row(r) {
+				stop()
+			}
+		},
+	})
 	if ctx.Err() != nil {
 		return nil
 	}

@@ -20,7 +20,8 @@ func Reference() string {
 	p := referencePage{headings: map[reflect.Type]sectionHeading{}}
 	p.WriteString(strings.ReplaceAll(referenceHead, "'", "`"))
 	p.writeSection(keys.Walk(Defaults()), true)
-	p.WriteString("\n## Synthetic traces\n\n`reprise trace generate --spec FILE` reads a separate file with these keys.\n")
+	p.WriteString(
+		"\n## Synthetic traces\n\n`reprise trace generate --spec FILE` reads a separate file with these keys.\n")
 	p.prefix = "synthetic "
 	p.writeSection(keys.Walk(synth.Defaults()), true)
 	return p.String()
@@ -69,7 +70,9 @@ func (p *referencePage) writeSection(sectionKeys []keys.Key, isTopLevel bool) {
 	var rows []referenceRow
 	var overrides []string
 	for _, k := range slices.DeleteFunc(sectionKeys, hasOneValue) {
-		row, like := rowOf(&k, ""), cmp.Or(p.headings[k.Type], sectionHeading{path: k.Like})
+		row, like := rowOf(&k, ""), cmp.Or(p.headings[k.Type], sectionHeading{
+			path: k.Like,
+		})
 		switch {
 		case k.Like != "" && k.Tag.Get("doc") == "":
 			overrides = append(overrides, like.link(k.Name()))
@@ -101,7 +104,8 @@ func (p *referencePage) writeSection(sectionKeys []keys.Key, isTopLevel bool) {
 		if meaning := defaultInWords(&k); meaning != "" {
 			doc = k.Tag.Get("doc") + " (default: " + meaning + ")"
 		}
-		fmt.Fprintf(p, "\n## %s`%s`\n\n%s.\n", p.prefix, k.Path, strings.ToUpper(doc[:1])+doc[1:])
+		fmt.Fprintf(p, "\n## %s`%s`\n\n%s.\n",
+			p.prefix, k.Path, strings.ToUpper(doc[:1])+doc[1:])
 		p.writeSection(k.Keys, false)
 	}
 }
@@ -138,7 +142,12 @@ func (p *referencePage) writeTable(rows []referenceRow) {
 
 // rowOf describes a key. If it has fixed values, they are listed with the default in bold.
 func rowOf(k *keys.Key, parent string) referenceRow {
-	row := referenceRow{condition: k.Tag.Get("when"), key: parent + k.Name(), defaultValue: defaultInWords(k), doc: k.Tag.Get("doc")}
+	row := referenceRow{
+		condition:    k.Tag.Get("when"),
+		key:          parent + k.Name(),
+		defaultValue: defaultInWords(k),
+		doc:          k.Tag.Get("doc"),
+	}
 	plainDefault := row.defaultValue
 	if plainDefault == "" {
 		for _, unset := range []string{"null", "empty"} {
@@ -186,7 +195,9 @@ func defaultInWords(k *keys.Key) string {
 }
 
 // isPlainSection reports whether a key is a section that is always there.
-func isPlainSection(k *keys.Key) bool { return k.Keys != nil && !k.Optional() && !k.List() }
+func isPlainSection(k *keys.Key) bool {
+	return k.Keys != nil && !k.Optional() && !k.List()
+}
 
 // choices returns the fixed values of a key, or nil.
 func choices(k *keys.Key) []string {

@@ -13,7 +13,8 @@ func (r *fleetReader) noteRouter(mode string) {
 	router := r.fleet.Router
 	noteKey := textIf(!r.isOverridden(servercmd.RouterKey), servercmd.RouterKey) // the notes outlast an argument that restates the mode
 	if hidden := router.HiddenFlags(); hidden != nil {
-		r.addNote(noteKey, "The command of %s takes words from %s, which has no value here: if that holds flags, write them out.",
+		r.addNote(noteKey,
+			"The command of %s takes words from %s, which has no value here: if that holds flags, write them out.",
 			router.Name(), servercmd.NameVariables(hidden))
 	}
 
@@ -21,7 +22,8 @@ func (r *fleetReader) noteRouter(mode string) {
 	tracksLoad := !slices.Contains([]string{"round_robin", "random", "session_affinity"}, mode)
 	switch replicas := r.fleet.RouterReplicas; {
 	case replicas > 1 && tracksLoad:
-		r.addNote(noteKey, oneRouter+" Unless the replicas synchronize, each sees only its own requests, so expect a less even load.",
+		r.addNote(noteKey,
+			oneRouter+" Unless the replicas synchronize, each sees only its own requests, so expect a less even load.",
 			replicas, router.Name())
 	case replicas > 1:
 		r.addRoutineNote(noteKey, oneRouter, replicas, router.Name())
@@ -31,13 +33,16 @@ func (r *fleetReader) noteRouter(mode string) {
 // kvEventFindings warns if the simulated KV router goes by events that Dynamo's workers do not publish. Up to
 // Dynamo 1.0, those of vLLM published them by default (create_kv_events_config; its pull request 7591).
 func (s serverKeySync) kvEventFindings(pools []*pool) (findings metrics.Findings) {
-	if s.fleet == nil || s.fleet.Router.IgnoresKVEvents() || !slices.ContainsFunc(pools, (*pool).routesByKVEvents) {
+	if s.fleet == nil ||
+		s.fleet.Router.IgnoresKVEvents() ||
+		!slices.ContainsFunc(pools, (*pool).routesByKVEvents) {
 		return nil
 	}
 
 	if worker := s.fleet.Pools[0].Command(); worker.LacksKVEvents() {
-		findings.Add("deployment_reading", "The run assumes that the workers publish KV events, but no --kv-events-config enables them. "+
-			"Without that, the KV router of Dynamo%s cannot see what they have cached, so expect fewer cache hits.",
+		findings.Add("deployment_reading",
+			"The run assumes that the workers publish KV events, but no --kv-events-config enables them. "+
+				"Without that, the KV router of Dynamo%s cannot see what they have cached, so expect fewer cache hits.",
 			textIf(worker.Engine() == "vllm", " 1.1 or later"))
 	}
 	return findings

@@ -19,7 +19,10 @@ func Schema() ([]byte, error) {
 		root.Properties[section].Properties[name] = &jsonSchema{Ref: schemaRef(key)}
 	}
 
-	root.Properties["policy"] = &jsonSchema{Type: []string{"object", "null"}, Description: "the keys of the program that --policy starts, and of policies registered in Go"}
+	root.Properties["policy"] = &jsonSchema{
+		Type:        []string{"object", "null"},
+		Description: "the keys of the program that --policy starts, and of policies registered in Go",
+	}
 	root.Dialect = "https://json-schema.org/draft/2020-12/schema"
 	root.Title = "Reprise configuration"
 	text, err := json.MarshalIndent(root, "", "  ")
@@ -62,7 +65,11 @@ func keySchema(k *keys.Key) *jsonSchema {
 	s := &jsonSchema{}
 	switch {
 	case k.Type == reflect.TypeFor[setting.Switch]():
-		return &jsonSchema{Enum: []any{true, false, setting.Auto}, Description: k.Doc, Default: k.Default.Interface()}
+		return &jsonSchema{
+			Enum:        []any{true, false, setting.Auto},
+			Description: k.Doc,
+			Default:     k.Default.Interface(),
+		}
 	case k.Type == reflect.TypeFor[setting.Size]():
 		s.Type = []string{"integer", "string"}
 	case k.Like != "":
@@ -134,7 +141,8 @@ func defaultOf(k *keys.Key) any {
 	}
 
 	switch {
-	case k.Keys != nil, k.Word() != "", v.Kind() == reflect.Slice, v.Kind() == reflect.String && v.Len() == 0:
+	case k.Keys != nil, k.Word() != "", v.Kind() == reflect.Slice,
+		v.Kind() == reflect.String && v.Len() == 0:
 		return nil
 	case v.Kind() == reflect.Float64 && math.IsInf(v.Float(), 0):
 		return nil // JSON cannot express it

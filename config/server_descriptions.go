@@ -54,12 +54,14 @@ func (c *Config) applyDescriptions() {
 
 	isDisaggregated := c.isExplicit("cluster.prefill") || c.isExplicit("cluster.decode")
 	statesAggregated := c.isExplicit("cluster.topology") && c.Cluster.Topology == topologyAggregated
-	isAggregated := !isDisaggregated && (c.isExplicit(numInstancesKey) || c.isExplicit("cluster.buckets") || statesAggregated)
+	isAggregated := !isDisaggregated &&
+		(c.isExplicit(numInstancesKey) || c.isExplicit("cluster.buckets") || statesAggregated)
 
 	fingerprint := func() string {
 		method, tokens := c.explicitDrafts()
 		overridesPools := isAggregated && (descriptions.report.hasPools() || descriptions.correction.hasPools())
-		return fmt.Sprint(paths, method, tokens, c.explicitValue(tunable.Model), c.explicitValue(tunable.Engine), overridesPools)
+		return fmt.Sprint(paths, method, tokens, c.explicitValue(tunable.Model),
+			c.explicitValue(tunable.Engine), overridesPools)
 	}
 	if descriptions.appliedFingerprint == fingerprint() {
 		return
@@ -73,7 +75,7 @@ func (c *Config) applyDescriptions() {
 
 	hasCommand := c.userServers.fleet != nil
 	commandHasOnePool := hasCommand && len(c.userServers.fleet.Pools) == 1
-	isAggregated = isAggregated || !isDisaggregated && c.storedRun != nil || commandHasOnePool
+	isAggregated = isAggregated || (!isDisaggregated && c.storedRun != nil) || commandHasOnePool
 
 	// The first description to set a key wins: the report, then the corrections of pools, then the common correction.
 	if descriptions.report != nil {
@@ -82,7 +84,10 @@ func (c *Config) applyDescriptions() {
 	c.fillAcceptanceRates()
 	for _, section := range slices.Backward(slices.Sorted(maps.Keys(paths))) {
 		if section != "" {
-			c.fillUnsetKeys(c.applicableSettings(c.readCorrection(paths[section]).forTopology(false), section, hasCommand), section)
+			c.fillUnsetKeys(
+				c.applicableSettings(c.readCorrection(paths[section]).forTopology(false), section, hasCommand),
+				section,
+			)
 		}
 	}
 	if descriptions.correction != nil {
@@ -132,7 +137,8 @@ func (c *Config) fillUnsetKeys(description *reportedSettings, section string) {
 
 	isTaken := func(key string) bool {
 		return slices.ContainsFunc(leaves, func(l keys.Leaf) bool {
-			return keys.Within(l.Path, key) || keys.Within(key, l.Path) && string(l.Value) != "{}"
+			return keys.Within(l.Path, key) ||
+				(keys.Within(key, l.Path) && string(l.Value) != "{}")
 		})
 	}
 	var supplied []string
@@ -140,7 +146,11 @@ func (c *Config) fillUnsetKeys(description *reportedSettings, section string) {
 		hasCounts := key == numInstancesKey && (c.Cluster.Buckets != nil || c.Cluster.isDisaggregated())
 		isForAllPools := section != "" && !withinAny(key, "engine", "latency")
 		if !isTaken(section+key) && !isTaken(toCommonKey(key)) && !hasCounts && !isForAllPools {
-			c.keyTracker.SetAs(keys.Described, description.sourceName, section+key+"="+string(description.valuesByKey[key]))
+			c.keyTracker.SetAs(
+				keys.Described,
+				description.sourceName,
+				section+key+"="+string(description.valuesByKey[key]),
+			)
 			supplied = append(supplied, key)
 		}
 	}
@@ -150,14 +160,17 @@ func (c *Config) fillUnsetKeys(description *reportedSettings, section string) {
 
 	// Whether a key is of use depends on the engine and the GPU, which may only just have been set.
 	for _, key := range supplied {
-		lacksRule := strings.HasPrefix(c.Engine.Rules, "aisimulate") && keys.Within(key, "engine."+description.servers.Engine)
+		lacksRule := strings.HasPrefix(c.Engine.Rules, "aisimulate") &&
+			keys.Within(key, "engine."+description.servers.Engine)
 		if lacksRule || !c.acceptsKey(toCommonKey(key), description.servers.Engine) {
 			c.unsetKey(key)
 		}
 	}
 
 	c.serverSync().mergeDescription(&description.servers, supplied)
-	if c.isExplicit(tunable.TensorParallel) || c.isExplicit(tunable.DataParallel) || c.isExplicit(tunable.PipelineParallel) {
+	if c.isExplicit(tunable.TensorParallel) ||
+		c.isExplicit(tunable.DataParallel) ||
+		c.isExplicit(tunable.PipelineParallel) {
 		c.serverSync().resizeHostCache(tunable.TensorParallel)
 	}
 }

@@ -53,7 +53,8 @@ func (s serverKeySync) behaviour(role metrics.Pool) (b deploy.Behaviour) {
 
 // commandFor returns the user's command for a pool with a role, or nil if its engine has none.
 func (s serverKeySync) commandFor(role metrics.Pool) *servercmd.Command {
-	if s.fleet == nil || s.fleet.Pools[0].Command().Engine() != s.config.Engine.Backend {
+	if s.fleet == nil ||
+		s.fleet.Pools[0].Command().Engine() != s.config.Engine.Backend {
 		return nil
 	}
 	if role == metrics.PrefillPool {

@@ -40,11 +40,19 @@ type reportReader struct {
 }
 
 func (c *Config) newReportReader(report *serverinfo.Report) (*reportReader, error) {
-	r := &reportReader{Report: report, userConfig: c, fleet: &fleetcmd.Fleet{}, hardwareByKey: hardwareOf(&report.Server)}
+	r := &reportReader{
+		Report:        report,
+		userConfig:    c,
+		fleet:         &fleetcmd.Fleet{},
+		hardwareByKey: hardwareOf(&report.Server),
+	}
 
 	pools := []servercmd.Pool{{}}
 	if r.Prefill != nil {
-		pools = []servercmd.Pool{{Role: servercmd.Prefill, Servers: r.Prefills}, {Role: servercmd.Decode, Servers: r.Decodes}}
+		pools = []servercmd.Pool{
+			{Role: servercmd.Prefill, Servers: r.Prefills},
+			{Role: servercmd.Decode, Servers: r.Decodes},
+		}
 	}
 
 	// With a single pool, the slice skips the prefill server.
@@ -89,9 +97,17 @@ func (c *Config) newReportReader(report *serverinfo.Report) (*reportReader, erro
 	backend := cmp.Or(r.Engine, c.Engine.Backend)
 	setIf(knowsHardware, tunable.GPU, gpu)
 	setIf(knowsHardware && !logsModel, tunable.Model, model)
-	setIf(knowsHardware && r.HasCommand() && !logsModel && c.Latency.Weights != "", tunable.Weights, c.Latency.Weights)
+	setIf(
+		knowsHardware && r.HasCommand() && !logsModel && c.Latency.Weights != "",
+		tunable.Weights,
+		c.Latency.Weights,
+	)
 	setIf(r.Engine == "", tunable.Engine, backend)
-	setIf(r.Engine == "" || pools[0].Command().Version == "" && backend == c.Engine.Backend, rulesKey, c.Engine.Rules)
+	setIf(
+		r.Engine == "" || (pools[0].Command().Version == "" && backend == c.Engine.Backend),
+		rulesKey,
+		c.Engine.Rules,
+	)
 	setIf(!slices.Contains(r.reportedKeys, tunable.TensorParallel), tunable.TensorParallel, c.Engine.TensorParallelSize)
 	return r, nil
 }
@@ -103,7 +119,10 @@ func hardwareOf(s *trace.Server) map[string]string {
 	if gpu, err := gpus.Find(s.GPU); err == nil {
 		hardwareByKey[tunable.GPU] = gpu.Name
 	}
-	model := cmp.Or(gjson.ParseBytes(s.Args["model_path"]).Str, gjson.ParseBytes(s.Args["model"]).Str)
+	model := cmp.Or(
+		gjson.ParseBytes(s.Args["model_path"]).Str,
+		gjson.ParseBytes(s.Args["model"]).Str,
+	)
 	if _, err := arch.Find(model); err == nil {
 		hardwareByKey[tunable.Model] = path.Base(model)
 	}
@@ -121,7 +140,9 @@ func (r *reportReader) resolve(fleet *fleetcmd.Fleet) (*Config, error) {
 	}
 	c.applyArguments(&r.arguments)
 	_ = c.Resolve() // the user's own keys may make it valid
-	if r.Log == nil && c.pools()[0].deployment().Approximated() && fleet.Pools[0].Command().Value("block-size") != "" {
+	if r.Log == nil &&
+		c.pools()[0].deployment().Approximated() &&
+		fleet.Pools[0].Command().Value("block-size") != "" {
 		// vLLM reports the smallest block of its groups, which the simulation of this model does not have.
 		r.reportedKeys = slices.DeleteFunc(r.reportedKeys, func(key string) bool { return key == tunable.BlockSize })
 		return r.resolve(fleet.Without(func(_, _, key string) bool { return key == tunable.BlockSize }))
@@ -141,7 +162,9 @@ func (r *reportReader) withoutDefaults(c *Config) *Config {
 				servercmd.Key(p.Command().Engine(), a.Name) == tunable.Model {
 				continue
 			}
-			fewer, err := r.resolve(c.userServers.fleet.Without(func(role, flag, _ string) bool { return role == p.Role && flag == a.Name }))
+			fewer, err := r.resolve(c.userServers.fleet.Without(func(role, flag, _ string) bool {
+				return role == p.Role && flag == a.Name
+			}))
 			if err == nil && runsAlike(c, fewer) {
 				c = fewer
 			}
@@ -155,15 +178,18 @@ func runsAlike(a, b *Config) bool {
 	recordA := a.userServers.commandRecord
 	recordB := b.userServers.commandRecord
 	compared := slices.Concat(recordA.Keys, recordB.Keys, []string{tunable.Blocks})
-	return slices.Equal(recordA.Unmodelled, recordB.Unmodelled) && slices.EqualFunc(a.pools(), b.pools(), func(p, q *pool) bool {
-		facts := p.deployment().Facts
-		facts.AttentionBackend = q.deployment().Facts.AttentionBackend // it counts only if it changes the blocks
-		return reflect.DeepEqual(facts, q.deployment().Facts) && !slices.ContainsFunc(compared, func(key string) bool {
-			key = toCommonKey(key)
-			hasUnknownDefault := !a.namesGPU() && slices.Contains(derivableKeys, key)
-			return p.effectiveValue(key) != q.effectiveValue(key) || hasUnknownDefault && p.isSet(key) != q.isSet(key)
+	return slices.Equal(recordA.Unmodelled, recordB.Unmodelled) &&
+		slices.EqualFunc(a.pools(), b.pools(), func(p, q *pool) bool {
+			facts := p.deployment().Facts
+			facts.AttentionBackend = q.deployment().Facts.AttentionBackend // it counts only if it changes the blocks
+			return reflect.DeepEqual(facts, q.deployment().Facts) &&
+				!slices.ContainsFunc(compared, func(key string) bool {
+					key = toCommonKey(key)
+					hasUnknownDefault := !a.namesGPU() && slices.Contains(derivableKeys, key)
+					return p.effectiveValue(key) != q.effectiveValue(key) ||
+						(hasUnknownDefault && p.isSet(key) != q.isSet(key))
+				})
 		})
-	})
 }
 
 // effectiveValue returns what the servers of a resolved pool have for a common key, also if that is null or empty.
@@ -189,7 +215,12 @@ func (c *Config) readReport(report *serverinfo.Report) (*reportedSettings, *Conf
 	}
 	serverConfig = r.withoutDefaults(serverConfig)
 
-	description := &reportedSettings{sourceName: filepath.Base(r.Name), valuesByKey: map[string]json.RawMessage{}, servers: serverConfig.userServers, reportedKeys: r.reportedKeys}
+	description := &reportedSettings{
+		sourceName:   filepath.Base(r.Name),
+		valuesByKey:  map[string]json.RawMessage{},
+		servers:      serverConfig.userServers,
+		reportedKeys: r.reportedKeys,
+	}
 
 	// Only a report of all arguments has both the tensor-parallel size and the CUDA graph size.
 	isExcerpt := r.Log != nil && !r.HasCommand()
@@ -238,8 +269,10 @@ func (c *Config) applyReport(r *serverinfo.Report, isMeasured bool) error {
 
 	// The reported KV cache is matched to the user's configuration, with the report's values in place of the user's.
 	if isMeasured {
-		replaced := slices.DeleteFunc(slices.Clone(description.reportedKeys), func(key string) bool { return key == tunable.Weights }) // a quantization method need not tell the weights' format
-		point, _ := (&Base{c}).Without(replaced...).Resolve()                                                                          // as in reportReader.resolve
+		replaced := slices.DeleteFunc(slices.Clone(description.reportedKeys), func(key string) bool {
+			return key == tunable.Weights
+		}) // a quantization method need not tell the weights' format
+		point, _ := (&Base{c}).Without(replaced...).Resolve() // as in reportReader.resolve
 		serverConfig = point.Config
 	}
 
@@ -265,7 +298,10 @@ func cacheOf(r *serverinfo.Report, deployment *deploy.Deployment) (blocks int, f
 	case log != nil && log.CacheTokens > 0 && !capacity.Hybrid(deployment.Sharded):
 		return int(log.CacheTokens) / max(1, deployment.Engine.BlockSize), inTokens
 	case log != nil && log.Memory.CacheBytes != nil && (log.Ready || !log.Memory.Lacking):
-		return int(min((*log.Memory.CacheBytes-deployment.Memory.States)/deployment.Memory.BlockBytes, math.MaxInt32)), inBytes
+		return int(min(
+			(*log.Memory.CacheBytes-deployment.Memory.States)/deployment.Memory.BlockBytes,
+			math.MaxInt32,
+		)), inBytes
 	}
 	return 0, nil
 }
@@ -280,20 +316,28 @@ func (s *reportedSettings) observeCache(r *serverinfo.Report, servers *Config, h
 		return
 	}
 
-	knowsUtilization := hasCommand || slices.Contains(s.reportedKeys, tunable.GPUMemoryUtilization) || pools[0].isSet(tunable.GPUMemoryUtilization)
+	knowsUtilization := hasCommand ||
+		slices.Contains(s.reportedKeys, tunable.GPUMemoryUtilization) ||
+		pools[0].isSet(tunable.GPUMemoryUtilization)
 	s.servers.Cache = deployment.Observe(s.sourceName, blocks, knowsUtilization)
 
 	if cache := s.servers.Cache; cache != nil && cache.Inferred {
-		s.cacheWarnings.Add("description_in_doubt", "%s does not report its GPU memory utilization, and has a KV cache of only %s, so a utilization of %.2f is assumed: %s.",
+		s.cacheWarnings.Add("description_in_doubt",
+			"%s does not report its GPU memory utilization, and has a KV cache of only %s, so a utilization of %.2f is assumed: %s.",
 			s.sourceName, formatSize(float64(blocks)), cache.MemoryShare, checkOrDescribeAdvice)
 	}
 	if s.servers.Cache == nil && blocks > max(deployment.Engine.NumGPUBlocks, deployment.Memory.Blocks) {
-		s.cacheWarnings.Add("description_in_doubt", "%s reports a KV cache of %s, which %s has no room for, so the cache is estimated: %s.",
+		s.cacheWarnings.Add("description_in_doubt",
+			"%s reports a KV cache of %s, which %s has no room for, so the cache is estimated: %s.",
 			s.sourceName, formatSize(float64(blocks)), deployment.Describe(), checkLayoutAdvice)
 	}
 	if cache := s.servers.Cache; r.Log != nil && cache != nil && cache.IsFarOff() {
-		s.cacheWarnings.Add("description_in_doubt", "%s has a KV cache of %s, which is used, but about %s are expected of %s: check that this is the GPU and the model of the log.",
-			s.sourceName, formatSize(float64(blocks)), formatSize(float64(blocks)*cache.EstimatedBytes/cache.CacheBytes), deployment.Describe())
+		s.cacheWarnings.Add("description_in_doubt",
+			"%s has a KV cache of %s, which is used, but about %s are expected of %s: check that this is the GPU and the model of the log.",
+			s.sourceName,
+			formatSize(float64(blocks)),
+			formatSize(float64(blocks)*cache.EstimatedBytes/cache.CacheBytes),
+			deployment.Describe())
 	}
 }
 
@@ -320,10 +364,17 @@ func (p Point) Differences(report *serverinfo.Report) (differences []serverinfo.
 	for i, reportedPool := range reported.pools() {
 		configuredPool := pools[min(i, len(pools)-1)]
 		differs := func(key string) []serverinfo.Difference {
-			return []serverinfo.Difference{{Key: configuredPool.keyOf(key), Reported: reportedPool.effectiveValue(key), Described: configuredPool.effectiveValue(key)}}
+			return []serverinfo.Difference{{
+				Key:       configuredPool.keyOf(key),
+				Reported:  reportedPool.effectiveValue(key),
+				Described: configuredPool.effectiveValue(key),
+			}}
 		}
 
-		sameShape, _ := p.compareModels(cmp.Or(r.hardwareByKey[tunable.Model], configuredPool.Latency.ModelName), configuredPool.Latency.ModelName)
+		sameShape, _ := p.compareModels(
+			cmp.Or(r.hardwareByKey[tunable.Model], configuredPool.Latency.ModelName),
+			configuredPool.Latency.ModelName,
+		)
 		switch {
 		case r.Engine != "" && r.Engine != configuredPool.Engine.Backend:
 			return differs(tunable.Engine), nil
@@ -333,7 +384,8 @@ func (p Point) Differences(report *serverinfo.Report) (differences []serverinfo.
 			return differs("cluster.topology"), nil
 		case reportedPool.role != configuredPool.role: // it is the report of one worker, or of a router
 			return nil, nil
-		case reportedPool.role == metrics.Aggregated && reportedPool.numInstances > configuredPool.numInstances*configuredPool.Engine.DPSize:
+		case reportedPool.role == metrics.Aggregated &&
+			reportedPool.numInstances > configuredPool.numInstances*configuredPool.Engine.DPSize:
 			differences = append(differences, differs(numInstancesKey)...)
 		}
 
@@ -349,7 +401,10 @@ func (p Point) Differences(report *serverinfo.Report) (differences []serverinfo.
 			isComparable := withinAny(key, "engine", "latency", tunable.HostGiB, tunable.HostRatio) &&
 				key != tunable.Model && key != tunable.Drafts && !isUnread
 			countsReplicas := key == tunable.DataParallel && reportedPool.numInstances > 1 // they were compared above
-			if isComparable && !countsReplicas && configuredPool.keyTracker.States(key) && reportedPool.effectiveValue(key) != configuredPool.effectiveValue(key) {
+			if isComparable &&
+				!countsReplicas &&
+				configuredPool.keyTracker.States(key) &&
+				reportedPool.effectiveValue(key) != configuredPool.effectiveValue(key) {
 				differences = append(differences, differs(key)...)
 			}
 		}

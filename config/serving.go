@@ -51,7 +51,9 @@ func (v *Serving) Engine() engine.Settings {
 }
 
 // Position returns an instance's index in the service.
-func (v *Serving) Position(in *cluster.Instance) int { return slices.Index(v.server.Instances(), in) }
+func (v *Serving) Position(in *cluster.Instance) int {
+	return slices.Index(v.server.Instances(), in)
+}
 
 // Instances returns the number of instances.
 func (v *Serving) Instances() int { return len(v.server.Instances()) }

@@ -161,7 +161,11 @@ func (s *Simulation) prepare(ctx context.Context, o *Options) error {
 
 	if err == nil {
 		_, c.savesRebuiltTrace = s.trace.(*frommetrics.Trace)
-		err = cmp.Or(ctx.Err(), c.fillRunInfo(plan, o.Tool), frommetrics.SaveWithRun(s.trace, options.Draft))
+		err = cmp.Or(
+			ctx.Err(),
+			c.fillRunInfo(plan, o.Tool),
+			frommetrics.SaveWithRun(s.trace, options.Draft),
+		)
 	}
 	if err != nil {
 		return err

@@ -71,9 +71,12 @@ func (c *Config) checkSizes() error {
 	if ranks, p := sumOverInstances(pools, (*pool).ranksPerInstance); ranks > cluster.MaxRanks {
 		return tooMany(p, cluster.FewerRanks(p.keyOf("engine.dp_size"), p.ranksPerInstance(), ranks))
 	}
-	if instances, p := sumOverInstances(pools, func(*pool) int { return 1 }); c.isServing && instances > maxServedInstances {
-		return tooMany(p, fmt.Sprintf("small enough for the %s instances whose metrics fit in a server's memory (it would have %s in all)",
-			human.Count(maxServedInstances), human.Count(float64(instances))))
+	if instances, p := sumOverInstances(pools, func(*pool) int { return 1 }); c.isServing &&
+		instances > maxServedInstances {
+		return tooMany(p,
+			fmt.Sprintf(
+				"small enough for the %s instances whose metrics fit in a server's memory (it would have %s in all)",
+				human.Count(maxServedInstances), human.Count(float64(instances))))
 	}
 	return nil
 }
@@ -83,7 +86,11 @@ func checkTrialSize(pools []*pool, poolIndex, instances int) error {
 	p := pools[poolIndex]
 	p.numInstances, p.Cluster.Scaling.Policy = instances, fleet.None
 	if ranks, _ := sumOverInstances(pools, (*pool).ranksPerInstance); ranks > cluster.MaxRanks {
-		return usererr.Invalid("--instances", instances, cluster.FewerRanks(p.keyOf("engine.dp_size"), p.ranksPerInstance(), ranks))
+		return usererr.Invalid(
+			"--instances",
+			instances,
+			cluster.FewerRanks(p.keyOf("engine.dp_size"), p.ranksPerInstance(), ranks),
+		)
 	}
 	return nil
 }
@@ -94,7 +101,9 @@ func checkTrialSize(pools []*pool, poolIndex, instances int) error {
 func (c *Config) startAtMinimum() {
 	for _, p := range c.pools() {
 		minInstances := p.minInstances()
-		isBelow := p.Cluster.Scaling.Policy != fleet.None && p.numInstances < minInstances && minInstances <= fleet.MaxTarget
+		isBelow := p.Cluster.Scaling.Policy != fleet.None &&
+			p.numInstances < minInstances &&
+			minInstances <= fleet.MaxTarget
 		key := p.sectionKey() + ".num_instances"
 		size, _ := keys.Lookup(c, key)
 		if !isBelow || size.Kind() != reflect.Pointer { // a bucket must state its size

@@ -65,8 +65,13 @@ func (c *Config) readRun(sources *Sources, text []byte, doc *keys.Document) erro
 	}
 
 	stored := &storedRun{
-		file: sources.File, traces: info.Traces, inputs: info.Inputs, policy: info.Policy, lacksDerivedList: info.Derived == nil,
-		hasStaleDerived: info.KeptDerived, engines: map[string]engine.Settings{},
+		file:             sources.File,
+		traces:           info.Traces,
+		inputs:           info.Inputs,
+		policy:           info.Policy,
+		lacksDerivedList: info.Derived == nil,
+		hasStaleDerived:  info.KeptDerived,
+		engines:          map[string]engine.Settings{},
 	}
 
 	switch {
@@ -76,7 +81,8 @@ func (c *Config) readRun(sources *Sources, text []byte, doc *keys.Document) erro
 	case info.Live != nil && info.Live.Workload != nil && !sources.Served && !sources.Traceless:
 		return c.readReplay(sources.File, &info, doc)
 	case info.Live != nil && !sources.Served && !sources.Traceless:
-		return usererr.New("this run on real servers was begun by version 0.10.0 or earlier, which stored no workload").At(stored.file).
+		return usererr.New("this run on real servers was begun by version 0.10.0 or earlier, which stored no workload").
+			At(stored.file).
 			Remedy("Give its trace and its load instead.")
 	case info.Kind == rundir.KindLive:
 		return usererr.New("a run on real servers has no configuration to simulate").At(stored.file).
@@ -89,7 +95,8 @@ func (c *Config) readRun(sources *Sources, text []byte, doc *keys.Document) erro
 		return usererr.New("this run of a server has no trace, because its requests came from outside").At(stored.file).
 			Remedy("Add --trace FILE.")
 	case len(info.Traces) > 1:
-		return usererr.New("the run lists %d traces, but only a run of one can be repeated", len(info.Traces)).At(stored.file).
+		return usererr.New("the run lists %d traces, but only a run of one can be repeated", len(info.Traces)).
+			At(stored.file).
 			Remedy("Add --trace FILE.")
 	default:
 		stored.trace = &info.Traces[0]
@@ -120,7 +127,10 @@ func (c *Config) readRun(sources *Sources, text []byte, doc *keys.Document) erro
 	if !info.CacheGroups {
 		stored.ungroupedEngines = map[string]*ungroupedEngine{}
 		for _, p := range c.pools() {
-			stored.ungroupedEngines[p.engineKey()] = &ungroupedEngine{keys.Copy(p.Engine), keys.Copy(p.Latency)}
+			stored.ungroupedEngines[p.engineKey()] = &ungroupedEngine{
+				keys.Copy(p.Engine),
+				keys.Copy(p.Latency),
+			}
 		}
 	}
 
@@ -164,7 +174,10 @@ func (c *Config) keepEarlierRules() {
 	// Versions that stored no spread varied the lengths of a job or benchmark with more requests than this.
 	const maxEqualRequests = 1000
 	isLarge := c.Limits.Requests != nil && *c.Limits.Requests > maxEqualRequests
-	if isLarge && c.Trace.isAssumed() && c.Trace.Spread == nil && frommeans.DefaultsToFixedLengths(&c.Arrival, c.Metrics, c.Limits) {
+	if isLarge &&
+		c.Trace.isAssumed() &&
+		c.Trace.Spread == nil &&
+		frommeans.DefaultsToFixedLengths(&c.Arrival, c.Metrics, c.Limits) {
 		c.Trace.Spread = new(frommeans.DefaultSpread)
 	}
 }
@@ -203,7 +216,9 @@ func (s *storedRun) readAsLogged(t trace.Trace, r *keys.Reading) bool {
 	if s == nil || t.Report().Summary == "" || slices.Contains(r.Overrides(), "trace.rows") {
 		return false
 	}
-	return slices.ContainsFunc(s.traces, func(stored rundir.Trace) bool { return stored.Reading == "" && stored.Digest == rundir.Digest(t) })
+	return slices.ContainsFunc(s.traces, func(stored rundir.Trace) bool {
+		return stored.Reading == "" && stored.Digest == rundir.Digest(t)
+	})
 }
 
 // keepsDerived reports whether settings that an earlier run derived from other inputs count as the
@@ -238,11 +253,13 @@ func (c *Config) Rederived() (lines []string) {
 			newValue, _ := keys.Lookup(&p.Engine, key)
 			key = "engine." + key
 			if slices.Contains(derivableKeys, key) && !p.isSet(key) {
-				changes = append(changes, fmt.Sprintf("%s %s (was %s)", key, formatValue(newValue), formatValue(oldValue)))
+				changes = append(changes, fmt.Sprintf("%s %s (was %s)",
+					key, formatValue(newValue), formatValue(oldValue)))
 			}
 		}
 
-		if line := p.messagePrefix() + "derived again: " + strings.Join(changes, ", "); changes != nil && !slices.Contains(lines, line) {
+		if line := p.messagePrefix() + "derived again: " + strings.Join(changes, ", "); changes != nil &&
+			!slices.Contains(lines, line) {
 			lines = append(lines, line)
 		}
 	}

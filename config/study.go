@@ -59,7 +59,11 @@ func PrepareStudy(ctx context.Context, c *Config, sizing Sizing, o Options) (_ *
 	}
 
 	empty := fleet.Attainment{SLA: c.SLA, WindowMs: sizing.WindowMs}
-	study := &Study{runner: trial.NewRunner(sizing.Jobs, nil), progress: o.Progress, results: fleet.Study{Attain: sizing.Attain, Actual: empty}}
+	study := &Study{
+		runner:   trial.NewRunner(sizing.Jobs, nil),
+		progress: o.Progress,
+		results:  fleet.Study{Attain: sizing.Attain, Actual: empty},
+	}
 	for _, n := range sizing.Instances {
 		study.results.Trials = append(study.results.Trials, fleet.Trial{Instances: n, Attainment: empty})
 	}
@@ -84,7 +88,9 @@ func PrepareStudy(ctx context.Context, c *Config, sizing Sizing, o Options) (_ *
 	study.poolIndex, err = fleet.FindPool(pools, sizing.Bucket, sizing.Pool)
 	if err != nil {
 		// The error calls the bucket and the pool by their flags.
-		err = usererr.Of(err).Named(func(key string) usererr.Name { return usererr.Name{Text: "--" + key, Setter: "--" + key + " "} })
+		err = usererr.Of(err).Named(func(key string) usererr.Name {
+			return usererr.Name{Text: "--" + key, Setter: "--" + key + " "}
+		})
 	} else if c.Limits.Requests == nil && study.configuredRun.run.ArrivalSpanMs()/sizing.WindowMs >= fleet.MaxWindows {
 		err = tooManyWindows(sizing.WindowMs)
 	} else {
@@ -95,7 +101,9 @@ func PrepareStudy(ctx context.Context, c *Config, sizing Sizing, o Options) (_ *
 	}
 
 	study.results.Pool = pools[study.poolIndex]
-	if study.results.Pool.Job == fleet.Aggregated && sizing.Pool != "" && sizing.Pool != study.results.Pool.Bucket {
+	if study.results.Pool.Job == fleet.Aggregated &&
+		sizing.Pool != "" &&
+		sizing.Pool != study.results.Pool.Bucket {
 		study.noEffectFindings.Join(metrics.NoEffect("--pool", "the fleet is not disaggregated"))
 	}
 	return study, nil
@@ -108,7 +116,8 @@ func (c *Config) plansTwoPools() bool {
 }
 
 func tooManyWindows(ms float64) error {
-	return usererr.New("--window %vms would cut the trace into more than %s windows", ms, human.Count(fleet.MaxWindows)).
+	return usererr.New("--window %vms would cut the trace into more than %s windows",
+		ms, human.Count(fleet.MaxWindows)).
 		Remedy("Use a longer window, such as --window 1m.")
 }
 
@@ -120,25 +129,30 @@ func (c *Config) checkStudy() error {
 		p.Add(invalid.Setting("sla", "missing", needs))
 	}
 	if n := c.Arrival.Users; n != nil {
-		conflict := usererr.Conflict(usererr.This, "reprise fleet").Because("a constant number of users needs the same fleet at all times").
+		conflict := usererr.Conflict(usererr.This, "reprise fleet").
+			Because("a constant number of users needs the same fleet at all times").
 			Remedy(useRecommend)
 		p.Add(invalid.Setting("arrival.users", *n, conflict))
 		return p.Err()
 	}
 
 	if c.plansTwoPools() {
-		conflict := usererr.New("%s is planner, but the Planner cannot size one pool while the other is fixed", usererr.This).
+		conflict := usererr.New("%s is planner, but the Planner cannot size one pool while the other is fixed",
+			usererr.This).
 			Remedy("Choose another policy, or compare the Planner with fixed fleets in reprise sweep.")
 		p.Add(invalid.Setting(c.pools()[0].keyOf(scalingPolicyKey), "planner", conflict))
 	}
 	if c.Trace.isAssumed() {
-		conflict := usererr.Conflict(usererr.This, "reprise fleet").Because("assumed traffic needs the same fleet at all times").
+		conflict := usererr.Conflict(usererr.This, "reprise fleet").
+			Because("assumed traffic needs the same fleet at all times").
 			Remedy(useRecommend)
 		p.Add(invalid.Setting("trace.input", "set", conflict))
 	}
 	if c.Arrival.Mode == workload.ModeConcurrency {
-		conflict := usererr.Conflict("a closed loop", "reprise fleet").Because("its arrivals in a window depend on the fleet").
-			Remedy("Remove %s to use the trace's times, or size the fleet with reprise recommend.", usererr.Key("arrival.concurrency"))
+		conflict := usererr.Conflict("a closed loop", "reprise fleet").
+			Because("its arrivals in a window depend on the fleet").
+			Remedy("Remove %s to use the trace's times, or size the fleet with reprise recommend.",
+				usererr.Key("arrival.concurrency"))
 		p.Add(invalid.Setting("arrival.mode", c.Arrival.Mode, conflict))
 	}
 
@@ -164,7 +178,9 @@ func (y *Study) Run(ctx context.Context) (*fleet.Ideal, error) {
 	defer cancel(nil)
 
 	if calls := y.configuredRun.trace.Report().Calls; y.progress != nil {
-		y.runner.Progress = func(done int) { y.progress(done*calls, len(y.results.Trials)*calls) }
+		y.runner.Progress = func(done int) {
+			y.progress(done*calls, len(y.results.Trials)*calls)
+		}
 	}
 
 	// The trials run in the background, beside the configured run, and share its trace.
@@ -191,7 +207,8 @@ func (y *Study) Run(ctx context.Context) (*fleet.Ideal, error) {
 		return nil, err
 	}
 	if dir := y.configuredRun.config.Output.Dir; dir != nil && saved.Dir != *dir {
-		return nil, usererr.New("%s is unchanged, because the new result is unfinished", *dir).Remedy("Find that result in %s.", saved.Dir)
+		return nil, usererr.New("%s is unchanged, because the new result is unfinished", *dir).
+			Remedy("Find that result in %s.", saved.Dir)
 	}
 	return ideal, nil
 }
@@ -200,7 +217,9 @@ func (y *Study) Run(ctx context.Context) (*fleet.Ideal, error) {
 func (y *Study) runTrial(ctx context.Context, i int) (err error) {
 	plan, t := *y.configuredRun.run.Plan(), &y.results.Trials[i]
 	plan.Pools, plan.Faults = slices.Clone(plan.Pools), nil
-	plan.Pools[y.poolIndex].Instances, plan.Pools[y.poolIndex].Scaling.Policy = t.Instances, fleet.None
+	plan.Pools[y.poolIndex].Instances, plan.Pools[y.poolIndex].Scaling.Policy =
+		t.Instances,
+		fleet.None
 	t.EndMs, err = y.runner.Rows(ctx, &plan, y.configuredRun.trace, t.Row, t.Task)
 	if err != nil {
 		return usererr.New("with %d instances, %w", t.Instances, err)

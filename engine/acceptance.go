@@ -28,7 +28,10 @@ type Speculator interface{ Speculate(Acceptance) }
 // NewAcceptance returns the acceptance of one rank. Each rank samples from its own stream, numbered
 // instance × dp_size + rank.
 func (s *Speculative) NewAcceptance(stream int) Acceptance {
-	a := &rateAcceptance{stream: chacha.New(s.seed() + uint64(stream)), thresholds: make([]uint64, s.NumTokens)}
+	a := &rateAcceptance{
+		stream:     chacha.New(s.seed() + uint64(stream)),
+		thresholds: make([]uint64, s.NumTokens),
+	}
 	for i, p := range s.effectiveRates() {
 		a.thresholds[i] = alwaysAccept
 		if p < 1 {

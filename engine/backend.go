@@ -51,7 +51,10 @@ func (r RuleSet) family() string {
 
 // Reference is the rule set of NVIDIA AISimulate, which every backend has.
 var Reference = RuleSet{
-	Name: "aisimulate-0.13", Checked: "replays of NVIDIA AISimulate 0.13, request by request", PricesOwnPhase: true, ChainsFreePasses: true,
+	Name:             "aisimulate-0.13",
+	Checked:          "replays of NVIDIA AISimulate 0.13, request by request",
+	PricesOwnPhase:   true,
+	ChainsFreePasses: true,
 	OwnTransferLinks: true,
 }
 

@@ -36,7 +36,12 @@ func (s *Settings) checkShared() error {
 		checkCount(&problems, "decode_context_parallel_size", *n, maxRanks)
 	}
 	if bytes := s.KVCacheBytesPerToken; bytes != nil {
-		problems.Check(*bytes > 0 && *bytes <= math.MaxFloat64, "kv_cache_bytes_per_token", *bytes, "a finite number above 0")
+		problems.Check(
+			*bytes > 0 && *bytes <= math.MaxFloat64,
+			"kv_cache_bytes_per_token",
+			*bytes,
+			"a finite number above 0",
+		)
 	}
 	problems.Check(s.KVCacheMemoryBytes >= 0, "kv_cache_memory_bytes", s.KVCacheMemoryBytes, "at least 0")
 
@@ -53,7 +58,8 @@ func (s *Settings) checkShared() error {
 
 // appliesOnlyTo is the message for a setting of another backend.
 func (s *Settings) appliesOnlyTo(backend string) *usererr.Error {
-	return usererr.New("%s applies only to %s, but the engine is %s", usererr.This, productName(backend), productName(s.Backend)).
+	return usererr.New("%s applies only to %s, but the engine is %s",
+		usererr.This, productName(backend), productName(s.Backend)).
 		Remedy("Add %s, or remove the setting.", usererr.Sibling("backend").To(backend))
 }
 

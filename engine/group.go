@@ -59,7 +59,12 @@ func NewGroup(ranks []Rank, prefillInterval int, pads bool) *Group {
 	for _, r := range ranks {
 		coupled, _ := r.(Coupled)
 		repeater, _ := r.(Repeater)
-		g.members = append(g.members, groupMember{Rank: r, rester: r.(Rester), coupled: coupled, repeater: repeater})
+		g.members = append(g.members, groupMember{
+			Rank:     r,
+			rester:   r.(Rester),
+			coupled:  coupled,
+			repeater: repeater,
+		})
 	}
 	return g
 }
@@ -241,7 +246,7 @@ func (g *Group) Stretch(limit int, s *Stretch) bool {
 
 		anyHasWork = true
 		keepsLength := rankStretch.Passes == s.Passes // a shorter stretch stops before the earlier ranks' requests end
-		s.Ends = rankStretch.Ends || s.Ends && keepsLength
+		s.Ends = rankStretch.Ends || (s.Ends && keepsLength)
 		s.Passes = rankStretch.Passes
 		s.Continued += rankStretch.Continued
 		*workOf(i, &s.First, s.Peers) = rankStretch.First
@@ -254,7 +259,7 @@ func (g *Group) Stretch(limit int, s *Stretch) bool {
 // staysIdle reports whether a member has no requests, or only requests that wait for a transfer.
 func (g *Group) staysIdle(m *groupMember) bool {
 	load := m.Load()
-	return load.empty() || load.Running == 0 && m.steadyRounds(g.scratchWork[:]) == Resting
+	return load.empty() || (load.Running == 0 && m.steadyRounds(g.scratchWork[:]) == Resting)
 }
 
 // Skip implements [Rank].

@@ -47,8 +47,19 @@ type SGLang struct {
 // defaultSGLang returns the defaults of SGLang 1.0 ServerArgs on a GPU of 60 to 160 GiB.
 func defaultSGLang() SGLang {
 	return SGLang{
-		SchedulePolicy: "fcfs", ChunkedPrefillSize: 8192, MaxPrefillTokens: 16384, Conservativeness: 1, ClipMaxNewTokens: 4096,
-		EvictionPolicy: "lru", RefreshWaiting: true, RetractionPolicy: "length", ReservedDecode: 512,
-		LowValuesFirst: true, PreemptionThreshold: 10, WindowRatio: 0.8, StateRatio: 0.9, TrackInterval: 256,
+		SchedulePolicy:      "fcfs",
+		ChunkedPrefillSize:  8192,
+		MaxPrefillTokens:    16384,
+		Conservativeness:    1,
+		ClipMaxNewTokens:    4096,
+		EvictionPolicy:      "lru",
+		RefreshWaiting:      true,
+		RetractionPolicy:    "length",
+		ReservedDecode:      512,
+		LowValuesFirst:      true,
+		PreemptionThreshold: 10,
+		WindowRatio:         0.8,
+		StateRatio:          0.9,
+		TrackInterval:       256,
 	}
 }

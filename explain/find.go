@@ -76,13 +76,19 @@ func Find(dir, request string) (*Story, error) {
 		}
 
 		r := s.Record
-		s.Decision = routing.Decision{RequestID: r.Request, SessionID: r.Session, TimeMs: r.ArrivalMs, InputLength: r.InputTokens}
+		s.Decision = routing.Decision{
+			RequestID:   r.Request,
+			SessionID:   r.Session,
+			TimeMs:      r.ArrivalMs,
+			InputLength: r.InputTokens,
+		}
 		s.fromRecordOnly = true
 	}
 
 	s.Decision.Outside = run.Info.Kind == rundir.KindLive
 	if err := jsonfield.UnmarshalText(run.Info.Config, &s.settings); err != nil {
-		return nil, usererr.New("the run's config cannot be read, because %w", err).At(filepath.Join(dir, rundir.InfoFile))
+		return nil, usererr.New("the run's config cannot be read, because %w", err).
+			At(filepath.Join(dir, rundir.InfoFile))
 	}
 
 	if s.fromRecordOnly {
@@ -102,7 +108,8 @@ func (s *Story) findDecision(run *rundir.Run, request string) error {
 	path := filepath.Join(dir, rundir.RoutingFile)
 	f, err := os.Open(path)
 	if errors.Is(err, os.ErrNotExist) {
-		return usererr.New("the run %s has %w and no %s, so it does not show single requests", dir, errNoLog, rundir.RequestsFile).
+		return usererr.New("the run %s has %w and no %s, so it does not show single requests",
+			dir, errNoLog, rundir.RequestsFile).
 			Remedy("Repeat the run with --set output.per_request=true")
 	}
 	if err != nil {
@@ -148,7 +155,7 @@ func (s *Story) findRecord(run *rundir.Run, request string) error {
 			return err
 		}
 
-		if r.Request == request || !hasDecision && trace.CurrentID(r.Request) == trace.CurrentID(request) {
+		if r.Request == request || (!hasDecision && trace.CurrentID(r.Request) == trace.CurrentID(request)) {
 			s.Record = r
 			return nil
 		}

@@ -43,7 +43,8 @@ func writeQueueWait(b *textBuilder, d *routing.Decision) {
 		writeParagraph(b, "No instance: %s rejected it (%s).", queue, *d.LocalReason)
 	case q != nil && (q.ReleasedMs > q.EnteredMs || d.LocalMode != routing.Program):
 		b.WriteByte('\n')
-		writeParagraph(b, "It waited %s ms in %s, from %s to %s ms.", formatNumber(q.ReleasedMs-q.EnteredMs), queue, formatNumber(q.EnteredMs), formatNumber(q.ReleasedMs))
+		writeParagraph(b, "It waited %s ms in %s, from %s to %s ms.",
+			formatNumber(q.ReleasedMs-q.EnteredMs), queue, formatNumber(q.EnteredMs), formatNumber(q.ReleasedMs))
 		if d.LocalMode == routing.Program {
 			writeParagraph(b, "The table below shows the instances when it arrived.")
 		}
@@ -52,11 +53,18 @@ func writeQueueWait(b *textBuilder, d *routing.Decision) {
 
 // writeCostTable lists the terms of each candidate's cost.
 func writeCostTable(b *textBuilder, d *routing.Decision, s *routing.Settings) {
-	t := screen.NewTable("", "<"+targetHeading(d), "requests", "prefill tokens", "overlap", "prefill blocks", "credit", "decode blocks", "cost")
+	t := screen.NewTable("", "<"+targetHeading(d), "requests", "prefill tokens",
+		"overlap", "prefill blocks", "credit", "decode blocks", "cost")
 	for _, c := range d.Instances {
 		if terms := c.Terms; terms != nil {
 			t.Addf("%s\t%s\t%d\t%d\t%d\t%s\t%s\t%d\t%s", chosenMark(d.ChosenInstance, c.ID), formatTarget(d, c.ID),
-				terms.Requests, terms.PrefillTokens, terms.Overlap, formatNumber(terms.PrefillBlocks), formatNumber(terms.Credit), terms.DecodeBlocks, formatOptional(c.Score))
+				terms.Requests,
+				terms.PrefillTokens,
+				terms.Overlap,
+				formatNumber(terms.PrefillBlocks),
+				formatNumber(terms.Credit),
+				terms.DecodeBlocks,
+				formatOptional(c.Score))
 		}
 	}
 

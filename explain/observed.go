@@ -11,13 +11,17 @@ import (
 // writeObservedTable lists the instances as cache_aware or llm_d saw them, and the rule that it applied.
 func writeObservedTable(b *textBuilder, d *routing.Decision, s *routing.Settings) {
 	// The last columns and the rule depend on the policy. These are for cache_aware, and llm_d replaces them.
-	headings, cells := []string{"open requests"}, func(c *instanceCandidate) []any { return []any{c.Queue + c.Running} }
+	headings, cells := []string{"open requests"}, func(c *instanceCandidate) []any {
+		return []any{c.Queue + c.Running}
+	}
 	rule := fmt.Sprintf("%s: cache_threshold %s, balance_abs_threshold %d, balance_rel_threshold %s",
 		s.Gateway, formatNumber(s.CacheThreshold), s.BalanceAbsThreshold, formatNumber(s.BalanceRelThreshold))
 	switch {
 	case d.LocalMode != "llm_d":
 	case s.Profile == routing.OptimizedBaseline:
-		headings, cells = []string{"tokens"}, func(c *instanceCandidate) []any { return []any{c.Observed.Tokens} }
+		headings, cells = []string{"tokens"}, func(c *instanceCandidate) []any {
+			return []any{c.Observed.Tokens}
+		}
 		if slices.ContainsFunc(d.Instances, hasGauges) {
 			headings = append(headings, "waiting", "scraped KV usage")
 			cells = func(c *instanceCandidate) []any {
@@ -40,7 +44,12 @@ func writeObservedTable(b *textBuilder, d *routing.Decision, s *routing.Settings
 	t := screen.NewTable(append([]string{"", "<" + targetHeading(d), "match"}, headings...)...)
 	for i := range d.Instances {
 		if c := &d.Instances[i]; c.Observed != nil {
-			t.Add(append([]any{chosenMark(d.ChosenInstance, c.ID), formatTarget(d, c.ID), formatNumber(c.Observed.Match)}, cells(c)...)...)
+			t.Add(append([]any{
+				chosenMark(d.ChosenInstance, c.ID),
+				formatTarget(d, c.ID),
+				formatNumber(c.Observed.Match),
+			},
+				cells(c)...)...)
 		}
 	}
 	b.writeTable(t)
@@ -49,7 +58,8 @@ func writeObservedTable(b *textBuilder, d *routing.Decision, s *routing.Settings
 	fmt.Fprintf(b, "  match: the share of the prompt that the router had sent there before\n  %s\n", rule)
 	hasSaturationFilter := s.QueueDepthThreshold > 0 || s.KVCacheUtilThreshold > 0
 	if hasSaturationFilter && len(d.Considered) > 0 && slices.ContainsFunc(d.Instances, hasGauges) {
-		fmt.Fprintf(b, "  saturation filter: queue_depth_threshold %d, kv_cache_util_threshold %s\n", s.QueueDepthThreshold, formatNumber(s.KVCacheUtilThreshold))
+		fmt.Fprintf(b, "  saturation filter: queue_depth_threshold %d, kv_cache_util_threshold %s\n",
+			s.QueueDepthThreshold, formatNumber(s.KVCacheUtilThreshold))
 	}
 }
 

@@ -31,7 +31,10 @@ func (s *Story) bucketAndPool() (bucket, pool *layerSettings) {
 			bucket = &b
 		}
 	}
-	return bucket, cmp.Or(map[string]*layerSettings{"prefill": bucket.Prefill, "decode": bucket.Decode}[d.Pool], bucket)
+	return bucket, cmp.Or(
+		map[string]*layerSettings{"prefill": bucket.Prefill, "decode": bucket.Decode}[d.Pool],
+		bucket,
+	)
 }
 
 // routerSettings returns the settings of the router that made the decision.
@@ -93,7 +96,8 @@ func (s *Story) writeDecisions(b *textBuilder) {
 		step := Story{Decision: d, settings: s.settings}
 		if d.GlobalReason == routing.Retry {
 			b.WriteByte('\n')
-			writeParagraph(b, "At %s ms it was placed again, with %s to compute.", formatNumber(d.TimeMs), human.Plural(d.InputLength, "token"))
+			writeParagraph(b, "At %s ms it was placed again, with %s to compute.",
+				formatNumber(d.TimeMs), human.Plural(d.InputLength, "token"))
 		}
 
 		writeQueueWait(b, &d)
@@ -118,7 +122,8 @@ func writeLoss(b *textBuilder, r *rundir.Record) {
 	if !r.Resumed() {
 		writeParagraph(b, "It lost %s and was not placed again.", when)
 	} else {
-		writeParagraph(b, "It lost %s and was placed again %s. It made no progress for %s ms.", when, human.Plural(l.Retries, "time"), formatNumber(l.Ms))
+		writeParagraph(b, "It lost %s and was placed again %s. It made no progress for %s ms.",
+			when, human.Plural(l.Retries, "time"), formatNumber(l.Ms))
 	}
 	b.WriteByte('\n')
 }

@@ -9,12 +9,18 @@ import (
 
 // writeBucketTable lists the buckets as the global router saw them.
 func writeBucketTable(b *textBuilder, d *routing.Decision) {
-	t := screen.NewTable("", "<bucket", "lengths", "penalty", "load", "miss", "score", "waiting", "active", "KV used", "prefix", "drain ms")
+	t := screen.NewTable("", "<bucket", "lengths", "penalty", "load", "miss",
+		"score", "waiting", "active", "KV used", "prefix", "drain ms")
 	for i := range d.Buckets {
 		c := &d.Buckets[i]
 		t.Addf("%s\t%s\t%s\t%s\t%s\t%s\t%s\t%d\t%d\t%s\t%d\t%s",
-			chosenMark(d.ChosenBucket, c.ID), c.Name, formatLengthRange(c), formatNumber(c.LengthPenalty), formatNumber(c.Load), formatNumber(c.Miss), formatOptional(c.Score),
-			c.QueueSum, c.Active, formatPercent(c.BlocksUsed, c.BlocksTotal), c.PredictedPrefix, formatOptional(c.DrainMs))
+			chosenMark(d.ChosenBucket, c.ID), c.Name, formatLengthRange(c), formatNumber(c.LengthPenalty),
+			formatNumber(c.Load), formatNumber(c.Miss), formatOptional(c.Score),
+			c.QueueSum,
+			c.Active,
+			formatPercent(c.BlocksUsed, c.BlocksTotal),
+			c.PredictedPrefix,
+			formatOptional(c.DrainMs))
 	}
 
 	b.writeTable(t)
@@ -23,7 +29,8 @@ func writeBucketTable(b *textBuilder, d *routing.Decision) {
 
 // writeInstanceTable lists the instances as the local router saw them.
 func writeInstanceTable(b *textBuilder, d *routing.Decision) {
-	t := screen.NewTable("", "<"+targetHeading(d), "waiting", "running", "KV blocks", "load", "prefix", "score", "probed")
+	t := screen.NewTable("", "<"+targetHeading(d), "waiting", "running",
+		"KV blocks", "load", "prefix", "score", "probed")
 	for i := range d.Instances {
 		c := &d.Instances[i]
 		probed := "–"
@@ -31,8 +38,13 @@ func writeInstanceTable(b *textBuilder, d *routing.Decision) {
 			probed = fmt.Sprint(*c.Probed)
 		}
 		t.Addf("%s\t%s\t%s\t%d\t%s\t%s\t%s\t%s\t%s",
-			chosenMark(d.ChosenInstance, c.ID), formatTarget(d, c.ID), formatServerCount(d, c.Queue), c.Running,
-			formatServerCount(d, c.BlocksUsed), formatNumber(c.Load), formatServerCount(d, c.Prefix), formatOptional(c.Score), probed)
+			chosenMark(d.ChosenInstance, c.ID), formatTarget(d, c.ID),
+			formatServerCount(d, c.Queue), c.Running,
+			formatServerCount(d, c.BlocksUsed),
+			formatNumber(c.Load),
+			formatServerCount(d, c.Prefix),
+			formatOptional(c.Score),
+			probed)
 	}
 
 	b.writeTable(t)

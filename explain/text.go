@@ -29,7 +29,11 @@ func (s *Story) WriteText(w io.Writer) error {
 // writeArrival describes the request and its arrival.
 func (s *Story) writeArrival(b *textBuilder) {
 	d := &s.Decision
-	writeParagraph(b, "Request %s arrived at %s ms with %s%s.", human.Printable(d.RequestID), formatExactMs(d.TimeMs), human.Plural(d.InputLength, "prompt token"), s.formatPromptBlocks())
+	writeParagraph(b, "Request %s arrived at %s ms with %s%s.",
+		human.Printable(d.RequestID),
+		formatExactMs(d.TimeMs),
+		human.Plural(d.InputLength, "prompt token"),
+		s.formatPromptBlocks())
 	if d.SessionID != "" && d.SessionID != d.RequestID {
 		writeParagraph(b, "It belongs to session %s.", human.Printable(d.SessionID))
 	}
@@ -53,7 +57,8 @@ func (s *Story) writeBucketChoice(b *textBuilder) {
 	d := &s.Decision
 	if d.ChosenBucket == nil || d.ChosenBucketName == nil {
 		b.WriteByte('\n')
-		writeParagraph(b, "No bucket: %s sends a request only to a bucket whose range contains its length (%s).", d.GlobalMode, d.GlobalReason)
+		writeParagraph(b, "No bucket: %s sends a request only to a bucket whose range contains its length (%s).",
+			d.GlobalMode, d.GlobalReason)
 		writeBucketTable(b, d)
 		return
 	}
@@ -65,13 +70,15 @@ func (s *Story) writeBucketChoice(b *textBuilder) {
 	b.WriteByte('\n')
 	writeParagraph(b, "Bucket %s, by %s, because %s.", *d.ChosenBucketName, d.GlobalMode, reason.clause)
 	winner, others := splitWinner(d.Buckets, func(c *bucketCandidate) bool { return c.ID == *d.ChosenBucket })
-	writeParagraph(b, "%s", human.Capitalize(reason.formatMargin(winner, others, func(c *bucketCandidate) string { return c.Name })))
+	writeParagraph(b, "%s",
+		human.Capitalize(reason.formatMargin(winner, others, func(c *bucketCandidate) string { return c.Name })))
 	s.noteLengthMismatch(b)
 
 	writeBucketTable(b, d)
 	switch g := &s.settings.Cluster.GlobalRouter; d.GlobalMode {
 	case "bucket_score":
-		fmt.Fprintf(b, "  score = %s × penalty + %s × load + %s × miss\n", formatNumber(g.LengthPenaltyWeight), formatNumber(g.LoadWeight), formatNumber(g.CacheWeight))
+		fmt.Fprintf(b, "  score = %s × penalty + %s × load + %s × miss\n",
+			formatNumber(g.LengthPenaltyWeight), formatNumber(g.LoadWeight), formatNumber(g.CacheWeight))
 	case "spill":
 		fmt.Fprintf(b, "  too busy: a load above %s\n", formatNumber(g.SpillLoad))
 	}
@@ -105,16 +112,25 @@ func (s *Story) writeInstanceChoice(b *textBuilder) {
 
 	reason := lookupReason(instanceReasons, d.LocalMode, *d.LocalReason)
 	b.WriteByte('\n')
-	writeParagraph(b, "%s %s, by %s, because %s.", human.Capitalize(strings.TrimSpace(d.Pool+" "+targetHeading(d))), formatTarget(d, *d.ChosenInstance), d.LocalMode, reason.clause)
+	writeParagraph(b, "%s %s, by %s, because %s.",
+		human.Capitalize(strings.TrimSpace(d.Pool+" "+targetHeading(d))),
+		formatTarget(d, *d.ChosenInstance),
+		d.LocalMode,
+		reason.clause)
 	if d.Priority != nil {
 		writeParagraph(b, "The program gave it the priority %d; smaller ones are served first.", *d.Priority)
 	}
 
 	// The runner-up must be a candidate that the policy considered. An empty d.Considered means all of them.
 	winner, others := splitWinner(d.Instances, func(c *instanceCandidate) bool { return c.ID == *d.ChosenInstance })
-	others = slices.DeleteFunc(others, func(c instanceCandidate) bool { return len(d.Considered) > 0 && !slices.Contains(d.Considered, c.ID) })
-	writeParagraph(b, "%s", human.Capitalize(reason.formatMargin(winner, others, func(c *instanceCandidate) string { return "instance " + formatTarget(d, c.ID) })))
-	if len(d.Considered) > 0 && len(d.Considered) < max(len(d.Instances), d.InstancesTotal) {
+	others = slices.DeleteFunc(others, func(c instanceCandidate) bool {
+		return len(d.Considered) > 0 && !slices.Contains(d.Considered, c.ID)
+	})
+	writeParagraph(b, "%s", human.Capitalize(reason.formatMargin(winner, others, func(c *instanceCandidate) string {
+		return "instance " + formatTarget(d, c.ID)
+	})))
+	if len(d.Considered) > 0 &&
+		len(d.Considered) < max(len(d.Instances), d.InstancesTotal) {
 		writeParagraph(b, "The choice was among %s.", formatInstanceIDs(d.Considered))
 	}
 
@@ -132,7 +148,8 @@ func (s *Story) writeInstanceChoice(b *textBuilder) {
 	switch d.LocalMode {
 	case "cache_score", "cache_affinity":
 		router := s.routerSettings()
-		fmt.Fprintf(b, "  score = %s × load + %s × missing share of the prompt's blocks\n", formatNumber(router.ScoreAlpha), formatNumber(router.ScoreBeta))
+		fmt.Fprintf(b, "  score = %s × load + %s × missing share of the prompt's blocks\n",
+			formatNumber(router.ScoreAlpha), formatNumber(router.ScoreBeta))
 	}
 
 	if d.ProbeMs > 0 {
@@ -142,7 +159,8 @@ func (s *Story) writeInstanceChoice(b *textBuilder) {
 				numProbed++
 			}
 		}
-		fmt.Fprintf(b, "  %s probed, which took %s ms.\n", countWithVerb(numProbed, "instance"), formatNumber(d.ProbeMs))
+		fmt.Fprintf(b, "  %s probed, which took %s ms.\n",
+			countWithVerb(numProbed, "instance"), formatNumber(d.ProbeMs))
 	}
 }
 
@@ -166,10 +184,15 @@ func (s *Story) writeRegret(b *textBuilder) {
 	case d.BestAvailable == 0:
 		writeParagraph(b, "No instance held the beginning of the prompt, according to the meta stores.")
 	case *d.Regret == 0:
-		writeParagraph(b, "The instance held %s of the prompt, according to the meta store; no other instance held more.", cachedPrefix)
+		writeParagraph(b,
+			"The instance held %s of the prompt, according to the meta store; no other instance held more.",
+			cachedPrefix)
 	default:
 		writeParagraph(b, "The instance held %s of the prompt, according to the meta store; the best instance held %d. The regret of the decision is %s (%s).",
-			cachedPrefix, d.BestAvailable, human.Plural(*d.Regret, "block"), human.Plural(*d.Regret*s.blockSize(), "token"))
+			cachedPrefix,
+			d.BestAvailable,
+			human.Plural(*d.Regret, "block"),
+			human.Plural(*d.Regret*s.blockSize(), "token"))
 	}
 }
 
@@ -199,23 +222,28 @@ func (s *Story) writeCacheHits(b *textBuilder, tiers *metrics.Tiers) {
 		hitsByTier = append(hitsByTier, fmt.Sprintf("%d %sfrom %s", *tiers.From(source), verb, source.Place()))
 		verb = ""
 	}
-	writeParagraph(b, "Of its %s %s, and %d had to be computed.", human.Plural(s.fullBlocks(), "full block"), strings.Join(hitsByTier, ", "), tiers.Miss)
+	writeParagraph(b, "Of its %s %s, and %d had to be computed.",
+		human.Plural(s.fullBlocks(), "full block"), strings.Join(hitsByTier, ", "), tiers.Miss)
 
 	if saved := tiers.Found(); saved > 0 {
 		writeParagraph(b, "That saved the prefill of %s.", human.Plural(saved*s.blockSize(), "token"))
 	}
 	if tiers.RemoteStale > 0 {
-		writeParagraph(b, "%s listed on other instances but evicted before the fetch.", countWithVerb(tiers.RemoteStale, "block"))
+		writeParagraph(b, "%s listed on other instances but evicted before the fetch.",
+			countWithVerb(tiers.RemoteStale, "block"))
 	}
 
 	if tiers.PrefetchMs > 0 {
-		writeParagraph(b, "Reading from the shared store into the CPU offload cache took %s ms, which count as routing.", formatNumber(tiers.PrefetchMs))
+		writeParagraph(b,
+			"Reading from the shared store into the CPU offload cache took %s ms, which count as routing.",
+			formatNumber(tiers.PrefetchMs))
 	}
 	if ms := tiers.LoadWaitMs - tiers.ReloadWaitMs - tiers.PrefetchMs; ms > 0 {
 		writeParagraph(b, "Loading took %s ms, part of its wait.", formatNumber(ms))
 	}
 	if tiers.ReloadWaitMs > 0 {
-		writeParagraph(b, "Because it lost its blocks, it spent %s ms on loads outside that wait.", formatNumber(tiers.ReloadWaitMs))
+		writeParagraph(b, "Because it lost its blocks, it spent %s ms on loads outside that wait.",
+			formatNumber(tiers.ReloadWaitMs))
 	}
 	b.WriteByte('\n')
 }
@@ -227,17 +255,22 @@ func (s *Story) writeLatencies(b *textBuilder, r *rundir.Record) {
 		writeHandoff(b, r)
 	case math.IsNaN(r.TTFTMs):
 	case math.IsNaN(r.QueueMs): // the server does not report queue time
-		writeParagraph(b, "First token after %s ms, %s of them routing.", formatNumber(r.TTFTMs), formatNumber(r.SubmitMs-r.ArrivalMs))
+		writeParagraph(b, "First token after %s ms, %s of them routing.",
+			formatNumber(r.TTFTMs), formatNumber(r.SubmitMs-r.ArrivalMs))
 	default:
 		writeParagraph(b, "First token after %s ms: %s routing, %s waiting, %s prefill.",
-			formatNumber(r.TTFTMs), formatNumber(r.SubmitMs-r.ArrivalMs), formatNumber(r.QueueMs), formatNumber(r.PrefillMs))
+			formatNumber(r.TTFTMs),
+			formatNumber(r.SubmitMs-r.ArrivalMs),
+			formatNumber(r.QueueMs),
+			formatNumber(r.PrefillMs))
 	}
 
 	end := "It ended as " + r.Status.String()
 	if r.Reason != "" {
 		end += " (" + r.Reason + ")"
 	}
-	end += fmt.Sprintf(" %s ms after arrival, with %s", formatNumber(r.EndMs-r.ArrivalMs), human.Plural(r.OutputTokens, "token"))
+	end += fmt.Sprintf(" %s ms after arrival, with %s",
+		formatNumber(r.EndMs-r.ArrivalMs), human.Plural(r.OutputTokens, "token"))
 	if r.Status == metrics.Completed && !math.IsNaN(r.TPOTMs) {
 		end += fmt.Sprintf(", one every %s ms", formatNumber(r.TPOTMs))
 	}

@@ -53,13 +53,19 @@ func FindUnreleased(dir, request string, notFound error, open func() (trace.Trac
 	if err != nil || run.Summary.Accounting.NotReleased == 0 {
 		return nil, notFound
 	}
-	if released, err := recordsWhere(run, func(r *rundir.Record) bool { return r.Request == request }); err != nil || released != nil {
+	if released, err := recordsWhere(run, func(r *rundir.Record) bool { return r.Request == request }); err != nil ||
+		released != nil {
 		return nil, notFound
 	}
 
-	u := &Unreleased{Request: request, Reasons: slices.Sorted(maps.Keys(run.Summary.Accounting.Reasons["not_released"]))}
+	u := &Unreleased{
+		Request: request,
+		Reasons: slices.Sorted(maps.Keys(run.Summary.Accounting.Reasons["not_released"])),
+	}
 	t, err := open()
-	if err != nil || len(run.Info.Traces) != 1 || run.Info.Traces[0].Digest != rundir.Digest(t) {
+	if err != nil ||
+		len(run.Info.Traces) != 1 ||
+		run.Info.Traces[0].Digest != rundir.Digest(t) {
 		return nil, u.missingTraceError(dir, run)
 	}
 
@@ -126,7 +132,9 @@ func (u *Unreleased) narrowReasons(records []*rundir.Record, downstream map[stri
 func dependents(t *trace.Task, node int) map[string]bool {
 	names := map[string]bool{t.Nodes[node].ID: true}
 	for _, n := range t.Nodes[node+1:] {
-		names[n.ID] = slices.ContainsFunc(n.After, func(e trace.Edge) bool { return names[t.Nodes[e.From].ID] })
+		names[n.ID] = slices.ContainsFunc(n.After, func(e trace.Edge) bool {
+			return names[t.Nodes[e.From].ID]
+		})
 	}
 	return names
 }
@@ -134,7 +142,9 @@ func dependents(t *trace.Task, node int) map[string]bool {
 // findCall returns the task and the index of a call; the task is nil if there is no such call.
 func findCall(t trace.Trace, id string) (match *trace.Task, node int, err error) {
 	err = trace.Each(t, func(task *trace.Task) error {
-		node = slices.IndexFunc(task.Nodes, func(n trace.Node) bool { return n.ID == id && n.Kind == trace.LLM })
+		node = slices.IndexFunc(task.Nodes, func(n trace.Node) bool {
+			return n.ID == id && n.Kind == trace.LLM
+		})
 		if node < 0 {
 			return nil
 		}
@@ -172,7 +182,8 @@ func (u *Unreleased) WriteText(w io.Writer) error {
 		reasons = append(reasons, fmt.Sprintf("%s (%s)", whyUnreleased[reason], reason))
 	}
 
-	text := fmt.Sprintf("%s (task %s, line %d) was never released: %s.\n", u.Request, u.Task, u.Line, strings.Join(reasons, ", or "))
+	text := fmt.Sprintf("%s (task %s, line %d) was never released: %s.\n",
+		u.Request, u.Task, u.Line, strings.Join(reasons, ", or "))
 	if c := u.Lost; c != nil {
 		text += fmt.Sprintf("%s of the same task ended as %s at %.3f ms: %s.\n", c.Request, c.Status, c.EndMs, c.Reason)
 	}

@@ -35,6 +35,9 @@ func (b *burstGuard) updateFloor(s *Snapshot, neededSize, currentSize int) int {
 		return 0
 	}
 
-	b.recentPeak = max(float64(b.recentPeak*max(0, 1-s.WindowMs/peakDecayMs)), float64(neededSize))
+	b.recentPeak = max(
+		float64(b.recentPeak*max(0, 1-s.WindowMs/peakDecayMs)),
+		float64(neededSize),
+	)
 	return min(ceilInstances(b.recentPeak), currentSize)
 }

@@ -15,7 +15,9 @@ type Sizes []metrics.PoolSize
 
 // InstanceMs integrates count over [fromMs, toMs].
 func (s Sizes) InstanceMs(count func(metrics.PoolSize) int, fromMs, toMs float64) (ms float64) {
-	first, _ := slices.BinarySearchFunc(s, fromMs, func(p metrics.PoolSize, t float64) int { return cmp.Compare(p.TimeMs, t) })
+	first, _ := slices.BinarySearchFunc(s, fromMs, func(p metrics.PoolSize, t float64) int {
+		return cmp.Compare(p.TimeMs, t)
+	})
 	for i := max(first-1, 0); i < len(s) && s[i].TimeMs < toMs; i++ {
 		end := toMs
 		if i+1 < len(s) {
@@ -94,7 +96,12 @@ func (b *Bill) Order(o *Order) {
 	}
 
 	prev := p.sizes[len(p.sizes)-1]
-	next := metrics.PoolSize{TimeMs: o.AtMs, Ready: o.Sizes[Ready], Starting: o.Sizes[Starting], Draining: o.Sizes[Draining]}
+	next := metrics.PoolSize{
+		TimeMs:   o.AtMs,
+		Ready:    o.Sizes[Ready],
+		Starting: o.Sizes[Starting],
+		Draining: o.Sizes[Draining],
+	}
 
 	// A pool without scaling goes on paying for an instance that a fault has removed, until a new one takes its place.
 	// Failed counts such instances, and cannot exceed what the pool lacks of its initial size.
@@ -108,7 +115,10 @@ func (b *Bill) Order(o *Order) {
 	prev.TimeMs = o.AtMs // so that only the counts are compared
 	if next != prev {
 		p.sizes.set(next)
-		b.total.set(metrics.PoolSize{TimeMs: o.AtMs, Ready: b.total[len(b.total)-1].Ready + next.Paid() - prev.Paid()})
+		b.total.set(metrics.PoolSize{
+			TimeMs: o.AtMs,
+			Ready:  b.total[len(b.total)-1].Ready + next.Paid() - prev.Paid(),
+		})
 	}
 }
 
@@ -152,8 +162,16 @@ func (p *poolBill) usage(busyMs, endMs float64) metrics.PoolUse {
 	p.sizes.fillSizeStats(&u.FleetUse, endMs)
 	u.Started, u.Stopped = p.numStarted, p.numStopped
 	u.GPUHours = p.gpuHours(p.sizes.InstanceMs(metrics.PoolSize.Paid, 0, endMs))
-	u.StartingGPUHours = p.gpuHours(p.sizes.InstanceMs(func(s metrics.PoolSize) int { return s.Starting }, 0, endMs))
-	u.DrainingGPUHours = p.gpuHours(p.sizes.InstanceMs(func(s metrics.PoolSize) int { return s.Draining }, 0, endMs))
+	u.StartingGPUHours = p.gpuHours(p.sizes.InstanceMs(
+		func(s metrics.PoolSize) int { return s.Starting },
+		0,
+		endMs,
+	))
+	u.DrainingGPUHours = p.gpuHours(p.sizes.InstanceMs(
+		func(s metrics.PoolSize) int { return s.Draining },
+		0,
+		endMs,
+	))
 	u.IdleGPUHours = max(0, u.GPUHours-u.StartingGPUHours-p.gpuHours(busyMs+p.failedMs(endMs)))
 	if p.USDPerGPUHour != nil {
 		u.USD = new(float64(u.GPUHours * *p.USDPerGPUHour))

@@ -54,7 +54,9 @@ func (m *requestMix) add(c *Completion) {
 	uncached := float64(max(c.InputTokens-c.CachedTokens, 1))
 	passes := float64(c.DecodePasses)
 
-	fold := func(sum *float64, v float64) { *sum = float64(*sum*(1-1.0/sampleSize)) + float64(v) }
+	fold := func(sum *float64, v float64) {
+		*sum = float64(*sum*(1-1.0/sampleSize)) + float64(v)
+	}
 	fold(&m.requests, 1)
 	fold(&m.inputTokens, input)
 	fold(&m.inputSquares, float64(input*input))
@@ -90,7 +92,11 @@ func (g *Gauge) observe(s *Snapshot, p *Pool) {
 	if len(g.windows) == maxGaugeWindows {
 		g.windows = g.windows[1:]
 	}
-	g.windows = append(g.windows, arrivalWindow{s.WindowMs, float64(t.Offered - t.Refused), float64(t.OfferedTokens - t.RefusedTokens)})
+	g.windows = append(g.windows, arrivalWindow{
+		s.WindowMs,
+		float64(t.Offered - t.Refused),
+		float64(t.OfferedTokens - t.RefusedTokens),
+	})
 	for i := range t.Completed {
 		g.mix.add(&t.Completed[i])
 	}
@@ -112,7 +118,8 @@ func (g *Gauge) maxConcurrency(p *Pool) float64 {
 	case g.kvRequestSum >= 1: // measured on the ready instances
 		slots = min(slots, g.kvRequestSum/g.kvUsageSum)
 	case g.mix.decodePasses > 0: // derived from the mean context of a decode
-		slots = min(slots, float64(g.Profile.KVTokens)*float64(g.Profile.Ranks)*g.mix.decodePasses/g.mix.contextSum)
+		slots = min(slots,
+			float64(g.Profile.KVTokens)*float64(g.Profile.Ranks)*g.mix.decodePasses/g.mix.contextSum)
 	}
 	return max(slots, 1)
 }
@@ -137,7 +144,9 @@ func (g *Gauge) arrivalDemand(p *Pool) float64 {
 	}
 
 	tokenMs, requestMs := g.predictUnitMs(p, total.tokens/total.requests)
-	workMs := func(a arrivalWindow) float64 { return max(0, float64(a.tokens*tokenMs)+float64(a.requests*requestMs)) }
+	workMs := func(a arrivalWindow) float64 {
+		return max(0, float64(a.tokens*tokenMs)+float64(a.requests*requestMs))
+	}
 	if workMs(total) == 0 {
 		return 0
 	}
@@ -171,7 +180,10 @@ func (g *Gauge) predictUnitMs(p *Pool, input float64) (tokenMs, requestMs float6
 
 	if p.Job != Prefill && mix.decodePasses > 0 {
 		batch := max(g.maxConcurrency(p)/lanes, 1)
-		passMs := profile.passMs(profile.decodePass(int64(math.Round(batch)), int64(mix.contextSum/mix.decodePasses)), profile.Ranks)
+		passMs := profile.passMs(
+			profile.decodePass(int64(math.Round(batch)), int64(mix.contextSum/mix.decodePasses)),
+			profile.Ranks,
+		)
 		requestMs = mix.decodePasses / mix.requests * passMs / g.maxConcurrency(p) // all running requests share each pass
 		maxPrompts = min(maxPrompts, batch*mix.requests/mix.decodePasses)          // a new prompt needs the place of a request that ends
 	}
@@ -188,7 +200,10 @@ func (g *Gauge) predictUnitMs(p *Pool, input float64) (tokenMs, requestMs float6
 	// A full prefill batch has n chunks of this length.
 	chunk := min(max(int64(uncached*input), 1), profile.BatchTokens)
 	n := max(min(profile.BatchTokens/chunk, int64(maxPrompts)), 1)
-	passMs := profile.passMs(profile.prefillPass(n, chunk, max(int64(depth)-chunk/2, 0)), profile.Ranks)
+	passMs := profile.passMs(
+		profile.prefillPass(n, chunk, max(int64(depth)-chunk/2, 0)),
+		profile.Ranks,
+	)
 	return uncached * passMs / (float64(n*chunk) * lanes), requestMs
 }
 

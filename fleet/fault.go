@@ -72,15 +72,18 @@ func (f *Fault) Locate(pools []PoolInfo) (int, error) {
 func (f *Fault) checkKeysOfKind(p *setting.Problems) {
 	rejectIfSet := func(key string, v *float64, appliesTo string) {
 		if v != nil {
-			p.Add(invalid.Setting(key, *v, usererr.New("%s applies only to %s", usererr.This, appliesTo).Remedy("Remove it.")))
+			p.Add(invalid.Setting(key, *v,
+				usererr.New("%s applies only to %s", usererr.This, appliesTo).Remedy("Remove it.")))
 		}
 	}
 
 	if f.Instance != nil {
-		p.Check(*f.Instance >= 0 && *f.Instance <= math.MaxInt32, "instance", *f.Instance, "the id of an instance, counted from 0")
+		p.Check(*f.Instance >= 0 && *f.Instance <= math.MaxInt32, "instance", *f.Instance,
+			"the id of an instance, counted from 0")
 		rejectIfSet("every_ms", f.EveryMs, "a restart of the whole pool, but this fault names one instance")
 	} else if f.Kind != Restart || f.EveryMs == nil {
-		p.Add(missingError("instance", "the id of an instance, such as 0, or restart the whole pool with the kind restart and every_ms"))
+		p.Add(missingError("instance",
+			"the id of an instance, such as 0, or restart the whole pool with the kind restart and every_ms"))
 	}
 
 	switch {

@@ -26,7 +26,8 @@ func Plan(list []Fault, pools []PoolInfo) ([]Fault, error) {
 		case f.Path == "":
 			p.add(plannedFault{Fault: f, source: fmt.Sprintf("faults[%d]", i), reportError: report})
 		case f != Fault{Path: f.Path}:
-			conflict := usererr.Conflict(usererr.This, "other keys in the same item").Because("the file describes its faults in full").
+			conflict := usererr.Conflict(usererr.This, "other keys in the same item").
+				Because("the file describes its faults in full").
 				Remedy("Remove the other keys, or move them to an item of their own.")
 			report(invalid.Setting("path", f.Path, conflict))
 		default:
@@ -38,7 +39,9 @@ func Plan(list []Fault, pools []PoolInfo) ([]Fault, error) {
 		}
 	}
 
-	slices.SortStableFunc(p.faults, func(a, b plannedFault) int { return cmp.Compare(*a.AtMs, *b.AtMs) })
+	slices.SortStableFunc(p.faults, func(a, b plannedFault) int {
+		return cmp.Compare(*a.AtMs, *b.AtMs)
+	})
 	if p.err() == nil {
 		p.checkInstances()
 	}
@@ -85,7 +88,10 @@ func (p *faultPlanner) add(f plannedFault) {
 	}
 }
 
-var faultColumns = []string{"at_ms", "time_ms", "kind", "bucket", "pool", "instance", "for_ms", "duration_ms", "factor", "on_crash", "detect_ms", "every_ms"}
+var faultColumns = []string{
+	"at_ms", "time_ms", "kind", "bucket", "pool", "instance", "for_ms",
+	"duration_ms", "factor", "on_crash", "detect_ms", "every_ms",
+}
 
 // readFile adds the faults of a CSV file.
 func (p *faultPlanner) readFile(path string) error {
@@ -96,7 +102,8 @@ func (p *faultPlanner) readFile(path string) error {
 	}
 
 	if t.Len() == 0 && !t.Has("kind") { // such as one fault without a header
-		return usererr.New("the file's only line is %q, which is not a header of faults", strings.Join(t.Header(), ",")).At(path).
+		return usererr.New("the file's only line is %q, which is not a header of faults",
+			strings.Join(t.Header(), ",")).At(path).
 			Remedy("Begin the CSV file with a line that names the columns %s.", columns)
 	}
 
@@ -118,9 +125,15 @@ func (p *faultPlanner) readFile(path string) error {
 		}
 
 		f := Fault{
-			AtMs: new(r.Number(timeColumn)), Kind: OrderKind(strings.ToLower(r.Text("kind"))), Bucket: r.Word("bucket"), Pool: r.Word("pool"),
-			ForMs: optionalNumber(durationColumn), Factor: optionalNumber("factor"), OnCrash: strings.ToLower(r.Word("on_crash")),
-			DetectMs: optionalNumber("detect_ms"), EveryMs: optionalNumber("every_ms"),
+			AtMs:     new(r.Number(timeColumn)),
+			Kind:     OrderKind(strings.ToLower(r.Text("kind"))),
+			Bucket:   r.Word("bucket"),
+			Pool:     r.Word("pool"),
+			ForMs:    optionalNumber(durationColumn),
+			Factor:   optionalNumber("factor"),
+			OnCrash:  strings.ToLower(r.Word("on_crash")),
+			DetectMs: optionalNumber("detect_ms"),
+			EveryMs:  optionalNumber("every_ms"),
 		}
 		if r.Word("instance") != "" {
 			f.Instance = new(r.Int("instance"))
@@ -128,7 +141,11 @@ func (p *faultPlanner) readFile(path string) error {
 
 		// Copy the row, because checkInstances may report a problem with it after the loop has moved on.
 		row := *r
-		p.add(plannedFault{Fault: f, source: fmt.Sprintf("%s:%d", path, r.Line()), reportError: func(err error) { failRow(&row, err) }})
+		p.add(plannedFault{
+			Fault:       f,
+			source:      fmt.Sprintf("%s:%d", path, r.Line()),
+			reportError: func(err error) { failRow(&row, err) },
+		})
 	}
 	return nil
 }
@@ -152,7 +169,8 @@ func (p *faultPlanner) checkInstances() {
 			fmt.Sprintf("an instance that exists at %s ms (0 to %d)", formatValue(*f.AtMs), numIDs-1))
 		if prev := lastFault[key]; prev != nil && *f.AtMs < *prev.AtMs+prev.LengthMs() {
 			overlap := usererr.New("%s is %s, but instance %d still has the %s fault of %s, %s",
-				usererr.This, formatValue(*f.AtMs), *f.Instance, prev.Kind, prev.source, prev.formatSpan()).
+				usererr.This, formatValue(*f.AtMs), *f.Instance,
+				prev.Kind, prev.source, prev.formatSpan()).
 				Remedy("Choose another time or instance, or end the earlier fault sooner with for_ms.")
 			problems.Add(invalid.Setting("at_ms", *f.AtMs, overlap))
 		}

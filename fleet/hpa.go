@@ -51,14 +51,19 @@ type directionRules struct {
 // newHPA builds the policy for one pool. KEDA polls only with min 0, since it then has an empty pool to wake.
 func newHPA(s Setup) (Policy, error) {
 	if s.Min == 0 && !slices.ContainsFunc(s.HPA.triggers(), func(t Trigger) bool { return t.Metric == "waiting" }) {
-		neverWakes := usererr.New("%s is 0, but only a trigger on waiting requests can wake a pool without instances", usererr.This).
+		neverWakes := usererr.New("%s is 0, but only a trigger on waiting requests can wake a pool without instances",
+			usererr.This).
 			Remedy("Raise it to 1, or add the metric waiting to %s.", usererr.Sibling("hpa.triggers"))
 		return nil, invalid.Setting("min", "0", neverWakes)
 	}
 
 	h := &hpaPolicy{
-		HPA: s.HPA, minReplicas: max(s.Min, 1), maxReplicas: s.MostUnder(hpaName, s.Pool.Initial),
-		nextSyncMs: float64(1000 * s.HPA.SyncPeriodSeconds), nextPollMs: math.Inf(1), recommendations: []sizeAt{{0, s.Pool.Initial}},
+		HPA:             s.HPA,
+		minReplicas:     max(s.Min, 1),
+		maxReplicas:     s.MostUnder(hpaName, s.Pool.Initial),
+		nextSyncMs:      float64(1000 * s.HPA.SyncPeriodSeconds),
+		nextPollMs:      math.Inf(1),
+		recommendations: []sizeAt{{0, s.Pool.Initial}},
 	}
 	h.fullQueue = cmp.Or(s.SaturatedQueue, defaultSaturatedQueue)
 	h.fullKV = cmp.Or(s.SaturatedKVUsage, defaultSaturatedKVUsage)
@@ -102,7 +107,9 @@ func (h *hpaPolicy) Tick(s *Snapshot, targets []int) float64 {
 // without one empties the pool.
 func (h *hpaPolicy) poll(nowMs float64, p *Pool, size int) int {
 	switch {
-	case slices.ContainsFunc(h.triggers(), func(t Trigger) bool { return h.metricValue(&t, p) > t.ActivationThreshold }):
+	case slices.ContainsFunc(h.triggers(), func(t Trigger) bool {
+		return h.metricValue(&t, p) > t.ActivationThreshold
+	}):
 		h.lastActiveMs = nowMs
 		return max(size, 1)
 	case nowMs-h.lastActiveMs >= 1000*h.CooldownPeriod:
@@ -202,7 +209,8 @@ func (h *hpaPolicy) normalize(nowMs float64, desired, size int) int {
 	for _, r := range entriesAfter(h.recommendations, nowMs-h.down.windowMs) {
 		highest = max(highest, r.n)
 	}
-	h.recommendations = append(entriesAfter(h.recommendations, nowMs-max(h.up.windowMs, h.down.windowMs)), sizeAt{nowMs, desired})
+	h.recommendations = append(entriesAfter(h.recommendations, nowMs-max(h.up.windowMs, h.down.windowMs)),
+		sizeAt{nowMs, desired})
 
 	switch {
 	case h.Behavior == nil: // normalizeDesiredReplicas: the highest recent recommendation, but at most a doubling, or 4

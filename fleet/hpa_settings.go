@@ -104,14 +104,20 @@ func (t *Trigger) validate() error {
 	case "kv_usage":
 		invalid.CheckFraction(&p, t.Threshold >= 0.001 && t.Threshold <= 1, "threshold", t.Threshold, "from 0.001 to 1")
 	case "saturation":
-		p.Check(t.Threshold >= 0.001 && t.Threshold <= 1e12, "threshold", t.Threshold, "a ratio from 0.001 to 1e12, such as 0.7")
+		p.Check(t.Threshold >= 0.001 && t.Threshold <= 1e12, "threshold", t.Threshold,
+			"a ratio from 0.001 to 1e12, such as 0.7")
 	default:
 		p.Check(t.Threshold >= 0.001 && t.Threshold <= 1e12, "threshold", t.Threshold, "from 0.001 to 1e12 requests")
 	}
 
 	metricType := optional.Or(t.MetricType, "AverageValue")
 	p.Check(metricType == "AverageValue" || metricType == "Value", "metric_type", metricType, "AverageValue or Value")
-	p.Check(t.ActivationThreshold >= 0 && t.ActivationThreshold <= 1e12, "activation_threshold", t.ActivationThreshold, "from 0 to 1e12")
+	p.Check(
+		t.ActivationThreshold >= 0 && t.ActivationThreshold <= 1e12,
+		"activation_threshold",
+		t.ActivationThreshold,
+		"from 0 to 1e12",
+	)
 	return p.Err()
 }
 
@@ -120,7 +126,12 @@ func (r *ScalingRules) validate() error {
 	checkSeconds(&p, "stabilization_window_seconds", optional.Or(r.StabilizationWindowSeconds, 0), 0, maxWindowSeconds)
 	checkTolerance(&p, optional.Or(r.Tolerance, 0))
 	selectPolicy := optional.Or(r.SelectPolicy, "Max")
-	p.Check(selectPolicy == "Max" || selectPolicy == "Min" || selectPolicy == "Disabled", "select_policy", selectPolicy, "Max, Min or Disabled")
+	p.Check(
+		selectPolicy == "Max" || selectPolicy == "Min" || selectPolicy == "Disabled",
+		"select_policy",
+		selectPolicy,
+		"Max, Min or Disabled",
+	)
 
 	p.Check(r.Policies == nil || len(*r.Policies) > 0, "policies", "[]", "a list of at least one rate limit")
 	for i, l := range optional.Or(r.Policies, nil) {
@@ -133,7 +144,12 @@ func (r *ScalingRules) validate() error {
 }
 
 func checkSeconds(p *setting.Problems, field string, seconds, minSeconds, maxSeconds float64) {
-	p.Check(seconds >= minSeconds && seconds <= maxSeconds, field, seconds, fmt.Sprintf("from %v to %s seconds", minSeconds, human.Count(maxSeconds)))
+	p.Check(
+		seconds >= minSeconds && seconds <= maxSeconds,
+		field,
+		seconds,
+		fmt.Sprintf("from %v to %s seconds", minSeconds, human.Count(maxSeconds)),
+	)
 }
 
 func checkTolerance(p *setting.Problems, tolerance float64) {

@@ -67,7 +67,8 @@ func (c countsByClass) worstAttainment() (requests int64, attainment *float64) {
 func (a *Attainment) Row(r *metrics.Row) {
 	a.Overflow = a.Overflow || r.ArrivalMs/a.WindowMs >= MaxWindows
 	if r.Reason != metrics.TimeCap {
-		a.addOutcome(r.Class, r.ArrivalMs, r.Status == metrics.Completed && r.Reason != metrics.ContextClipped && a.SLA.Good(r))
+		a.addOutcome(r.Class, r.ArrivalMs,
+			r.Status == metrics.Completed && r.Reason != metrics.ContextClipped && a.SLA.Good(r))
 	}
 	if !a.Overflow {
 		a.queues.Add(int(r.ArrivalMs/a.WindowMs), r, a.SLA)
@@ -107,7 +108,10 @@ func (s *Study) missesSLO(a *Attainment, window int) bool {
 	}
 	_, lowest := a.windows[window].worstAttainment()
 	isJob := s.Configured != nil && s.Configured.Load.IsJob()
-	facts := judge.Facts{Overloaded: !isJob && a.queues.Stands(window), Lowest: *cmp.Or(lowest, new(math.NaN()))}
+	facts := judge.Facts{
+		Overloaded: !isJob && a.queues.Stands(window),
+		Lowest:     *cmp.Or(lowest, new(math.NaN())),
+	}
 	return facts.Judge(s.Attain).Misses()
 }
 
@@ -193,7 +197,10 @@ func (s *Study) Ideal() *Ideal {
 
 	totals := countsByClass{}
 	for i, windowCounts := range s.Actual.windows {
-		w := Window{StartMs: float64(float64(i) * ideal.WindowMs), Missed: s.missesSLO(&s.Actual, i)}
+		w := Window{
+			StartMs: float64(float64(i) * ideal.WindowMs),
+			Missed:  s.missesSLO(&s.Actual, i),
+		}
 		w.Requests, w.Within = windowCounts.worstAttainment()
 
 		// The last window ends with the run, but lasts at least 1 ms.
@@ -230,7 +237,8 @@ func (s *Study) Ideal() *Ideal {
 	delete(totals, tasksKey)
 	ideal.Classes = totals.classShares()
 	if ideal.Unmet > 0 {
-		ideal.Findings.Add("no_size", "No size met the SLO in %s, for which the total assumes %s: try larger sizes with --instances, or another layout.",
+		ideal.Findings.Add("no_size",
+			"No size met the SLO in %s, for which the total assumes %s: try larger sizes with --instances, or another layout.",
 			human.Plural(ideal.Unmet, "window"), human.Plural(ideal.Largest, "instance"))
 	}
 

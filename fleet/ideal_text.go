@@ -25,7 +25,11 @@ func (d *Ideal) CSV() []byte {
 		}
 		within := optional.Or(w.Within, math.NaN())
 		b = strconv.AppendFloat(b, w.StartMs, 'f', -1, 64)
-		b = fmt.Appendf(appendCells(b, float64(w.Requests), needed, w.Had, within), ",%t\n", w.TooFew)
+		b = fmt.Appendf(
+			appendCells(b, float64(w.Requests), needed, w.Had, within),
+			",%t\n",
+			w.TooFew,
+		)
 	}
 	return b
 }
@@ -57,7 +61,8 @@ func (d *Ideal) render(width int) string {
 		head = append(head, human.HangingIndent("load        ", d.Load.String(), width)...)
 	}
 	if usd := d.USDPerGPUHour; usd != nil {
-		head = append(head, fmt.Sprintf("cost        $%s; the needed fleet costs $%s", human.Number(*usd*d.HadGPUHours), human.Number(*usd*d.NeededGPUHours)))
+		head = append(head, fmt.Sprintf("cost        $%s; the needed fleet costs $%s",
+			human.Number(*usd*d.HadGPUHours), human.Number(*usd*d.NeededGPUHours)))
 	}
 	head = append(head, human.HangingIndent("not read    ", human.Names(d.NotRead), width)...)
 	paragraph(head)
@@ -75,7 +80,8 @@ func (d *Ideal) classLines(width int) []string {
 	}
 	lines := []string{"Each attainment is that of the worst class. Over all windows:"}
 	for _, c := range d.Classes {
-		line := fmt.Sprintf("%s: %s of %s", metrics.ClassName(c.Name), formatAttainment(c.Within), human.Plural(c.Requests, "request"))
+		line := fmt.Sprintf("%s: %s of %s",
+			metrics.ClassName(c.Name), formatAttainment(c.Within), human.Plural(c.Requests, "request"))
 		lines = append(lines, human.HangingIndent("  ", line, width)...)
 	}
 	return lines
@@ -89,15 +95,17 @@ func (d *Ideal) windowLines(width int) []string {
 		worst := rest[0].Within
 		n := 1
 		for ; n < len(rest) && d.cells(&rest[n]) == cells; n++ {
-			if within := rest[n].Within; worst == nil || within != nil && *within < *worst {
+			if within := rest[n].Within; worst == nil || (within != nil && *within < *worst) {
 				worst = within
 			}
 		}
-		t.Add(d.formatClock(rest[0].StartMs), d.formatClock(rest[n-1].StartMs+d.WindowMs), cells.needed, cells.had, formatAttainment(worst), cells.remark)
+		t.Add(d.formatClock(rest[0].StartMs), d.formatClock(rest[n-1].StartMs+d.WindowMs),
+			cells.needed, cells.had, formatAttainment(worst), cells.remark)
 		rest = rest[n:]
 	}
 
-	overall := fmt.Sprintf("Over all windows, SLO attainment is %s; the target is %.6g %%.", formatAttainment(d.Within), 100*d.Attain)
+	overall := fmt.Sprintf("Over all windows, SLO attainment is %s; the target is %.6g %%.",
+		formatAttainment(d.Within), 100*d.Attain)
 	return append(t.Lines(width), human.Wrap(overall, width)...)
 }
 
@@ -105,7 +113,10 @@ func (d *Ideal) windowLines(width int) []string {
 type windowCells struct{ needed, had, remark string }
 
 func (d *Ideal) cells(w *Window) windowCells {
-	c := windowCells{needed: fmt.Sprintf(">%d", d.Largest), had: fmt.Sprint(math.Floor(10*w.Had) / 10)}
+	c := windowCells{
+		needed: fmt.Sprintf(">%d", d.Largest),
+		had:    fmt.Sprint(math.Floor(10*w.Had) / 10),
+	}
 	if w.Needed != nil {
 		c.needed = fmt.Sprint(*w.Needed)
 	}
@@ -151,7 +162,8 @@ func (d *Ideal) headline() string {
 
 	verdict := "Your fleet met the SLO in every window."
 	if numMissed > 0 {
-		verdict = fmt.Sprintf("Your fleet missed the SLO in %s of %s.", human.Count(float64(numMissed)), human.Counted(len(d.Windows), "window"))
+		verdict = fmt.Sprintf("Your fleet missed the SLO in %s of %s.",
+			human.Count(float64(numMissed)), human.Counted(len(d.Windows), "window"))
 	}
 	return human.Join(" ", reason, verdict, usage)
 }

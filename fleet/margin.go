@@ -42,7 +42,9 @@ func newLoadMargin() loadMargin {
 }
 
 // demandPerReady returns demand ÷ ready instances.
-func (p *Pool) demandPerReady() float64 { return p.Demand / float64(max(p.Count(Ready), 1)) }
+func (p *Pool) demandPerReady() float64 {
+	return p.Demand / float64(max(p.Count(Ready), 1))
+}
 
 // loadForWaitFactor returns the load at which waits are factor times those at the given load. As in a queue with
 // one server, waits are taken to grow with load ÷ (1 − load).
@@ -69,7 +71,9 @@ func (m *loadMargin) trackBacklog(s *Snapshot) bool {
 
 	// Forget the instances that are gone or have caught up.
 	m.backloggedIDs = slices.DeleteFunc(m.backloggedIDs, func(id int32) bool {
-		i, found := slices.BinarySearchFunc(p.Instances, id, func(in Instance, id int32) int { return int(in.ID - id) })
+		i, found := slices.BinarySearchFunc(p.Instances, id, func(in Instance, id int32) int {
+			return int(in.ID - id)
+		})
 		return !found || !hasLongQueue(s, &p.Instances[i])
 	})
 
@@ -121,5 +125,8 @@ func (m *loadMargin) learnLimit(s *Snapshot, load, safeLoad float64, missed bool
 // sizeForDemand returns the instances that the demand needs at the limit. The latest safe load may be below the limit,
 // and then the pool keeps as many of its present instances as that lower load needs, but does not grow for it.
 func (m *loadMargin) sizeForDemand(s *Setup, p *Pool, currentSize int) int {
-	return max(s.sizeWithHysteresis(p.Demand/m.limit, currentSize), min(ceilInstances(p.Demand/m.safeLoad), currentSize))
+	return max(
+		s.sizeWithHysteresis(p.Demand/m.limit, currentSize),
+		min(ceilInstances(p.Demand/m.safeLoad), currentSize),
+	)
 }

@@ -57,15 +57,18 @@ func (o *Order) AppendCSV(b []byte, pools []PoolInfo) []byte {
 	if o.Kind == Slow {
 		factor = o.Factor
 	}
-	b = appendCells(b, float64(o.Sizes[Ready]), float64(o.Sizes[Starting]), float64(o.Sizes[Draining]), factor)
+	b = appendCells(b, float64(o.Sizes[Ready]), float64(o.Sizes[Starting]),
+		float64(o.Sizes[Draining]), factor)
 
 	// The remaining columns hold a policy's input and target, and stay empty for an order without them.
 	if o.Snapshot == nil {
 		return append(b, ",,,,,,,,,,\n"...)
 	}
 	t, l := &o.Snapshot.Traffic, o.Seen.Load()
-	b = appendCells(b, float64(o.Target), o.Snapshot.WindowMs, float64(t.Offered), float64(len(t.Completed)),
-		float64(l.Waiting), float64(l.Running), l.KVUsage, l.Busy, t.Percentile(TTFT, 90), t.Percentile(TPOT, 90))
+	b = appendCells(b, float64(o.Target), o.Snapshot.WindowMs,
+		float64(t.Offered), float64(len(t.Completed)),
+		float64(l.Waiting), float64(l.Running), l.KVUsage, l.Busy,
+		t.Percentile(TTFT, 90), t.Percentile(TPOT, 90))
 	return append(b, '\n')
 }
 

@@ -40,7 +40,11 @@ func newPlanner(s Setup) (Policy, error) {
 		return nil, policyConflictError(plannerName, "cluster.buckets", "the Planner knows no length buckets")
 	}
 
-	p := &dynamoPlanner{Planner: s.Planner, gpuBudget: gpuBudget{maxGPUs: s.Planner.MaxGPUBudget}, traffic: trafficMeans{acceptLength: 1}}
+	p := &dynamoPlanner{
+		Planner:   s.Planner,
+		gpuBudget: gpuBudget{maxGPUs: s.Planner.MaxGPUBudget},
+		traffic:   trafficMeans{acceptLength: 1},
+	}
 	sla := optional.Or(s.SLA, metrics.SLA{})
 	p.TTFTMs = cmp.Or(p.TTFTMs, sla.TTFTMs, new(float64(plannerTTFTMs)))
 	p.ITLMs = cmp.Or(p.ITLMs, sla.ITLMs, new(float64(plannerITLMs)))
@@ -52,7 +56,12 @@ func newPlanner(s Setup) (Policy, error) {
 		p.gpusPerInstance[i] = info.GPUs
 		thresholds, err := p.thresholds(&info)
 		problems.Under("planner", err)
-		p.pools = append(p.pools, &plannedPool{settings: &p.Planner, traffic: &p.traffic, minSize: p.minSizes[i], thresholds: thresholds})
+		p.pools = append(p.pools, &plannedPool{
+			settings:   &p.Planner,
+			traffic:    &p.traffic,
+			minSize:    p.minSizes[i],
+			thresholds: thresholds,
+		})
 	}
 
 	problems.Check(p.canAfford(p.minSizes), "planner.max_gpu_budget", p.maxGPUs,
@@ -74,7 +83,8 @@ func (p *dynamoPlanner) Tick(s *Snapshot, targets []int) float64 {
 	}
 
 	p.numTicks++
-	forecastIsDue := p.forecasts() && p.numTicks*p.LoadAdjustmentIntervalSeconds%p.ThroughputAdjustmentIntervalSeconds == 0
+	forecastIsDue := p.forecasts() &&
+		p.numTicks*p.LoadAdjustmentIntervalSeconds%p.ThroughputAdjustmentIntervalSeconds == 0
 	p.traffic.add(&s.Traffic)
 	if forecastIsDue {
 		proposals = p.sizesForForecast()

@@ -18,8 +18,10 @@ type gpuBudget struct {
 func (b *gpuBudget) totalGPUs(n poolCounts) int {
 	return n[0]*b.gpusPerInstance[0] + n[1]*b.gpusPerInstance[1]
 }
-func (b *gpuBudget) canAfford(n poolCounts) bool { return b.maxGPUs < 0 || b.totalGPUs(n) <= b.maxGPUs }
-func (b *gpuBudget) isPair() bool                { return b.gpusPerInstance[1] > 0 }
+func (b *gpuBudget) canAfford(n poolCounts) bool {
+	return b.maxGPUs < 0 || b.totalGPUs(n) <= b.maxGPUs
+}
+func (b *gpuBudget) isPair() bool { return b.gpusPerInstance[1] > 0 }
 
 // checkProposal reports whether a proposal is within the limit, and notes it otherwise.
 func (b *gpuBudget) checkProposal(desired poolCounts) bool {
@@ -56,7 +58,10 @@ func (b *gpuBudget) fitToBudget(ready, desired poolCounts) poolCounts {
 	best := ready
 	var bestScore []int
 	for first := min(ready[0], desired[0]); first <= max(ready[0], desired[0]); first++ {
-		for n := (poolCounts{first, min(ready[1], desired[1])}); n[1] <= max(ready[1], desired[1]) && b.canAfford(n); n[1]++ {
+		for n := (poolCounts{
+			first,
+			min(ready[1], desired[1]),
+		}); n[1] <= max(ready[1], desired[1]) && b.canAfford(n); n[1]++ {
 			moved := distance(ready, n)
 			skew := moved[0]*fullMove[1] - moved[1]*fullMove[0]
 			score := []int{-moved[0] - moved[1], max(skew, -skew)}
@@ -70,7 +75,10 @@ func (b *gpuBudget) fitToBudget(ready, desired poolCounts) poolCounts {
 }
 
 func distance(a, b poolCounts) poolCounts {
-	return poolCounts{max(a[0]-b[0], b[0]-a[0]), max(a[1]-b[1], b[1]-a[1])}
+	return poolCounts{
+		max(a[0]-b[0], b[0]-a[0]),
+		max(a[1]-b[1], b[1]-a[1]),
+	}
 }
 
 // enforceBudget makes the final decision on a proposal (guard_disagg_scaling_budget). Only a fault takes a pool below
@@ -87,10 +95,11 @@ func (b *gpuBudget) enforceBudget(ready, desired poolCounts) poolCounts {
 
 	clamped := b.clamp(desired)
 	isOnTheWay := func(i int) bool {
-		return min(ready[i], desired[i]) <= clamped[i] && clamped[i] <= max(ready[i], desired[i])
+		return min(ready[i], desired[i]) <= clamped[i] &&
+			clamped[i] <= max(ready[i], desired[i])
 	}
 	isBelowFloor := ready.atLeast(b.minSizes) != ready
-	if isBelowFloor || b.totalGPUs(ready) < b.maxGPUs && isOnTheWay(0) && isOnTheWay(1) {
+	if isBelowFloor || (b.totalGPUs(ready) < b.maxGPUs && isOnTheWay(0) && isOnTheWay(1)) {
 		return clamped
 	}
 	return ready
@@ -100,9 +109,11 @@ func (b *gpuBudget) enforceBudget(ready, desired poolCounts) poolCounts {
 func (b *gpuBudget) Findings() (findings metrics.Findings) {
 	raise := advice.On("cluster.scaling.planner.max_gpu_budget", "raise cluster.scaling.planner.max_gpu_budget")
 	if b.oversizedFleetGPUs > 0 {
-		findings.Add("policy_bounded", "The Planner cut the initial fleet of %d GPUs to its budget of %d: %s.", b.oversizedFleetGPUs, b.maxGPUs, raise)
+		findings.Add("policy_bounded", "The Planner cut the initial fleet of %d GPUs to its budget of %d: %s.",
+			b.oversizedFleetGPUs, b.maxGPUs, raise)
 	} else if b.maxDeniedGPUs > 0 {
-		findings.Add("policy_bounded", "The Planner wanted %d GPUs, but its budget is %d: %s.", b.maxDeniedGPUs, b.maxGPUs, raise)
+		findings.Add("policy_bounded", "The Planner wanted %d GPUs, but its budget is %d: %s.",
+			b.maxDeniedGPUs, b.maxGPUs, raise)
 	}
 	return findings
 }

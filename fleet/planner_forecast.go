@@ -25,8 +25,14 @@ func (t *trafficMeans) add(more *Traffic) {
 func (t *trafficMeans) endInterval() (requests float64) {
 	const maxHitRate = 0.95 // MAX_KV_HIT_RATE_DISCOUNT
 	interval := t.interval
-	t.inputTokens = optional.IfNaN(interval.Mean(func(c *Completion) float64 { return float64(c.InputTokens) }), t.inputTokens)
-	t.outputTokens = optional.IfNaN(interval.Mean(func(c *Completion) float64 { return float64(c.OutputTokens) }), t.outputTokens)
+	t.inputTokens = optional.IfNaN(
+		interval.Mean(func(c *Completion) float64 { return float64(c.InputTokens) }),
+		t.inputTokens,
+	)
+	t.outputTokens = optional.IfNaN(
+		interval.Mean(func(c *Completion) float64 { return float64(c.OutputTokens) }),
+		t.outputTokens,
+	)
 	t.hitRate = min(optional.IfNaN(interval.Mean(HitRate), t.hitRate), maxHitRate)
 	t.acceptLength = optional.IfNaN(interval.AcceptLength(), t.acceptLength)
 	t.interval = Traffic{Completed: interval.Completed[:0]}
@@ -42,8 +48,11 @@ func (t *trafficMeans) uncachedTokens(tokens float64) int64 {
 // (dynamo/planner/core/throughput_scaling.py). If one pool has no capacity, none has a proposal.
 func (p *dynamoPlanner) sizesForForecast() (proposals poolCounts) {
 	t, predictorName := &p.traffic, *p.LoadPredictor
-	rate := t.requestPredictor.updateForecast(predictorName, t.endInterval()) / float64(p.ThroughputAdjustmentIntervalSeconds)
-	input, output := int64(math.Ceil(t.inputPredictor.updateForecast(predictorName, t.inputTokens))), int64(math.Ceil(t.outputPredictor.updateForecast(predictorName, t.outputTokens)))
+	rate := t.requestPredictor.updateForecast(predictorName, t.endInterval()) /
+		float64(p.ThroughputAdjustmentIntervalSeconds)
+	input, output :=
+		int64(math.Ceil(t.inputPredictor.updateForecast(predictorName, t.inputTokens))),
+		int64(math.Ceil(t.outputPredictor.updateForecast(predictorName, t.outputTokens)))
 	if input == 0 || output == 0 {
 		return poolCounts{}
 	}
@@ -72,8 +81,9 @@ func (p *dynamoPlanner) Findings() metrics.Findings {
 
 	for _, pool := range p.pools {
 		if n := pool.forecastsBeyondLimits; n > 0 {
-			findings.Add("no_effect", "The Planner ignored its %s in %s, because it found no batch size that is fast enough. "+
-				"Like the real one, it then sized the pool for throughput alone, so a higher limit may give more instances.",
+			findings.Add("no_effect",
+				"The Planner ignored its %s in %s, because it found no batch size that is fast enough. "+
+					"Like the real one, it then sized the pool for throughput alone, so a higher limit may give more instances.",
 				limitsByJob[pool.Job], human.Plural(n, "forecast"))
 		}
 	}

@@ -41,7 +41,9 @@ func (m *movingMean) add(value float64) {
 	}
 }
 
-func (m *movingMean) value() float64 { return max(m.sum, 0) / float64(max(len(m.values), 1)) }
+func (m *movingMean) value() float64 {
+	return max(m.sum, 0) / float64(max(len(m.values), 1))
+}
 
 func (p *plannedPool) observe(pool *Pool) {
 	p.Pool = pool
@@ -78,15 +80,23 @@ func (s *Planner) thresholds(pool *PoolInfo) (scalingThresholds, error) {
 	case target == "sla":
 		return scalingThresholds{}, nil
 	case target == "load" && pool.Job == Prefill:
-		return userThresholds("prefill_scale_up_queue_tokens", "prefill_scale_down_queue_tokens", s.PrefillScaleUpQueueTokens, s.PrefillScaleDownQueueTokens, 1)
+		return userThresholds(
+			"prefill_scale_up_queue_tokens",
+			"prefill_scale_down_queue_tokens",
+			s.PrefillScaleUpQueueTokens,
+			s.PrefillScaleDownQueueTokens,
+			1,
+		)
 	case target == "load":
-		return userThresholds("decode_scale_up_kv_rate", "decode_scale_down_kv_rate", s.DecodeScaleUpKVRate, s.DecodeScaleDownKVRate, 100)
+		return userThresholds("decode_scale_up_kv_rate", "decode_scale_down_kv_rate",
+			s.DecodeScaleUpKVRate, s.DecodeScaleDownKVRate, 100)
 	case pool.Job != Prefill && target == "latency":
 		return scalingThresholds{up: 0.4, down: 0.1}, nil
 	case pool.Job != Prefill:
 		return scalingThresholds{up: 1, down: 0.6}, nil
 	case pool.ContextTokens == math.MaxInt:
-		needs := usererr.Needs(usererr.Words("%s %s", usererr.This, target), "the context length, with which it compares the prefill queue").
+		needs := usererr.Needs(usererr.Words("%s %s", usererr.This, target),
+			"the context length, with which it compares the prefill queue").
 			Remedy("Set %s or %s.", usererr.Key("latency.model_name"), usererr.Key("engine.max_model_len"))
 		return scalingThresholds{}, invalid.Setting("optimization_target", target, needs)
 	case target == "latency":
@@ -110,7 +120,13 @@ func userThresholds[N int | float64](upKey, downKey string, up, down *N, divisor
 	}
 
 	p.Check(*up > *down, upKey, *up, fmt.Sprintf("above %v, the value of %s", *down, downKey))
-	return scalingThresholds{up: float64(*up) / divisor, down: float64(*down) / divisor, unit: 1, growsAtUp: true, shrinksAtDown: true}, p.Err()
+	return scalingThresholds{
+		up:            float64(*up) / divisor,
+		down:          float64(*down) / divisor,
+		unit:          1,
+		growsAtUp:     true,
+		shrinksAtDown: true,
+	}, p.Err()
 }
 
 func (p *plannedPool) proposeForThresholds() int {
@@ -125,7 +141,9 @@ func (p *plannedPool) proposeForThresholds() int {
 
 	n := len(p.ready)
 	smallerSize := max(n-1, p.minSize)
-	grows, shrinks := peak > t.up || t.growsAtUp && peak == t.up, peak < t.down || t.shrinksAtDown && peak == t.down
+	grows, shrinks :=
+		peak > t.up || (t.growsAtUp && peak == t.up),
+		peak < t.down || (t.shrinksAtDown && peak == t.down)
 	switch {
 	case grows:
 		return n + 1
@@ -162,7 +180,9 @@ func (p *plannedPool) proposeForLatency() int {
 		if p.Job != Prefill {
 			missesITL = missesITL && p.nextITLMs(decodes) > itlMs
 			crowded := p.totalLoad(in).times(crowding)
-			hasRoom = hasRoom && crowded.tokens < float64(p.Profile.KVTokens) && p.nextITLMs(crowded) < itlMs*sensitivity
+			hasRoom = hasRoom &&
+				crowded.tokens < float64(p.Profile.KVTokens) &&
+				p.nextITLMs(crowded) < itlMs*sensitivity
 		}
 	}
 

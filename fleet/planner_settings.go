@@ -39,8 +39,14 @@ const (
 )
 
 var defaultPlanner = Planner{
-	OptimizationTarget: "throughput", MaxGPUBudget: 8, MinEndpoint: 1, LoadAdjustmentIntervalSeconds: 5,
-	EnableThroughputScaling: true, ThroughputAdjustmentIntervalSeconds: 180, MaxThroughputScalingReplicas: 8, LoadScalingDownSensitivity: 80,
+	OptimizationTarget:                  "throughput",
+	MaxGPUBudget:                        8,
+	MinEndpoint:                         1,
+	LoadAdjustmentIntervalSeconds:       5,
+	EnableThroughputScaling:             true,
+	ThroughputAdjustmentIntervalSeconds: 180,
+	MaxThroughputScalingReplicas:        8,
+	LoadScalingDownSensitivity:          80,
 }
 
 func (s *Planner) forecasts() bool    { return s.OptimizationTarget == "sla" && s.EnableThroughputScaling }
@@ -83,7 +89,8 @@ func (s *Planner) validate() error {
 		}
 		p.Check(seconds > 0 && seconds%loadSeconds == 0, key, seconds,
 			fmt.Sprintf("a positive multiple of %d, the value of load_adjustment_interval_seconds", loadSeconds))
-		p.Check(seconds != loadSeconds || !s.EnableLoadScaling, key, seconds, "above load_adjustment_interval_seconds while load scaling is on")
+		p.Check(seconds != loadSeconds || !s.EnableLoadScaling, key, seconds,
+			"above load_adjustment_interval_seconds while load scaling is on")
 	}
 	return p.Err()
 }

@@ -80,7 +80,9 @@ var builders = []Builder{{
 	Name: None, Doc: "keep the initial number of instances",
 	New: func(Setup) (Policy, error) { return nil, nil },
 }, {
-	Name: Program, Doc: "ask the program that --policy starts", Keys: []string{"min", "max", "interval_ms", "startup_ms"},
+	Name: Program,
+	Doc:  "ask the program that --policy starts",
+	Keys: []string{"min", "max", "interval_ms", "startup_ms"},
 	New: func(Setup) (Policy, error) {
 		needs := usererr.Needs(usererr.Words("%s %s", usererr.This, Program), "a program that scales").
 			Advise("", "Add its command, such as --policy 'python3 my_scaler.py'.")
@@ -112,5 +114,7 @@ func New(name string, s Setup) (Policy, error) {
 }
 
 func findBuilder(name string) (int, bool) {
-	return slices.BinarySearchFunc(builders, name, func(b Builder, name string) int { return cmp.Compare(b.Name, name) })
+	return slices.BinarySearchFunc(builders, name, func(b Builder, name string) int {
+		return cmp.Compare(b.Name, name)
+	})
 }

@@ -55,7 +55,8 @@ func (p *Profile) prefillPass(n, tokens, before int64) latency.Pass {
 func withPrompts(pass latency.Pass, n, tokens, before int64) latency.Pass {
 	pass.AddPrefill(tokens, before)
 	for _, sum := range []*int64{
-		&pass.PrefillSeqs, &pass.PrefillNew, &pass.PrefillBefore, &pass.PrefillPairs, &pass.WindowPairs, &pass.WindowPrefill,
+		&pass.PrefillSeqs, &pass.PrefillNew, &pass.PrefillBefore,
+		&pass.PrefillPairs, &pass.WindowPairs, &pass.WindowPrefill,
 	} {
 		*sum *= n
 	}
@@ -67,7 +68,9 @@ func withPrompts(pass latency.Pass, n, tokens, before int64) latency.Pass {
 func (p *Profile) decodePass(n, context int64) latency.Pass {
 	pass := p.emptyPass()
 	pass.AddVerify(1+p.Drafts, context)
-	for _, sum := range []*int64{&pass.DecodeSeqs, &pass.DecodeNew, &pass.DecodeContext, &pass.WindowDecodes, &pass.WindowOpen} {
+	for _, sum := range []*int64{
+		&pass.DecodeSeqs, &pass.DecodeNew, &pass.DecodeContext, &pass.WindowDecodes, &pass.WindowOpen,
+	} {
 		*sum *= n
 	}
 	pass.Sampled = n
@@ -81,7 +84,10 @@ func (p *Profile) PrefillMs(c *Completion) float64 {
 	fullChunks, restTokens := tokens/p.BatchTokens, tokens%p.BatchTokens
 	var chunkMs, restMs float64
 	if fullChunks > 0 { // the time is about linear in the position, so the middle chunk stands for all
-		chunkMs = p.passMs(p.prefillPass(1, p.BatchTokens, int64(c.CachedTokens)+(fullChunks-1)*p.BatchTokens/2), 1)
+		chunkMs = p.passMs(
+			p.prefillPass(1, p.BatchTokens, int64(c.CachedTokens)+(fullChunks-1)*p.BatchTokens/2),
+			1,
+		)
 	}
 	if restTokens > 0 {
 		restMs = p.passMs(p.prefillPass(1, restTokens, int64(c.CachedTokens)+tokens-restTokens), 1)

@@ -73,7 +73,9 @@ func readSchedule(s Setup) (Policy, error) {
 	}
 
 	maxSize := optional.Or(s.Max, MaxTarget)
-	timeColumn, targetColumn := columnOf(t, "time_ms", "at_ms"), columnOf(t, "target", "instances", "num_instances", "replicas")
+	timeColumn, targetColumn :=
+		columnOf(t, "time_ms", "at_ms"),
+		columnOf(t, "target", "instances", "num_instances", "replicas")
 	var steps Schedule
 	last, lastLine := Step{}, 0
 	for r := range t.Rows() {
@@ -84,7 +86,12 @@ func readSchedule(s Setup) (Policy, error) {
 		step := Step{r.Number(timeColumn), r.Int(targetColumn)}
 		var p setting.Problems
 		checkMs(&p, timeColumn, &step.AtMs, 0)
-		p.Check(step.AtMs >= last.AtMs, timeColumn, step.AtMs, fmt.Sprintf("at least %s, the time of line %d", formatValue(last.AtMs), lastLine))
+		p.Check(
+			step.AtMs >= last.AtMs,
+			timeColumn,
+			step.AtMs,
+			fmt.Sprintf("at least %s, the time of line %d", formatValue(last.AtMs), lastLine),
+		)
 		p.Check(step.Target >= s.Min && step.Target <= maxSize, targetColumn, step.Target,
 			fmt.Sprintf("from %d to %d instances (the pool's min and max)", s.Min, maxSize))
 		failRow(r, p.Err())

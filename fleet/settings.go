@@ -40,13 +40,24 @@ type Settings struct {
 // Defaults returns the default settings.
 func Defaults() Settings {
 	return Settings{
-		Min: 1, IntervalMs: 10_000, CooldownMs: 60_000, Hysteresis: 0.1,
-		TargetUtilization: 0.7, Metric: "auto", WaitingPerInstance: 4, Percentile: 90, Headroom: 0.2, HPA: defaultHPA, Planner: defaultPlanner,
+		Min:                1,
+		IntervalMs:         10_000,
+		CooldownMs:         60_000,
+		Hysteresis:         0.1,
+		TargetUtilization:  0.7,
+		Metric:             "auto",
+		WaitingPerInstance: 4,
+		Percentile:         90,
+		Headroom:           0.2,
+		HPA:                defaultHPA,
+		Planner:            defaultPlanner,
 	}
 }
 
 // Most returns the size up to which a policy other than schedule and hpa may grow a pool of the initial size.
-func (s Settings) Most(initial int) int { return optional.Or(s.Max, max(64, s.Min, initial)) }
+func (s Settings) Most(initial int) int {
+	return optional.Or(s.Max, max(64, s.Min, initial))
+}
 
 // MostUnder is [Settings.Most] for any policy other than schedule.
 func (s Settings) MostUnder(policy string, initial int) int {
@@ -94,8 +105,18 @@ func (s Settings) Validate(policy string) error {
 	invalid.CheckFraction(&p, s.Hysteresis >= 0 && s.Hysteresis < 1, "hysteresis", s.Hysteresis, "from 0 to below 1")
 	invalid.CheckFraction(&p, s.TargetUtilization > 0 && s.TargetUtilization <= 1,
 		"target_utilization", s.TargetUtilization, "above 0 and at most 1")
-	p.Check(s.Metric == "auto" || s.Metric == "occupancy" || s.Metric == "busy", "metric", s.Metric, "auto, occupancy or busy")
-	p.Check(s.WaitingPerInstance > 0 && s.WaitingPerInstance <= 1e12, "waiting_per_instance", s.WaitingPerInstance, "above 0 and at most 1e12")
+	p.Check(
+		s.Metric == "auto" || s.Metric == "occupancy" || s.Metric == "busy",
+		"metric",
+		s.Metric,
+		"auto, occupancy or busy",
+	)
+	p.Check(
+		s.WaitingPerInstance > 0 && s.WaitingPerInstance <= 1e12,
+		"waiting_per_instance",
+		s.WaitingPerInstance,
+		"above 0 and at most 1e12",
+	)
 	p.Check(s.Percentile > 0 && s.Percentile <= 100, "percentile", s.Percentile, "above 0 and at most 100")
 	invalid.CheckFraction(&p, s.Headroom >= 0 && s.Headroom < 1, "headroom", s.Headroom, "from 0 to below 1")
 

@@ -72,7 +72,11 @@ func newSLO(s Setup) (Policy, error) {
 		return nil, policyConflictError("slo", "sla.classes", "that policy sees the latencies of all classes together")
 	}
 
-	policy := &sloPolicy{targetTracker: targetTracker{Setup: s}, loadMargin: newLoadMargin(), loadHistory: []loadIntegral{{}}}
+	policy := &sloPolicy{
+		targetTracker: targetTracker{Setup: s},
+		loadMargin:    newLoadMargin(),
+		loadHistory:   []loadIntegral{{}},
+	}
 	policy.sizeRule = policy.desiredSize
 
 	// A pool that has shrunk too early misses its targets for as long as an instance takes to start. So the cooldown is
@@ -184,7 +188,8 @@ func (o *sloPolicy) slack(c *Completion) (factor, spanMs float64) {
 		// what the other pool leaves of its half. If the other pool alone exceeds the budget, this pool cannot save the
 		// request.
 		budgetMs := float64((goal.boundMs - idleMs) * (1 - o.Headroom))
-		if f := max(budgetMs-otherDelayMs, budgetMs/2) / poolDelayMs; poolDelayMs > 0 && otherDelayMs <= budgetMs && f < factor {
+		if f := max(budgetMs-otherDelayMs, budgetMs/2) / poolDelayMs; poolDelayMs > 0 &&
+			otherDelayMs <= budgetMs && f < factor {
 			factor, spanMs = f, c.E2EMs
 			if goal.knownAtFirstToken {
 				spanMs = latencyMs
@@ -197,7 +202,10 @@ func (o *sloPolicy) slack(c *Completion) (factor, spanMs float64) {
 // recordLoad adds the window to the history of the load.
 func (o *sloPolicy) recordLoad(s *Snapshot) {
 	last := o.loadHistory[len(o.loadHistory)-1]
-	o.loadHistory = append(o.loadHistory, loadIntegral{s.AtMs, last.loadMs + float64(s.Pools[0].demandPerReady()*s.WindowMs)})
+	o.loadHistory = append(o.loadHistory, loadIntegral{
+		s.AtMs,
+		last.loadMs + float64(s.Pools[0].demandPerReady()*s.WindowMs),
+	})
 	for len(o.loadHistory) > 2 && o.loadHistory[0].atMs < s.AtMs-lookbackMs {
 		o.loadHistory = o.loadHistory[1:]
 	}
@@ -208,7 +216,9 @@ func (o *sloPolicy) meanLoad(fromMs, toMs float64) float64 {
 	h := o.loadHistory
 	// end returns the index of the entry that ends the window around a time. A time outside the history gets the first
 	// or the last window.
-	end := func(ms float64) int { return 1 + sort.Search(len(h)-2, func(i int) bool { return h[i+1].atMs >= ms }) }
+	end := func(ms float64) int {
+		return 1 + sort.Search(len(h)-2, func(i int) bool { return h[i+1].atMs >= ms })
+	}
 	from, to := h[end(fromMs)-1], h[end(toMs)]
 	return (to.loadMs - from.loadMs) / (to.atMs - from.atMs)
 }
@@ -217,8 +227,12 @@ func (o *sloPolicy) meanLoad(fromMs, toMs float64) float64 {
 func (o *sloPolicy) Findings() (findings metrics.Findings) {
 	for _, g := range o.goals {
 		if fraction := float64(g.numUnreachable) / float64(g.numRequests); 100*fraction > 100-o.Percentile {
-			findings.Add("target_out_of_reach", "No number of instances reaches %s ≤ %s ms, because %s of the requests take longer on an idle instance (%s ms on average): relax the SLO, or use faster instances.",
-				g.name, human.Short(g.boundMs), human.Percent(fraction), human.Count(g.unreachableSumMs/float64(g.numUnreachable)))
+			findings.Add("target_out_of_reach",
+				"No number of instances reaches %s ≤ %s ms, because %s of the requests take longer on an idle instance (%s ms on average): relax the SLO, or use faster instances.",
+				g.name,
+				human.Short(g.boundMs),
+				human.Percent(fraction),
+				human.Count(g.unreachableSumMs/float64(g.numUnreachable)))
 		}
 	}
 	return findings

@@ -97,7 +97,12 @@ func (p *Pool) Load() Load {
 	l := Load{Waiting: p.Queued}
 	for _, in := range p.Instances {
 		if in.State == Ready {
-			l = Load{l.Waiting + in.Waiting, l.Running + in.Running, l.KVUsage + in.KVUsage, l.Busy + in.Busy}
+			l = Load{
+				l.Waiting + in.Waiting,
+				l.Running + in.Running,
+				l.KVUsage + in.KVUsage,
+				l.Busy + in.Busy,
+			}
 		}
 	}
 	n := float64(max(p.Count(Ready), 1))

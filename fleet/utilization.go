@@ -5,7 +5,9 @@ func init() {
 		Name: "utilization",
 		Doc:  "keep a share of the instances' capacity in use",
 		Keys: trackerKeys("target_utilization", "metric"),
-		New:  func(s Setup) (Policy, error) { return &targetTracker{Setup: s, sizeRule: s.sizeForUtilization}, nil },
+		New: func(s Setup) (Policy, error) {
+			return &targetTracker{Setup: s, sizeRule: s.sizeForUtilization}, nil
+		},
 	})
 }
 
@@ -22,7 +24,8 @@ func (s *Setup) sizeForUtilization(snapshot *Snapshot, currentSize int) int {
 	l, ready := p.Load(), float64(p.Count(Ready))
 	used := l.Busy
 	if s.Metric == "occupancy" {
-		used = max(l.KVUsage, float64(l.Running+l.Waiting)/max(ready*float64(p.MaxSeqs), 1))
+		used = max(l.KVUsage,
+			float64(l.Running+l.Waiting)/max(ready*float64(p.MaxSeqs), 1))
 	}
 
 	pressure := used / s.TargetUtilization

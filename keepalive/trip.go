@@ -77,5 +77,7 @@ func (t *Trip) clientTrace() *httptrace.ClientTrace {
 // immediately with no response. A server that aborts a request takes longer or sends an error.
 func (t *Trip) hitStaleConn() bool {
 	const maxCloseDelayMs = 1000
-	return t.Reused() && math.IsNaN(t.FirstByteMs()) && t.nowMs()-t.connectedAt.ms() < maxCloseDelayMs
+	return t.Reused() &&
+		math.IsNaN(t.FirstByteMs()) &&
+		t.nowMs()-t.connectedAt.ms() < maxCloseDelayMs
 }

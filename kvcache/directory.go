@@ -98,7 +98,14 @@ func (d *Directory) Store(instance int32, hashes []uint64, from, to int32, atMs 
 		state.withdrawnMs = math.Inf(1)
 	}
 
-	d.notify(Change{AtMs: atMs, Instance: instance, Words: hashes, Lo: from, Hi: to, Publish: true})
+	d.notify(Change{
+		AtMs:     atMs,
+		Instance: instance,
+		Words:    hashes,
+		Lo:       from,
+		Hi:       to,
+		Publish:  true,
+	})
 	d.sweep(atMs)
 }
 
@@ -111,7 +118,14 @@ func (d *Directory) Use(instance int32, hashes []uint64, hits, found int32, atMs
 			state := &d.entries[e].data
 			state.publishedMs = atMs
 			state.withdrawnMs = math.Inf(1)
-			d.notify(Change{AtMs: atMs, Instance: instance, Words: hashes, Lo: d.nodes[n].lo, Hi: d.nodes[n].hi, Publish: true})
+			d.notify(Change{
+				AtMs:     atMs,
+				Instance: instance,
+				Words:    hashes,
+				Lo:       d.nodes[n].lo,
+				Hi:       d.nodes[n].hi,
+				Publish:  true,
+			})
 		}
 	}
 
@@ -140,7 +154,14 @@ func (d *Directory) withdrawEntry(n, e int32, atMs float64) {
 	state := &d.entries[e].data
 	state.withdrawnMs = min(state.withdrawnMs, atMs+d.visibility.WithdrawMs)
 	nd := &d.nodes[n]
-	d.notify(Change{AtMs: atMs, Instance: state.instance, Words: nd.hashes, Lo: nd.lo, Hi: nd.hi, GoneMs: state.withdrawnMs})
+	d.notify(Change{
+		AtMs:     atMs,
+		Instance: state.instance,
+		Words:    nd.hashes,
+		Lo:       nd.lo,
+		Hi:       nd.hi,
+		GoneMs:   state.withdrawnMs,
+	})
 
 	if !d.isVisible(state, atMs) {
 		d.dropEntry(n, e)
@@ -182,7 +203,11 @@ func (d *Directory) findEntry(n, instance int32) int32 {
 func (d *Directory) ensureEntry(n, instance int32) *instanceState {
 	e := d.findEntry(n, instance)
 	if e == noIndex {
-		e = d.addEntry(n, instanceState{instance: instance, publishedMs: math.Inf(-1), withdrawnMs: math.Inf(1)})
+		e = d.addEntry(n, instanceState{
+			instance:    instance,
+			publishedMs: math.Inf(-1),
+			withdrawnMs: math.Inf(1),
+		})
 	}
 	return &d.entries[e].data
 }
@@ -273,7 +298,7 @@ func (d *Directory) tryMerge(parent, child int32) bool {
 		state.deviceHasStates = false
 		state.stateBlocks = 0
 		// The entries must be equal, and host copies must be neighbours in the LRU order.
-		if state != d.entries[low].data || state.onHost && d.entries[high].newer != low {
+		if state != d.entries[low].data || (state.onHost && d.entries[high].newer != low) {
 			return false
 		}
 	}

@@ -132,7 +132,8 @@ func (d *Directory) Find(dst []Source, f *Finder, hashes []uint64, from, limit i
 		numRanges := 0
 		source := Source{From: ranges[i].lo}
 		if d.inHost(ranges[i].node, f) {
-			for source.Host = true; i+numRanges < len(ranges) && d.inHost(ranges[i+numRanges].node, f); numRanges++ {
+			for source.Host = true; i+numRanges < len(ranges) &&
+				d.inHost(ranges[i+numRanges].node, f); numRanges++ {
 				source.Blocks = ranges[i+numRanges].hi - source.From
 			}
 		} else if f.Remote {
@@ -174,9 +175,9 @@ func (d *Directory) bestOwner(ranges []nodeRange, f *Finder, atMs float64) (best
 
 		n := d.rangesHeldBy(ranges, owner, f, atMs)
 		backlog := f.Backlog(owner)
-		winsTie := backlog < bestBacklog || backlog == bestBacklog && owner < best
+		winsTie := backlog < bestBacklog || (backlog == bestBacklog && owner < best)
 		ties := n > 0 && n == maxRanges
-		if n > maxRanges || ties && winsTie {
+		if n > maxRanges || (ties && winsTie) {
 			best = owner
 			maxRanges = n
 			bestBacklog = backlog
@@ -189,7 +190,9 @@ func (d *Directory) bestOwner(ranges []nodeRange, f *Finder, atMs float64) (best
 func (d *Directory) rangesHeldBy(pieces []nodeRange, owner int32, f *Finder, atMs float64) int {
 	for i, part := range pieces {
 		e := d.findEntry(part.node, owner)
-		if e == noIndex || !d.isVisible(&d.entries[e].data, atMs) || d.inHost(part.node, f) {
+		if e == noIndex ||
+			!d.isVisible(&d.entries[e].data, atMs) ||
+			d.inHost(part.node, f) {
 			return i
 		}
 	}

@@ -34,7 +34,7 @@ func (d *Directory) Arrived(instance int32, hashes []uint64, s Source, sinceMs f
 		}
 
 		next = part.hi
-		if !resumable || state.deviceHasStates && next == d.nodes[part.node].hi { // states lie only at the end of a node
+		if !resumable || (state.deviceHasStates && next == d.nodes[part.node].hi) { // states lie only at the end of a node
 			blocks = next - s.From
 		}
 	}

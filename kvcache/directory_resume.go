@@ -50,8 +50,8 @@ func (d *Directory) Resumable(sources []Source, instance int32, hashes []uint64)
 		for i := len(ranges) - 1; i >= 0; i-- {
 			part := ranges[i]
 			state := &d.entries[d.findEntry(part.node, holder)].data
-			hasStates := state.stateBlocks > 0 || !s.Host && state.deviceHasStates // in host memory, or on a remote device
-			if part.hi == d.nodes[part.node].hi && hasStates {                     // states lie only at the end of a node
+			hasStates := state.stateBlocks > 0 || (!s.Host && state.deviceHasStates) // in host memory, or on a remote device
+			if part.hi == d.nodes[part.node].hi && hasStates {                       // states lie only at the end of a node
 				s.Blocks = part.hi - s.From
 				return sources
 			}

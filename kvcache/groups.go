@@ -79,7 +79,13 @@ func NewGroups(pool *Pool, rules GroupRules) *Groups {
 
 	for i, group := range rules.Groups {
 		full := !group.State && group.Window == 0
-		spec := groupSpec{blockSize: group.BlockSize, numGroups: 1, isState: group.State, lookbackTokens: group.Window - 1, isFullAttention: full}
+		spec := groupSpec{
+			blockSize:       group.BlockSize,
+			numGroups:       1,
+			isState:         group.State,
+			lookbackTokens:  group.Window - 1,
+			isFullAttention: full,
+		}
 		if !spec.isFullAttention && i > 0 && group == rules.Groups[i-1] {
 			g.specs[len(g.specs)-1].numGroups++
 			continue
@@ -105,7 +111,10 @@ func NewGroups(pool *Pool, rules GroupRules) *Groups {
 
 	// The low bits of a copy's number must fit the groups of the largest spec.
 	for i := range g.specs {
-		g.resumeCache.groupBits = max(g.resumeCache.groupBits, bits.Len(uint(g.specs[i].numGroups-1)))
+		g.resumeCache.groupBits = max(
+			g.resumeCache.groupBits,
+			bits.Len(uint(g.specs[i].numGroups-1)),
+		)
 	}
 	g.resumeCache.grow()
 

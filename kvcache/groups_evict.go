@@ -207,7 +207,9 @@ func (g *Groups) supersedeState(spec *groupSpec, origin, tip, junction uint64) {
 
 		// Forget the evicted states once the map outgrows the pool. The 1 is vLLM's null block.
 		if len(lineage) > int(g.pool.size)+1 {
-			maps.DeleteFunc(lineage, func(key, _ uint64) bool { return g.resumeCache.oldestCopy(key, group) == noIndex })
+			maps.DeleteFunc(lineage, func(key, _ uint64) bool {
+				return g.resumeCache.oldestCopy(key, group) == noIndex
+			})
 		}
 	}
 }
@@ -218,5 +220,6 @@ func (g *Groups) deprioritize(c int32) {
 		return
 	}
 	g.resumeCache.refs[c] = 1 // take a reference, and release it into the other queue
-	g.queueForEviction(deprioritizedQueue, g.evictableQueues[deprioritizedQueue].release([]int32{c}, 1, g.resumeCache.refs, g.newMark()))
+	g.queueForEviction(deprioritizedQueue, g.evictableQueues[deprioritizedQueue].release(
+		[]int32{c}, 1, g.resumeCache.refs, g.newMark()))
 }

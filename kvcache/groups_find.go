@@ -34,7 +34,7 @@ func (g *Groups) Find(t *Table, limit int) GroupHit {
 	}
 
 	result := g.resetToHit(t, hit)
-	result.Growing = growing || g.Retention != 0 && g.numGrowingTables > 0 // decodes also cache periodic resume points
+	result.Growing = growing || (g.Retention != 0 && g.numGrowingTables > 0) // decodes also cache periodic resume points
 
 	// Add the blocks of the windows and states that a request needs at the end of the hit.
 	for i := range g.specs {
@@ -48,7 +48,8 @@ func (g *Groups) Find(t *Table, limit int) GroupHit {
 			var stack [8]int32
 			for _, c := range g.resumeCache.appendOldest(stack[:0], spec.entryKey(t, lo), spec.numGroups) {
 				// A state that this step has registered is not computed yet.
-				result.Fresh = result.Fresh || spec.isState && g.resumeCache.sets[c>>g.resumeCache.groupBits].step == g.step
+				result.Fresh = result.Fresh ||
+					(spec.isState && g.resumeCache.sets[c>>g.resumeCache.groupBits].step == g.step)
 				result.Blocks++
 				if g.resumeCache.refs[c] < 0 { // evictable
 					result.Idle++

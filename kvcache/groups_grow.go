@@ -43,7 +43,8 @@ func (g *Groups) Cut(t *Table, c Chunk, knownTokens, maxChunk int) int {
 // demandPerGroup returns how many new blocks a chunk takes in each group of a spec.
 func (g *Groups) demandPerGroup(spec *groupSpec, t *Table, row *tableRow, c Chunk) int {
 	if !spec.isState {
-		return max(0, ceilDiv(min(c.End+g.Lookahead, g.MaxLen), spec.blockSize)-row.numEntries)
+		return max(0, ceilDiv(min(c.End+g.Lookahead, g.MaxLen), spec.blockSize)-
+			row.numEntries)
 	}
 
 	maxBlocks := 1 + min(1, g.checkpointPosition(spec, t, c)) // the running state, and a checkpoint if there is one
@@ -71,7 +72,8 @@ func (g *Groups) WholeDemand(t *Table, c Chunk) (n int) {
 		case spec.isState:
 			n += spec.numGroups * g.demandPerGroup(spec, t, row, c)
 		default:
-			n += spec.numGroups * max(0, min(ceilDiv(c.End, spec.blockSize), g.maxWindowBlocks(spec, g.MaxLen))-row.numEntries)
+			n += spec.numGroups * max(0,
+				min(ceilDiv(c.End, spec.blockSize), g.maxWindowBlocks(spec, g.MaxLen))-row.numEntries)
 		}
 	}
 	return n
@@ -222,7 +224,9 @@ func (g *Groups) registerResumable(specIndex int, t *Table, upTo int) {
 
 	for _, s := range row.heldRanges {
 		for i := max(s.lo, from); i < min(s.hi, upTo); i++ {
-			atPoint := slices.ContainsFunc(points[:], func(p entryRange) bool { return p.lo <= i && i < p.hi })
+			atPoint := slices.ContainsFunc(points[:], func(p entryRange) bool {
+				return p.lo <= i && i < p.hi
+			})
 			if !atPoint && !g.periodicPointNeeds(spec, i) {
 				continue
 			}
@@ -261,11 +265,18 @@ func (g *Groups) Release(t *Table, settled, hashable int, finished bool) {
 		}
 
 		decodeEntry := g.decodeStateEntry(spec, t, settled)
-		if row.hasBlock(decodeEntry) && !slices.Contains(row.cachedEntries, decodeEntry) && (decodeEntry+1)*spec.blockSize <= hashable {
+		if row.hasBlock(decodeEntry) &&
+			!slices.Contains(row.cachedEntries, decodeEntry) &&
+			(decodeEntry+1)*spec.blockSize <= hashable {
 			g.cacheEntry(i, t, decodeEntry)
 		}
 		if finished && spec.isState && g.cachesStates {
-			g.supersedeState(spec, spec.keyAt(t, row.hitPos), spec.keyAt(t, row.lastCachedPos), spec.keyAt(t, t.junction))
+			g.supersedeState(
+				spec,
+				spec.keyAt(t, row.hitPos),
+				spec.keyAt(t, row.lastCachedPos),
+				spec.keyAt(t, t.junction),
+			)
 		}
 
 		g.dropDetached(spec, t)

@@ -22,7 +22,9 @@ type copySet struct {
 	step       int   // the step that registered it; a state cannot be hit in that step
 }
 
-func (r *resumeBlocks) bucket(key uint64) *int32 { return &r.buckets[int(key>>32)&(len(r.buckets)-1)] }
+func (r *resumeBlocks) bucket(key uint64) *int32 {
+	return &r.buckets[int(key>>32)&(len(r.buckets)-1)]
+}
 
 // add registers a set, each of whose copies has one reference, and returns the number of its first copy.
 func (r *resumeBlocks) add(key uint64, groups int) int32 {
@@ -183,7 +185,9 @@ func (g *Groups) cacheEntry(specIndex int, t *Table, i int) (set int32) {
 		row.cachedEntries[pos] = row.cachedEntries[pos-1]
 		row.cachedEntries[pos-1] = i
 		for k := pos * spec.numGroups; k < (pos+1)*spec.numGroups; k++ {
-			row.copyNumbers[k-spec.numGroups], row.copyNumbers[k] = row.copyNumbers[k], row.copyNumbers[k-spec.numGroups]
+			row.copyNumbers[k-spec.numGroups], row.copyNumbers[k] =
+				row.copyNumbers[k],
+				row.copyNumbers[k-spec.numGroups]
 		}
 	}
 	return set

@@ -42,7 +42,14 @@ type entryRange struct{ lo, hi int }
 // reach. public counts the leading hashes that routers and cache tiers may learn of, and prompt the tokens of the
 // prompt. grows means that others may look up what the request generates.
 func (g *Groups) Open(t *Table, hashes []uint64, public, prompt int, grows bool) {
-	*t = Table{hashes: hashes, numPublicHashes: public, prefixHashes: t.prefixHashes[:0], promptTokens: prompt, sharesOutput: grows, rows: t.rows}
+	*t = Table{
+		hashes:          hashes,
+		numPublicHashes: public,
+		prefixHashes:    t.prefixHashes[:0],
+		promptTokens:    prompt,
+		sharesOutput:    grows,
+		rows:            t.rows,
+	}
 	if t.rows == nil {
 		t.rows = make([]tableRow, len(g.specs))
 	}
@@ -58,7 +65,7 @@ func (g *Groups) Open(t *Table, hashes []uint64, public, prompt int, grows bool)
 // Retains reports whether the pool may refer to the hashes of a table after its request has left.
 func (g *Groups) Retains() bool {
 	// With one hash per block, the tree uses the table's own hashes; see groupHashes.
-	return g.hasWatcher() || g.firstFullSpec >= 0 && g.specs[g.firstFullSpec].hashesPerBlock == 1
+	return g.hasWatcher() || (g.firstFullSpec >= 0 && g.specs[g.firstFullSpec].hashesPerBlock == 1)
 }
 
 // groupHashes returns one hash for each block of a full group. All full groups share the pool's tree, so each adds its
@@ -131,7 +138,14 @@ func (t *Table) hashPrefixes(n int) {
 // startAtHit resets the row for a request whose hit has the given number of entries. The row holds no block yet.
 func (r *tableRow) startAtHit(length int) {
 	r.keepStorage()
-	*r = tableRow{numEntries: length, nextToRegister: length, lease: r.lease, heldRanges: r.heldRanges[:0], cachedEntries: r.cachedStorage[:0], copyNumbers: r.copiesStorage[:0]}
+	*r = tableRow{
+		numEntries:     length,
+		nextToRegister: length,
+		lease:          r.lease,
+		heldRanges:     r.heldRanges[:0],
+		cachedEntries:  r.cachedStorage[:0],
+		copyNumbers:    r.copiesStorage[:0],
+	}
 }
 
 // keepStorage remembers the largest storage that the row has had.

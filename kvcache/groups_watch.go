@@ -52,7 +52,10 @@ func (g *Groups) News() []News { return g.watcher.news }
 // noteBlocks adds entries [lo, hi) of the watched spec to the news.
 func (g *Groups) noteBlocks(spec *groupSpec, t *Table, lo, hi int) {
 	w := &g.watcher
-	n := News{Lo: int32(lo * spec.hashesPerBlock), Hi: int32(min(hi*spec.hashesPerBlock, t.numPublicHashes))}
+	n := News{
+		Lo: int32(lo * spec.hashesPerBlock),
+		Hi: int32(min(hi*spec.hashesPerBlock, t.numPublicHashes)),
+	}
 	switch {
 	case n.Lo >= n.Hi:
 	case len(w.news) > 0 && w.news[0].Resumes: // blocks go before resume points
@@ -75,7 +78,8 @@ func (g *Groups) noteResumable(specIndex int, t *Table, i int, set int32, resume
 	case specIndex != g.firstNonFullSpec || int(end) > t.numPublicHashes: // not reported
 	case g.firstFullSpec < 0: // this spec is the watched one
 		g.noteBlocks(spec, t, i, i+1)
-		w.blocksBySet = append(w.blocksBySet, make([]watchedBlock, len(g.resumeCache.sets)-len(w.blocksBySet))...)
+		w.blocksBySet = append(w.blocksBySet,
+			make([]watchedBlock, len(g.resumeCache.sets)-len(w.blocksBySet))...)
 		w.blocksBySet[set] = watchedBlock{t.hashes[:t.numPublicHashes], end - int32(spec.hashesPerBlock), end}
 	case resumes:
 		w.news = append(w.news, News{end - 1, end, true})

@@ -118,7 +118,14 @@ func (d *Directory) Put(instance int32, hashes []uint64, from, to int32, atMs fl
 			state := d.ensureEntry(copiedNode, instance)
 			state.publishedMs = atMs
 			state.withdrawnMs = math.Inf(1)
-			d.notify(Change{AtMs: atMs, Instance: instance, Words: hashes, Lo: to, Hi: d.nodes[copiedNode].hi, Publish: true})
+			d.notify(Change{
+				AtMs:     atMs,
+				Instance: instance,
+				Words:    hashes,
+				Lo:       to,
+				Hi:       d.nodes[copiedNode].hi,
+				Publish:  true,
+			})
 		}
 
 		// The part that did not fit needs no entry.

@@ -77,7 +77,9 @@ func (p *Pool) Available() int32 { return p.size - p.active }
 
 // Watch sets a callback for content whose last copy is evicted. It receives the step whose
 // allocation caused the eviction; see [Pool.At].
-func (p *Pool) Watch(evicted func(hashes []uint64, lo, hi int32, step int)) { p.onEvict = evicted }
+func (p *Pool) Watch(evicted func(hashes []uint64, lo, hi int32, step int)) {
+	p.onEvict = evicted
+}
 
 // At sets the step, or forward pass, of subsequent allocations and registrations. A caller that registers blocks late
 // may go back to an earlier step. The deferred evictions of later steps then take those blocks into account.
@@ -190,7 +192,10 @@ func (p *Pool) Take(l *Lease, h Hit, newBlocks int32) {
 func (p *Pool) heldBySameLeases(parent, child int32) bool {
 	a := &p.entries[p.nodes[parent].firstEntry]
 	b := &p.entries[p.nodes[child].firstEntry]
-	return p.nodes[parent].numChildren == 1 && a.next == noIndex && b.next == noIndex && a.data.refs == b.data.refs
+	return p.nodes[parent].numChildren == 1 &&
+		a.next == noIndex &&
+		b.next == noIndex &&
+		a.data.refs == b.data.refs
 }
 
 // Grow allocates n more blocks for existing leases, whose holders track their own counts. It panics

@@ -197,7 +197,11 @@ func (t *Radix) Refresh(c *Content, limit int, b *Bookmark) {
 		if end < n.to {
 			n = t.split(n, end)
 		}
-		*b = Bookmark{node: n, salt: n.salt, nextPageHash: c.Hash(end, min(end+t.pageSize, limit))}
+		*b = Bookmark{
+			node:         n,
+			salt:         n.salt,
+			nextPageHash: c.Hash(end, min(end+t.pageSize, limit)),
+		}
 	}
 	t.touchMatch(n)
 }
@@ -220,7 +224,9 @@ func (t *Radix) lockPath(c *Claim, tip *Prefix) {
 }
 
 // Missing returns the extra capacity that c needs to hold the given number of tokens.
-func (t *Radix) Missing(c *Claim, tokens int) int { return max(0, t.Up(tokens)-c.heldTokens) }
+func (t *Radix) Missing(c *Claim, tokens int) int {
+	return max(0, t.Up(tokens)-c.heldTokens)
+}
 
 // Grow gives c the pages that it is missing. It panics unless they are free.
 func (t *Radix) Grow(c *Claim, tokens int) {
@@ -231,7 +237,7 @@ func (t *Radix) Grow(c *Claim, tokens int) {
 
 	c.heldTokens += n
 	t.freeTokens -= n
-	if t.freeTokens < 0 || t.hasWindows && t.sidePool.free < 0 {
+	if t.freeTokens < 0 || (t.hasWindows && t.sidePool.free < 0) {
 		panic("kvcache: not enough free pages")
 	}
 }
@@ -381,7 +387,8 @@ func (t *Radix) matchChild(parent *Prefix, c *Content, limit int) (next *Prefix,
 	if next == nil {
 		return nil, parent.to
 	}
-	return next, t.Down(c.Mismatch(&next.content.Runs, parent.to+t.pageSize, min(next.to, limit)))
+	return next, t.Down(c.Mismatch(
+		&next.content.Runs, parent.to+t.pageSize, min(next.to, limit)))
 }
 
 // childKey returns the key in children of the node with which c would go on after parent.

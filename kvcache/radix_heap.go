@@ -12,7 +12,7 @@ type victim struct {
 }
 
 func (a *victim) before(b *victim) bool {
-	return a.major < b.major || a.major == b.major && a.minor < b.minor
+	return a.major < b.major || (a.major == b.major && a.minor < b.minor)
 }
 
 // set adds or moves v if it belongs in the heap, and otherwise removes it.

@@ -114,7 +114,8 @@ func (t *Radix) lockSideData(c *Claim, tip *Prefix) {
 
 	c.side.anchor = tip
 	c.side.lockedFrom = tip.to
-	for n := tip; n != &t.root && n.to > tip.to-t.sidePool.lookbackTokens(); n = n.parent {
+	for n := tip; n != &t.root &&
+		n.to > tip.to-t.sidePool.lookbackTokens(); n = n.parent {
 		t.sidePool.addLock(n, 1)
 		c.side.lockedFrom = n.from
 	}

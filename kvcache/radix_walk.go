@@ -27,7 +27,9 @@ func (t *Radix) HeaviestFirst(tips []*Prefix) []int {
 	order := make([]int, 0, len(tips))
 	var walk func(n *Prefix)
 	walk = func(n *Prefix) {
-		slices.SortFunc(children[n], func(a, b *Prefix) int { return cmp.Or(weight[b]-weight[a], a.createdAt-b.createdAt) })
+		slices.SortFunc(children[n], func(a, b *Prefix) int {
+			return cmp.Or(weight[b]-weight[a], a.createdAt-b.createdAt)
+		})
 		for _, child := range children[n] {
 			walk(child)
 		}

@@ -95,7 +95,14 @@ func (t *prefixTree[E]) matchChild(parent int32, hashes []uint64, limit int32) (
 
 // addNode adds blocks [lo, hi) of hashes as a child of parent.
 func (t *prefixTree[E]) addNode(parent int32, hashes []uint64, lo, hi int32) int32 {
-	n := t.newNode(node{hashes: hashes, firstHash: t.hashAt(hashes, lo), parent: parent, lo: lo, hi: hi, firstEntry: noIndex})
+	n := t.newNode(node{
+		hashes:     hashes,
+		firstHash:  t.hashAt(hashes, lo),
+		parent:     parent,
+		lo:         lo,
+		hi:         hi,
+		firstEntry: noIndex,
+	})
 	if t.trimsHashes {
 		t.nodes[n].hashes = slices.Clone(hashes[lo:hi])
 	}
@@ -130,7 +137,15 @@ func (t *prefixTree[E]) newNode(nd node) int32 {
 func (t *prefixTree[E]) split(n, m int32, onDuplicate func(high, low int32)) int32 {
 	low := t.newNode(node{})
 	high := &t.nodes[n]
-	t.nodes[low] = node{hashes: high.hashes, firstHash: high.firstHash, parent: high.parent, lo: high.lo, hi: m, firstEntry: noIndex, numChildren: 1}
+	t.nodes[low] = node{
+		hashes:      high.hashes,
+		firstHash:   high.firstHash,
+		parent:      high.parent,
+		lo:          high.lo,
+		hi:          m,
+		firstEntry:  noIndex,
+		numChildren: 1,
+	}
 	t.replaceChild(n, low) // low takes n's place in the table of children
 
 	restOffset := m // where the rest begins in high.hashes

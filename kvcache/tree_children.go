@@ -55,7 +55,9 @@ func (t *prefixTree[E]) insertChild(n int32) {
 }
 
 // replaceChild points the slot of node n to node m, which has the same key.
-func (t *prefixTree[E]) replaceChild(n, m int32) { t.childIndex.slots[t.slotOf(n)].node = m }
+func (t *prefixTree[E]) replaceChild(n, m int32) {
+	t.childIndex.slots[t.slotOf(n)].node = m
+}
 
 // removeChild deletes node n, whose key must be unchanged since its insertion.
 func (t *prefixTree[E]) removeChild(n int32) {

@@ -55,13 +55,15 @@ func (e *Experts) Validate() error {
 	}
 
 	var problems setting.Problems
-	problems.Check(e.Listed() || slices.Contains([]string{"", "linear", "round_robin", "hot", "balanced"}, e.Placement),
+	problems.Check(e.Listed() ||
+		slices.Contains([]string{"", "linear", "round_robin", "hot", "balanced"}, e.Placement),
 		"placement", e.Placement, "linear, round_robin, hot, balanced or a .json file")
 	placement := usererr.Sibling("placement")
 
 	problems.Check(e.Redundant >= 0, "redundant", e.Redundant, "at least 0")
 	if e.Redundant > 0 && e.Placement != "balanced" {
-		unbalanced := usererr.Needs(usererr.This, "the placement balanced").Remedy("Add %s, or remove the setting.", placement.To("balanced"))
+		unbalanced := usererr.Needs(usererr.This, "the placement balanced").
+			Remedy("Add %s, or remove the setting.", placement.To("balanced"))
 		problems.Add(invalid.Setting("redundant", e.Redundant, unbalanced))
 	}
 
@@ -72,6 +74,8 @@ func (e *Experts) Validate() error {
 		problems.Add(invalid.Setting("in_host", e.InHost, conflict))
 	}
 
-	problems.Check(e.HostGBps == 0 || (e.HostGBps >= 1e-3 && isFiniteNonNegative(e.HostGBps)), "host_gbps", e.HostGBps, "finite and at least 0.001 GB/s")
+	problems.Check(e.HostGBps == 0 || (e.HostGBps >= 1e-3 && isFiniteNonNegative(e.HostGBps)),
+		"host_gbps", e.HostGBps,
+		"finite and at least 0.001 GB/s")
 	return problems.Err()
 }

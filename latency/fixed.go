@@ -25,7 +25,8 @@ func init() {
 // validateFixedMs records a problem if the time is missing or out of range.
 func validateFixedMs(problems *setting.Problems, key string, ms *float64) {
 	if ms == nil {
-		missing := usererr.Needs("the latency model fixed", usererr.This).Remedy("Add a time in ms, such as %s.", usererr.This.To(10))
+		missing := usererr.Needs("the latency model fixed", usererr.This).
+			Remedy("Add a time in ms, such as %s.", usererr.This.To(10))
 		problems.Add(invalid.Setting(key, "not set", missing))
 		return
 	}

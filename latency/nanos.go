@@ -86,7 +86,7 @@ func divideAndRound(ms, ratio float64) (float64, error) {
 		return 0, err
 	}
 
-	if ratio > 0 && ratio != 1 || seconds >= roundTripLimit {
+	if (ratio > 0 && ratio != 1) || seconds >= roundTripLimit {
 		seconds, err = rescale(seconds, ratio)
 		if err != nil {
 			return 0, err

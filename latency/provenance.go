@@ -21,8 +21,14 @@ func (p Provenance) String() string { return provenanceNames[p] }
 
 // Phrase says in plain words where a time comes from.
 func (p Provenance) Phrase() string {
-	return [Provenances]string{"is measured", "is interpolated between measurements", "is extrapolated from the nearest measurement",
-		"comes from formulas for this GPU's kernels", "comes from formulas for a similar GPU or format", "lies beyond what was measured"}[p]
+	return [Provenances]string{
+		"is measured",
+		"is interpolated between measurements",
+		"is extrapolated from the nearest measurement",
+		"comes from formulas for this GPU's kernels",
+		"comes from formulas for a similar GPU or format",
+		"lies beyond what was measured",
+	}[p]
 }
 
 // MarshalText writes the name.

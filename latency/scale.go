@@ -14,8 +14,11 @@ import (
 // non-finite price is an error.
 func Scale(m Model, speedup, decodeSpeedup float64) (Model, error) {
 	s := &scaledModel{raw: m, prefillSpeedup: speedup, decodeSpeedup: speedup * decodeSpeedup}
-	if !isFiniteNonNegative(s.prefillSpeedup) || !isFiniteNonNegative(s.decodeSpeedup) || !isFiniteNonNegative(decodeSpeedup) {
-		return nil, usererr.New("the speed-up %v, the decode speed-up %v and their product must be %s", speedup, decodeSpeedup, wantFiniteNonNegative)
+	if !isFiniteNonNegative(s.prefillSpeedup) ||
+		!isFiniteNonNegative(s.decodeSpeedup) ||
+		!isFiniteNonNegative(decodeSpeedup) {
+		return nil, usererr.New("the speed-up %v, the decode speed-up %v and their product must be %s",
+			speedup, decodeSpeedup, wantFiniteNonNegative)
 	}
 
 	s.name = fmt.Sprintf("%s (speedup %v)", m.Name(), speedup)

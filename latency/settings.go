@@ -85,17 +85,37 @@ func (s Settings) Validate() error {
 		problems.Check(*ms >= 0 && *ms <= 1e6, "image_ms", *ms, "from 0 to 1,000,000 ms")
 	}
 
-	problems.Check(slices.Contains([]string{"", "float32", "float16", "bfloat16"}, s.StateCache), "mamba_ssm_cache_dtype", s.StateCache, "float32, float16 or bfloat16")
-	problems.Check(slices.Contains([]string{"", "weights", "data"}, s.EncoderMode), "mm_encoder_tp_mode", s.EncoderMode, "weights or data")
-	problems.Check(slices.Contains([]string{"", "cpu", "cuda_ipc", "cuda_vmm"}, s.FeatureTransport), "mm_feature_transport", s.FeatureTransport, "cpu, cuda_ipc or cuda_vmm")
+	problems.Check(
+		slices.Contains([]string{"", "float32", "float16", "bfloat16"}, s.StateCache),
+		"mamba_ssm_cache_dtype",
+		s.StateCache,
+		"float32, float16 or bfloat16",
+	)
+	problems.Check(
+		slices.Contains([]string{"", "weights", "data"}, s.EncoderMode),
+		"mm_encoder_tp_mode",
+		s.EncoderMode,
+		"weights or data",
+	)
+	problems.Check(
+		slices.Contains([]string{"", "cpu", "cuda_ipc", "cuda_vmm"}, s.FeatureTransport),
+		"mm_feature_transport",
+		s.FeatureTransport,
+		"cpu, cuda_ipc or cuda_vmm",
+	)
 
 	// Two valid speed-ups can still have a product that is out of range.
 	if product := s.Speedup * s.DecodeSpeedup; !isSpeedup(product) && problems.Err() == nil {
 		subject := usererr.Words("the product of %s and %s", usererr.This, usererr.Sibling("speedup"))
-		problems.Add(invalid.Setting("decode_speedup", s.DecodeSpeedup, usererr.Invalid(subject, usererr.Words("%.6g", product), wantSpeedup)))
+		problems.Add(invalid.Setting(
+			"decode_speedup",
+			s.DecodeSpeedup,
+			usererr.Invalid(subject, usererr.Words("%.6g", product), wantSpeedup),
+		))
 	}
 
-	problems.Check(s.Positions >= 0 && s.Positions <= math.MaxInt32, "max_position_embeddings", s.Positions, "from 0 to 2,147,483,647 tokens")
+	problems.Check(s.Positions >= 0 && s.Positions <= math.MaxInt32, "max_position_embeddings", s.Positions,
+		"from 0 to 2,147,483,647 tokens")
 	problems.Check(s.CheckpointBytes >= 0, "checkpoint_bytes", s.CheckpointBytes, "at least 0")
 
 	kind, known := kindsByName[s.Model]
@@ -125,7 +145,9 @@ func (s *Settings) Front(m Model) float64 {
 
 // unusedKeyError is the message for a key that the latency model does not use.
 func (s Settings) unusedKeyError(key string) *usererr.Error {
-	acceptingModels := lists.Filter(Names(), func(name string) bool { return slices.Contains(kindsByName[name].Keys, key) })
+	acceptingModels := lists.Filter(Names(), func(name string) bool {
+		return slices.Contains(kindsByName[name].Keys, key)
+	})
 	unused := usererr.New("%s does not apply to the latency model %s", usererr.This, s.Model)
 	lacksHardware := s.Model == Defaults().Model && s.GPU == "" && s.ModelName == ""
 
@@ -142,13 +164,27 @@ func (s Settings) unusedKeyError(key string) *usererr.Error {
 // optionalKeys lists the model-specific settings.
 func (s Settings) optionalKeys() []optionalKey {
 	return []optionalKey{
-		{"prefill_ms", s.PrefillMs != nil}, {"decode_ms", s.DecodeMs != nil},
-		{"gpu", s.GPU != ""}, {"model_name", s.ModelName != ""}, {"weights", s.Weights != ""}, {"kv_cache_dtype", s.KVCache != ""},
-		{"pipeline_parallel_size", s.Pipeline != 0}, {"expert_parallel_size", s.ExpertGPUs != 0}, {"routing", s.Routing != ""},
-		{"enable_expert_parallel", s.AllExpertGPUs}, {"engine", s.Engine != ""}, {"calibration", s.Calibration != ""}, {"kernels", s.Kernels != ""},
-		{"path", s.Path != ""}, {"outside", s.Outside != ""}, {"experts", s.Experts != nil},
-		{"all2all_backend", s.AllToAll != ""}, {"two_batch_overlap", s.TwoBatches},
-		{"max_cudagraph_capture_size", s.GraphTokens != nil}, {"moe_backend", s.MoEBackend != ""}, {"linear_backend", s.LinearBackend != ""},
+		{"prefill_ms", s.PrefillMs != nil},
+		{"decode_ms", s.DecodeMs != nil},
+		{"gpu", s.GPU != ""},
+		{"model_name", s.ModelName != ""},
+		{"weights", s.Weights != ""},
+		{"kv_cache_dtype", s.KVCache != ""},
+		{"pipeline_parallel_size", s.Pipeline != 0},
+		{"expert_parallel_size", s.ExpertGPUs != 0},
+		{"routing", s.Routing != ""},
+		{"enable_expert_parallel", s.AllExpertGPUs},
+		{"engine", s.Engine != ""},
+		{"calibration", s.Calibration != ""},
+		{"kernels", s.Kernels != ""},
+		{"path", s.Path != ""},
+		{"outside", s.Outside != ""},
+		{"experts", s.Experts != nil},
+		{"all2all_backend", s.AllToAll != ""},
+		{"two_batch_overlap", s.TwoBatches},
+		{"max_cudagraph_capture_size", s.GraphTokens != nil},
+		{"moe_backend", s.MoEBackend != ""},
+		{"linear_backend", s.LinearBackend != ""},
 		{"max_prefill_cudagraph_size", s.PromptGraphTokens != nil},
 	}
 }
@@ -174,7 +210,7 @@ const (
 
 func isTime(v float64) bool { return v >= 0 && v <= maxTime }
 
-func isSpeedup(v float64) bool { return v == 0 || v >= minSpeedup && v <= maxTime }
+func isSpeedup(v float64) bool { return v == 0 || (v >= minSpeedup && v <= maxTime) }
 
 // Deployment holds the engine settings that a model may need.
 type Deployment struct {

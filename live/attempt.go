@@ -68,11 +68,15 @@ func (l *eventLoop) startAttempt(call *activeCall) {
 	go func() {
 		<-call.payload.ready
 		if call.payload.err != nil {
-			l.events <- func() { l.failRun(fmt.Errorf("call %s: %w", call.node.ID, call.payload.err), call) }
+			l.events <- func() {
+				l.failRun(fmt.Errorf("call %s: %w", call.node.ID, call.payload.err), call)
+			}
 			return
 		}
 
-		request.Body, request.Most = call.payload.bodies[call.targetIndex], force.Most(mode, call.payload.call)
+		request.Body, request.Most =
+			call.payload.bodies[call.targetIndex],
+			force.Most(mode, call.payload.call)
 		for _, member := range call.extraFields {
 			request.Body = member.AddTo(request.Body)
 		}
@@ -122,16 +126,25 @@ func (l *eventLoop) attemptEnded(call *activeCall, answer *wire.Answer) {
 // network failures that occurred before the first token.
 func (l *eventLoop) scheduleRetry(call *activeCall, answer *wire.Answer) bool {
 	failure := answer.Failure
-	transient := failure.Kind == metrics.Unreachable || failure.Kind == metrics.ServerError || failure.Status == http.StatusTooManyRequests
+	transient := failure.Kind == metrics.Unreachable ||
+		failure.Kind == metrics.ServerError ||
+		failure.Status == http.StatusTooManyRequests
 	if int(call.attempts) > l.Retries || !transient || len(answer.Chunks) > 0 || l.stopReason != "" {
 		return false
 	}
 	if maxWait := msToDuration(l.MaxRetryWaitMs); maxWait > 0 && failure.RetryAfter > maxWait {
-		failure.Detail += fmt.Sprintf(" (the server asks to retry after %.0f s; --max-retry-wait is %v)", failure.RetryAfter.Seconds(), maxWait)
+		failure.Detail += fmt.Sprintf(" (the server asks to retry after %.0f s; --max-retry-wait is %v)",
+			failure.RetryAfter.Seconds(), maxWait)
 		return false
 	}
 
-	call.failures = append(call.failures, failedAttempt{number(answer.SendMs), number(answer.LastByteMs), failure.Kind, failure.Status, failure.Detail})
+	call.failures = append(call.failures, failedAttempt{
+		number(answer.SendMs),
+		number(answer.LastByteMs),
+		failure.Kind,
+		failure.Status,
+		failure.Detail,
+	})
 
 	// Back off exponentially, but wait at least as long as the server asks.
 	waitMs := math.Ldexp(l.RetryDelayMs, int(min(call.attempts-1, 20)))

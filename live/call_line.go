@@ -62,7 +62,9 @@ func (c *chunkList) UnmarshalJSON(text []byte) error {
 }
 
 // appendNumber appends the shortest text that reads back to the same float64.
-func appendNumber(text []byte, v float64) []byte { return strconv.AppendFloat(text, v, 'f', -1, 64) }
+func appendNumber(text []byte, v float64) []byte {
+	return strconv.AppendFloat(text, v, 'f', -1, 64)
+}
 
 // appendLine appends an item as a line of JSON.
 func appendLine[T any](text []byte, item *T) []byte {
@@ -76,12 +78,25 @@ func appendLine[T any](text []byte, item *T) []byte {
 // callLineOf returns the line of a call that has ended.
 func callLineOf(call *activeCall, answer *wire.Answer, status metrics.Status, reason string, target string) callLine {
 	line := callLine{
-		Request: call.node.ID, Task: call.Task.ID, Status: status.String(), Reason: reason,
-		Attempts: call.attempts, Failures: call.failures, Target: target,
-		DueMs: number(call.ReadyMs), SendMs: number(answer.SendMs), WrittenMs: number(answer.WrittenMs),
-		FirstByteMs: number(answer.FirstByteMs), LastByteMs: number(answer.LastByteMs),
-		Reused: answer.Reused, Chunks: answer.Chunks, IDs: answer.IDs, Finish: answer.Finish, Usage: answer.Usage, Server: answer.Times,
-		Accepted: answer.AcceptedDrafts,
+		Request:     call.node.ID,
+		Task:        call.Task.ID,
+		Status:      status.String(),
+		Reason:      reason,
+		Attempts:    call.attempts,
+		Failures:    call.failures,
+		Target:      target,
+		DueMs:       number(call.ReadyMs),
+		SendMs:      number(answer.SendMs),
+		WrittenMs:   number(answer.WrittenMs),
+		FirstByteMs: number(answer.FirstByteMs),
+		LastByteMs:  number(answer.LastByteMs),
+		Reused:      answer.Reused,
+		Chunks:      answer.Chunks,
+		IDs:         answer.IDs,
+		Finish:      answer.Finish,
+		Usage:       answer.Usage,
+		Server:      answer.Times,
+		Accepted:    answer.AcceptedDrafts,
 	}
 
 	if line.IDs == nil {

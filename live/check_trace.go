@@ -47,22 +47,29 @@ func (r *Replay) checkTrace(ctx context.Context, servers []*probe.Capabilities) 
 
 	r.addNotes(r.scan.notes(r.servers[0].Model)...)
 	if n := r.scan.numSyntheticPrompts; n > 0 {
-		r.noteDetails("", fmt.Sprintf("%d of %s have prompts without token ids in the trace: the ids are made up, preserving shared prefixes", n, formatCalls(r.scan.numCalls)))
+		r.noteDetails("", fmt.Sprintf(
+			"%d of %s have prompts without token ids in the trace: the ids are made up, preserving shared prefixes",
+			n, formatCalls(r.scan.numCalls)))
 	}
 	if len(r.scan.models) > 1 {
-		r.addFinding("several_models", "The calls were recorded from the models %s and all go to %s, so the results describe only that model; ids are only right if the tokenizers are the same.",
+		r.addFinding("several_models",
+			"The calls were recorded from the models %s and all go to %s, so the results describe only that model; ids are only right if the tokenizers are the same.",
 			strings.Join(slices.Sorted(maps.Keys(r.scan.models)), ", "), r.servers[0].Model)
 	}
 	if report := r.source.Report(); report.ImageCalls > 0 {
-		r.addFinding("images", "%d of %s have images, but a replay sends no pixels: their tokens go as text, which spares the server its preprocessing and its encoder, so these calls count as unfaithful.",
+		r.addFinding("images",
+			"%d of %s have images, but a replay sends no pixels: their tokens go as text, which spares the server its preprocessing and its encoder, so these calls count as unfaithful.",
 			report.ImageCalls, formatCalls(report.Calls))
 	}
 	r.addNotes(r.settings.taskSLONotes()...)
 	if len(toolsWithoutCommand) > 0 {
-		r.addFinding("tools_not_executed", "Tools without a command take their recorded time: %s; name a --tool-command to execute them.", strings.Join(toolsWithoutCommand, ", "))
+		r.addFinding("tools_not_executed",
+			"Tools without a command take their recorded time: %s; name a --tool-command to execute them.",
+			strings.Join(toolsWithoutCommand, ", "))
 	}
 	if n := r.scan.numIsolatedTasks; n > 0 {
-		r.addFinding("isolated_prefixes", "%d of %d tasks begin like an earlier one but cannot reuse its cached prefix, as each has its own cache salt; to give all tasks the same salt, add --cache-salt run.",
+		r.addFinding("isolated_prefixes",
+			"%d of %d tasks begin like an earlier one but cannot reuse its cached prefix, as each has its own cache salt; to give all tasks the same salt, add --cache-salt run.",
 			n, r.trace.Report().Tasks)
 	}
 
@@ -70,7 +77,9 @@ func (r *Replay) checkTrace(ctx context.Context, servers []*probe.Capabilities) 
 		return err
 	}
 	if v := r.limits.Vocabulary; r.limits.FoldIDs && v > 0 && r.scan.maxTokenID >= int64(v) {
-		r.noteDetails("", fmt.Sprintf("token ids outside the server's vocabulary of %d are replaced; lengths and shared prefixes stay", v))
+		r.noteDetails("", fmt.Sprintf(
+			"token ids outside the server's vocabulary of %d are replaced; lengths and shared prefixes stay",
+			v))
 	}
 	return errors.Join(r.checkTokenizer(ctx), r.checkOpenFiles())
 }
@@ -87,7 +96,11 @@ func (r *Replay) checkRefusedCalls() error {
 		return err
 	}
 
-	certainCalls := traceScan{refusalByID: map[string]*force.Refusal{}, onlyGrammarByID: r.scan.onlyGrammarByID, numCalls: r.scan.numCalls}
+	certainCalls := traceScan{
+		refusalByID:     map[string]*force.Refusal{},
+		onlyGrammarByID: r.scan.onlyGrammarByID,
+		numCalls:        r.scan.numCalls,
+	}
 	for _, id := range r.scan.refusedIDs {
 		if certain(id) {
 			certainCalls.addRefusal(id, r.scan.refusalByID[id])
@@ -155,10 +168,17 @@ type traceScan struct {
 }
 
 // scanTasks validates every call that can be sent within the limits.
-func scanTasks(ctx context.Context, t trace.Trace, s *Settings, modes force.Mix, limits force.Limits, forcers grammarForcers) (*traceScan, error) {
+func scanTasks(
+	ctx context.Context, t trace.Trace, s *Settings, modes force.Mix, limits force.Limits, forcers grammarForcers,
+) (*traceScan, error) {
 	scan := &traceScan{
-		refusalByID: map[string]*force.Refusal{}, onlyGrammarByID: map[string]bool{}, unknownParams: map[string]bool{},
-		models: map[string]bool{}, tools: map[string]bool{}, maxTokenID: -1, taskByFirstBlock: map[token.Key]string{},
+		refusalByID:      map[string]*force.Refusal{},
+		onlyGrammarByID:  map[string]bool{},
+		unknownParams:    map[string]bool{},
+		models:           map[string]bool{},
+		tools:            map[string]bool{},
+		maxTokenID:       -1,
+		taskByFirstBlock: map[token.Key]string{},
 	}
 
 	err := workload.EachInReach(t, s.Arrival, s.Limits, func(task *trace.Task, reached []bool) error {
@@ -213,7 +233,9 @@ func (f *traceScan) addFirstBlocks(t *trace.Task) {
 }
 
 // checkCall checks one call, and counts it as refused or as one to send. Only a check that cannot be made is an error.
-func (f *traceScan) checkCall(ctx context.Context, modes force.Mix, n *trace.Node, limits force.Limits, forcers grammarForcers) error {
+func (f *traceScan) checkCall(
+	ctx context.Context, modes force.Mix, n *trace.Node, limits force.Limits, forcers grammarForcers,
+) error {
 	f.maxTokenID = max(f.maxTokenID, force.Largest(n))
 	if n.Details != nil && n.Details.Model != "" {
 		f.models[n.Details.Model] = true
@@ -263,15 +285,20 @@ func otherModelNote(recorded, served string) string {
 // refusalError returns the error that refuses the whole trace.
 func (f *traceScan) refusalError() error {
 	// If output constraints are the only obstacle, one example and one remedy are enough.
-	constrained := slices.DeleteFunc(slices.Clone(f.refusedIDs), func(id string) bool { return !f.onlyGrammarByID[id] })
+	constrained := slices.DeleteFunc(slices.Clone(f.refusedIDs), func(id string) bool {
+		return !f.onlyGrammarByID[id]
+	})
 	if len(constrained) == len(f.refusedIDs) {
 		heading := formatCalls(len(constrained)) + " cannot be forced under an output constraint"
-		return usererr.New("%s", usererr.List(heading, f.firstRefusals[:1], len(constrained)-1)).Wrap(f.firstRefusals[0]).
+		return usererr.New("%s", usererr.List(heading, f.firstRefusals[:1], len(constrained)-1)).
+			Wrap(f.firstRefusals[0]).
 			Remedy("Add --ignore-grammar to drop the constraints. Their cost is then not measured.")
 	}
 
 	heading := formatCalls(len(f.refusalByID)) + " cannot be sent as recorded"
-	err := usererr.New("%s", usererr.List(heading, f.firstRefusals, len(f.refusalByID)-len(f.firstRefusals))).Wrap(errors.Join(f.firstRefusals...))
+	err := usererr.New("%s",
+		usererr.List(heading, f.firstRefusals, len(f.refusalByID)-len(f.firstRefusals))).
+		Wrap(errors.Join(f.firstRefusals...))
 
 	hasReason := func(reason metrics.Reason) bool {
 		return slices.ContainsFunc(f.refusedIDs, func(id string) bool { return f.refusalByID[id].Reason == reason })
@@ -299,13 +326,18 @@ func (f *traceScan) notes(model string) (notes []string) {
 		notes = append(notes, otherModelNote(recorded[0], model))
 	}
 	if len(f.unknownParams) > 0 {
-		notes = append(notes, "sampling parameters that are not known and not sent: "+strings.Join(slices.Sorted(maps.Keys(f.unknownParams)), ", "))
+		notes = append(notes,
+			"sampling parameters that are not known and not sent: "+
+				strings.Join(slices.Sorted(maps.Keys(f.unknownParams)), ", "))
 	}
 	if f.numLengthOnly > 0 {
-		notes = append(notes, fmt.Sprintf("the trace lacks token ids of %d of %s: only their length is forced (--tokens exact refuses them)", f.numLengthOnly, formatCalls(f.numCalls)))
+		notes = append(notes, fmt.Sprintf(
+			"the trace lacks token ids of %d of %s: only their length is forced (--tokens exact refuses them)",
+			f.numLengthOnly, formatCalls(f.numCalls)))
 	}
 	if n := len(f.refusalByID); n > 0 {
-		notes = append(notes, fmt.Sprintf("%s cannot be sent as recorded: rejected when due, the first: %v", formatCalls(n), f.firstRefusals[0]))
+		notes = append(notes, fmt.Sprintf("%s cannot be sent as recorded: rejected when due, the first: %v",
+			formatCalls(n), f.firstRefusals[0]))
 	}
 	return notes
 }

@@ -60,7 +60,8 @@ func (s *Settings) chooseModes(servers []*probe.Capabilities, h trace.Header) (m
 	case s.Tokens == TokensNone:
 		maxLevel = force.Floating
 	case h.Depth < trace.Tokens && s.Tokens == TokensExact:
-		lacksIDs := usererr.New("%s needs a trace with token ids, but this one has only %s", usererr.This.To(TokensExact), h.Depth).
+		lacksIDs := usererr.New("%s needs a trace with token ids, but this one has only %s",
+			usererr.This.To(TokensExact), h.Depth).
 			Remedy("Use %s, or make ids from a recording's text with --tokenizer DIR.", usererr.This.To(TokensLength))
 		return modeChoice{}, invalid.Setting("tokens", TokensExact, lacksIDs)
 	case h.Depth < trace.Tokens:
@@ -84,7 +85,10 @@ func (s *Settings) acceptsLevel(l force.Level) bool {
 // checkMode rejects a forcing mode that conflicts with the tokens setting.
 func (s *Settings) checkMode(m force.Mode) error {
 	if !s.acceptsLevel(m.Level()) {
-		conflict := usererr.Conflict(usererr.This.To(m.Name()), usererr.Key("tokens").To(s.Tokens)).
+		conflict := usererr.Conflict(
+			usererr.This.To(m.Name()),
+			usererr.Key("tokens").To(s.Tokens),
+		).
 			Because("that mode forces %s", m.Level()).
 			Remedy("Remove one of them.")
 		return invalid.Setting("force", m.Name(), conflict)

@@ -67,7 +67,9 @@ func (r *Replay) checkOpenFiles() error {
 			Remedy("Lower the load, or raise the limit first: ulimit -n %d", numConcurrent+reservedFiles)
 	}
 	if limit < ampleFiles && s.Arrival.Mode != workload.ModeConcurrency {
-		r.addNotes(fmt.Sprintf("the limit of %d open files allows about %d concurrent calls; more will fail (raise it with ulimit -n)", limit, maxConnections))
+		r.addNotes(fmt.Sprintf(
+			"the limit of %d open files allows about %d concurrent calls; more will fail (raise it with ulimit -n)",
+			limit, maxConnections))
 	}
 	return err
 }
@@ -110,10 +112,12 @@ func (r *Repetition) invalidReason() string {
 		return fmt.Sprintf("%d of %s failed because the client ran out of open files or ports (ulimit -n)", n, offered)
 	}
 	if lag := &r.Lag; lag.Late > 0 {
-		return fmt.Sprintf("the client sent %d of %s later than --max-lag %v, one by %.2f ms", lag.Late, offered, msToDuration(lag.LimitMs), float64(lag.Max))
+		return fmt.Sprintf("the client sent %d of %s later than --max-lag %v, one by %.2f ms",
+			lag.Late, offered, msToDuration(lag.LimitMs), float64(lag.Max))
 	}
 	if lag := &r.Lag; lag.LimitMs > 0 && lag.Stalled > 0 {
-		return fmt.Sprintf("the client stood still for longer than --max-lag %v during %d of %s, once for %.0f ms", msToDuration(lag.LimitMs), lag.Stalled, offered, lag.StallMs)
+		return fmt.Sprintf("the client stood still for longer than --max-lag %v during %d of %s, once for %.0f ms",
+			msToDuration(lag.LimitMs), lag.Stalled, offered, lag.StallMs)
 	}
 	return ""
 }
@@ -125,6 +129,9 @@ func (r *Repetition) Outage() error {
 	}
 	a := &r.Summary.Accounting
 	return usererr.New("%d of %s failed: the server does not answer any more (%s); results cover %s",
-		a.Failed, formatCalls(int(a.Offered)), strings.Join(r.Failures.Gone, ", "), formatCalls(int(a.Completed))).
+		a.Failed,
+		formatCalls(int(a.Offered)),
+		strings.Join(r.Failures.Gone, ", "),
+		formatCalls(int(a.Completed))).
 		Remedy("Look for the cause in the server's log, and replay again once it is back.")
 }

@@ -14,7 +14,9 @@ type runClock struct {
 func newClock() *runClock { return &runClock{base: time.Now()} }
 
 // nowMs returns the time since the last restart.
-func (c *runClock) nowMs() float64 { return float64(int64(time.Since(c.base))-c.originNs.Load()) / 1e6 }
+func (c *runClock) nowMs() float64 {
+	return float64(int64(time.Since(c.base))-c.originNs.Load()) / 1e6
+}
 
 // restart resets the clock to 0.
 func (c *runClock) restart() { c.originNs.Store(int64(time.Since(c.base))) }

@@ -31,7 +31,10 @@ func (r *Replay) addRecordedDrafts(ctx context.Context) {
 	}
 
 	if slices.ContainsFunc(slices.Concat(r.settings.Targets, r.settings.Workers), madeRecording) {
-		r.earlierDrafts = append(r.earlierDrafts, draftreuse.EarlierPass{In: "the recording", Count: draftreuse.Count{Accepted: recorded.Accepted, Outputs: recorded.Outputs}})
+		r.earlierDrafts = append(r.earlierDrafts, draftreuse.EarlierPass{
+			In:    "the recording",
+			Count: draftreuse.Count{Accepted: recorded.Accepted, Outputs: recorded.Outputs},
+		})
 	}
 }
 

@@ -48,8 +48,11 @@ type payload struct {
 
 func newEncoder(modes []force.Mix, build func(nodeRef, *payload) error) *bodyEncoder {
 	return &bodyEncoder{
-		build: build, modes: modes, payloads: map[nodeRef]*payload{}, droppedTasks: map[*trace.Task]bool{},
-		cpuSlots: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)-1)),
+		build:        build,
+		modes:        modes,
+		payloads:     map[nodeRef]*payload{},
+		droppedTasks: map[*trace.Task]bool{},
+		cpuSlots:     make(chan struct{}, max(1, runtime.GOMAXPROCS(0)-1)),
 	}
 }
 

@@ -39,7 +39,13 @@ func taskStateOf(t *metrics.OpenTask) *taskState {
 	if t == nil {
 		return nil
 	}
-	return &taskState{ID: t.ID, StartMs: t.StartMs, Calls: t.Calls, ToolCalls: t.ToolCalls, Resumed: t.Resumed}
+	return &taskState{
+		ID:        t.ID,
+		StartMs:   t.StartMs,
+		Calls:     t.Calls,
+		ToolCalls: t.ToolCalls,
+		Resumed:   t.Resumed,
+	}
 }
 
 // callOutcome is the result of a call.
@@ -77,8 +83,17 @@ func (o *callOutcome) answer() *wire.Answer {
 func unansweredOutcome(r *callRelease, status metrics.Status, reason, detail string, atMs float64) *callOutcome {
 	nan := number(math.NaN())
 	return &callOutcome{Release: r, Target: -1, SentMs: nan, Line: callLine{
-		Request: r.Request, Task: r.Task, Status: status.String(), Reason: reason, Detail: detail,
-		DueMs: number(r.DueMs), SendMs: nan, WrittenMs: nan, FirstByteMs: nan, LastByteMs: number(atMs), IDs: []int32{},
+		Request:     r.Request,
+		Task:        r.Task,
+		Status:      status.String(),
+		Reason:      reason,
+		Detail:      detail,
+		DueMs:       number(r.DueMs),
+		SendMs:      nan,
+		WrittenMs:   nan,
+		FirstByteMs: nan,
+		LastByteMs:  number(atMs),
+		IDs:         []int32{},
 	}}
 }
 
@@ -86,7 +101,12 @@ func unansweredOutcome(r *callRelease, status metrics.Status, reason, detail str
 // of its output was forced and nothing differs.
 func (l *eventLoop) outcomeOf(call *activeCall, answer *wire.Answer) *callOutcome {
 	status, reason := statusOf(answer, l.stopReason)
-	outcome := &callOutcome{Release: call.release, Line: callLineOf(call, answer, status, reason, l.targets.list[call.targetIndex].url), Target: call.targetIndex, SentMs: number(call.sentMs)}
+	outcome := &callOutcome{
+		Release: call.release,
+		Line:    callLineOf(call, answer, status, reason, l.targets.list[call.targetIndex].url),
+		Target:  call.targetIndex,
+		SentMs:  number(call.sentMs),
+	}
 	outcome.HeldMs = call.heldMs
 	outcome.StallMs = l.stalls.longestStallMs(answer.SendMs, answer.LastByteMs)
 
@@ -110,12 +130,20 @@ func (l *eventLoop) outcomeOf(call *activeCall, answer *wire.Answer) *callOutcom
 	outcome.Line.Differences = mode.Differences(payload.call, answer)
 	if payload.expertTable != nil { // the call's experts were forced
 		verified, differences := compareExperts(payload.expertTable, outcome.CachedPositions, answer)
-		outcome.ForcedExperts = countChoices(payload.expertTable.Slice(outcome.CachedPositions, payload.expertTable.Rows))
+		outcome.ForcedExperts = countChoices(payload.expertTable.Slice(
+			outcome.CachedPositions,
+			payload.expertTable.Rows,
+		))
 		outcome.VerifiedExperts = verified
 		outcome.Line.Differences = append(outcome.Line.Differences, differences...)
 	}
 	if call.node.HasImages() {
-		outcome.Line.Differences = append(outcome.Line.Differences, force.Difference{What: imagesDiffer, Position: -1, Want: "their pixels", Got: "their tokens as text"})
+		outcome.Line.Differences = append(outcome.Line.Differences, force.Difference{
+			What:     imagesDiffer,
+			Position: -1,
+			Want:     "their pixels",
+			Got:      "their tokens as text",
+		})
 	}
 
 	switch {

@@ -28,9 +28,12 @@ type routeTables struct {
 
 // newRouteTables opens a trace's expert ids, one path per trace file, and checks that every server can
 // force them. Holes in the recording are allowed.
-func newRouteTables(paths []string, files []trace.File, s *Settings, m force.Mode, servers []*probe.Capabilities) (*routeTables, error) {
+func newRouteTables(
+	paths []string, files []trace.File, s *Settings, m force.Mode, servers []*probe.Capabilities,
+) (*routeTables, error) {
 	if m.Level() < force.Tokens {
-		tooWeak := usererr.New("--experts exact needs every token to be forced, but the mode %s forces only %s", m.Name(), m.Level()).
+		tooWeak := usererr.New("--experts exact needs every token to be forced, but the mode %s forces only %s",
+			m.Name(), m.Level()).
 			Remedy("Use --tokens exact, or remove --experts.")
 		return nil, &Unable{tooWeak}
 	}
@@ -50,7 +53,8 @@ func newRouteTables(paths []string, files []trace.File, s *Settings, m force.Mod
 	}
 	file, err := experts.OpenAll(paths, marks)
 	if missing, ok := errors.AsType[*os.PathError](err); ok && errors.Is(err, os.ErrNotExist) {
-		return nil, usererr.New("--experts exact needs the trace's recorded experts, but %s does not exist", missing.Path).
+		return nil, usererr.New("--experts exact needs the trace's recorded experts, but %s does not exist",
+			missing.Path).
 			Remedy("Put that file of the recording beside the trace, or remove --experts.")
 	}
 	if err != nil {
@@ -68,7 +72,8 @@ func checkForcesExperts(c *probe.Capabilities) error {
 		return usererr.New("--experts exact needs Reprise's plug-in, but the server at %s reports none", c.URL).
 			Remedy("Install %s. If the server is behind a gateway, name it with --worker URL.", c.PluginAdvice())
 	case p.MoE == nil:
-		return usererr.New("--experts exact needs a mixture-of-experts model, but the model at %s has no experts", c.URL).
+		return usererr.New("--experts exact needs a mixture-of-experts model, but the model at %s has no experts",
+			c.URL).
 			Remedy("Remove --experts.")
 	case !p.Armed.Experts:
 		return usererr.New("the plug-in of the server at %s is not set up for --experts exact", c.URL).
@@ -99,7 +104,8 @@ func (g *routeTables) checkShape(servers []*probe.Capabilities) error {
 
 	for _, c := range servers {
 		if m := c.Package.MoE; t.Layers != m.HiddenLayers || t.TopK != m.TopK {
-			return usererr.New("the recording has %d experts per token in each of %d layers, but the model at %s has %d in %d",
+			return usererr.New(
+				"the recording has %d experts per token in each of %d layers, but the model at %s has %d in %d",
 				t.TopK, t.Layers, c.URL, m.TopK, m.HiddenLayers).
 				Remedy("Use a recording of this model, or remove --experts.")
 		}
@@ -159,7 +165,9 @@ func countChoices(t *experts.Table) (n int64) {
 // compareExperts compares the experts that a server reports with the forced ones. It skips the cached positions,
 // because another call computed those. verified counts the equal choices. If the server reports no experts, nothing is
 // verified and nothing differs.
-func compareExperts(want *experts.Table, cached int, answer *wire.Answer) (verified int64, differences []force.Difference) {
+func compareExperts(
+	want *experts.Table, cached int, answer *wire.Answer,
+) (verified int64, differences []force.Difference) {
 	var (
 		got *experts.Table
 		err error
@@ -173,12 +181,24 @@ func compareExperts(want *experts.Table, cached int, answer *wire.Answer) (verif
 		return 0, nil
 	}
 	if err != nil {
-		return 0, []force.Difference{{What: "experts", Position: -1, Want: "a table", Got: usererr.Of(err).Statement()}}
+		return 0, []force.Difference{{
+			What:     "experts",
+			Position: -1,
+			Want:     "a table",
+			Got:      usererr.Of(err).Statement(),
+		}}
 	}
 
 	if got.Rows != want.Rows || got.Layers != want.Layers || got.TopK != want.TopK {
-		shape := func(t *experts.Table) string { return fmt.Sprint([]int{t.Rows, t.Layers, t.TopK}) }
-		return 0, []force.Difference{{What: "shape of experts", Position: -1, Want: shape(want), Got: shape(got)}}
+		shape := func(t *experts.Table) string {
+			return fmt.Sprint([]int{t.Rows, t.Layers, t.TopK})
+		}
+		return 0, []force.Difference{{
+			What:     "shape of experts",
+			Position: -1,
+			Want:     shape(want),
+			Got:      shape(got),
+		}}
 	}
 
 	// The ids are ordered by position and then by layer, with TopK ids for each choice.
@@ -192,7 +212,12 @@ func compareExperts(want *experts.Table, cached int, answer *wire.Answer) (verif
 		case differences == nil: // only the first difference is listed
 			choice := i / want.TopK
 			what := fmt.Sprintf("experts of layer %d at", choice%want.Layers)
-			differences = []force.Difference{{What: what, Position: choice / want.Layers, Want: fmt.Sprint(w), Got: fmt.Sprint(g)}}
+			differences = []force.Difference{{
+				What:     what,
+				Position: choice / want.Layers,
+				Want:     fmt.Sprint(w),
+				Got:      fmt.Sprint(g),
+			}}
 		}
 	}
 	return verified, differences
@@ -200,5 +225,6 @@ func compareExperts(want *experts.Table, cached int, answer *wire.Answer) (verif
 
 // sameExperts compares two choices as sets, since each engine lists a token's experts in its own order.
 func sameExperts(a, b []uint16) bool {
-	return slices.Equal(a, b) || slices.Equal(slices.Sorted(slices.Values(a)), slices.Sorted(slices.Values(b)))
+	return slices.Equal(a, b) ||
+		slices.Equal(slices.Sorted(slices.Values(a)), slices.Sorted(slices.Values(b)))
 }

@@ -40,17 +40,21 @@ func (r *Repetition) addFindings() {
 	}
 
 	if lag := &r.Lag; lag.stalledOften() {
-		findings.Add("client_lag", "The client stalled for up to %s while it read %s, and their latencies include that; replay from a less busy machine.",
+		findings.Add("client_lag",
+			"The client stalled for up to %s while it read %s, and their latencies include that; replay from a less busy machine.",
 			human.Duration(lag.StallMs), formatCalls(lag.Stalled))
 	} else if lag.Degraded && !findings.Has("invalid_run") {
 		advice := "replay from a less busy machine"
 		if lag.PolicyMs > 0 {
-			advice = "it waited " + human.Duration(lag.PolicyMs/float64(lag.N)) + " a call for the policy program, so make that faster or " + advice
+			advice = "it waited " + human.Duration(lag.PolicyMs/float64(lag.N)) +
+				" a call for the policy program, so make that faster or " + advice
 		}
-		findings.Add("client_lag", "The client sent calls late, by %s at p99, and the latencies include that; %s.", human.Duration(float64(r.Lag.P99)), advice)
+		findings.Add("client_lag", "The client sent calls late, by %s at p99, and the latencies include that; %s.",
+			human.Duration(float64(r.Lag.P99)), advice)
 	}
 	if c := &r.Client; c.CPUShare >= busyCPUFraction {
-		findings.Add("client_busy", "The client used %.0f %% of its %s, so the latencies may include its own delays; give it more cores.",
+		findings.Add("client_busy",
+			"The client used %.0f %% of its %s, so the latencies may include its own delays; give it more cores.",
 			100*c.CPUShare, human.Plural(c.Cores, "CPU core"))
 	}
 
@@ -59,24 +63,32 @@ func (r *Repetition) addFindings() {
 		if findings.Has(saltUnsupported) {
 			advice = "restart the server before each repetition"
 		} else if r.coldFlag != "" { // without this flag, the server keeps earlier runs in its cache
-			advice = "use a cache salt and start the server with " + r.coldFlag + ", or restart it before each repetition"
+			advice = "use a cache salt and start the server with " +
+				r.coldFlag + ", or restart it before each repetition"
 		}
-		findings.Add("warm_cache", "The cache was warm: %s found at least %d cached tokens that this run had not sent; %s.", formatCalls(r.Warm.Calls), r.Warm.Tokens, advice)
+		findings.Add("warm_cache",
+			"The cache was warm: %s found at least %d cached tokens that this run had not sent; %s.",
+			formatCalls(r.Warm.Calls), r.Warm.Tokens, advice)
 	}
 	if r.drafts != nil {
 		r.drafts.Examine(findings, "The server")
 	}
 
 	if t := r.Fidelity.Text; t != nil {
-		findings.Add("text_prompts", "The prompts of %s were sent as text, and %s; only a server that takes token ids gets exact prompts.", formatCalls(t.Calls), t)
+		findings.Add("text_prompts",
+			"The prompts of %s were sent as text, and %s; only a server that takes token ids gets exact prompts.",
+			formatCalls(t.Calls), t)
 	}
 	if n := r.Fidelity.Unfaithful - r.Fidelity.WithImages; n > 0 {
-		findings.Add("unfaithful", "The outputs of %d of %s differ from the recording, so the server did different work; check that it can force the recorded output.",
+		findings.Add("unfaithful",
+			"The outputs of %d of %s differ from the recording, so the server did different work; check that it can force the recorded output.",
 			n, formatCalls(int(r.Summary.Accounting.Completed)))
 	} else if len(r.Astray) > 0 { // forcing failed in a way that belongs to no single call
 		findings.Add("unfaithful", "The run is not faithful: %s.", r.Astray[0])
 	} else if n := r.Fidelity.WithImages; n > 0 {
-		findings.Add("unfaithful", "The images of %s were sent as text, so the server did less work; measure images with your own client.", formatCalls(n))
+		findings.Add("unfaithful",
+			"The images of %s were sent as text, so the server did less work; measure images with your own client.",
+			formatCalls(n))
 	}
 
 	if r.Info != nil && r.Info.Interrupted {
@@ -84,7 +96,8 @@ func (r *Repetition) addFindings() {
 	}
 
 	for _, finding := range *findings {
-		if slices.Contains([]string{tokenizerUnchecked, journalDamaged, olderNote}, finding.Code) && !slices.Contains(r.Notes, finding.Text) {
+		if slices.Contains([]string{tokenizerUnchecked, journalDamaged, olderNote}, finding.Code) &&
+			!slices.Contains(r.Notes, finding.Text) {
 			r.Notes = append(r.Notes, finding.Text)
 		}
 	}

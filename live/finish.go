@@ -73,7 +73,11 @@ func moveStrayJournal(dir string) error {
 				return err
 			}
 			to, now := filepath.Join(beside, inner), time.Now()
-			return errors.Join(os.MkdirAll(to, 0o777), os.Rename(journalPath(from), journalPath(to)), os.Chtimes(journalPath(to), now, now))
+			return errors.Join(
+				os.MkdirAll(to, 0o777),
+				os.Rename(journalPath(from), journalPath(to)),
+				os.Chtimes(journalPath(to), now, now),
+			)
 		}
 	}
 	return nil
@@ -124,7 +128,8 @@ func (h *journalHistory) write(dir string) (*Repetition, error) {
 
 	rep, err := h.rebuild(files)
 	if err == nil {
-		err = rep.writeFiles(draft, dir, *h.plan, make([]*probe.Counters, len(h.plan.Servers)))
+		err = rep.writeFiles(draft, dir, *h.plan,
+			make([]*probe.Counters, len(h.plan.Servers)))
 	}
 	return rep, err
 }
@@ -146,7 +151,8 @@ func readHistory(r io.Reader) (h *journalHistory, err error) {
 	case err != nil, h.plan == nil && h.damage.Lines == nil:
 		return h, err
 	case h.plan == nil || h.plan.Version != journalVersion || h.plan.Info.Live == nil:
-		return nil, usererr.New("line 1 is not the plan of a replay in version %d of the journal's format", journalVersion).
+		return nil, usererr.New("line 1 is not the plan of a replay in version %d of the journal's format",
+			journalVersion).
 			Remedy("Finish the replay with the release of Reprise that ran it, or replay again.")
 	}
 	return h, json.Unmarshal(h.plan.Info.Config, &h.settings)
@@ -193,7 +199,9 @@ func (h *journalHistory) rebuild(f *outputFiles) (*Repetition, error) {
 	for _, e := range h.events {
 		if e.Tool != nil {
 			collector.addTool(nil, *e.Tool, e.Stopped)
-		} else if e.End != nil && openCalls[e.End.Release] && e.End.isValid(len(collector.gaps)) {
+		} else if e.End != nil &&
+			openCalls[e.End.Release] &&
+			e.End.isValid(len(collector.gaps)) {
 			delete(openCalls, e.End.Release)
 			collector.endCall(nil, e.End)
 			goneByURL[e.End.Line.Target] = e.End.Line.Reason == metrics.Unreachable
@@ -201,10 +209,14 @@ func (h *journalHistory) rebuild(f *outputFiles) (*Repetition, error) {
 	}
 
 	for _, release := range slices.SortedFunc(maps.Keys(openCalls), byRow) {
-		collector.endCall(nil, unansweredOutcome(release, metrics.Unfinished, metrics.Interrupted, "the journal does not have its end", h.lastMs))
+		collector.endCall(nil, unansweredOutcome(release, metrics.Unfinished, metrics.Interrupted,
+			"the journal does not have its end",
+			h.lastMs))
 	}
 	collector.flush()
-	collector.failures.Gone = slices.DeleteFunc(slices.Clone(h.settings.Targets), func(url string) bool { return !goneByURL[url] })
+	collector.failures.Gone = slices.DeleteFunc(slices.Clone(h.settings.Targets), func(url string) bool {
+		return !goneByURL[url]
+	})
 
 	// The planned calls that the journal does not have count as not released.
 	notReleased := map[metrics.Reason]int64{}
@@ -214,7 +226,12 @@ func (h *journalHistory) rebuild(f *outputFiles) (*Repetition, error) {
 	}
 
 	plan.Info.Wall.LoopMs, plan.Info.Wall.TotalMs = h.lastMs, h.lastMs
-	rep, err := plan.summarize(collector, &h.settings, notReleased, slices.Repeat([]int64{-1}, len(h.settings.Targets)))
+	rep, err := plan.summarize(
+		collector,
+		&h.settings,
+		notReleased,
+		slices.Repeat([]int64{-1}, len(h.settings.Targets)),
+	)
 	if err != nil {
 		return nil, err
 	}
@@ -265,7 +282,8 @@ func (h *journalHistory) describeKilledLoad(s *metrics.Summary) {
 	}
 
 	s.SetLoad(l)
-	s.Findings.Add("load_not_reached", "The replay was killed before it could show that its load was reached and steady: run it again with --resume.")
+	s.Findings.Add("load_not_reached",
+		"The replay was killed before it could show that its load was reached and steady: run it again with --resume.")
 }
 
 // isValid reports whether the outcome is possible in a run with this number of servers.

@@ -85,7 +85,8 @@ func (f *outputFolders) check(repetitions int, overwrite bool) error {
 
 	for _, e := range entries {
 		if !rundir.IsRepetition(e) && e.Name() != rundir.PredictionFolder {
-			return usererr.New("the folder %s holds %s, which is no part of a run of several repetitions", f.dir, e.Name()).
+			return usererr.New("the folder %s holds %s, which is no part of a run of several repetitions",
+				f.dir, e.Name()).
 				Remedy("Choose a new or empty folder for --out.")
 		}
 		if _, err := rundir.Create(filepath.Join(f.dir, e.Name()), overwrite); err != nil {
@@ -109,12 +110,15 @@ func (f *outputFolders) beginRepetition(repetition int) (d *rundir.Draft, err er
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	switch {
-	case f.dir == "" || repetition == 1 && f.draft != nil:
+	case f.dir == "" || (repetition == 1 && f.draft != nil):
 		return f.draft, nil
 	case repetition == 1 || f.savedRepetitions != nil:
 		d, err = rundir.Redo(f.repetitionDir(repetition))
 	default: // overwrite only a folder without a result, which a killed process has left
-		d, err = rundir.Create(f.repetitionDir(repetition), rundir.Written(f.repetitionDir(repetition)).IsZero())
+		d, err = rundir.Create(
+			f.repetitionDir(repetition),
+			rundir.Written(f.repetitionDir(repetition)).IsZero(),
+		)
 	}
 	f.draft = d
 	return d, err
@@ -155,7 +159,8 @@ func (f *outputFolders) replaceOldRun(r *Result, finished bool) error {
 		}
 		return nil
 	case !rundir.Written(f.oldDir).Equal(f.oldWrittenAt):
-		return usererr.New("another run has written to %s meanwhile, so the results of this one are in %s", f.oldDir, f.dir).
+		return usererr.New("another run has written to %s meanwhile, so the results of this one are in %s",
+			f.oldDir, f.dir).
 			Remedy("Give each run its own --out.")
 	}
 

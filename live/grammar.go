@@ -35,7 +35,12 @@ func (all grammarForcers) validateCall(ctx context.Context, m force.Mode, n *tra
 
 	err := all.prepare(ctx, force.IDs(n.Output))
 	if _, refused := errors.AsType[llamacpp.Refusal](err); refused {
-		return &force.Refusal{Node: n.ID, Line: n.Line, Reason: metrics.Unsupported, Detail: err.Error()}
+		return &force.Refusal{
+			Node:   n.ID,
+			Line:   n.Line,
+			Reason: metrics.Unsupported,
+			Detail: err.Error(),
+		}
 	}
 	if err != nil {
 		return &Unable{usererr.New("line %d: the server failed to look up the output's tokens: %w", n.Line, err)}

@@ -33,6 +33,9 @@ func Interleave(ctx context.Context, a, b *Replay) (results [2]*Result, err erro
 	err = errors.Join(err, a.Abort(), b.Abort())
 
 	// Both sides replace their earlier runs or neither does, so that the folders stay comparable.
-	finished := err == nil && results[0].isFinished(a.settings.Repetitions) && results[1].isFinished(a.settings.Repetitions)
-	return results, errors.Join(err, a.folders.replaceOldRun(results[0], finished), b.folders.replaceOldRun(results[1], finished))
+	finished := err == nil &&
+		results[0].isFinished(a.settings.Repetitions) &&
+		results[1].isFinished(a.settings.Repetitions)
+	return results, errors.Join(
+		err, a.folders.replaceOldRun(results[0], finished), b.folders.replaceOldRun(results[1], finished))
 }

@@ -45,9 +45,23 @@ type serverEntry struct {
 // writeFiles adds live.json to the draft and completes the repetition's files. Only then does it remove the journal, so
 // a kill at any moment leaves either the journal or the complete files.
 func (r *Repetition) writeFiles(d *rundir.Draft, dir string, plan repetitionPlan, counters []*probe.Counters) error {
-	out := liveFile{Schema: LiveSchema, Version: LiveVersion, Faithful: r.Faithful(), Force: plan.Info.Live.Force, Exact: plan.Exact,
-		Fidelity: r.Fidelity, Failures: r.Failures, Tools: r.Tools, Lag: r.Lag,
-		Valid: r.Invalid() == nil, Client: r.Client, Warm: r.Warm, Drafts: r.drafts, Astray: r.Astray, Notes: r.Notes}
+	out := liveFile{
+		Schema:   LiveSchema,
+		Version:  LiveVersion,
+		Faithful: r.Faithful(),
+		Force:    plan.Info.Live.Force,
+		Exact:    plan.Exact,
+		Fidelity: r.Fidelity,
+		Failures: r.Failures,
+		Tools:    r.Tools,
+		Lag:      r.Lag,
+		Valid:    r.Invalid() == nil,
+		Client:   r.Client,
+		Warm:     r.Warm,
+		Drafts:   r.drafts,
+		Astray:   r.Astray,
+		Notes:    r.Notes,
+	}
 	for i, c := range plan.Servers {
 		out.Servers = append(out.Servers, serverEntry{c.URL, c.About, counters[i]})
 	}

@@ -194,8 +194,16 @@ func (l *eventLoop) failRun(err error, call *activeCall) {
 		l.interrupt(workload.Interrupted)
 	}
 	now := l.clock.nowMs()
-	l.endCall(call, &wire.Answer{SendMs: math.NaN(), WrittenMs: math.NaN(), FirstByteMs: math.NaN(), LastByteMs: now,
-		Failure: &wire.Failure{Kind: metrics.Interrupted, Detail: wire.Line(usererr.Of(err).Statement())}})
+	l.endCall(call, &wire.Answer{
+		SendMs:      math.NaN(),
+		WrittenMs:   math.NaN(),
+		FirstByteMs: math.NaN(),
+		LastByteMs:  now,
+		Failure: &wire.Failure{
+			Kind:   metrics.Interrupted,
+			Detail: wire.Line(usererr.Of(err).Statement()),
+		},
+	})
 }
 
 // startCall starts a released call or tool. A call that cannot be sent as recorded ends at once, as rejected.
@@ -209,7 +217,14 @@ func (l *eventLoop) startCall(released workload.Call) {
 
 	call := &activeCall{Call: released, node: n, sentMs: math.NaN()}
 	call.release = &callRelease{
-		Label: metrics.Label{Request: n.ID, Task: released.Task.ID, Session: n.Session, Turn: n.Turn, Line: n.Line, Class: n.Class()},
+		Label: metrics.Label{
+			Request: n.ID,
+			Task:    released.Task.ID,
+			Session: n.Session,
+			Turn:    n.Turn,
+			Line:    n.Line,
+			Class:   n.Class(),
+		},
 		DueMs: released.ReadyMs, Input: n.InputTokens, Output: n.OutputTokens, RecordedCached: recordedCached(n),
 	}
 	l.collector.openCall(call.release)
@@ -250,7 +265,11 @@ func (l *eventLoop) endCall(call *activeCall, answer *wire.Answer) {
 	if l.routeTables != nil {
 		l.collector.setErr(l.routeTables.remove(l.routeTables.tableName(l.repetition, call.node)))
 	}
-	l.driver.Done(call.Row, workload.Outcome{Status: status, OutputTokens: answer.Tokens()}, answer.LastByteMs)
+	l.driver.Done(
+		call.Row,
+		workload.Outcome{Status: status, OutputTokens: answer.Tokens()},
+		answer.LastByteMs,
+	)
 	if status != metrics.Completed && l.OnFailure == Stop {
 		l.encoder.dropTask(call.Task)
 	}

@@ -28,12 +28,31 @@ func (r *Replay) newLoop(t trace.Trace, repetition int, d *rundir.Draft) (*event
 }
 
 // newLoopWith is newLoop under other settings, and with more options for the driver.
-func (r *Replay) newLoopWith(s *Settings, load workload.Settings, t trace.Trace, repetition int, d *rundir.Draft, extraOptions ...workload.Option) (*eventLoop, error) {
+func (r *Replay) newLoopWith(
+	s *Settings,
+	load workload.Settings,
+	t trace.Trace,
+	repetition int,
+	d *rundir.Draft,
+	extraOptions ...workload.Option,
+) (*eventLoop, error) {
 	r.clock.restart()
-	l := &eventLoop{Settings: s, header: r.header, client: r.client, clock: r.clock, repetition: repetition,
-		saltPrefix: s.Run + r.folders.saltSuffix, foreignIDs: r.TokenizerMismatch() != nil,
-		refusalByID: r.scan.refusalByID, routeTables: r.routeTables, events: make(chan func(), 1024), reportProgress: r.options.Progress,
-		heldCalls: map[int32]*activeCall{}, usedSalts: map[saltUse]bool{}, programSetsPriority: r.prioritizes()}
+	l := &eventLoop{
+		Settings:            s,
+		header:              r.header,
+		client:              r.client,
+		clock:               r.clock,
+		repetition:          repetition,
+		saltPrefix:          s.Run + r.folders.saltSuffix,
+		foreignIDs:          r.TokenizerMismatch() != nil,
+		refusalByID:         r.scan.refusalByID,
+		routeTables:         r.routeTables,
+		events:              make(chan func(), 1024),
+		reportProgress:      r.options.Progress,
+		heldCalls:           map[int32]*activeCall{},
+		usedSalts:           map[saltUse]bool{},
+		programSetsPriority: r.prioritizes(),
+	}
 	if l.reportProgress == nil {
 		l.reportProgress = func(Progress) {}
 	}
@@ -46,7 +65,9 @@ func (r *Replay) newLoopWith(s *Settings, load workload.Settings, t trace.Trace,
 
 	l.collector = newCollector(s, files, r.classes)
 	l.collector.tasks.DerivedWindow = r.derivesWindow
-	l.encoder = newEncoder(r.modes, func(ref nodeRef, payload *payload) error { return r.buildCall(l, ref, payload) })
+	l.encoder = newEncoder(r.modes, func(ref nodeRef, payload *payload) error {
+		return r.buildCall(l, ref, payload)
+	})
 	l.collector.tasks.Judge(s.SLA, r.aloneMakespans.Of)
 
 	options := append(s.driverOptions(), workload.Announce(l.scheduleEncoding), workload.ReportTasks(l.collector.tasks))
@@ -95,8 +116,14 @@ func (r *Replay) buildCall(l *eventLoop, ref nodeRef, payload *payload) error {
 		return err
 	}
 
-	call := &force.Call{Model: r.servers[0].Model, N: int(n.OutputTokens), Sampling: sampling, Salt: r.saltOfCall(l, ref), Stream: l.Stream,
-		MadeUp: !force.Known(n.Input)}
+	call := &force.Call{
+		Model:    r.servers[0].Model,
+		N:        int(n.OutputTokens),
+		Sampling: sampling,
+		Salt:     r.saltOfCall(l, ref),
+		Stream:   l.Stream,
+		MadeUp:   !force.Known(n.Input),
+	}
 	call.Prompt = r.filler.Append(make([]uint32, 0, n.InputTokens), n)
 	if force.Known(n.Output) {
 		call.Output = force.IDs(n.Output)
@@ -114,14 +141,16 @@ func (r *Replay) buildCall(l *eventLoop, ref nodeRef, payload *payload) error {
 	}
 
 	// The hashes serve to detect a warm cache (warm_cache.go). That needs a server that gets ids and reports its hits.
-	if !r.sendsText() && slices.ContainsFunc(r.servers, func(c *probe.Capabilities) bool { return c.CachedTokens }) {
+	if !r.sendsText() &&
+		slices.ContainsFunc(r.servers, func(c *probe.Capabilities) bool { return c.CachedTokens }) {
 		payload.prefixes = prefixesOf(call)
 	}
 
 	if r.routeTables == nil {
 		return nil
 	}
-	payload.expertTable, err = r.routeTables.write(ref.task, ref.node, l.routeTables.tableName(l.repetition, n))
+	payload.expertTable, err = r.routeTables.write(
+		ref.task, ref.node, l.routeTables.tableName(l.repetition, n))
 	if payload.expertTable != nil {
 		call.Routes = l.routeTables.tableName(l.repetition, n)
 	}

@@ -17,7 +17,10 @@ type metricsPage map[string]*dto.MetricFamily
 func (p metricsPage) metricNames() *dialect.Metrics {
 	for _, d := range dialect.All {
 		m := &d.Metrics
-		if p[m.Running] != nil || p[m.Usage] != nil || p[m.Outputs] != nil || p[m.Preemptions] != nil {
+		if p[m.Running] != nil ||
+			p[m.Usage] != nil ||
+			p[m.Outputs] != nil ||
+			p[m.Preemptions] != nil {
 			return m
 		}
 	}
@@ -28,8 +31,14 @@ func (p metricsPage) metricNames() *dialect.Metrics {
 // NaN; ok is whether any is known.
 func sampleOf(p metricsPage) (s metrics.Sample, ok bool) {
 	names := p.metricNames()
-	s = metrics.Sample{Queue: int32(p.sum(names.Waiting, names.Copies)), Running: int32(p.sum(names.Running, names.Copies)),
-		KVUsed: -1, KVTotal: -1, L1Used: -1, BusyFraction: math.NaN()}
+	s = metrics.Sample{
+		Queue:        int32(p.sum(names.Waiting, names.Copies)),
+		Running:      int32(p.sum(names.Running, names.Copies)),
+		KVUsed:       -1,
+		KVTotal:      -1,
+		L1Used:       -1,
+		BusyFraction: math.NaN(),
+	}
 	if blocksPerEngine := p.blocksOfEngine(names); blocksPerEngine >= 0 && p[names.Usage] != nil {
 		s.KVUsed, s.KVTotal = 0, 0
 		for _, usage := range p.valuesByEngine(names.Usage, names.Copies) {

@@ -49,9 +49,18 @@ func (r *Replay) newPlan(l *eventLoop) (repetitionPlan, error) {
 	report := r.trace.Report()
 	numPrimingCalls := int64(max(0, l.driver.Counts().InTrace-report.Calls)) // calls that fill the cache, with one output token each
 	plan := repetitionPlan{
-		Version: journalVersion, Info: *info, InTrace: int64(l.driver.Counts().InTrace), Exact: r.guaranteedLevel().String(),
-		Findings: r.findings, Classes: r.classes, Alone: r.aloneMakespans, EarlierDrafts: r.earlierDrafts,
-		Planned: Fidelity{PlannedCalls: int64(report.Calls) + numPrimingCalls, PlannedTokens: report.OutputTokens + numPrimingCalls},
+		Version:       journalVersion,
+		Info:          *info,
+		InTrace:       int64(l.driver.Counts().InTrace),
+		Exact:         r.guaranteedLevel().String(),
+		Findings:      r.findings,
+		Classes:       r.classes,
+		Alone:         r.aloneMakespans,
+		EarlierDrafts: r.earlierDrafts,
+		Planned: Fidelity{
+			PlannedCalls:  int64(report.Calls) + numPrimingCalls,
+			PlannedTokens: report.OutputTokens + numPrimingCalls,
+		},
 	}
 	plan.Trace = report.Summary
 	plan.Load = l.driver.Asked()
@@ -67,7 +76,10 @@ func (r *Replay) newPlan(l *eventLoop) (repetitionPlan, error) {
 		plan.ColdFlag = cmp.Or(plan.ColdFlag, c.Dialect.Advice.Cold)
 	}
 	for _, c := range r.workers {
-		plan.Servers = append(plan.Servers, serverEntry{URL: c.URL, About: []string{"worker " + c.Title()}})
+		plan.Servers = append(plan.Servers, serverEntry{
+			URL:   c.URL,
+			About: []string{"worker " + c.Title()},
+		})
 	}
 
 	if err := r.TokenizerMismatch(); err != nil {
@@ -77,16 +89,22 @@ func (r *Replay) newPlan(l *eventLoop) (repetitionPlan, error) {
 }
 
 // summarize computes a repetition's results. All rows must have been flushed.
-func (p repetitionPlan) summarize(collector *collector, s *Settings, notReleased map[metrics.Reason]int64, preemptions []int64) (*Repetition, error) {
+func (p repetitionPlan) summarize(
+	collector *collector, s *Settings, notReleased map[metrics.Reason]int64, preemptions []int64,
+) (*Repetition, error) {
 	run := metrics.Run{LatencyModel: metrics.Measured, InTrace: p.InTrace, NotReleased: notReleased}
 	for k := range collector.gaps {
-		run.Uses = append(run.Uses, metrics.Use{Instance: int32(k), Gaps: &collector.gaps[k]})
+		run.Uses = append(run.Uses, metrics.Use{
+			Instance: int32(k),
+			Gaps:     &collector.gaps[k],
+		})
 	}
 	summary, err := collector.tally.Summary(run)
 	if err != nil {
 		return nil, err
 	}
-	if err := errors.Join(collector.summarizeTasks(summary, s.GPUs), summary.SetUserRates(collector.userRates(&summary.Measured))); err != nil {
+	if err := errors.Join(collector.summarizeTasks(summary, s.GPUs),
+		summary.SetUserRates(collector.userRates(&summary.Measured))); err != nil {
 		return nil, err
 	}
 
@@ -99,7 +117,8 @@ func (p repetitionPlan) summarize(collector *collector, s *Settings, notReleased
 	}
 	collector.fidelity.PlannedExperts -= collector.cachedPositions * p.Layers // no experts are chosen for cached tokens
 	if p.Layers > 0 && summary.Accounting.Completed > 0 && collector.fidelity.ForcedExperts == 0 {
-		p.Astray = append(p.Astray, "no expert was forced, because the recording has none for the tokens that the server computed; record it again")
+		p.Astray = append(p.Astray,
+			"no expert was forced, because the recording has none for the tokens that the server computed; record it again")
 	}
 
 	summary.Outside(preemptions) // marks the metrics that a client cannot observe as undefined
@@ -110,6 +129,16 @@ func (p repetitionPlan) summarize(collector *collector, s *Settings, notReleased
 		summary.ReuseRatio, summary.FirstReuse = math.NaN(), math.NaN()
 	}
 
-	return &Repetition{Summary: summary, Info: &p.Info, Fidelity: collector.fidelity, Failures: collector.failures, Tools: collector.tools,
-		Lag: lagOf(collector.lagsMs, collector.stallsMs, s.MaxLagMs), Tasks: collector.taskResults, Astray: p.Astray, Warm: collector.warm, coldFlag: p.ColdFlag}, nil
+	return &Repetition{
+		Summary:  summary,
+		Info:     &p.Info,
+		Fidelity: collector.fidelity,
+		Failures: collector.failures,
+		Tools:    collector.tools,
+		Lag:      lagOf(collector.lagsMs, collector.stallsMs, s.MaxLagMs),
+		Tasks:    collector.taskResults,
+		Astray:   p.Astray,
+		Warm:     collector.warm,
+		coldFlag: p.ColdFlag,
+	}, nil
 }

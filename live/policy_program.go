@@ -38,7 +38,8 @@ func (r *Replay) checkRouter() error {
 		return usererr.New("the program of --policy is no router, and a replay has no buckets and does not scale").
 			Remedy("Use a program with the role router, or remove --policy.")
 	case len(unmetNeeds) > 0:
-		return usererr.New("the program of --policy needs %s, which a client cannot know of a live server", usererr.And(unmetNeeds)).
+		return usererr.New("the program of --policy needs %s, which a client cannot know of a live server",
+			usererr.And(unmetNeeds)).
 			Remedy("Declare only the needs events, hold, priority or keys.")
 	case program.Prioritizes() && !s.Priority:
 		return usererr.New("the program of --policy gives priorities, which are sent only with --priority").
@@ -93,7 +94,8 @@ func (r *Replay) learnPriorityOrder(ctx context.Context) error {
 
 	// Any worker may serve a call, so all must have the same order, which then holds for every target.
 	if slices.Contains(r.largestFirst, !r.largestFirst[0]) {
-		return usererr.New("the program of --policy gives priorities, but the workers count them in different directions").
+		return usererr.New(
+			"the program of --policy gives priorities, but the workers count them in different directions").
 			Remedy("Start all workers with the same order. With --schedule-low-priority-values-first, SGLang counts as vLLM does.")
 	}
 	r.largestFirst = slices.Repeat(r.largestFirst[:1], len(r.servers))

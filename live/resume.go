@@ -38,7 +38,8 @@ func (r *Replay) resume() error {
 	}
 
 	if nextDir := rundir.RepetitionDir(folders.dir, r.settings.Repetitions+1); input.Exists(nextDir) {
-		return usererr.New("--resume cannot continue with -n %d, because the earlier run has more repetitions, such as %s",
+		return usererr.New(
+			"--resume cannot continue with -n %d, because the earlier run has more repetitions, such as %s",
 			r.settings.Repetitions, nextDir).
 			Remedy("Set -n as in the earlier run, or higher.")
 	}
@@ -56,7 +57,8 @@ func (r *Replay) resume() error {
 		}
 	}
 
-	r.addNotes(fmt.Sprintf("resuming: %d of %s complete", len(folders.savedRepetitions), human.Plural(r.settings.Repetitions, "repetition")))
+	r.addNotes(fmt.Sprintf("resuming: %d of %s complete",
+		len(folders.savedRepetitions), human.Plural(r.settings.Repetitions, "repetition")))
 	return nil
 }
 
@@ -119,7 +121,10 @@ func (r *Replay) checkSameWork(earlier *Repetition) error {
 	for _, name := range names {
 		if oldFacts[name] != newFacts[name] {
 			return usererr.New("the run in %s had %s = %s, but this one has %s",
-				earlier.Dir, name, cmp.Or(oldFacts[name], "(not set)"), cmp.Or(newFacts[name], "no value")).
+				earlier.Dir,
+				name,
+				cmp.Or(oldFacts[name], "(not set)"),
+				cmp.Or(newFacts[name], "no value")).
 				Remedy("Use the trace, settings and servers of that run, or remove --resume and choose another --out.")
 		}
 	}
@@ -136,7 +141,8 @@ func loadRepetition(dir string) (*Repetition, error) {
 		return nil, err
 	}
 	if run.Info.Live == nil {
-		return nil, usererr.New("the folder %s holds a simulation, not a replay", dir).Remedy("Name the --out folder of a replay.")
+		return nil, usererr.New("the folder %s holds a simulation, not a replay", dir).
+			Remedy("Name the --out folder of a replay.")
 	}
 
 	var saved liveFile
@@ -151,8 +157,21 @@ func loadRepetition(dir string) (*Repetition, error) {
 		return nil, err
 	}
 
-	rep := &Repetition{Summary: &run.Summary, Info: &run.Info, Fidelity: saved.Fidelity, Failures: saved.Failures, Tools: saved.Tools, Lag: saved.Lag,
-		Tasks: tasks, Astray: saved.Astray, Dir: dir, Warm: saved.Warm, drafts: saved.Drafts, Client: saved.Client, Notes: saved.Notes}
+	rep := &Repetition{
+		Summary:  &run.Summary,
+		Info:     &run.Info,
+		Fidelity: saved.Fidelity,
+		Failures: saved.Failures,
+		Tools:    saved.Tools,
+		Lag:      saved.Lag,
+		Tasks:    tasks,
+		Astray:   saved.Astray,
+		Dir:      dir,
+		Warm:     saved.Warm,
+		drafts:   saved.Drafts,
+		Client:   saved.Client,
+		Notes:    saved.Notes,
+	}
 	if run.Summary.Findings == nil { // older versions stored none
 		run.Summary.Findings = olderNotes(saved.Notes)
 		rep.addFindings()
@@ -169,7 +188,9 @@ func loadTasks(dir string) ([]*Task, error) {
 	}
 
 	want := runs.Columns{Texts: []string{"task_id", "complete"},
-		Numbers: []string{"calls", "start_ms", "end_ms", "model_ms", "tool_ms", "input_tokens", "output_tokens", "cached_tokens"}}
+		Numbers: []string{
+			"calls", "start_ms", "end_ms", "model_ms", "tool_ms", "input_tokens", "output_tokens", "cached_tokens",
+		}}
 	file, err := run.Table(rundir.TasksFile, want)
 	if err != nil {
 		return nil, err
@@ -190,9 +211,18 @@ func loadTasks(dir string) ([]*Task, error) {
 			return int64(value(name))
 		}
 
-		tasks[i] = &Task{ID: file.Texts("task_id").At(i), Calls: int(count("calls", 0)), Complete: table.NormalizeBool(file.Texts("complete").At(i)) == "true",
-			StartMs: value("start_ms"), EndMs: value("end_ms"), ModelMs: value("model_ms"), ToolMs: value("tool_ms"),
-			InputTokens: count("input_tokens", 0), OutputTokens: count("output_tokens", 0), CachedTokens: count("cached_tokens", -1)}
+		tasks[i] = &Task{
+			ID:           file.Texts("task_id").At(i),
+			Calls:        int(count("calls", 0)),
+			Complete:     table.NormalizeBool(file.Texts("complete").At(i)) == "true",
+			StartMs:      value("start_ms"),
+			EndMs:        value("end_ms"),
+			ModelMs:      value("model_ms"),
+			ToolMs:       value("tool_ms"),
+			InputTokens:  count("input_tokens", 0),
+			OutputTokens: count("output_tokens", 0),
+			CachedTokens: count("cached_tokens", -1),
+		}
 	}
 	return tasks, nil
 }

@@ -81,7 +81,9 @@ func (l *eventLoop) numStuckCalls() int {
 
 // checkDeadEnd stops a run that can never go on: only held calls are left, and the router has set no timer.
 func (l *eventLoop) checkDeadEnd() {
-	if len(l.heldCalls) > 0 && l.numStuckCalls() > 0 && math.IsInf(l.nextReleaseMs(), 1) {
+	if len(l.heldCalls) > 0 &&
+		l.numStuckCalls() > 0 &&
+		math.IsInf(l.nextReleaseMs(), 1) {
 		l.routerFailed(policy.DeadEnd(len(l.heldCalls)))
 	}
 }
@@ -98,7 +100,10 @@ func (l *eventLoop) dispatch(call *activeCall, c routing.Choice) {
 	notYetInBody := l.programSetsPriority || call.node.Priority == 0
 	if l.Priority && hasPriority && notYetInBody {
 		priority := *cmp.Or(c.Priority, &call.node.Priority)
-		call.extraFields = append(call.extraFields, dialect.Member{Name: "priority", Value: strconv.Itoa(int(priority))})
+		call.extraFields = append(call.extraFields, dialect.Member{
+			Name:  "priority",
+			Value: strconv.Itoa(int(priority)),
+		})
 	}
 
 	l.imitateSalt(call)

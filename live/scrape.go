@@ -164,7 +164,9 @@ func (s *scraper) writeSamples(partial []bool) error {
 // addFindings adds a finding if some scrapes failed. If all did, the servers have no metrics.
 func (s *scraper) addFindings(f *metrics.Findings) {
 	if taken, missed := s.numSucceeded.Load(), s.numFailed.Load(); taken > 0 && missed > 0 {
-		f.Add("scrapes_missed", "%d of %d requests for /metrics failed, so the server metrics have gaps; check the servers' logs.", missed, taken+missed)
+		f.Add("scrapes_missed",
+			"%d of %d requests for /metrics failed, so the server metrics have gaps; check the servers' logs.",
+			missed, taken+missed)
 	}
 }
 

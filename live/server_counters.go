@@ -28,7 +28,9 @@ func (r *Replay) watchedServers() []*probe.Capabilities {
 }
 
 // hidesWorkers reports whether c is a gateway to several workers, and has more of them than the user has named.
-func (r *Replay) hidesWorkers(c *probe.Capabilities) bool { return c.Workers > max(1, len(r.workers)) }
+func (r *Replay) hidesWorkers(c *probe.Capabilities) bool {
+	return c.Workers > max(1, len(r.workers))
+}
 
 // hasUnwatchedPeers reports whether watched server i may share its calls with workers that nobody watches.
 func (r *Replay) hasUnwatchedPeers(i int) bool {
@@ -59,7 +61,13 @@ func (r *Replay) readCounters(ctx context.Context) serverCounters {
 	defer stop()
 
 	n := len(r.watchedServers())
-	counters := serverCounters{make([]*probe.Counters, n), slices.Repeat([]int64{-1}, n), slices.Repeat([]int64{-1}, n), make([]bool, n), make([]*draftreuse.Count, n)}
+	counters := serverCounters{
+		make([]*probe.Counters, n),
+		slices.Repeat([]int64{-1}, n),
+		slices.Repeat([]int64{-1}, n),
+		make([]bool, n),
+		make([]*draftreuse.Count, n),
+	}
 	for i, server := range r.watchedServers() {
 		if server.Package != nil {
 			counters.plugin[i] = r.newProber(server.URL).Counters(ctx)
@@ -76,14 +84,18 @@ func (r *Replay) readCounters(ctx context.Context) serverCounters {
 // countersSince returns what the servers have counted during a run. It marks a server's metrics as partial if they show
 // fewer output tokens than the collector has received. A server may count a call a moment after its answer, so such
 // metrics are read again a few times.
-func (r *Replay) countersSince(ctx context.Context, before serverCounters, collector *collector) (counters serverCounters) {
+func (r *Replay) countersSince(
+	ctx context.Context, before serverCounters, collector *collector,
+) (counters serverCounters) {
 	const tries, pause = 5, 100 * time.Millisecond
 	for try := 1; ; try++ {
 		counters = r.readCounters(ctx).since(before)
 		for i := range counters.isPartial {
 			counted, received := counters.outputTokens[i], collector.outputsByTarget[int32(i)]
 			if r.workers != nil { // it is unknown which worker served a call, so compare the totals
-				counted, received = sumCounts(counters.outputTokens), sumCounts(slices.Collect(maps.Values(collector.outputsByTarget)))
+				counted, received =
+					sumCounts(counters.outputTokens),
+					sumCounts(slices.Collect(maps.Values(collector.outputsByTarget)))
 			}
 			missesTokens := counted >= 0 && counted < received
 			fellWithoutRestart := counted == counterDecreased && collector.failures.Calls == 0 // a restart would have failed calls
@@ -138,7 +150,8 @@ func (r *Replay) addCounts(s *metrics.Summary, counters serverCounters) {
 		}
 	}
 	if urls != nil {
-		s.Findings.Add("metrics_partial", "The metrics of %s do not cover all workers of this run, so preemptions, queues and KV usage are unknown; name every worker with --worker.",
+		s.Findings.Add("metrics_partial",
+			"The metrics of %s do not cover all workers of this run, so preemptions, queues and KV usage are unknown; name every worker with --worker.",
 			strings.Join(urls, ", "))
 	}
 }
@@ -201,7 +214,8 @@ func (c serverCounters) since(before serverCounters) serverCounters {
 func (r *Replay) unreachableServers(ctx context.Context) (urls []string) {
 	for _, server := range r.servers {
 		ctx, stop := context.WithTimeout(ctx, countTimeout)
-		if _, status, err := r.client.Get(ctx, server.URL+"/v1/models", r.header); err != nil || status >= http.StatusBadGateway {
+		if _, status, err := r.client.Get(ctx, server.URL+"/v1/models", r.header); err != nil ||
+			status >= http.StatusBadGateway {
 			urls = append(urls, server.URL)
 		}
 		stop()

@@ -10,10 +10,12 @@ import (
 // taskSLONotes tells the user how the SLOs for whole tasks make a replay longer.
 func (s *Settings) taskSLONotes() (notes []string) {
 	if s.SLA != nil && s.SLA.Slowdown != nil {
-		notes = append(notes, "for the slowdown, each task first runs alone; its long think times are counted, but not waited for")
+		notes = append(notes,
+			"for the slowdown, each task first runs alone; its long think times are counted, but not waited for")
 	}
 	if s.SLA.BoundsTasks() && s.repeatsTasks() {
-		notes = append(notes, "the load stays on until the tasks that started in time have ended; --max-time limits that")
+		notes = append(notes,
+			"the load stays on until the tasks that started in time have ended; --max-time limits that")
 	}
 	return notes
 }
@@ -42,14 +44,16 @@ func (r *Replay) measureAlone(ctx context.Context) (err error) {
 	s.Limits = workload.Limits{}
 	s.SLA = nil
 
-	l, err := r.newLoopWith(&s, s.Arrival, played, 0, nil, workload.Seed(uint64(s.Seed)), alone)
+	l, err := r.newLoopWith(&s, s.Arrival, played, 0,
+		nil, workload.Seed(uint64(s.Seed)), alone)
 	if err != nil {
 		return err
 	}
 
 	err = r.runUnmeasured(ctx, l, "the run of each task alone")
 	if failed := l.collector.failures.Calls; err == nil && failed > 0 {
-		return usererr.New("the slowdown cannot be measured, because %s failed while the tasks ran alone", formatCalls(failed)).
+		return usererr.New("the slowdown cannot be measured, because %s failed while the tasks ran alone",
+			formatCalls(failed)).
 			Remedy("Replay without the slowdown SLO to see why, or add --retries 3.")
 	}
 	return err

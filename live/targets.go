@@ -48,7 +48,11 @@ func newTargets(servers []*probe.Capabilities, s routing.Settings, p routing.Pla
 	t.scheduler, _ = p.(routing.Scheduler)
 	for i, server := range servers {
 		t.list = append(t.list, &targetState{url: server.URL})
-		t.placement.Topology(routing.Change{State: routing.Ready, Worker: int32(i), Targets: []int32{int32(i)}}, 0, nil)
+		t.placement.Topology(
+			routing.Change{State: routing.Ready, Worker: int32(i), Targets: []int32{int32(i)}},
+			0,
+			nil,
+		)
 	}
 	t.placement.Settled(0, nil)
 	return t
@@ -64,8 +68,18 @@ func (t *targetPool) place(call *activeCall, nowMs float64) (c routing.Choice, h
 		t.prompt = trace.PrivatePrompt(n.ID, int(n.InputTokens))
 	}
 
-	r := &routing.Request{Row: call.row, ID: n.ID, InputTokens: n.InputTokens, Session: sessionOf(call.Task, n), Prompt: t.prompt, Rank: -1,
-		Priority: n.Priority, Class: n.Class(), Task: call.Task.ID, LastOfTask: call.Last}
+	r := &routing.Request{
+		Row:         call.row,
+		ID:          n.ID,
+		InputTokens: n.InputTokens,
+		Session:     sessionOf(call.Task, n),
+		Prompt:      t.prompt,
+		Rank:        -1,
+		Priority:    n.Priority,
+		Class:       n.Class(),
+		Task:        call.Task.ID,
+		LastOfTask:  call.Last,
+	}
 	if n.Details != nil {
 		r.StrictPriority = int32(min(n.Details.StrictPriority, math.MaxInt32))
 	}
@@ -114,7 +128,12 @@ func (t *targetPool) newDecision(r *routing.Request, id string, nowMs float64) *
 	d.InputLength = r.InputTokens
 	d.LocalMode = t.mode
 
-	bucket := routing.BucketCandidate{Name: defaultBucket, Instances: int32(len(t.list)), Load: math.NaN(), Miss: math.NaN()}
+	bucket := routing.BucketCandidate{
+		Name:      defaultBucket,
+		Instances: int32(len(t.list)),
+		Load:      math.NaN(),
+		Miss:      math.NaN(),
+	}
 	for _, target := range t.list {
 		bucket.Active += int32(target.numOpen)
 	}
@@ -141,7 +160,17 @@ func (t *targetPool) endPrefill(call *activeCall) {
 func (t *targetPool) firstToken(call *activeCall, nowMs float64) {
 	t.endPrefill(call)
 	if t.placement.Needs()&routing.FirstToken != 0 {
-		t.placement.Tell(routing.Notice{Kind: engine.First, Row: call.row, Target: call.targetIndex, CachedTokens: -1, OutputTokens: 1}, nowMs, nil)
+		t.placement.Tell(
+			routing.Notice{
+				Kind:         engine.First,
+				Row:          call.row,
+				Target:       call.targetIndex,
+				CachedTokens: -1,
+				OutputTokens: 1,
+			},
+			nowMs,
+			nil,
+		)
 	}
 }
 
@@ -156,7 +185,13 @@ func (t *targetPool) endCall(call *activeCall, answer *wire.Answer) {
 	}
 
 	t.list[call.targetIndex].numOpen--
-	n := routing.Notice{Kind: engine.Finished, Row: call.row, Target: call.targetIndex, CachedTokens: -1, OutputTokens: answer.Tokens()}
+	n := routing.Notice{
+		Kind:         engine.Finished,
+		Row:          call.row,
+		Target:       call.targetIndex,
+		CachedTokens: -1,
+		OutputTokens: answer.Tokens(),
+	}
 	if cached, known := answer.Usage.Cached(); known {
 		n.CachedTokens = cached
 	}

@@ -81,7 +81,9 @@ func (g repetitionGroup) describeCalls() string {
 		match = "matched in length"
 	}
 	fidelity := g.totalFidelity()
-	outcomes := []string{fmt.Sprintf("%d %s, %d unfaithful, %d failed", fidelity.Faithful, match, fidelity.Unfaithful, failed)}
+	outcomes := []string{
+		fmt.Sprintf("%d %s, %d unfaithful, %d failed", fidelity.Faithful, match, fidelity.Unfaithful, failed),
+	}
 
 	addIfAny := func(calls int64, outcome string) {
 		if calls > 0 {
@@ -101,7 +103,8 @@ func (g repetitionGroup) describeTokens() string {
 	if total.ForcedTokens == 0 && g.forcingLevel() < force.Tokens {
 		return ""
 	}
-	return fmt.Sprintf("%d forced and %d verified of %d planned", total.ForcedTokens, total.VerifiedTokens, total.PlannedTokens)
+	return fmt.Sprintf("%d forced and %d verified of %d planned",
+		total.ForcedTokens, total.VerifiedTokens, total.PlannedTokens)
 }
 
 func (g repetitionGroup) describeExperts() string {
@@ -109,7 +112,8 @@ func (g repetitionGroup) describeExperts() string {
 	if total.PlannedExperts == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%d choices forced and %d verified of %d planned", total.ForcedExperts, total.VerifiedExperts, total.PlannedExperts)
+	return fmt.Sprintf("%d choices forced and %d verified of %d planned",
+		total.ForcedExperts, total.VerifiedExperts, total.PlannedExperts)
 }
 
 func (g repetitionGroup) describeDrafts() string {
@@ -124,7 +128,8 @@ func (g repetitionGroup) describeDrafts() string {
 	if total.Accepted == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%d of %d output tokens were accepted drafts (%s)", total.Accepted, total.Outputs, human.Percent(total.Share()))
+	return fmt.Sprintf("%d of %d output tokens were accepted drafts (%s)",
+		total.Accepted, total.Outputs, human.Percent(total.Share()))
 }
 
 func (g repetitionGroup) describeTools() string {
@@ -159,7 +164,10 @@ func (r *Repetition) problemRows() (rows [][2]string) {
 
 	for _, call := range r.Fidelity.First {
 		for _, difference := range call.Differences {
-			rows = append(rows, [2]string{"unfaithful", fmt.Sprintf("line %d, call %s: %s", call.Line, call.Request, difference)})
+			rows = append(rows, [2]string{
+				"unfaithful",
+				fmt.Sprintf("line %d, call %s: %s", call.Line, call.Request, difference),
+			})
 		}
 	}
 	for _, problem := range r.Astray {

@@ -20,7 +20,7 @@ type queuedTimer struct {
 }
 
 func (t queuedTimer) Before(b queuedTimer) bool {
-	return t.atMs < b.atMs || t.atMs == b.atMs && t.order < b.order
+	return t.atMs < b.atMs || (t.atMs == b.atMs && t.order < b.order)
 }
 
 // add schedules do at atMs.

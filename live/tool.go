@@ -66,14 +66,17 @@ func (s *Settings) checkTools(inTrace map[string]bool) (withoutCommand []string,
 		if name != anyTool && !inTrace[name] {
 			unknown := usererr.Unknown(usererr.This, "tool", name, names)
 			if len(names) == 0 {
-				unknown = usererr.New("%s names the tool %q, but the replayed part of the trace has no tools", usererr.This, name).
+				unknown = usererr.New("%s names the tool %q, but the replayed part of the trace has no tools",
+					usererr.This, name).
 					Remedy("Remove %s and %s.", usererr.This, usererr.Key("tools").To(PaceExecute))
 			}
 			return nil, invalid.Setting("tool-command", name, unknown)
 		}
 	}
 
-	return slices.DeleteFunc(names, func(name string) bool { return s.executesTool(&trace.Node{Kind: trace.Tool, Name: name}) }), nil
+	return slices.DeleteFunc(names, func(name string) bool {
+		return s.executesTool(&trace.Node{Kind: trace.Tool, Name: name})
+	}), nil
 }
 
 // ToolRuns counts the tools that were run.
@@ -97,7 +100,8 @@ func (r *ToolRuns) add(line *toolLine, stopped bool) {
 	}
 
 	r.Failed++
-	example := fmt.Sprintf("%s: %s", line.Node, cmp.Or(line.Error, fmt.Sprint("exit ", line.Exit)))
+	example := fmt.Sprintf("%s: %s",
+		line.Node, cmp.Or(line.Error, fmt.Sprint("exit ", line.Exit)))
 	if r.Such == "" || example < r.Such { // keep the smallest, so that the example does not depend on timing
 		r.Such = example
 	}
@@ -124,13 +128,24 @@ const killAfter = 2 * time.Second
 // discarded, since prompts come from the recording. A failed tool counts as completed, because
 // agents continue after tool errors.
 func (l *eventLoop) runTool(c workload.Call, n *trace.Node) {
-	line := toolLine{Node: n.ID, Task: c.Task.ID, Name: n.Name, DueMs: number(c.ReadyMs), RecordedMs: number(n.DurationMs), Exit: notExited}
+	line := toolLine{
+		Node:       n.ID,
+		Task:       c.Task.ID,
+		Name:       n.Name,
+		DueMs:      number(c.ReadyMs),
+		RecordedMs: number(n.DurationMs),
+		Exit:       notExited,
+	}
 	cmd := shell.Command(l.sendCtx, l.toolCommand(n))
 	cmd.WaitDelay = killAfter
 	if n.Details != nil {
 		cmd.Stdin = bytes.NewReader(n.Details.Args)
 	}
-	cmd.Env = append(os.Environ(), "REPRISE_TOOL="+n.Name, "REPRISE_NODE="+n.ID, "REPRISE_TASK="+c.Task.ID)
+	cmd.Env = append(os.Environ(),
+		"REPRISE_TOOL="+n.Name,
+		"REPRISE_NODE="+n.ID,
+		"REPRISE_TASK="+c.Task.ID,
+	)
 
 	go func() {
 		line.StartMs = number(l.clock.nowMs())

@@ -60,7 +60,8 @@ func (t *TextPrompts) String() string {
 		return "the server did not count their tokens"
 	}
 	return fmt.Sprintf("the server counted %d tokens where the trace has %d (%+.1f %%, at most %d in a call)",
-		t.Counted, t.Planned, 100*float64(t.Counted-t.Planned)/float64(t.Planned), t.Largest)
+		t.Counted, t.Planned,
+		100*float64(t.Counted-t.Planned)/float64(t.Planned), t.Largest)
 }
 
 // Unfaithful is a call whose response differs from the recording.
@@ -129,7 +130,9 @@ func (v *Failures) addCall(outcome *callOutcome) {
 	}
 	v.Kinds[outcome.Line.Reason]++
 	if len(v.First) < maxListed {
-		v.First = append(v.First, Failure{outcome.Release.Request, outcome.Release.Line, outcome.Line.Reason, outcome.HTTP, outcome.Line.Detail})
+		v.First = append(v.First, Failure{
+			outcome.Release.Request, outcome.Release.Line, outcome.Line.Reason, outcome.HTTP, outcome.Line.Detail,
+		})
 	}
 }
 
@@ -166,10 +169,17 @@ func lagOf(lags, stalls []float64, limitMs float64) Lag {
 	}
 
 	percentile := func(percent float64) number { return number(lags[column.Rank(n, percent)]) }
-	l := Lag{N: n, P50: percentile(50), P90: percentile(90), P99: percentile(99), Max: number(lags[n-1])}
+	l := Lag{
+		N:   n,
+		P50: percentile(50),
+		P90: percentile(90),
+		P99: percentile(99),
+		Max: number(lags[n-1]),
+	}
 	l.LimitMs = limitMs
 	if limitMs > 0 {
-		l.Late = len(lags) - sort.Search(len(lags), func(i int) bool { return lags[i] > limitMs })
+		l.Late = len(lags) -
+			sort.Search(len(lags), func(i int) bool { return lags[i] > limitMs })
 	}
 
 	for _, ms := range stalls {
@@ -183,4 +193,6 @@ func lagOf(lags, stalls []float64, limitMs float64) Lag {
 }
 
 // stalledOften reports whether the client stalled during at least 1 % of the calls.
-func (l *Lag) stalledOften() bool { return l.Stalled > 0 && 100*int64(l.Stalled) >= l.N }
+func (l *Lag) stalledOften() bool {
+	return l.Stalled > 0 && 100*int64(l.Stalled) >= l.N
+}

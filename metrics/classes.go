@@ -32,9 +32,17 @@ func (c *ClassSummary) UnmarshalJSON(b []byte) error { return unmarshalFields(b,
 
 func (c *ClassSummary) fields() []jsonField {
 	return slices.Concat([]jsonField{
-		{"name", &c.Name}, {"requests", &c.Requests}, {"completed", &c.Completed}, {"measured", &c.Measured},
-		{"sla", omitIfZero{&c.SLA}}, {"attainment", new(c.Measured.Attainment())}, {"goodput_request_throughput_rps", &c.GoodRate},
-	}, c.TTFT.fields("ttft", "_ms"), c.TPOT.fields("tpot", "_ms"), c.E2E.fields("e2e_latency", "_ms"))
+		{"name", &c.Name},
+		{"requests", &c.Requests},
+		{"completed", &c.Completed},
+		{"measured", &c.Measured},
+		{"sla", omitIfZero{&c.SLA}},
+		{"attainment", new(c.Measured.Attainment())},
+		{"goodput_request_throughput_rps", &c.GoodRate},
+	},
+		c.TTFT.fields("ttft", "_ms"),
+		c.TPOT.fields("tpot", "_ms"),
+		c.E2E.fields("e2e_latency", "_ms"))
 }
 
 // classTally accumulates the requests of one class.
@@ -50,7 +58,10 @@ func (t *Tally) initClasses() {
 	}
 	t.classes = map[string]*classTally{}
 	for _, name := range append(slices.Collect(maps.Keys(t.setup.Classes)), "") {
-		t.classes[name] = &classTally{windowTally: windowTally{window: t.inWindow.window}, samples: newGroupTally(t.spill)}
+		t.classes[name] = &classTally{
+			windowTally: windowTally{window: t.inWindow.window},
+			samples:     newGroupTally(t.spill),
+		}
 	}
 }
 
@@ -94,17 +105,28 @@ func (t *Tally) fillClasses(s *Summary) error {
 		if err != nil {
 			return err
 		}
-		classSummary := ClassSummary{Name: name, Requests: class.numOffered, Completed: class.numCompleted, Measured: class.finish(&t.inWindow, t.setup.SLA),
-			GoodRate: math.NaN(), TTFT: latencies.TTFT, TPOT: latencies.TPOT, E2E: latencies.E2E}
+		classSummary := ClassSummary{
+			Name:      name,
+			Requests:  class.numOffered,
+			Completed: class.numCompleted,
+			Measured:  class.finish(&t.inWindow, t.setup.SLA),
+			GoodRate:  math.NaN(),
+			TTFT:      latencies.TTFT,
+			TPOT:      latencies.TPOT,
+			E2E:       latencies.E2E,
+		}
 		if t.setup.SLA != nil {
-			classSummary.SLA, classSummary.GoodRate = new(t.setup.SLA.For(name)), ratio(float64(class.goodputCalls), (class.EndMs-class.StartMs)/1000)
+			classSummary.SLA, classSummary.GoodRate =
+				new(t.setup.SLA.For(name)),
+				ratio(float64(class.goodputCalls), (class.EndMs-class.StartMs)/1000)
 		}
 		s.PerClass = append(s.PerClass, classSummary)
 	}
 
 	for _, classSLO := range t.setup.SLA.OwnTargets() {
 		if c := t.classes[classSLO.Name]; c != nil && c.Calls == 0 {
-			s.Findings.Join(NoEffect(fmt.Sprintf("The SLO of the class %q", classSLO.Name), "no measured request has that class"))
+			s.Findings.Join(NoEffect(fmt.Sprintf("The SLO of the class %q", classSLO.Name),
+				"no measured request has that class"))
 		}
 	}
 	return nil
@@ -112,11 +134,15 @@ func (t *Tally) fillClasses(s *Summary) error {
 
 // lowestClass returns the class with the lowest attainment, or nil unless several were measured.
 func (s *Summary) lowestClass() *ClassSummary {
-	classes := slices.DeleteFunc(slices.Clone(s.PerClass), func(c ClassSummary) bool { return c.Measured.Calls == 0 })
+	classes := slices.DeleteFunc(slices.Clone(s.PerClass), func(c ClassSummary) bool {
+		return c.Measured.Calls == 0
+	})
 	if len(classes) < 2 {
 		return nil
 	}
-	byAttainment := func(a, b ClassSummary) int { return cmp.Compare(a.Measured.Attainment(), b.Measured.Attainment()) }
+	byAttainment := func(a, b ClassSummary) int {
+		return cmp.Compare(a.Measured.Attainment(), b.Measured.Attainment())
+	}
 	return new(slices.MinFunc(classes, byAttainment))
 }
 
@@ -141,8 +167,14 @@ func classTable(s *Summary, width int) []string {
 			met = fmt.Sprint(human.AttainmentPercent(c.Measured.Attainment()))
 		}
 		row := []any{
-			ClassName(c.Name), c.Measured.Calls, c.Measured.Lost,
-			formatNumber(c.TTFT.Median), formatNumber(c.TTFT.P99), formatNumber(c.TPOT.P99), formatNumber(c.E2E.P99), met,
+			ClassName(c.Name),
+			c.Measured.Calls,
+			c.Measured.Lost,
+			formatNumber(c.TTFT.Median),
+			formatNumber(c.TTFT.P99),
+			formatNumber(c.TPOT.P99),
+			formatNumber(c.E2E.P99),
+			met,
 		}
 		t.Add(row[:len(header)]...)
 	}

@@ -56,7 +56,11 @@ func (t *startTracker) countCall(r *Row, good bool) {
 // if the SLA is missed because of it.
 func (t *Tally) DescribeStart(s *Summary) {
 	tracker, m := &t.commonStart, &s.Measured
-	if s.Load == nil || s.Load.PeakTasks == nil || t.setup.SLA == nil || tracker.simultaneousCalls < 2 || tracker.calls == 0 {
+	if s.Load == nil ||
+		s.Load.PeakTasks == nil ||
+		t.setup.SLA == nil ||
+		tracker.simultaneousCalls < 2 ||
+		tracker.calls == 0 {
 		return
 	}
 
@@ -82,8 +86,11 @@ func (s *Start) Finding() Finding {
 		later = "the later requests have an SLO attainment of " + human.Percent(math.Floor(1000**s.Attainment)/1000)
 	}
 	var findings Findings
-	findings.Add("common_start", "All clients started at once on empty caches, and %d of the %s in that first burst missed the SLO, while %s: %s.",
+	findings.Add("common_start",
+		"All clients started at once on empty caches, and %d of the %s in that first burst missed the SLO, while %s: %s.",
 		s.Missed, human.Plural(s.Calls, "request"), later,
-		advice.On("arrival.users", "--users N avoids the burst, and --set metrics.warm_up.seconds=%.0f leaves it out (on a real server, --window-after %.0[1]fs)", math.Ceil(s.UntilS)))
+		advice.On("arrival.users",
+			"--users N avoids the burst, and --set metrics.warm_up.seconds=%.0f leaves it out (on a real server, --window-after %.0[1]fs)",
+			math.Ceil(s.UntilS)))
 	return findings[0]
 }

@@ -12,7 +12,8 @@ import (
 
 // addFindings adds the findings that follow from the rows alone, in simulations and on real servers.
 func (t *Tally) addFindings(s *Summary, uses []Use) {
-	s.Accounting.addFindings(t.inWindow.profile != nil, t.setup.SLA != nil, s.LatencyModel == Measured, &s.Findings)
+	s.Accounting.addFindings(t.inWindow.profile != nil,
+		t.setup.SLA != nil, s.LatencyModel == Measured, &s.Findings)
 	t.quarters.addToSummary(s, t.setup.ClosedLoop)
 	for from, to := range poolRanges(uses) {
 		if s.isImbalanced(s.PerInstance[from:to], uses[from:to]) {
@@ -27,7 +28,9 @@ func (t *Tally) addFindings(s *Summary, uses []Use) {
 func poolRanges(uses []Use) iter.Seq2[int, int] {
 	return func(yield func(from, to int) bool) {
 		for from, to := 0, 1; from < len(uses); to++ {
-			if to == len(uses) || uses[to].Bucket != uses[from].Bucket || uses[to].Pool != uses[from].Pool {
+			if to == len(uses) ||
+				uses[to].Bucket != uses[from].Bucket ||
+				uses[to].Pool != uses[from].Pool {
 				if !yield(from, to) {
 					return
 				}
@@ -89,8 +92,12 @@ func (a *Accounting) addFindings(timed, hasSLO, isMeasured bool, findings *Findi
 	}
 
 	if reasons := a.Reasons[Rejected.String()]; a.Rejected > 0 && len(reasons) > 0 {
-		findings.AddAtMost(weightOfLost(a.Rejected), "rejected", "%d of %s were rejected%s, and the latencies cover only the others: %s.",
-			a.Rejected, human.Plural(a.Offered, "request"), formatReasonsWith(reasontext.Of, reasons, a.Rejected), remedy(reasons))
+		findings.AddAtMost(weightOfLost(a.Rejected), "rejected",
+			"%d of %s were rejected%s, and the latencies cover only the others: %s.",
+			a.Rejected,
+			human.Plural(a.Offered, "request"),
+			formatReasonsWith(reasontext.Of, reasons, a.Rejected),
+			remedy(reasons))
 	}
 
 	// Requests that the user left out on purpose are not lost, and an interruption has its own finding.
@@ -105,12 +112,15 @@ func (a *Accounting) addFindings(timed, hasSLO, isMeasured bool, findings *Findi
 		}
 	}
 	if lost > 0 {
-		findings.AddAtMost(weightOfLost(lost), "not_completed", "%d of %s failed or did not finish%s, and the latencies cover only the others: %s.",
+		findings.AddAtMost(weightOfLost(lost), "not_completed",
+			"%d of %s failed or did not finish%s, and the latencies cover only the others: %s.",
 			lost, human.Plural(a.InTrace, "request"), formatReasonsWith(reasontext.Of, reasons, lost), remedy(reasons))
 	}
 
 	if n := a.Reasons[Completed.String()][ContextClipped]; n > 0 {
-		findings.AddAtMost(WeightOfShare(n, a.Completed), "clipped", "%d of %s were cut short at the context length, which makes them faster: %s.", n, human.Plural(a.Completed, "output"),
+		findings.AddAtMost(WeightOfShare(n, a.Completed), "clipped",
+			"%d of %s were cut short at the context length, which makes them faster: %s.",
+			n, human.Plural(a.Completed, "output"),
 			longerContextAdvice(isMeasured))
 	}
 }
@@ -128,7 +138,9 @@ const (
 
 // longLivedInstances returns the instances of a pool that lived for over half the run, and their requests per ms of
 // life.
-func (s *Summary) longLivedInstances(pool []InstanceSummary, uses []Use) (instances []*InstanceSummary, rates []float64) {
+func (s *Summary) longLivedInstances(
+	pool []InstanceSummary, uses []Use,
+) (instances []*InstanceSummary, rates []float64) {
 	for i := range pool {
 		if lifeMs := s.DurationMs - uses[i].AbsentMs(s.DurationMs); lifeMs > s.DurationMs/2 {
 			instances = append(instances, &pool[i])
@@ -184,7 +196,8 @@ func (s *Summary) warnOfIdleInstances(pool []InstanceSummary, uses []Use) {
 
 	// By Little's law, the product is the mean number of requests in the busiest instance.
 	if numIdle > 0 && maxRate*stayMs >= busyRequests {
-		s.Findings.Add("idle_instances", "%d of %d instances%s were idle, each with less than a tenth of the busiest one's requests: check the router, or use fewer instances.",
+		s.Findings.Add("idle_instances",
+			"%d of %d instances%s were idle, each with less than a tenth of the busiest one's requests: check the router, or use fewer instances.",
 			numIdle, len(rates), s.locationPhrase(pool[0].Bucket, pool[0].Pool))
 	}
 }
@@ -200,9 +213,15 @@ func (s *Summary) warnOfIdleBuckets() {
 
 	for i := range s.PerBucket {
 		b := &s.PerBucket[i]
-		if maxUtilization >= busyUtilization && b.Utilisation < idleFraction*maxUtilization && s.Accounting.Offered >= minRequestsPerInstance*int64(len(s.PerInstance)) {
-			s.Findings.Add("idle_instances", "Bucket %s, with %s, was busy for %s of the time and another for %s: move instances or the border between them.",
-				b.Name, human.Plural(b.Instances, "instance"), human.Percent(b.Utilisation), human.Percent(maxUtilization))
+		if maxUtilization >= busyUtilization &&
+			b.Utilisation < idleFraction*maxUtilization &&
+			s.Accounting.Offered >= minRequestsPerInstance*int64(len(s.PerInstance)) {
+			s.Findings.Add("idle_instances",
+				"Bucket %s, with %s, was busy for %s of the time and another for %s: move instances or the border between them.",
+				b.Name,
+				human.Plural(b.Instances, "instance"),
+				human.Percent(b.Utilisation),
+				human.Percent(maxUtilization))
 		}
 	}
 }

@@ -42,7 +42,12 @@ func distributionOf(sum float64, columns []*column.Column) (Distribution, error)
 		return emptyDistribution(), nil
 	}
 
-	d := Distribution{N: n, Mean: sum / float64(n), Min: math.Inf(1), Max: math.Inf(-1)}
+	d := Distribution{
+		N:    n,
+		Mean: sum / float64(n),
+		Min:  math.Inf(1),
+		Max:  math.Inf(-1),
+	}
 	sumSquares := 0.0
 	for _, c := range columns {
 		err := c.Values(func(values []float64, _ int64) {
@@ -94,14 +99,26 @@ func gapDistributions(moments gapMoments, columns []*column.Column) (itl, rate D
 		return itl, rate, err
 	}
 
-	itl = Distribution{N: n, Mean: moments.gap.Mean, Min: values[0], Max: values[1], Std: moments.gap.Std()}
+	itl = Distribution{
+		N:    n,
+		Mean: moments.gap.Mean,
+		Min:  values[0],
+		Max:  values[1],
+		Std:  moments.gap.Std(),
+	}
 	itl.setPercentiles(values[2:])
 	if numPositive > 0 {
 		for i := range values {
 			values[i] = 1000 / values[i]
 		}
 		rateValues := values[2+len(percentileLevels):]
-		rate = Distribution{N: numPositive, Mean: moments.rate.Mean, Min: values[1], Max: rateValues[0], Std: moments.rate.Std()}
+		rate = Distribution{
+			N:    numPositive,
+			Mean: moments.rate.Mean,
+			Min:  values[1],
+			Max:  rateValues[0],
+			Std:  moments.rate.Std(),
+		}
 		rate.setPercentiles(rateValues[1:])
 	}
 	return itl, rate, nil

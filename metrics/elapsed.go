@@ -28,8 +28,14 @@ type Percentiles [len(percentileLevels)]float64
 // elapsedMetrics computes the metrics from a summary that has its totals.
 func (t *Tally) elapsedMetrics(s *Summary) (e *Elapsed, err error) {
 	m := &t.inWindow
-	perSecond := func(n int64) float64 { return ratio(float64(n), (m.windowEndMs(t.elapsedMs)-m.StartMs)/1000) }
-	e = &Elapsed{Ms: t.elapsedMs, RequestRate: perSecond(m.Calls - m.Lost), GoodRate: math.NaN()}
+	perSecond := func(n int64) float64 {
+		return ratio(float64(n), (m.windowEndMs(t.elapsedMs)-m.StartMs)/1000)
+	}
+	e = &Elapsed{
+		Ms:          t.elapsedMs,
+		RequestRate: perSecond(m.Calls - m.Lost),
+		GoodRate:    math.NaN(),
+	}
 	e.InputRate, e.OutputRate, _ = m.tokenRates(t.elapsedMs)
 	if s.Accounting.Offered == s.Accounting.Rejected {
 		e.Ms = math.NaN()
@@ -97,7 +103,12 @@ func (p *Percentiles) fields(name string) (fields []jsonField) {
 }
 
 func (p *Percentiles) format() string {
-	return strings.ReplaceAll(fmt.Sprintf("p50 %s, p90 %s, p99 %s", formatNumber(p[0]), formatNumber(p[2]), formatNumber(p[4])), "+Inf", "∞")
+	return strings.ReplaceAll(
+		fmt.Sprintf("p50 %s, p90 %s, p99 %s",
+			formatNumber(p[0]), formatNumber(p[2]), formatNumber(p[4])),
+		"+Inf",
+		"∞",
+	)
 }
 
 // rateRows returns the table's lines on throughput. If requests failed or were cut off, the rates
@@ -109,7 +120,8 @@ func (v summaryView) rateRows() [][2]string {
 		rates = s.Elapsed
 	}
 
-	line := fmt.Sprintf("%s requests/s, %s input and %s output tok/s", formatNumber(rates.RequestRate), formatNumber(rates.InputRate), formatNumber(rates.OutputRate))
+	line := fmt.Sprintf("%s requests/s, %s input and %s output tok/s",
+		formatNumber(rates.RequestRate), formatNumber(rates.InputRate), formatNumber(rates.OutputRate))
 	if !s.Measured.Windowed && !v.brief {
 		line += ", over " + formatNumber(rates.Ms/1000) + " s"
 	}
@@ -121,10 +133,17 @@ func (v summaryView) rateRows() [][2]string {
 	if g := s.Goodput; g != nil && !v.brief {
 		// Rescale the goodput to the same duration as the throughput above.
 		scale := ratio(rates.RequestRate, s.RequestRate)
-		rows = append(rows, [2]string{"goodput", fmt.Sprintf("%s requests/s, %s output tok/s", formatNumber(g.RequestRate*scale), formatNumber(g.OutputRate*scale))})
+		rows = append(rows, [2]string{
+			"goodput",
+			fmt.Sprintf("%s requests/s, %s output tok/s",
+				formatNumber(g.RequestRate*scale), formatNumber(g.OutputRate*scale)),
+		})
 	}
 	if s.Elapsed != nil && s.Measured.Lost > 0 {
-		rows = append(rows, [2]string{"failed as ∞", fmt.Sprintf("TTFT %s ms; E2E %s ms", s.Elapsed.TTFT.format(), s.Elapsed.E2E.format())})
+		rows = append(rows, [2]string{
+			"failed as ∞",
+			fmt.Sprintf("TTFT %s ms; E2E %s ms", s.Elapsed.TTFT.format(), s.Elapsed.E2E.format()),
+		})
 	}
 	return rows
 }

@@ -47,8 +47,11 @@ func (t *Tally) fillEngineMetrics(s *Summary, uses []Use) {
 // engineRows returns the report's lines on hand-offs, speculation and ranks.
 func engineRows(s *Summary) (rows [][2]string) {
 	if p := s.MeanTTFTParts; p != nil {
-		rows = append(rows, [2]string{"TTFT mean", fmt.Sprintf("routing and tokenization %.1f, queue %.1f, prefill %.1f, KV reserve %.1f, transfer %.1f, decode queue %.1f, first step %.1f ms",
-			p.Routing, p.Queue, p.Prefill, p.Reserve, p.Transfer, p.DecodeQueue, p.FirstStep)})
+		rows = append(rows, [2]string{
+			"TTFT mean",
+			fmt.Sprintf("routing and tokenization %.1f, queue %.1f, prefill %.1f, KV reserve %.1f, transfer %.1f, decode queue %.1f, first step %.1f ms",
+				p.Routing, p.Queue, p.Prefill, p.Reserve, p.Transfer, p.DecodeQueue, p.FirstStep),
+		})
 	}
 
 	if p := s.Speculation; p != nil {
@@ -58,13 +61,18 @@ func engineRows(s *Summary) (rows [][2]string) {
 		} else if s.Findings.Has("acceptance_missing") {
 			origin = "the acceptance rate is assumed where none was recorded"
 		}
-		rows = append(rows, [2]string{"speculation", fmt.Sprintf("mean acceptance length %s; %s", formatNumber(s.AcceptanceLength), origin)})
+		rows = append(rows, [2]string{
+			"speculation",
+			fmt.Sprintf("mean acceptance length %s; %s", formatNumber(s.AcceptanceLength), origin),
+		})
 	}
 
 	if w := s.RankWait; w != nil {
-		line := fmt.Sprintf("waited %s s for the slowest one, %s %% of their time in steps", formatNumber(w.Ms/1000), formatPercent(w.Share))
+		line := fmt.Sprintf("waited %s s for the slowest one, %s %% of their time in steps",
+			formatNumber(w.Ms/1000), formatPercent(w.Share))
 		if w.InStepRate > 0 {
-			line += fmt.Sprintf("; equal requests that start together, as in a benchmark, give %s output tok/s", formatNumber(w.InStepRate))
+			line += fmt.Sprintf("; equal requests that start together, as in a benchmark, give %s output tok/s",
+				formatNumber(w.InStepRate))
 		}
 		rows = append(rows, [2]string{"DP ranks", line})
 	}

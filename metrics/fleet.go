@@ -80,7 +80,10 @@ type Faults struct {
 func fleetRows(run *Summary) (rows [][2]string) {
 	scaling, faults := run.Scaling, run.Faults
 	if scaling != nil && scaling.Min < scaling.Max {
-		rows = append(rows, [2]string{"scaling", fmt.Sprintf("%d to %d instances, %.1f on average", scaling.Min, scaling.Max, scaling.Mean)})
+		rows = append(rows, [2]string{
+			"scaling",
+			fmt.Sprintf("%d to %d instances, %.1f on average", scaling.Min, scaling.Max, scaling.Mean),
+		})
 	}
 	if faults != nil {
 		rows = append(rows, [2]string{"faults", faults.format()})
@@ -126,7 +129,8 @@ func (f *Faults) format() string {
 	}
 
 	if f.Resumed > 0 {
-		effects = append(effects, fmt.Sprintf("%s computed again (%d tokens)", human.Plural(f.Resumed, "request"), f.RecomputedTokens))
+		effects = append(effects, fmt.Sprintf("%s computed again (%d tokens)",
+			human.Plural(f.Resumed, "request"), f.RecomputedTokens))
 	}
 	if f.Failed > 0 {
 		effects = append(effects, human.Plural(f.Failed, "request")+" failed")

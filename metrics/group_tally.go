@@ -59,7 +59,10 @@ type tierSums struct {
 
 func newGroupTally(s *column.Spill) *groupTally {
 	nan := math.NaN()
-	g := &groupTally{gaps: column.New(s), tiers: tierSums{missBlocks: nan, staleBlocks: nan, loadWaitMs: nan}}
+	g := &groupTally{
+		gaps:  column.New(s),
+		tiers: tierSums{missBlocks: nan, staleBlocks: nan, loadWaitMs: nan},
+	}
 	for source := range tier.Count {
 		g.tiers.hitBlocks[source] = nan
 	}

@@ -89,9 +89,13 @@ type TTFTParts struct {
 func (r *Row) TTFTParts() TTFTParts {
 	h := r.Handoff
 	return TTFTParts{
-		Routing: r.SubmitMs - r.ArrivalMs, Queue: r.QueueMs(), Prefill: r.PrefillMs(),
-		Reserve: max(0, h.ReservedMs-h.HeldMs), Transfer: h.ActivatedMs - max(h.HeldMs, h.ReservedMs),
-		DecodeQueue: h.DecodeAdmitMs - h.ActivatedMs, FirstStep: r.FirstMs - h.DecodeAdmitMs,
+		Routing:     r.SubmitMs - r.ArrivalMs,
+		Queue:       r.QueueMs(),
+		Prefill:     r.PrefillMs(),
+		Reserve:     max(0, h.ReservedMs-h.HeldMs),
+		Transfer:    h.ActivatedMs - max(h.HeldMs, h.ReservedMs),
+		DecodeQueue: h.DecodeAdmitMs - h.ActivatedMs,
+		FirstStep:   r.FirstMs - h.DecodeAdmitMs,
 	}
 }
 

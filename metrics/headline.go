@@ -23,7 +23,12 @@ func (s *Summary) attainmentClaims() (claims []attainmentClaim) {
 	}
 
 	requestClaim := func(m *Measurement, sla *SLA) attainmentClaim {
-		c := attainmentClaim{attainment: m.Attainment(), subject: human.Counted(m.Calls, "request"), condition: "served in full", decidesSLO: true}
+		c := attainmentClaim{
+			attainment: m.Attainment(),
+			subject:    human.Counted(m.Calls, "request"),
+			condition:  "served in full",
+			decidesSLO: true,
+		}
 		if bounds := sla.formatCallBounds(); bounds != "" {
 			c.condition = "within " + bounds
 		}
@@ -43,7 +48,12 @@ func (s *Summary) attainmentClaims() (claims []attainmentClaim) {
 	}
 
 	if t := s.taskTargets(); t != nil && t.Tasks > 0 {
-		c := attainmentClaim{attainment: t.Attainment(), subject: human.Counted(t.Tasks, "task"), condition: "within " + sla.formatTaskBounds(), decidesSLO: true}
+		c := attainmentClaim{
+			attainment: t.Attainment(),
+			subject:    human.Counted(t.Tasks, "task"),
+			condition:  "within " + sla.formatTaskBounds(),
+			decidesSLO: true,
+		}
 		if d := &t.Slowdown; d.N > 0 {
 			c.condition += fmt.Sprintf("; slowdown p50 %.2f, p90 %.2f, max %.2f", d.Median, d.P90, d.Max)
 		}
@@ -71,15 +81,23 @@ func headline(s *Summary) (sentence string, rows [][2]string) {
 	}
 
 	deciding := slices.DeleteFunc(slices.Clone(claims), func(c attainmentClaim) bool { return !c.decidesSLO })
-	lowest := slices.MinFunc(deciding, func(a, b attainmentClaim) int { return cmp.Compare(a.attainment, b.attainment) })
+	lowest := slices.MinFunc(deciding, func(a, b attainmentClaim) int {
+		return cmp.Compare(a.attainment, b.attainment)
+	})
 
 	for _, c := range claims {
 		if c != lowest {
-			rows = append(rows, [2]string{"attainment", fmt.Sprintf("%s of %s %s", human.Attainment(c.attainment), c.subject, c.condition)})
+			rows = append(rows, [2]string{
+				"attainment",
+				fmt.Sprintf("%s of %s %s", human.Attainment(c.attainment), c.subject, c.condition),
+			})
 		}
 	}
 	if q := s.WorstQuarter; q != nil && s.Findings.Has("peak_missed") {
-		rows = append(rows, [2]string{"attainment", human.Attainment(q.Attainment) + " in the worst quarter of an hour, from " + human.Clock(q.StartMs)})
+		rows = append(rows, [2]string{
+			"attainment",
+			human.Attainment(q.Attainment) + " in the worst quarter of an hour, from " + human.Clock(q.StartMs),
+		})
 	}
 
 	attained := fmt.Sprintf("%s of %s are %s", human.Attainment(lowest.attainment), lowest.subject, lowest.condition)
@@ -90,7 +108,8 @@ func headline(s *Summary) (sentence string, rows [][2]string) {
 		sentence = attained + "."
 	case *s.Meets && s.Logged.fallsShortOf(minAttainment):
 		logged := s.Logged.Attainment
-		sentence = fmt.Sprintf("The SLO is met in the simulation, but missed in your log: %s, against %s%s in the log.%s",
+		sentence = fmt.Sprintf(
+			"The SLO is met in the simulation, but missed in your log: %s, against %s%s in the log.%s",
 			attained, human.Attainment(logged.Measured), human.InClass(logged.Class), required)
 	case *s.Meets:
 		sentence = "The SLO is met: " + attained + "." + required
@@ -104,7 +123,10 @@ func headline(s *Summary) (sentence string, rows [][2]string) {
 
 // answersWithJob reports whether the end of a batch job is the answer of the run.
 func (s *Summary) answersWithJob() bool {
-	return s.Load.IsJob() && s.Goodput == nil && s.Measured.Lost+s.Accounting.Unfinished == 0 && s.Findings.Of(Void) == nil
+	return s.Load.IsJob() &&
+		s.Goodput == nil &&
+		s.Measured.Lost+s.Accounting.Unfinished == 0 &&
+		s.Findings.Of(Void) == nil
 }
 
 // answerWithoutSLO says how the fleet coped with its load, or nothing if the run cannot tell.
@@ -126,7 +148,8 @@ func (s *Summary) answerWithoutSLO() string {
 	case s.Saturation.State != nil && hasHeadroom:
 		return "The fleet keeps up: it served " + requests + " without a growing queue."
 	case s.Latencies.TPOT.Median > 0:
-		return fmt.Sprintf("The fleet served %s, at a median of %s output tok/s each.", requests, human.Short(1000/s.Latencies.TPOT.Median))
+		return fmt.Sprintf("The fleet served %s, at a median of %s output tok/s each.",
+			requests, human.Short(1000/s.Latencies.TPOT.Median))
 	}
 	return "The fleet served " + requests + "."
 }

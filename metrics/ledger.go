@@ -41,14 +41,16 @@ func (l *Ledger) Row(n int32) *Row {
 }
 
 // IsOpen reports whether row n has not ended.
-func (l *Ledger) IsOpen(n int32) bool { return n >= l.nextToHandOut && l.Row(n).Status == Open }
+func (l *Ledger) IsOpen(n int32) bool {
+	return n >= l.nextToHandOut && l.Row(n).Status == Open
+}
 
 // HandOut calls visit for the rows that have ended, in order, up to the first one that is open, and
 // removes them. visit must not keep the row.
 func (l *Ledger) HandOut(visit func(row int32, r *Row)) {
 	for l.nextToHandOut < l.nextToOpen {
 		r := l.Row(l.nextToHandOut)
-		if r.Status == Open || r.Handoff != nil && r.Handoff.Pending {
+		if r.Status == Open || (r.Handoff != nil && r.Handoff.Pending) {
 			return
 		}
 

@@ -83,7 +83,8 @@ func (a *Assumed) formatMeans() string {
 	}
 
 	if a.Images > 0 {
-		text += fmt.Sprintf(", plus %s of %s tokens", human.Plural(a.Images, "image"), human.Count(float64(a.ImageTokens/a.Images)))
+		text += fmt.Sprintf(", plus %s of %s tokens",
+			human.Plural(a.Images, "image"), human.Count(float64(a.ImageTokens/a.Images)))
 	}
 	if a.Cached > 0 {
 		text += ", " + human.Percent(a.Cached) + " cached"
@@ -129,7 +130,8 @@ func (l *Load) String() string {
 		parts = append(parts, subject+" are limited to "+human.Short(*l.IdleCapS)+" s")
 	}
 	if l.Users != nil && l.Assumed == nil && l.WindowS != nil && l.WarmUpS != nil {
-		parts = append(parts, fmt.Sprintf("measured for %s after %s of warm-up", formatSeconds(*l.WindowS), formatSeconds(*l.WarmUpS)))
+		parts = append(parts, fmt.Sprintf("measured for %s after %s of warm-up",
+			formatSeconds(*l.WindowS), formatSeconds(*l.WarmUpS)))
 	}
 	return strings.Join(parts, "; ")
 }
@@ -143,7 +145,8 @@ func (l *Load) descriptionParts() (parts []string) {
 		}
 		return []string{job + ", assumed: " + l.Assumed.formatMeans()}
 	}
-	if l.Users == nil && l.Concurrency == nil && l.Rate == nil && l.Scale == 1 && l.Speedup == 1 {
+	if l.Users == nil && l.Concurrency == nil &&
+		l.Rate == nil && l.Scale == 1 && l.Speedup == 1 {
 		return nil
 	}
 

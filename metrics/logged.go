@@ -81,7 +81,10 @@ func (l *Logged) tableRows(s *Summary, verbose bool) [][2]string {
 
 	rows := [][2]string{{"your log", opening + " median " + strings.Join(measured, " and ")}}
 	if verbose {
-		rows = append(rows, [2]string{"", "Simulated, they have a median " + strings.Join(simulated, " and ") + "."}, [2]string{"", l.Advice})
+		rows = append(rows,
+			[2]string{"", "Simulated, they have a median " + strings.Join(simulated, " and ") + "."},
+			[2]string{"", l.Advice},
+		)
 	}
 	return rows
 }

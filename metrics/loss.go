@@ -92,7 +92,7 @@ func (r *Row) Resumed() bool {
 		return false
 	}
 	stranded := r.Reason == NoInstance && r.Instance < 0
-	return r.Loss.Retries > 1 || r.Loss.Retries == 1 && !stranded
+	return r.Loss.Retries > 1 || (r.Loss.Retries == 1 && !stranded)
 }
 
 // endInterval ends the current interval of lost time.
@@ -111,7 +111,8 @@ func (r *Row) restoreHandoff() {
 
 // truncateRun truncates a run to the passes that end by atMs and discards the gaps of later passes.
 func (l *PassLog) truncateRun(run tokenRun, atMs float64) tokenRun {
-	for ; run.numTokens > 0 && l.End(run.firstPass+int(run.numTokens)-1) > atMs; run.numTokens-- {
+	for ; run.numTokens > 0 &&
+		l.End(run.firstPass+int(run.numTokens)-1) > atMs; run.numTokens-- {
 		if run.numTokens > 1 {
 			l.removeContinued(tokenRun{firstPass: run.firstPass + int(run.numTokens) - 2, numTokens: 2})
 		}

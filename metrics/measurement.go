@@ -34,7 +34,7 @@ func (m *Measurement) fields() []jsonField {
 
 // Contains reports whether an event at atMs is measured.
 func (m *Measurement) Contains(atMs float64) bool {
-	return !m.Windowed || atMs > m.StartMs && atMs <= m.EndMs
+	return !m.Windowed || (atMs > m.StartMs && atMs <= m.EndMs)
 }
 
 // Attainment returns the fraction of the measured calls that met every bound of the SLA. Lost and
@@ -136,7 +136,11 @@ func (t *Tally) measureGaps(bucket int32, g *Gaps) error {
 		return g.moveTo(t.buckets[bucket].gaps, m.window)
 	}
 
-	copied := Gaps{gapsMs: slices.Clone(g.gapsMs), endsMs: slices.Clone(g.endsMs), weightRuns: slices.Clone(g.weightRuns)}
+	copied := Gaps{
+		gapsMs:     slices.Clone(g.gapsMs),
+		endsMs:     slices.Clone(g.endsMs),
+		weightRuns: slices.Clone(g.weightRuns),
+	}
 	m.pendingGaps = append(m.pendingGaps, bucketGaps{bucket, copied})
 	g.Discard()
 	return nil

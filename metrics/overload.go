@@ -168,7 +168,13 @@ func (o *overloadDetector) worstPeriod(requests int64) *Period {
 	o.endPeriod()
 
 	w := &o.worst
-	p := &Period{FromMs: w.fromMs, ToMs: w.toMs, Requests: w.requests, LongestWaitMs: w.maxWaitMs, Periods: o.numPeriods}
+	p := &Period{
+		FromMs:        w.fromMs,
+		ToMs:          w.toMs,
+		Requests:      w.requests,
+		LongestWaitMs: w.maxWaitMs,
+		Periods:       o.numPeriods,
+	}
 	if o.numPeriods > 0 && (p.isBatchOf(requests) || o.isSignificant(requests)) {
 		return p
 	}

@@ -100,5 +100,6 @@ func (p *Parts) Ms() (ownPrefill, othersPrefill, decode, recompute float64) {
 	if p.phase != phaseCompleted {
 		return math.NaN(), math.NaN(), math.NaN(), math.NaN()
 	}
-	return float64(p.ownPrefillNs) / 1e6, float64(p.othersPrefillNs) / 1e6, float64(p.decodeNs) / 1e6, float64(p.recomputeNs) / 1e6
+	return float64(p.ownPrefillNs) / 1e6, float64(p.othersPrefillNs) / 1e6,
+		float64(p.decodeNs) / 1e6, float64(p.recomputeNs) / 1e6
 }

@@ -35,7 +35,8 @@ func (s *PoolSummary) fields() []jsonField {
 		{"preemptions", &s.Preemptions}, {"passes", &s.Passes}, {"busy_ms", &s.BusyMs}, {"busy_share", &s.BusyShare},
 		{"gpu_hours", &s.GPUHours},
 	}
-	return append(append(fields, s.Queue.fields("queue", "_ms")...), s.Service.fields("service", "_ms")...)
+	return append(append(fields, s.Queue.fields("queue", "_ms")...),
+		s.Service.fields("service", "_ms")...)
 }
 
 // sampleSet holds the values of one metric.
@@ -104,8 +105,10 @@ func (t *Tally) sampleHandoff(g *groupTally, r *Row) error {
 	}
 
 	return cmp.Or(
-		handoffs.queue[PrefillPool].add(parts.Queue, t.spill), handoffs.service[PrefillPool].add(parts.Prefill, t.spill),
-		handoffs.queue[DecodePool].add(parts.DecodeQueue, t.spill), handoffs.service[DecodePool].add(r.EndMs-h.DecodeAdmitMs, t.spill))
+		handoffs.queue[PrefillPool].add(parts.Queue, t.spill),
+		handoffs.service[PrefillPool].add(parts.Prefill, t.spill),
+		handoffs.queue[DecodePool].add(parts.DecodeQueue, t.spill),
+		handoffs.service[DecodePool].add(r.EndMs-h.DecodeAdmitMs, t.spill))
 }
 
 // fillPools aggregates instance metrics into prefill and decode pool metrics.
@@ -163,7 +166,8 @@ func poolTable(s *Summary, width int) []string {
 		if len(s.PerBucket) > 1 {
 			name = p.Bucket + " " + name
 		}
-		t.Add(name, p.Instances, p.Requests, formatPercent(p.BusyShare)+" %", formatNumber(p.Queue.P99)+" ms", formatNumber(p.GPUHours))
+		t.Add(name, p.Instances, p.Requests, formatPercent(p.BusyShare)+" %",
+			formatNumber(p.Queue.P99)+" ms", formatNumber(p.GPUHours))
 	}
 	return t.Lines(width)
 }

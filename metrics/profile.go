@@ -83,8 +83,13 @@ func (p *Profile) loadEndMs(lastMs float64) float64 {
 
 // format formats the profile for the printed summary.
 func (p *Profile) format() string {
-	text := fmt.Sprintf("%s s, %s of the trace: %s sent, %d completed (%s/s), %d cancelled", formatNumber((p.CutOffMs-p.StartMs)/1000),
-		human.Plural(p.Rounds, "round"), human.Plural(int(p.Sent), "call"), p.Completed, formatNumber(p.CallsPerS), p.Cancelled)
+	text := fmt.Sprintf("%s s, %s of the trace: %s sent, %d completed (%s/s), %d cancelled",
+		formatNumber((p.CutOffMs-p.StartMs)/1000),
+		human.Plural(p.Rounds, "round"),
+		human.Plural(int(p.Sent), "call"),
+		p.Completed,
+		formatNumber(p.CallsPerS),
+		p.Cancelled)
 	if p.OvertimeMs > 0 {
 		text += "; " + formatNumber(p.OvertimeMs/1000) + " s were added for tasks to end"
 	}

@@ -15,7 +15,8 @@ type Queue struct {
 
 // String says why the load fails.
 func (q *Queue) String() string {
-	return "The load is too high, because requests wait " + human.Duration(q.WaitMs) + " on average and are served for only " +
+	return "The load is too high, because requests wait " +
+		human.Duration(q.WaitMs) + " on average and are served for only " +
 		human.Duration(q.ServiceMs) + ": lower it, or allow that wait with an SLO on ttft or e2e."
 }
 
@@ -35,7 +36,11 @@ func (s *Summary) SetLoad(l *Load) {
 
 // countSlotWait applies the rule of a [Queue] to arrivals that wait for a slot, since no SLO limits that wait.
 func (s *Summary) countSlotWait() {
-	w := waitSums{calls: 1, waitMs: s.Load.SlotWaitMs + s.unboundedWaitMs, e2eMs: s.Load.SlotWaitMs + s.Latencies.E2E.Mean}
+	w := waitSums{
+		calls:  1,
+		waitMs: s.Load.SlotWaitMs + s.unboundedWaitMs,
+		e2eMs:  s.Load.SlotWaitMs + s.Latencies.E2E.Mean,
+	}
 	if !s.Load.SingleCalls && s.Tasks != nil && s.Tasks.Makespan.N > 0 { // a task keeps its slot between its calls
 		w.e2eMs = s.Load.SlotWaitMs + s.Tasks.Makespan.Mean
 	}

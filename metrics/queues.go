@@ -39,9 +39,12 @@ func (q *Queues) Stands(window int) bool {
 		return false
 	}
 	if q.isSaturated == nil {
-		q.isSaturated = new(slices.ContainsFunc(q.backlogs, func(b backlogTracker) bool { return new(b.saturation()).isSaturated() }))
+		q.isSaturated = new(slices.ContainsFunc(q.backlogs, func(b backlogTracker) bool {
+			return new(b.saturation()).isSaturated()
+		}))
 	}
-	return q.unboundedWaits[window].standingQueue() != nil || *q.isSaturated && q.allWaits[window].standingQueue() != nil
+	return q.unboundedWaits[window].standingQueue() != nil ||
+		(*q.isSaturated && q.allWaits[window].standingQueue() != nil)
 }
 
 // Restate gives a stored summary the [Queue] of window 0, whose requests were checked against another SLO than its own.

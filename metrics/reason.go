@@ -42,12 +42,18 @@ const (
 	ClientLimit       Reason = "client_limit"       // the client ran out of open files or ports
 )
 
-var allReasons = []Reason{NoBucket, NeedsBlocks, NeedsBudget, EmptyPrompt, EmptyOutput, MaxModelLen, TooManyImages, ContextClipped,
-	TimeCap, Limit, Interrupted, PredecessorFailed, BeforeSnapshot, ClientCancelled, QueueFull, InstanceLost, NoInstance,
-	UnknownTokens, OutsideVocabulary, Unsupported, ServerRefused, ServerError, Unreachable, BrokenStream, Stalled, TimedOut, ClientLimit}
+var allReasons = []Reason{NoBucket, NeedsBlocks, NeedsBudget, EmptyPrompt,
+	EmptyOutput, MaxModelLen, TooManyImages, ContextClipped,
+	TimeCap, Limit, Interrupted, PredecessorFailed, BeforeSnapshot,
+	ClientCancelled, QueueFull, InstanceLost, NoInstance,
+	UnknownTokens, OutsideVocabulary, Unsupported, ServerRefused, ServerError,
+	Unreachable, BrokenStream, Stalled, TimedOut, ClientLimit}
 
 // InterruptedRun is the finding of a run that the user stopped.
-var InterruptedRun = Finding{Code: Interrupted, Text: "The run was interrupted, so its figures cover only a part of the trace; run it again."}.withDefaultWeight()
+var InterruptedRun = Finding{
+	Code: Interrupted,
+	Text: "The run was interrupted, so its figures cover only a part of the trace; run it again.",
+}.withDefaultWeight()
 
 // Reasons lists all reasons.
 func Reasons() []Reason { return slices.Clone(allReasons) }

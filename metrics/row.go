@@ -139,7 +139,9 @@ func (r tokenRun) eachPlainRun(visit func(tokenRun)) {
 }
 
 // lastPass returns the pass of the last token.
-func (r tokenRun) lastPass() int { return r.firstPass + int(r.numTokens-1)*int(max(1, r.stride)) }
+func (r tokenRun) lastPass() int {
+	return r.firstPass + int(r.numTokens-1)*int(max(1, r.stride))
+}
 
 // fitsStride reports whether r can be a part of a run with a stride.
 func (r tokenRun) fitsStride(stride int32) bool { return r.numTokens == 1 || r.stride == stride }
@@ -179,7 +181,9 @@ func (r *Row) addRun(next tokenRun) {
 	const unmergedRuns = 2 // the runs of the first two tokens are resolved token by token
 	if len(r.earlierRuns) > unmergedRuns {
 		last := &r.earlierRuns[len(r.earlierRuns)-1]
-		if stride := int32(next.firstPass - last.lastPass()); stride > 1 && last.fitsStride(stride) && next.fitsStride(stride) {
+		if stride := int32(next.firstPass - last.lastPass()); stride > 1 &&
+			last.fitsStride(stride) &&
+			next.fitsStride(stride) {
 			last.stride = stride
 			last.numTokens += next.numTokens
 			return
@@ -222,7 +226,7 @@ func (r *Row) TTSTMs() float64 { return r.SecondMs - r.FirstMs }
 // TPOTMs returns the mean time per output token after the first; NaN below two tokens, and if a
 // real server sent all tokens in one chunk.
 func (r *Row) TPOTMs() float64 {
-	if r.OutputTokens < 2 || math.IsNaN(r.SecondMs) && r.LastMs == r.FirstMs {
+	if r.OutputTokens < 2 || (math.IsNaN(r.SecondMs) && r.LastMs == r.FirstMs) {
 		return math.NaN()
 	}
 	return (r.LastMs - r.FirstMs) / float64(r.OutputTokens-1)

@@ -70,7 +70,8 @@ func (r *Row) uncachedTokens() int32 { return r.InputTokens - max(0, r.CachedTok
 // binIndex returns the bin of a time: the leading bits of 1 + the ms since the first arrival.
 func (b *backlogTracker) binIndex(atMs float64) int {
 	const droppedBits = 52 - 7 // keep 7 of the 52 mantissa bits
-	return int(math.Float64bits(1+max(0, atMs-b.firstArrivalMs))>>droppedBits - math.Float64bits(1)>>droppedBits)
+	return int(math.Float64bits(1+max(0, atMs-b.firstArrivalMs))>>droppedBits -
+		math.Float64bits(1)>>droppedBits)
 }
 
 // addToBin adds n to bin i.
@@ -91,14 +92,16 @@ func (b *backlogTracker) saturation() Saturation {
 	total := requests.totalArrivals
 	switch {
 	case total < saturationMinRequests:
-		return unknownSaturation(fmt.Sprintf("too few requests to tell growth from chance: %d of %d needed", total, saturationMinRequests))
+		return unknownSaturation(fmt.Sprintf("too few requests to tell growth from chance: %d of %d needed",
+			total, saturationMinRequests))
 	case b.binIndex(b.lastArrivalMs) < saturationSamples:
 		return unknownSaturation("all requests arrive at once")
 	}
 
 	s := Saturation{
-		State:  new(requests.growsBeyondChance(requests.laterArrivals)),
-		Reason: fmt.Sprintf("the queue was %.1f, %.1f and %.1f requests long in the last three quarters", requests.second, requests.third, requests.fourth),
+		State: new(requests.growsBeyondChance(requests.laterArrivals)),
+		Reason: fmt.Sprintf("the queue was %.1f, %.1f and %.1f requests long in the last three quarters",
+			requests.second, requests.third, requests.fourth),
 		Growth: requests.growth(),
 	}
 	if *s.State || !requests.rises() || requests.laterArrivals == 0 {
@@ -126,8 +129,11 @@ func (b *backlogTracker) trend(f *queueFlow) queueTrend {
 	const q = saturationSamples / 4
 	queue, arrived := b.sampleQueue(f)
 	return queueTrend{
-		second: mean(queue[q+1 : 2*q+1]), third: mean(queue[2*q+1 : 3*q+1]), fourth: mean(queue[3*q+1:]),
-		laterArrivals: float64(arrived[3*q+q/2] - arrived[q+q/2]), totalArrivals: arrived[saturationSamples],
+		second:        mean(queue[q+1 : 2*q+1]),
+		third:         mean(queue[2*q+1 : 3*q+1]),
+		fourth:        mean(queue[3*q+1:]),
+		laterArrivals: float64(arrived[3*q+q/2] - arrived[q+q/2]),
+		totalArrivals: arrived[saturationSamples],
 	}
 }
 
@@ -136,7 +142,8 @@ func (t queueTrend) growth() float64 { return (t.fourth - t.second) / max(1, t.l
 
 // growsBeyondChance reports whether the queue grows beyond chance, given the variance of the later arrivals.
 func (t queueTrend) growsBeyondChance(variance float64) bool {
-	return t.rises() && t.fourth-t.second >= max(0.05*t.laterArrivals, 2*math.Sqrt(variance))
+	return t.rises() &&
+		t.fourth-t.second >= max(0.05*t.laterArrivals, 2*math.Sqrt(variance))
 }
 
 // sampleQueue returns the length of the queue and the amount that has arrived at each of
@@ -178,7 +185,8 @@ func worstSaturation(names []string, parts []Saturation) Saturation {
 	}
 	worst := unknownSaturation("nothing can be said about any bucket")
 	for i, p := range parts {
-		if p.severity() > worst.severity() || p.severity() == worst.severity() && p.Growth > worst.Growth {
+		if p.severity() > worst.severity() ||
+			(p.severity() == worst.severity() && p.Growth > worst.Growth) {
 			worst = p
 			worst.Reason = "bucket " + names[i] + ": " + p.Reason
 		}

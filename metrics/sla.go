@@ -35,7 +35,9 @@ type ClassSLA struct {
 	E2EMs  *float64 `yaml:"e2e_ms" json:"e2e_ms,omitempty" doc:"maximum end-to-end latency"`
 }
 
-func (c *ClassSLA) bounds() SLA { return SLA{TTFTMs: c.TTFTMs, ITLMs: c.TPOTMs, E2EMs: c.E2EMs} }
+func (c *ClassSLA) bounds() SLA {
+	return SLA{TTFTMs: c.TTFTMs, ITLMs: c.TPOTMs, E2EMs: c.E2EMs}
+}
 
 // OwnTargets lists the classes with their own targets. s may be nil.
 func (s *SLA) OwnTargets() []ClassSLA {
@@ -68,21 +70,24 @@ func (s *SLA) For(class string) SLA {
 func (s *SLA) Validate() error {
 	var problems setting.Problems
 	s.checkBounds(&problems, "", "itl_ms")
-	invalid.CheckFraction(&problems, s.Share() > 0 && s.Share() <= 1, "attain", s.Share(), "above 0 and at most 1")
+	invalid.CheckFraction(&problems, s.Share() > 0 && s.Share() <= 1,
+		"attain", s.Share(), "above 0 and at most 1")
 
 	classes := s.OwnTargets()
 	for i, c := range classes {
 		key, bounds := fmt.Sprintf("classes.%d", i), c.bounds()
 		bounds.checkBounds(&problems, key+".", "tpot_ms")
 		if bounds == (SLA{}) {
-			noLimit := usererr.New("%s sets no latency limit", usererr.This).Remedy("Give the class ttft_ms, tpot_ms or e2e_ms, or remove it.")
+			noLimit := usererr.New("%s sets no latency limit", usererr.This).
+				Remedy("Give the class ttft_ms, tpot_ms or e2e_ms, or remove it.")
 			problems.Add(invalid.Setting(key, "no SLO", noLimit))
 		}
 
 		first := slices.IndexFunc(classes, func(o ClassSLA) bool { return o.Name == c.Name })
 		problems.Check(c.Name != "", key+".name", c.Name, "the name of a class")
 		if c.Name != "" && first != i {
-			repeated := usererr.New("%s repeats the class %q", usererr.This, c.Name).Remedy("Put all limits of a class into one entry.")
+			repeated := usererr.New("%s repeats the class %q", usererr.This, c.Name).
+				Remedy("Put all limits of a class into one entry.")
 			problems.Add(invalid.Setting(key+".name", c.Name, repeated))
 		}
 	}
@@ -91,7 +96,8 @@ func (s *SLA) Validate() error {
 		problems.Check(*ms > 0 && *ms <= math.MaxFloat64, "makespan_ms", *ms, "a finite time above 0 ms")
 	}
 	if x := s.Slowdown; x != nil {
-		problems.Check(*x >= 1 && *x <= math.MaxFloat64, "slowdown", *x, "a finite slowdown of at least 1 (1.5 is half as long again)")
+		problems.Check(*x >= 1 && *x <= math.MaxFloat64, "slowdown", *x,
+			"a finite slowdown of at least 1 (1.5 is half as long again)")
 	}
 
 	if len(classes) == 0 && s.For("") == (SLA{}) && !s.BoundsTasks() {
@@ -115,7 +121,12 @@ func (s *SLA) checkBounds(p *setting.Problems, prefix, tpotKey string) {
 		bound *float64
 	}{{"ttft_ms", s.TTFTMs}, {tpotKey, s.ITLMs}, {"e2e_ms", s.E2EMs}} {
 		if b.bound != nil {
-			p.Check(*b.bound > 0 && *b.bound <= math.MaxFloat64, prefix+b.key, *b.bound, "a finite time above 0 ms")
+			p.Check(
+				*b.bound > 0 && *b.bound <= math.MaxFloat64,
+				prefix+b.key,
+				*b.bound,
+				"a finite time above 0 ms",
+			)
 		}
 	}
 }
@@ -128,14 +139,19 @@ func (s *SLA) Good(r *Row) bool {
 		return bounds == SLA{} || bounds.Good(r)
 	}
 	if r.OutputTokens == 0 {
-		return s.E2EMs != nil && s.TTFTMs == nil && s.ITLMs == nil && r.EndMs-r.ArrivalMs <= *s.E2EMs
+		return s.E2EMs != nil &&
+			s.TTFTMs == nil &&
+			s.ITLMs == nil &&
+			r.EndMs-r.ArrivalMs <= *s.E2EMs
 	}
 
 	ttft, e2e := r.TTFTMs(), r.E2EMs()
 	switch {
 	case s.TTFTMs != nil && !(ttft <= *s.TTFTMs): // an unknown TTFT misses the bound
 		return false
-	case s.ITLMs != nil && r.OutputTokens > 1 && !((e2e-ttft)/float64(r.OutputTokens-1) <= *s.ITLMs):
+	case s.ITLMs != nil &&
+		r.OutputTokens > 1 &&
+		!((e2e-ttft)/float64(r.OutputTokens-1) <= *s.ITLMs):
 		return false
 	case s.E2EMs != nil && e2e > *s.E2EMs:
 		return false

@@ -86,7 +86,11 @@ func (s *Summary) updateOverloadFindings() {
 	if index < 0 {
 		index = len(s.Findings)
 	}
-	s.Findings = slices.Concat(s.Findings[:index], findings, slices.DeleteFunc(slices.Clone(s.Findings[index:]), isOverload))
+	s.Findings = slices.Concat(
+		s.Findings[:index],
+		findings,
+		slices.DeleteFunc(slices.Clone(s.Findings[index:]), isOverload),
+	)
 }
 
 // toleratesPeaks reports whether the run keeps up and meets its SLO, and no quarter of an hour is far worse.
@@ -104,7 +108,8 @@ func (s *Summary) bucketOverloadFindings() (findings Findings) {
 
 	// Saturation that no bucket shows comes from SetSaturated, whose reason says more than any period.
 	if s.Saturation.isSaturated() && !showsGrowth {
-		findings.Add("overload", "A longer run would be slower, because %s: add instances or lower the load.", s.Saturation.Reason)
+		findings.Add("overload", "A longer run would be slower, because %s: add instances or lower the load.",
+			s.Saturation.Reason)
 		return findings
 	}
 
@@ -118,13 +123,17 @@ func (s *Summary) bucketOverloadFindings() (findings Findings) {
 
 		switch p := b.WorstPeriod; {
 		case p != nil && p.isBatchOf(b.Requests):
-			findings.Add("overload", "%d requests%s arrived at once and waited up to %s for their turn: judge a batch job by the time at which it ends.",
+			findings.Add("overload",
+				"%d requests%s arrived at once and waited up to %s for their turn: judge a batch job by the time at which it ends.",
 				p.Requests, where, human.Duration(p.LongestWaitMs))
 		case p != nil:
-			findings.Add("overload", "The load%s exceeded the capacity %s, when %d requests arrived and waited up to %s: %s.",
+			findings.Add("overload",
+				"The load%s exceeded the capacity %s, when %d requests arrived and waited up to %s: %s.",
 				where, p.format(), p.Requests, human.Duration(p.LongestWaitMs), remedy)
 		case b.Saturation.isSaturated():
-			findings.Add("overload", "The load%s exceeds the capacity, and a longer run would be slower still (%s): %s.", where, b.Saturation.Reason, remedy)
+			findings.Add("overload",
+				"The load%s exceeds the capacity, and a longer run would be slower still (%s): %s.",
+				where, b.Saturation.Reason, remedy)
 		}
 	}
 	return findings

@@ -62,7 +62,8 @@ func (s *Summary) UnmarshalJSON(b []byte) error {
 // fields lists the JSON keys of a summary in order, with pointers to their values. Keys without a
 // struct field are derived.
 func (s *Summary) fields() []jsonField {
-	return slices.Concat(s.headFields(), s.totalFields(), s.costFields(), s.goodputFields(), s.reuseFields(),
+	return slices.Concat(s.headFields(), s.totalFields(),
+		s.costFields(), s.goodputFields(), s.reuseFields(),
 		s.Latencies.fields(), s.Elapsed.fields(), s.detailFields())
 }
 
@@ -215,7 +216,11 @@ func (s *Saturation) MarshalJSON() ([]byte, error) { return marshalFields(s.fiel
 func (s *Saturation) UnmarshalJSON(b []byte) error { return unmarshalFields(b, s.fields()) }
 
 func (s *Saturation) fields() []jsonField {
-	return []jsonField{{"state", &s.State}, {"reason", &s.Reason}, {"queue_growth_share", &s.Growth}}
+	return []jsonField{
+		{"state", &s.State},
+		{"reason", &s.Reason},
+		{"queue_growth_share", &s.Growth},
+	}
 }
 
 // MarshalJSON implements [json.Marshaler].

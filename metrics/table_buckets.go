@@ -21,7 +21,11 @@ func bucketLatencyTable(s *Summary, width int) []string {
 		b := &s.PerBucket[i]
 		l := &b.Latencies
 		t.Add(b.Name, b.Requests, b.Completed,
-			formatNumber(l.TTFT.Mean), formatNumber(l.TTFT.P99), formatNumber(l.TPOT.Mean), formatNumber(l.E2E.Mean), formatNumber(l.E2E.P99))
+			formatNumber(l.TTFT.Mean),
+			formatNumber(l.TTFT.P99),
+			formatNumber(l.TPOT.Mean),
+			formatNumber(l.E2E.Mean),
+			formatNumber(l.E2E.P99))
 	}
 	if n := s.Accounting.Reasons[Rejected.String()][NoBucket]; n > 0 {
 		t.Add("(no bucket)", n, 0, "–", "–", "–", "–", "–")
@@ -48,7 +52,11 @@ func (v summaryView) bucketPercentTable(width int) []string {
 		for _, source := range shownTiers(buckets) {
 			row = append(row, formatPercent(ratio(*b.blocksFrom(source), totalBlocks)))
 		}
-		t.Add(append(row, formatPercent(ratio(b.MissBlocks, totalBlocks)), formatPercent(b.LengthMatchRate), formatPercent(b.Utilisation))...)
+		t.Add(append(row,
+			formatPercent(ratio(b.MissBlocks, totalBlocks)),
+			formatPercent(b.LengthMatchRate),
+			formatPercent(b.Utilisation),
+		)...)
 	}
 	return t.Lines(width)
 }
@@ -88,7 +96,7 @@ func tierLine(buckets []BucketSummary, tiered, brief bool) string {
 	// A lower tier was used if some blocks were neither GPU hits nor misses, or if a load found its blocks evicted.
 	totalBlocks := sum.totalBlocks()
 	fetched := totalBlocks-sum.L0Blocks-sum.MissBlocks+sum.RemoteStaleBlocks > 0
-	if totalBlocks == 0 || !fetched && !tiered {
+	if totalBlocks == 0 || (!fetched && !tiered) {
 		return ""
 	}
 
@@ -101,7 +109,8 @@ func tierLine(buckets []BucketSummary, tiered, brief bool) string {
 		return line
 	}
 
-	line += fmt.Sprintf("; %s of the prompt blocks were computed; %.0f were evicted before they could be fetched", human.Percent(sum.MissBlocks/totalBlocks), sum.RemoteStaleBlocks)
+	line += fmt.Sprintf("; %s of the prompt blocks were computed; %.0f were evicted before they could be fetched",
+		human.Percent(sum.MissBlocks/totalBlocks), sum.RemoteStaleBlocks)
 	if sum.LoadWaitMs == 0 { // the loads were part of the passes
 		return line
 	}
@@ -136,5 +145,6 @@ func storeLine(buckets []BucketSummary, durationMs float64, brief bool) string {
 		line += " (each bucket has its own store, and no fetch crosses a border)"
 	}
 	gbPerS := func(gib float64) string { return formatNumber(ratio(gib*(1<<30)/1e6, durationMs)) }
-	return line + fmt.Sprintf("; %s GiB written, %s GiB read, or %s and %s GB/s on average", formatNumber(sum.WrittenGiB), formatNumber(sum.ReadGiB), gbPerS(sum.WrittenGiB), gbPerS(sum.ReadGiB))
+	return line + fmt.Sprintf("; %s GiB written, %s GiB read, or %s and %s GB/s on average",
+		formatNumber(sum.WrittenGiB), formatNumber(sum.ReadGiB), gbPerS(sum.WrittenGiB), gbPerS(sum.ReadGiB))
 }

@@ -94,7 +94,8 @@ func (t *Tally) finishAccounting(a *Accounting, run Run) error {
 	}
 
 	if a.InTrace != a.Offered+a.NotReleased {
-		return fmt.Errorf("accounting: %d requests in the trace, but %d offered and %d not released", a.InTrace, a.Offered, a.NotReleased)
+		return fmt.Errorf("accounting: %d requests in the trace, but %d offered and %d not released",
+			a.InTrace, a.Offered, a.NotReleased)
 	}
 	return nil
 }
@@ -121,7 +122,12 @@ func (t *Tally) fillThroughput(s *Summary) {
 	s.FirstReuse = ratio(float64(m.cachedFirst), float64(m.inputTokens))
 
 	if t.setup.SLA != nil {
-		s.Goodput = &Goodput{*t.setup.SLA, t.numGood, perSecond(m.goodputCalls), perSecond(m.goodputTokens)}
+		s.Goodput = &Goodput{
+			*t.setup.SLA,
+			t.numGood,
+			perSecond(m.goodputCalls),
+			perSecond(m.goodputTokens),
+		}
 
 		// Only calls that have ended can be checked against the SLO, so their fraction of good tokens stands for all
 		// calls.
@@ -145,13 +151,24 @@ func (t *Tally) fillLatencies(s *Summary, uses []Use) (err error) {
 		s.Latencies = s.PerBucket[0].Latencies
 		return nil
 	}
-	s.Latencies, err = t.latenciesOf(t.buckets, t.latencySums, instanceGapMoments(uses, func(Use) bool { return true }))
+	s.Latencies, err = t.latenciesOf(
+		t.buckets,
+		t.latencySums,
+		instanceGapMoments(uses, func(Use) bool { return true }),
+	)
 	return err
 }
 
 // latenciesOf computes the distributions of some groups. gaps are the moments of the whole run.
-func (t *Tally) latenciesOf(groups []*groupTally, sums [numRequestMetrics]float64, gaps gapMoments) (latencies Latencies, err error) {
-	distributions := [numRequestMetrics]*Distribution{ttftMetric: &latencies.TTFT, ttstMetric: &latencies.TTST, tpotMetric: &latencies.TPOT, e2eMetric: &latencies.E2E}
+func (t *Tally) latenciesOf(
+	groups []*groupTally, sums [numRequestMetrics]float64, gaps gapMoments,
+) (latencies Latencies, err error) {
+	distributions := [numRequestMetrics]*Distribution{
+		ttftMetric: &latencies.TTFT,
+		ttstMetric: &latencies.TTST,
+		tpotMetric: &latencies.TPOT,
+		e2eMetric:  &latencies.E2E,
+	}
 	columns := make([]*column.Column, len(groups))
 	for metric, d := range distributions {
 		for i, g := range groups {
@@ -216,22 +233,32 @@ func (t *Tally) fillBreakdowns(s *Summary, uses []Use) error {
 		}
 
 		s.PerInstance = append(s.PerInstance, InstanceSummary{
-			Bucket: t.setup.Buckets[use.Bucket], Instance: int(use.Instance), Pool: pool,
-			Requests: counts.requests, Completed: counts.completed,
-			InputTokens: counts.inputTokens, OutputTokens: counts.outputTokens,
-			Preemptions: counts.preemptions, MeanTTFTMs: ratio(counts.ttftSumMs, float64(counts.numTTFTs)),
-			Passes: use.Passes, BusyMs: use.BusyMs, BusyShare: ratio(use.BusyMs, s.DurationMs-use.AbsentMs(s.DurationMs)),
+			Bucket:       t.setup.Buckets[use.Bucket],
+			Instance:     int(use.Instance),
+			Pool:         pool,
+			Requests:     counts.requests,
+			Completed:    counts.completed,
+			InputTokens:  counts.inputTokens,
+			OutputTokens: counts.outputTokens,
+			Preemptions:  counts.preemptions,
+			MeanTTFTMs:   ratio(counts.ttftSumMs, float64(counts.numTTFTs)),
+			Passes:       use.Passes,
+			BusyMs:       use.BusyMs,
+			BusyShare:    ratio(use.BusyMs, s.DurationMs-use.AbsentMs(s.DurationMs)),
 		})
 	}
 
 	if numPlaced != t.numPlaced {
-		return fmt.Errorf("%d requests were sent to instances, %d of them to those that the run lists", t.numPlaced, numPlaced)
+		return fmt.Errorf("%d requests were sent to instances, %d of them to those that the run lists",
+			t.numPlaced, numPlaced)
 	}
 	return t.fillPools(s, uses)
 }
 
 // summarizeBucket computes the metrics of one bucket.
-func (t *Tally) summarizeBucket(i int, g *groupTally, uses []Use, durationMs float64) (summary BucketSummary, err error) {
+func (t *Tally) summarizeBucket(
+	i int, g *groupTally, uses []Use, durationMs float64,
+) (summary BucketSummary, err error) {
 	counts := g.totalCounts()
 	summary = BucketSummary{
 		Bucket: i, Name: t.setup.Buckets[i],

@@ -59,7 +59,7 @@ func (t *OpenTask) addCall(r *Row, modelMs float64) {
 	if r.Status == Completed {
 		t.completedCalls++
 	}
-	t.hasLostCall = t.hasLostCall || r.Status != Completed && r.Status != Unfinished
+	t.hasLostCall = t.hasLostCall || (r.Status != Completed && r.Status != Unfinished)
 	t.hasClippedCall = t.hasClippedCall || r.Reason == ContextClipped
 
 	// A call that was served without a recorded admission has no count of cached tokens, so the task's is unknown.

@@ -143,7 +143,9 @@ func (s *TaskSummary) finish(gpus, wantedMs float64, derived bool) {
 
 	s.OutputRate = ratio(float64(s.OutputTokens)*1000, windowMs)
 	s.Interactivity = ratio(1000, s.PerToken.P90)
-	s.Reuse = slices.DeleteFunc(slices.Clone(s.Reuse), func(g TurnReuse) bool { return g.InputTokens == 0 })
+	s.Reuse = slices.DeleteFunc(slices.Clone(s.Reuse), func(g TurnReuse) bool {
+		return g.InputTokens == 0
+	})
 	for i, g := range s.Reuse {
 		s.Reuse[i].Ratio = float64(g.CachedTokens) / float64(g.InputTokens)
 	}
@@ -164,20 +166,30 @@ func (s *TaskSummary) windowFindings(wantedMs float64, derived bool) (findings F
 	isShort := !math.IsInf(wantedMs, 1) && windowMs < nearlyAll*wantedMs
 	switch {
 	case s.Windowed && windowMs == 0:
-		findings.Add("empty_window", "The run ended during the warm-up, after %s, so nothing was measured; shorten the warm-up or use a longer trace.", human.Duration(s.EndMs))
+		findings.Add("empty_window",
+			"The run ended during the warm-up, after %s, so nothing was measured; shorten the warm-up or use a longer trace.",
+			human.Duration(s.EndMs))
 		return findings
 	case isShort && derived:
-		findings.Add("short_window", "The run was cut short after %s of measurement, so the figures include the falling load at its end; %s.", human.Duration(windowMs), advice.On("", "raise --limit, or leave it out"))
+		findings.Add("short_window",
+			"The run was cut short after %s of measurement, so the figures include the falling load at its end; %s.",
+			human.Duration(windowMs), advice.On("", "raise --limit, or leave it out"))
 	case isShort:
-		findings.Add("short_window", "The run ended %s into a window of %s, so the figures include the falling load at its end; %s.",
-			human.Duration(windowMs), human.Duration(wantedMs), advice.On("metrics.window_s", "shorten the window, raise a --limit or use a longer trace"))
+		findings.Add("short_window",
+			"The run ended %s into a window of %s, so the figures include the falling load at its end; %s.",
+			human.Duration(windowMs),
+			human.Duration(wantedMs),
+			advice.On("metrics.window_s", "shorten the window, raise a --limit or use a longer trace"))
 	}
 
 	if p := s.Profile; p != nil && p.Unsettled != nil && *p.Unsettled > 0 {
-		findings.Add("drain_timeout", "The drain timed out with %s still in the service, which can slow a later run; allow a longer drain.", human.Plural(*p.Unsettled, "request"))
+		findings.Add("drain_timeout",
+			"The drain timed out with %s still in the service, which can slow a later run; allow a longer drain.",
+			human.Plural(*p.Unsettled, "request"))
 	}
 	if s.Windowed && s.Measured < minSampleTasks {
-		findings.Add("few_tasks", "The measurement window holds %s, fewer than %d, so its figures are a small sample; measure for longer.",
+		findings.Add("few_tasks",
+			"The measurement window holds %s, fewer than %d, so its figures are a small sample; measure for longer.",
 			human.Plural(s.Measured, "completed "+human.Task(s.Calls == s.Measured)), minSampleTasks)
 	}
 	return findings
@@ -214,7 +226,12 @@ func (s *TaskSummary) fields() []jsonField {
 	for _, d := range s.distributions() {
 		fields = append(fields, d.fields(d.key, d.unit)...)
 	}
-	return append(fields, jsonField{"targets", omitIfZero{&s.Targets}}, jsonField{"reuse_by_turn", &s.Reuse}, jsonField{"profile", omitIfZero{&s.Profile}}, jsonField{"warnings", &s.Warnings})
+	return append(fields,
+		jsonField{"targets", omitIfZero{&s.Targets}},
+		jsonField{"reuse_by_turn", &s.Reuse},
+		jsonField{"profile", omitIfZero{&s.Profile}},
+		jsonField{"warnings", &s.Warnings},
+	)
 }
 
 // rateBasis names the source of a rate of tasks that is not the count of the window.
@@ -239,7 +256,8 @@ func (s *TaskSummary) tableRows(load *Load, brief bool) (rows [][2]string) {
 	}
 
 	allEnded := s.Failed == 0 && (s.Unfinished == 0 || s.users() > 0) // the end of a run finds every user in a task
-	addIf(!brief || !allEnded, "tasks", fmt.Sprintf("%d started: %d completed, %d failed, %d unfinished", s.Released, s.Completed, s.Failed, s.Unfinished))
+	addIf(!brief || !allEnded, "tasks", fmt.Sprintf("%d started: %d completed, %d failed, %d unfinished",
+		s.Released, s.Completed, s.Failed, s.Unfinished))
 
 	// The load's task time also covers the tasks that the run's start and end cut, unlike the makespans.
 	label := "task time"
@@ -257,13 +275,19 @@ func (s *TaskSummary) tableRows(load *Load, brief bool) (rows [][2]string) {
 	if s.Profile != nil {
 		rows = append(rows, [2]string{"profile", s.Profile.format()})
 	}
-	addIf(s.Windowed, "window", "%s to %s s: "+human.Plural(int(s.Measured), "task")+", "+human.Plural(int(s.Calls), "call")+
-		", %s output tokens/s; p90 TTFT %s ms, TPOT %s ms, E2E %s ms", s.StartMs/1000, s.EndMs/1000, s.OutputRate, s.TTFT.P90, s.TPOT.P90, s.E2E.P90)
+	addIf(s.Windowed, "window",
+		"%s to %s s: "+human.Plural(int(s.Measured), "task")+
+			", "+human.Plural(int(s.Calls), "call")+
+			", %s output tokens/s; p90 TTFT %s ms, TPOT %s ms, E2E %s ms",
+		s.StartMs/1000, s.EndMs/1000, s.OutputRate, s.TTFT.P90, s.TPOT.P90, s.E2E.P90)
 	addIf(s.Makespan.N > 0, label, "mean %s s (model %s, tools %s, waiting %s), p90 %s s",
-		s.Makespan.Mean/1000, s.InModel.Mean/1000, s.InTools.Mean/1000, s.Waiting.Mean/1000, s.Makespan.P90/1000)
-	addIf(s.Measured > 0, "tasks/hour", "%s"+s.rateBasis()+"; %s per user, %s per GPU; E2E interactivity %s tokens/s", s.PerHour, s.PerUser, s.PerGPU, s.Interactivity)
+		s.Makespan.Mean/1000, s.InModel.Mean/1000, s.InTools.Mean/1000,
+		s.Waiting.Mean/1000, s.Makespan.P90/1000)
+	addIf(s.Measured > 0, "tasks/hour", "%s"+s.rateBasis()+"; %s per user, %s per GPU; E2E interactivity %s tokens/s",
+		s.PerHour, s.PerUser, s.PerGPU, s.Interactivity)
 	// A profile cuts long pauses, which would count as moves.
-	addIf(s.Moved.N > 0 && s.Profile == nil, "calls moved", "against the recording: min %s, p50 %s, p95 %s, p99 %s, max %s ms",
+	addIf(s.Moved.N > 0 && s.Profile == nil, "calls moved",
+		"against the recording: min %s, p50 %s, p95 %s, p99 %s, max %s ms",
 		s.Moved.Min, s.Moved.Median, s.Moved.P95, s.Moved.P99, s.Moved.Max)
 
 	if len(s.Reuse) > 1 {

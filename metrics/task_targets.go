@@ -28,8 +28,13 @@ func (t *TaskTargets) MarshalJSON() ([]byte, error) { return marshalFields(t.fie
 func (t *TaskTargets) UnmarshalJSON(b []byte) error { return unmarshalFields(b, t.fields()) }
 
 func (t *TaskTargets) fields() []jsonField {
-	return append([]jsonField{{"tasks", &t.Tasks}, {"good", &t.Good}, {"lost", &t.Lost}, {"unfinished", &t.Unfinished},
-		{"attainment", new(t.Attainment())}}, t.Slowdown.fields("slowdown", "")...)
+	return append([]jsonField{
+		{"tasks", &t.Tasks},
+		{"good", &t.Good},
+		{"lost", &t.Lost},
+		{"unfinished", &t.Unfinished},
+		{"attainment", new(t.Attainment())},
+	}, t.Slowdown.fields("slowdown", "")...)
 }
 
 // BoundsTasks reports whether there is a bound for tasks. s may be nil.
@@ -113,9 +118,11 @@ func (t *TaskTargets) addFindings(findings *Findings) {
 	switch {
 	case t == nil:
 	case t.Tasks == 0:
-		findings.Add("no_task_judged", "No task started inside the window, so the SLO for tasks is not met: measure for longer.")
+		findings.Add("no_task_judged",
+			"No task started inside the window, so the SLO for tasks is not met: measure for longer.")
 	case t.Unfinished > 0:
-		findings.Add("tasks_cut_off", "The run ended before %d of the %s that started inside the window, and they count as misses: let it run without a limit on calls or time.",
+		findings.Add("tasks_cut_off",
+			"The run ended before %d of the %s that started inside the window, and they count as misses: let it run without a limit on calls or time.",
 			t.Unfinished, human.Plural(t.Tasks, "task"))
 	}
 }
@@ -127,7 +134,10 @@ func (s *TaskSummary) longTaskFindings() (findings Findings) {
 	targets := s.Targets
 	if targets != nil && targets.Attainment() >= 1-fewMisses && 2*s.missedTaskCalls > s.sloTaskCalls {
 		findings.Add("long_tasks", "The SLO for tasks is missed by only %s, but these make %s of the calls: %s.",
-			human.Plural(targets.Tasks-targets.Good, "task"), human.Percent(float64(s.missedTaskCalls)/float64(s.sloTaskCalls)), advice.On("sla.attain", "if they must end in time, raise --attain to 100 %%, or read their times in tasks.csv (--out)"))
+			human.Plural(targets.Tasks-targets.Good, "task"),
+			human.Percent(float64(s.missedTaskCalls)/float64(s.sloTaskCalls)),
+			advice.On("sla.attain",
+				"if they must end in time, raise --attain to 100 %%, or read their times in tasks.csv (--out)"))
 	}
 	return findings
 }

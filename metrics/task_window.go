@@ -27,7 +27,8 @@ func (w Window) Validate() error {
 	const maxSeconds = 1e12
 	var problems setting.Problems
 	if seconds := w.Seconds; seconds != nil {
-		problems.Check(*seconds > 0 && *seconds <= maxSeconds, "window_s", *seconds, "above 0 and at most 1,000,000,000,000 seconds")
+		problems.Check(*seconds > 0 && *seconds <= maxSeconds, "window_s", *seconds,
+			"above 0 and at most 1,000,000,000,000 seconds")
 	}
 	if w.WarmUp == nil {
 		return problems.Err()
@@ -44,7 +45,8 @@ func (w Window) Validate() error {
 		problems.Check(*tasks >= 0, "warm_up.tasks", *tasks, "at least 0 tasks")
 	}
 	if seconds != nil {
-		problems.Check(*seconds >= 0 && *seconds <= maxSeconds, "warm_up.seconds", *seconds, "from 0 to 1,000,000,000,000 seconds")
+		problems.Check(*seconds >= 0 && *seconds <= maxSeconds, "warm_up.seconds", *seconds,
+			"from 0 to 1,000,000,000,000 seconds")
 	}
 	if seconds != nil && tasks != nil {
 		conflict := usererr.Conflict(usererr.This, usererr.Sibling("warm_up.tasks")).Because("both end the warm-up").

@@ -159,7 +159,14 @@ func (t *Tasks) Add(r *Row, modelMs float64) error {
 }
 
 func newCallResult(r *Row, movedMs float64) callResult {
-	c := callResult{firstMs: r.FirstMs, endMs: r.EndMs, turn: r.Turn, inputTokens: r.InputTokens, outputTokens: r.OutputTokens, cachedTokens: r.CachedTokens}
+	c := callResult{
+		firstMs:      r.FirstMs,
+		endMs:        r.EndMs,
+		turn:         r.Turn,
+		inputTokens:  r.InputTokens,
+		outputTokens: r.OutputTokens,
+		cachedTokens: r.CachedTokens,
+	}
 	c.metrics = [...]float64{
 		callTTFT: r.TTFTMs(), callTPOT: r.TPOTMs(), callE2E: r.E2EMs(),
 		callPerToken: ratio(r.E2EMs(), float64(r.OutputTokens)), callMoved: movedMs,
@@ -190,7 +197,8 @@ func (t *Tasks) countEnded(nowMs float64) {
 	t.pendingResults = t.pendingResults[:0]
 
 	// Tasks are counted in order of release, up to the first one that is still open.
-	for ; len(t.openTasks) > 0 && t.openTasks[0].Status != Open; t.openTasks = t.openTasks[1:] {
+	for ; len(t.openTasks) > 0 &&
+		t.openTasks[0].Status != Open; t.openTasks = t.openTasks[1:] {
 		task := &t.openTasks[0].Task
 		task.Measured = task.Status != Unfinished && t.window.contains(task.EndMs)
 		t.lastEndMs = max(t.lastEndMs, task.EndMs)

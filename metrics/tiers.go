@@ -25,7 +25,12 @@ func shownTiers(buckets []BucketSummary) []tier.Tier {
 
 // From returns the field that counts the blocks from a tier, such as that of a kvcache.Source.
 func (t *Tiers) From(source tier.Tier) *int32 {
-	return [tier.Count]*int32{tier.Device: &t.L0, tier.Host: &t.L1, tier.Store: &t.Storage, tier.Remote: &t.Remote}[source]
+	return [tier.Count]*int32{
+		tier.Device: &t.L0,
+		tier.Host:   &t.L1,
+		tier.Store:  &t.Storage,
+		tier.Remote: &t.Remote,
+	}[source]
 }
 
 // blocksFrom returns the field that sums the blocks from a tier.

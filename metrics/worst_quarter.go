@@ -52,7 +52,12 @@ func (q *quarterTracker) add(arrivalMs float64, good bool) {
 func (q *quarterTracker) endWindow() {
 	attainment := ratio(float64(q.good), float64(q.requests))
 	if q.requests >= minQuarterRequests && (q.worst == nil || attainment < q.worst.Attainment) {
-		q.worst = &Quarter{StartMs: q.firstArrivalMs + float64(q.windowIndex*quarterMs), LengthMs: quarterMs, Requests: q.requests, Attainment: attainment}
+		q.worst = &Quarter{
+			StartMs:    q.firstArrivalMs + float64(q.windowIndex*quarterMs),
+			LengthMs:   quarterMs,
+			Requests:   q.requests,
+			Attainment: attainment,
+		}
 	}
 	q.requests = 0
 	q.good = 0
@@ -75,11 +80,15 @@ func (q *quarterTracker) addToSummary(s *Summary, closedLoop bool) {
 	isLast := q.worst.StartMs > q.firstArrivalMs+float64((q.windowIndex-0.5)*quarterMs)
 	switch hidden := mean >= minMean && mean-q.worst.Attainment >= minDip-rounding; {
 	case hidden && closedLoop && isLast:
-		s.Findings.Add("peak_missed", "The last %s requests have an SLO attainment of only %s, against %s in the whole run, so this load may not be sustainable: %s.",
-			human.Count(float64(q.worst.Requests)), human.Attainment(q.worst.Attainment), human.Attainment(mean),
-			advice.On("metrics.window_s", "measure for hours, as with --set metrics.window_s=10800, or take a lower load"))
+		s.Findings.Add("peak_missed",
+			"The last %s requests have an SLO attainment of only %s, against %s in the whole run, so this load may not be sustainable: %s.",
+			human.Count(float64(q.worst.Requests)),
+			human.Attainment(q.worst.Attainment), human.Attainment(mean),
+			advice.On("metrics.window_s",
+				"measure for hours, as with --set metrics.window_s=10800, or take a lower load"))
 	case hidden:
-		s.Findings.Add("peak_missed", "In the 15 minutes from %s, only %s of the %s requests meet the SLO, against %s in the whole run: %s.",
+		s.Findings.Add("peak_missed",
+			"In the 15 minutes from %s, only %s of the %s requests meet the SLO, against %s in the whole run: %s.",
 			human.Clock(q.worst.StartMs), human.Attainment(q.worst.Attainment),
 			human.Count(float64(q.worst.Requests)), human.Attainment(mean),
 			advice.On("", "to meet the SLO in every such period, give sweep or recommend --window 15m"))

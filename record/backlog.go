@@ -35,7 +35,12 @@ func (b lookupBacklog) put(lookup *idLookup) *journal.PendingLookup {
 		return nil
 	}
 
-	waiting := &journal.PendingLookup{Seq: lookup.Seq, Encrypted: b.recorder.opts.Redact || b.recorder.journal.Reveals(lookup.Body) || b.recorder.journal.Reveals(text)}
+	waiting := &journal.PendingLookup{
+		Seq: lookup.Seq,
+		Encrypted: b.recorder.opts.Redact ||
+			b.recorder.journal.Reveals(lookup.Body) ||
+			b.recorder.journal.Reveals(text),
+	}
 	if waiting.Encrypted {
 		text = b.cipher.Seal(nil, nil, text, nil)
 	}

@@ -59,8 +59,17 @@ type call struct {
 // beginCall registers a call before it is forwarded. The request is parsed while the server works.
 func (r *Recorder) beginCall(api wire.API, req *http.Request, body []byte, pathSession string) *call {
 	c := &call{
-		recorder: r, api: api, path: req.URL.Path, seq: r.seq.Add(1), body: body, header: req.Header.Clone(), secrets: requestSecrets(req),
-		startMs: r.nowMs(), reply: wire.NewReply(api), requestParsed: make(chan struct{}), tooLarge: body == nil,
+		recorder:      r,
+		api:           api,
+		path:          req.URL.Path,
+		seq:           r.seq.Add(1),
+		body:          body,
+		header:        req.Header.Clone(),
+		secrets:       requestSecrets(req),
+		startMs:       r.nowMs(),
+		reply:         wire.NewReply(api),
+		requestParsed: make(chan struct{}),
+		tooLarge:      body == nil,
 	}
 	c.identity, c.attempt = parseIdentity(req.Header, pathSession)
 
@@ -86,7 +95,8 @@ func (c *call) inflateRequest(encoding string) {
 		return
 	}
 	switch text, err := decompress(c.body, encoding, c.recorder.opts.MaxCallBytes); {
-	case errors.Is(err, errTooLarge) || err == nil && !c.recorder.resizeReservation(&c.inflatedBytes, len(text)):
+	case errors.Is(err, errTooLarge) ||
+		(err == nil && !c.recorder.resizeReservation(&c.inflatedBytes, len(text))):
 		c.inflatedBytes = -1
 	case err == nil:
 		c.body = text

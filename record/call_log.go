@@ -80,9 +80,17 @@ func writeCallLog(path string, j *journal.Journal, recording *graph.Recording, r
 	loader := j.NewLoader()
 
 	err = encoder.Encode(callLogHeader{
-		Schema: "reprise.calls", Version: 1, Upstream: start.Upstream, Started: start.Started, Redacted: start.Redacted,
-		Complete: len(result.Incomplete) == 0, Incomplete: result.Incomplete, LeftOut: result.LeftOut, Unrecorded: recording.Unrecorded,
-		Notes: result.Notes, Rows: checksummer.Rows,
+		Schema:       "reprise.calls",
+		Version:      1,
+		Upstream:     start.Upstream,
+		Started:      start.Started,
+		Redacted:     start.Redacted,
+		Complete:     len(result.Incomplete) == 0,
+		Incomplete:   result.Incomplete,
+		LeftOut:      result.LeftOut,
+		Unrecorded:   recording.Unrecorded,
+		Notes:        result.Notes,
+		Rows:         checksummer.Rows,
 		TasksLeftOut: recording.TasksLeftOut,
 	})
 	if err == nil {
@@ -119,9 +127,29 @@ func writeCallLog(path string, j *journal.Journal, recording *graph.Recording, r
 // rowOf converts a call to its line in the call log.
 func rowOf(c *graph.Call) *CallRow {
 	return &CallRow{
-		Seq: c.Seq, Node: c.Node, LeftOut: c.LeftOut, API: c.API, Model: c.Model, Stream: c.Stream,
-		StartMs: c.StartMs, FirstMs: c.FirstMs, EndMs: c.EndMs, Status: c.Status, Outcome: c.Outcome, Reason: c.Reason, Error: c.Error,
-		Response: c.Response, Session: c.Who.From, Evidence: c.Evidence, Input: c.InputFrom, Output: c.OutputFrom,
-		Prompt: c.Call.Input, Answer: c.Call.Output, Cached: c.Cached, ChunkMs: c.ChunkMs, ChunkIDs: c.ChunkIDs, Metrics: c.Metrics,
+		Seq:      c.Seq,
+		Node:     c.Node,
+		LeftOut:  c.LeftOut,
+		API:      c.API,
+		Model:    c.Model,
+		Stream:   c.Stream,
+		StartMs:  c.StartMs,
+		FirstMs:  c.FirstMs,
+		EndMs:    c.EndMs,
+		Status:   c.Status,
+		Outcome:  c.Outcome,
+		Reason:   c.Reason,
+		Error:    c.Error,
+		Response: c.Response,
+		Session:  c.Who.From,
+		Evidence: c.Evidence,
+		Input:    c.InputFrom,
+		Output:   c.OutputFrom,
+		Prompt:   c.Call.Input,
+		Answer:   c.Call.Output,
+		Cached:   c.Cached,
+		ChunkMs:  c.ChunkMs,
+		ChunkIDs: c.ChunkIDs,
+		Metrics:  c.Metrics,
 	}
 }

@@ -86,7 +86,8 @@ func (c *capabilityCache) update(done chan struct{}) {
 	caps, retryAt := c.fetch()
 	mayHideIDs := caps != nil && len(caps.idFieldsByKind) == 0 && c.recorder.serverDialect.Load() != dialect.LlamaCpp
 	if mayHideIDs && c.recorder.backgroundCtx.Err() == nil && c.recorder.opts.Ask == AskAuto {
-		c.recorder.opts.Log("the server does not say that it can return token ids; if it can, ask it with --return-token-ids always")
+		c.recorder.opts.Log(
+			"the server does not say that it can return token ids; if it can, ask it with --return-token-ids always")
 	}
 
 	c.mu.Lock()
@@ -154,7 +155,9 @@ func parseCapabilities(doc gjson.Result) *capabilities {
 			return true
 		}
 
-		api, schema := wire.APIOf(http.MethodPost, path.Str), item.Get(`post.requestBody.content.application/json.schema`)
+		api, schema :=
+			wire.APIOf(http.MethodPost, path.Str),
+			item.Get(`post.requestBody.content.application/json.schema`)
 		if api == "" {
 			return true
 		}
@@ -163,7 +166,8 @@ func parseCapabilities(doc gjson.Result) *capabilities {
 		// Take the longest list of fields, among those of all known servers, that the schema has in full.
 		for _, kind := range []requestKind{{api, false}, {api, true}} {
 			for _, d := range dialect.All {
-				if fields := kind.idFields(d); len(fields) > len(caps.idFieldsByKind[kind]) && !slices.ContainsFunc(fields, lacks) {
+				if fields := kind.idFields(d); len(fields) > len(caps.idFieldsByKind[kind]) &&
+					!slices.ContainsFunc(fields, lacks) {
 					caps.idFieldsByKind[kind] = fields
 				}
 			}
@@ -182,7 +186,8 @@ func schemaHasField(schema gjson.Result, field string, schemas map[string]gjson.
 		return true
 	}
 
-	if ref, ok := strings.CutPrefix(schema.Get(`$ref`).Str, "#/components/schemas/"); ok && schemaHasField(schemas[ref], field, schemas, depth-1) {
+	if ref, ok := strings.CutPrefix(schema.Get(`$ref`).Str, "#/components/schemas/"); ok &&
+		schemaHasField(schemas[ref], field, schemas, depth-1) {
 		return true
 	}
 

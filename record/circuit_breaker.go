@@ -45,7 +45,9 @@ func (b *circuitBreaker) observe(status int, now time.Time) (warning string) {
 	case status == 0 || status == http.StatusTooManyRequests || status >= http.StatusInternalServerError:
 		b.consecutiveFailures++
 		if b.consecutiveFailures >= maxEndpointFailures {
-			b.retryAt, warning = now.Add(endpointRetryDelay), fmt.Sprintf("fails (status %d) and is retried once a minute", status)
+			b.retryAt, warning =
+				now.Add(endpointRetryDelay),
+				fmt.Sprintf("fails (status %d) and is retried once a minute", status)
 			if status == 0 {
 				warning = "does not answer and is retried once a minute"
 			}

@@ -46,7 +46,11 @@ func decompress(body []byte, encoding string, limit int) ([]byte, error) {
 	case "br":
 		reader = brotli.NewReader(reader)
 	case "zstd":
-		z, err := zstd.NewReader(reader, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(uint64(max(limit, DefaultMaxCallBytes))))
+		z, err := zstd.NewReader(
+			reader,
+			zstd.WithDecoderConcurrency(1),
+			zstd.WithDecoderMaxMemory(uint64(max(limit, DefaultMaxCallBytes))),
+		)
 		if err != nil {
 			return nil, err
 		}

@@ -70,8 +70,13 @@ func (k *deltaEncoder) encodeIDs(ids *tokenIDs) *journal.IDs {
 	k.mu.Unlock()
 
 	return &journal.IDs{
-		InputFrom: ids.inputFrom, OutputFrom: ids.outputFrom, Placeholders: placeholders,
-		Base: base, Keep: int32(keep), Own: journal.PackIDs(input[keep:]), Output: journal.PackIDs(ids.output),
+		InputFrom:    ids.inputFrom,
+		OutputFrom:   ids.outputFrom,
+		Placeholders: placeholders,
+		Base:         base,
+		Keep:         int32(keep),
+		Own:          journal.PackIDs(input[keep:]),
+		Output:       journal.PackIDs(ids.output),
 	}
 }
 

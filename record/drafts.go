@@ -55,5 +55,9 @@ func (r *Recorder) acceptedDrafts(ctx context.Context) *trace.Drafts {
 	if count == nil || count.Outputs == 0 || !r.opts.DescribeServer {
 		return nil
 	}
-	return &trace.Drafts{Server: serverinfo.Identity(r.opts.Upstream.Host, get), Accepted: count.Accepted, Outputs: count.Outputs}
+	return &trace.Drafts{
+		Server:   serverinfo.Identity(r.opts.Upstream.Host, get),
+		Accepted: count.Accepted,
+		Outputs:  count.Outputs,
+	}
 }

@@ -86,21 +86,27 @@ func (r *expertWriter) addToResult(result *Result) {
 	// lost.
 	if r.routeTables.numMissing > 0 && (len(r.routeTables.usedPaths) > 0 || r.routeTables.waitCancelled) {
 		result.Partial += r.routeTables.numMissing
-		result.Incomplete = append(result.Incomplete, fmt.Sprintf("the expert ids of %s did not arrive in --routes-dir in time", human.Plural(r.routeTables.numMissing, "call")))
+		result.Incomplete = append(result.Incomplete, fmt.Sprintf(
+			"the expert ids of %s did not arrive in --routes-dir in time",
+			human.Plural(r.routeTables.numMissing, "call")))
 	} else if r.routeTables.numMissing > 0 {
-		result.Notes = append(result.Notes, "--routes-dir has no expert ids of these calls: start the server with REPRISE_RECORD_ROUTES=all")
+		result.Notes = append(result.Notes,
+			"--routes-dir has no expert ids of these calls: start the server with REPRISE_RECORD_ROUTES=all")
 	}
 
 	result.ImpossibleExperts = r.numImpossibleRows
 	if r.numImpossibleRows > 0 {
-		result.Notes = append(result.Notes, "the experts of "+human.Plural(r.numImpossibleRows, "token")+" are recorded as unknown: the server named one expert twice, which no router does")
+		result.Notes = append(result.Notes,
+			"the experts of "+human.Plural(r.numImpossibleRows, "token")+
+				" are recorded as unknown: the server named one expert twice, which no router does")
 	}
 
 	if len(r.nodeErrors) > 0 {
 		result.Partial += len(r.nodeErrors)
 		firstFailure := usererr.Of(r.nodeErrors[0]).Statement()
 		result.Incomplete = append(result.Incomplete,
-			fmt.Sprintf("the expert ids of %s are left out (first: %s)", human.Plural(len(r.nodeErrors), "call"), firstFailure))
+			fmt.Sprintf("the expert ids of %s are left out (first: %s)",
+				human.Plural(len(r.nodeErrors), "call"), firstFailure))
 	}
 }
 
@@ -217,7 +223,12 @@ func (r *expertWriter) readBlobRows(stored *journal.Experts) (*experts.Table, er
 		return nil, errors.New("the file beside the journal is damaged")
 	}
 
-	table := &experts.Table{Rows: int(stored.Rows), Layers: int(stored.Layers), TopK: int(stored.TopK), IDs: make([]uint16, len(packed)/2)}
+	table := &experts.Table{
+		Rows:   int(stored.Rows),
+		Layers: int(stored.Layers),
+		TopK:   int(stored.TopK),
+		IDs:    make([]uint16, len(packed)/2),
+	}
 	for i := range table.IDs {
 		table.IDs[i] = binary.LittleEndian.Uint16(packed[2*i:])
 	}

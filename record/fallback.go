@@ -59,17 +59,20 @@ func (a *addedFields) mayBeRejection(status int, body []byte) bool {
 			return true
 		}
 	}
-	return a.namedInError(body) || status >= http.StatusBadRequest && a.namedIn(body)
+	return a.namedInError(body) || (status >= http.StatusBadRequest && a.namedIn(body))
 }
 
 // namedIn reports whether a text names one of the added fields.
 func (a *addedFields) namedIn(text []byte) bool {
-	return slices.ContainsFunc(a.names, func(field string) bool { return bytes.Contains(text, []byte(field)) })
+	return slices.ContainsFunc(a.names, func(field string) bool {
+		return bytes.Contains(text, []byte(field))
+	})
 }
 
 // namedInError reports whether a body or an event is an error about the added fields.
 func (a *addedFields) namedInError(text []byte) bool {
-	return a.namedIn(text) && (gjson.GetBytes(text, "error").Type != gjson.Null || gjson.GetBytes(text, "object").Str == "error")
+	return a.namedIn(text) &&
+		(gjson.GetBytes(text, "error").Type != gjson.Null || gjson.GetBytes(text, "object").Str == "error")
 }
 
 // resend sends a rejected request again. If the rejection's text reveals the kind of server, the request gets that
@@ -94,7 +97,8 @@ func (f fallbackTransport) resend(c *call, req *http.Request, rejection []byte) 
 	}
 
 	if _, known := c.recorder.acceptedByFieldSet.LoadOrStore(added.idFieldSet, false); !known && c.addedFields == nil {
-		c.recorder.opts.Log(fmt.Sprintf("the server refuses %s in %s requests with stream=%t: they pass unchanged", added.joinedNames, added.api, added.stream))
+		c.recorder.opts.Log(fmt.Sprintf("the server refuses %s in %s requests with stream=%t: they pass unchanged",
+			added.joinedNames, added.api, added.stream))
 	}
 	return resp, nil
 }

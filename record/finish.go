@@ -44,7 +44,9 @@ type Result struct {
 
 // Loss reports whether anything that passed through the recorder is lost. Calls that were in flight when the recorder
 // was killed do not count, because their clients got no answer.
-func (r *Result) Loss() bool { return r.Lost+r.Damaged+r.Missing-r.PlayOnly+r.Partial > 0 }
+func (r *Result) Loss() bool {
+	return r.Lost+r.Damaged+r.Missing-r.PlayOnly+r.Partial > 0
+}
 
 // Finish converts a journal to a trace at path, even if its recorder was killed. It also writes the
 // call log to path + [CallsSuffix], and any expert ids to a sidecar file. Expert ids missing from
@@ -96,10 +98,19 @@ func failureReason(c *journal.Call) string {
 // summarize counts the contents of a recording.
 func summarize(recording *graph.Recording) *Result {
 	result := &Result{
-		Tasks: recording.Size.Tasks, Calls: recording.Size.Calls, Tools: recording.Size.Tools, WithIDs: recording.Size.WithIDs,
-		LeftOut: map[string]int{}, Incomplete: recording.Incomplete(), Notes: slices.Clone(recording.Notes),
-		Lost: recording.Lost, Damaged: len(recording.Damage.Lines), Missing: recording.Missing(), PlayOnly: recording.PlayOnly,
-		Partial: recording.Unsettled, Waiting: len(recording.Waiting),
+		Tasks:      recording.Size.Tasks,
+		Calls:      recording.Size.Calls,
+		Tools:      recording.Size.Tools,
+		WithIDs:    recording.Size.WithIDs,
+		LeftOut:    map[string]int{},
+		Incomplete: recording.Incomplete(),
+		Notes:      slices.Clone(recording.Notes),
+		Lost:       recording.Lost,
+		Damaged:    len(recording.Damage.Lines),
+		Missing:    recording.Missing(),
+		PlayOnly:   recording.PlayOnly,
+		Partial:    recording.Unsettled,
+		Waiting:    len(recording.Waiting),
 	}
 
 	numMultiChoice := 0
@@ -130,14 +141,18 @@ func summarize(recording *graph.Recording) *Result {
 		result.Notes = append(result.Notes, multipleChoicesNote(numMultiChoice))
 	}
 	if numCorrected > 0 {
-		result.Notes = append(result.Notes, human.Plural(numCorrected, "call")+" reported input tokens without the cached ones: the trace adds them to the prompt")
+		result.Notes = append(result.Notes,
+			human.Plural(numCorrected, "call")+
+				" reported input tokens without the cached ones: the trace adds them to the prompt")
 	}
 	if numUnchecked > 0 {
 		result.Incomplete = append(result.Incomplete, "the outputs of "+human.Plural(numUnchecked, "call")+
 			" may lack tokens: LiteLLM drops those without text from a stream, and only stream_options.include_usage would show it")
 	}
 	if len(recording.Calls) == 0 && recording.Lost == 0 {
-		result.Notes = append(result.Notes, fmt.Sprintf("no calls came (other requests: %d): point the agent's base URL at the recorder", recording.Unrecorded))
+		result.Notes = append(result.Notes, fmt.Sprintf(
+			"no calls came (other requests: %d): point the agent's base URL at the recorder",
+			recording.Unrecorded))
 	}
 	return result
 }

@@ -73,10 +73,14 @@ func (c *call) addIDFields(req *http.Request, body []byte) []byte {
 	}
 
 	// Take the first set of fields that the server has not rejected, from the most to the least specific.
-	for _, fields := range [][]string{likelyFields, kind.idFields(cmp.Or(serverDialect, dialect.OpenAI)), kind.idFields(dialect.OpenAI)} {
+	for _, fields := range [][]string{
+		likelyFields,
+		kind.idFields(cmp.Or(serverDialect, dialect.OpenAI)),
+		kind.idFields(dialect.OpenAI),
+	} {
 		fieldSet := idFieldSet{kind, strings.Join(fields, ", ")}
 		accepted, tried := r.acceptedByFieldSet.Load(fieldSet)
-		wasRejected := tried && !accepted.(bool) || slices.Contains(c.rejectedFieldSets, fieldSet)
+		wasRejected := (tried && !accepted.(bool)) || slices.Contains(c.rejectedFieldSets, fieldSet)
 		if fields == nil || wasRejected {
 			continue
 		}
@@ -111,12 +115,17 @@ func withFields(body []byte, fields []string) (newBody []byte, added []string) {
 	if !bytes.HasPrefix(bytes.TrimLeft(body[braceIndex+1:], spaces), []byte("}")) {
 		members = append(members, "") // for a comma before the client's first member
 	}
-	return slices.Concat(body[:braceIndex+1], []byte(strings.Join(members, ",")), body[braceIndex+1:]), added
+	return slices.Concat(
+		body[:braceIndex+1],
+		[]byte(strings.Join(members, ",")),
+		body[braceIndex+1:],
+	), added
 }
 
 // bodyHasField reports whether a request sets a field.
 func bodyHasField(body []byte, field string) bool {
-	return bytes.Contains(body, []byte(`"`+field+`"`)) && gjson.GetBytes(body, field).Exists()
+	return bytes.Contains(body, []byte(`"`+field+`"`)) &&
+		gjson.GetBytes(body, field).Exists()
 }
 
 // causesIDEvent reports whether the added fields, and none of the client's own, make SGLang end a stream with an extra
@@ -130,7 +139,8 @@ func (a *addedFields) causesIDEvent() bool {
 	clientAsked := func(field string) bool {
 		return bodyHasField(a.originalBody, field) && gjson.GetBytes(a.originalBody, field).Bool()
 	}
-	return slices.ContainsFunc(dialect.ExtensionFields, wasAdded) && !slices.ContainsFunc(dialect.ExtensionFields, clientAsked)
+	return slices.ContainsFunc(dialect.ExtensionFields, wasAdded) &&
+		!slices.ContainsFunc(dialect.ExtensionFields, clientAsked)
 }
 
 // isIDEvent reports whether text starts SGLang's extra event, which has [dialect.Extension] and no choices. Behind
@@ -141,7 +151,7 @@ func (c *call) isIDEvent(text []byte) bool {
 	if !bytes.Contains(text, []byte(`"choices":[]`)) {
 		return false
 	}
-	return hasMember(dialect.Extension) || c.gatewayDropsChunks && !hasMember("usage")
+	return hasMember(dialect.Extension) || (c.gatewayDropsChunks && !hasMember("usage"))
 }
 
 // eventFilter removes from a stream the event that only the recorder asked for. That event has no choices, and a client
@@ -159,7 +169,8 @@ type eventFilter struct {
 func (f *eventFilter) Read(p []byte) (n int, err error) {
 	for n < len(p) {
 		if len(f.line) == 0 {
-			if buffered, _ := f.in.Peek(f.in.Buffered()); f.err != nil || n > 0 && !bytes.ContainsRune(buffered, '\n') {
+			if buffered, _ := f.in.Peek(f.in.Buffered()); f.err != nil ||
+				(n > 0 && !bytes.ContainsRune(buffered, '\n')) {
 				break
 			}
 			f.readLine()

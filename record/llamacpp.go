@@ -112,7 +112,10 @@ func (l llamaLookup) endOfText() string {
 // and takes the first token after the response. That token is special if it differs with parse_special turned off.
 func (l llamaLookup) endOfTurn() string {
 	const turns = `[{"role":"user","content":"a"},{"role":"assistant","content":"REPLY"},{"role":"user","content":"b"}]`
-	_, after, _ := strings.Cut(l.postJSON(templatePath, map[string]any{"messages": json.RawMessage(turns)}).Get("prompt").Str, "REPLY")
+	_, after, _ := strings.Cut(
+		l.postJSON(templatePath, map[string]any{"messages": json.RawMessage(turns)}).Get("prompt").Str,
+		"REPLY",
+	)
 
 	firstPiece := func(special bool) string {
 		request := map[string]any{"content": strings.TrimSpace(after), "with_pieces": true, "parse_special": special}
@@ -141,7 +144,10 @@ func (l llamaLookup) tokenize(text string, addSpecial bool) []uint32 {
 	if text == "" {
 		return nil
 	}
-	return wire.ParseTokenIDs([]byte(l.postJSON(tokenizePath, map[string]any{"content": text, "add_special": addSpecial}).Raw))
+	return wire.ParseTokenIDs([]byte(l.postJSON(tokenizePath, map[string]any{
+		"content":     text,
+		"add_special": addSpecial,
+	}).Raw))
 }
 
 // render returns the text of a chat request, or "".

@@ -40,10 +40,18 @@ type idLookup struct {
 func newIDLookup(c *call, entry *journal.Call, ids tokenIDs) *idLookup {
 	reply := c.reply
 	lookup := &idLookup{
-		Seq: c.seq, API: c.api, Path: c.path, Model: c.request.Model, Body: c.body, AtLimit: reply.AtLimit(),
-		PromptTokens: reply.PromptTokens, OutputTokens: reply.OutputTokens,
-		Prompt: ids.input, Images: ids.images, credentials: credentialHeaders(c.header),
-		Vital: ids.lacksLength(entry.Input, entry.Output),
+		Seq:          c.seq,
+		API:          c.api,
+		Path:         c.path,
+		Model:        c.request.Model,
+		Body:         c.body,
+		AtLimit:      reply.AtLimit(),
+		PromptTokens: reply.PromptTokens,
+		OutputTokens: reply.OutputTokens,
+		Prompt:       ids.input,
+		Images:       ids.images,
+		credentials:  credentialHeaders(c.header),
+		Vital:        ids.lacksLength(entry.Input, entry.Output),
 	}
 	if entry.IDs != nil {
 		lookup.Known = *entry.IDs
@@ -73,7 +81,8 @@ func newIDLookup(c *call, entry *journal.Call, ids tokenIDs) *idLookup {
 
 // sizeBytes estimates a lookup's memory in bytes.
 func (l *idLookup) sizeBytes() int {
-	n := len(l.Body) + len(l.Text) + len(l.Known.Own) + len(l.Known.Output) + 4*len(l.Prompt)
+	n := len(l.Body) + len(l.Text) + len(l.Known.Own) +
+		len(l.Known.Output) + 4*len(l.Prompt)
 	for _, r := range l.Replies {
 		n += len(r)
 	}

@@ -32,7 +32,8 @@ func (r *Recorder) serveControl(w http.ResponseWriter, req *http.Request, path s
 	case path == "status" && req.Method == http.MethodGet:
 		writeJSON(w, http.StatusOK, r.Counts())
 	default:
-		unknown := usererr.New("the recorder has no such endpoint").Remedy("Use POST %smarks or GET %[1]sstatus.", controlPathPrefix)
+		unknown := usererr.New("the recorder has no such endpoint").
+			Remedy("Use POST %smarks or GET %[1]sstatus.", controlPathPrefix)
 		writeJSON(w, http.StatusNotFound, map[string]string{"error": unknown.OneLine()})
 	}
 }

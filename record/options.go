@@ -64,7 +64,8 @@ func (o *Options) Validate() error {
 	case !isHTTP || o.Upstream.Host == "":
 		return usererr.Invalid("--upstream", displayURL, "a URL such as http://localhost:8000")
 	case strings.HasSuffix(o.Upstream.Host, ":"):
-		return usererr.New("--upstream has no port after the colon in %s", displayURL).Remedy("Add the port, as in http://localhost:8000")
+		return usererr.New("--upstream has no port after the colon in %s", displayURL).
+			Remedy("Add the port, as in http://localhost:8000")
 	case o.Upstream.RawQuery != "" || o.Upstream.Fragment != "":
 		return usererr.Invalid("--upstream", displayURL, "a URL without a query or a fragment").
 			Remedy("Remove everything from the ? or #. Each request supplies its own query.")
@@ -79,7 +80,8 @@ func (o *Options) Validate() error {
 	case o.ExpertsPerToken < 0:
 		return usererr.Invalid("--experts-per-token", o.ExpertsPerToken, "at least 1")
 	case o.IDs == IDsLocal && o.Tokenizer == nil:
-		return usererr.Needs("--ids local", "a tokenizer").Remedy("Add --tokenizer DIR, with the folder of the model's tokenizer.json.")
+		return usererr.Needs("--ids local", "a tokenizer").
+			Remedy("Add --tokenizer DIR, with the folder of the model's tokenizer.json.")
 	}
 	return nil
 }

@@ -47,8 +47,13 @@ func (o Output) Finish(ctx context.Context, journalPath string) (*Result, error)
 
 	j.Start.PauseTool = cmp.Or(o.PauseTool, j.Start.PauseTool)
 	return o.writeRecording(j, graph.Build(j), Format, &expertWriter{
-		blobPath:    journal.BlobPath(journalPath),
-		routeTables: routeTableReader{dir: o.RoutesDir, waitStart: time.Now(), cancel: ctx.Done(), impossibleByResponse: map[string]int{}},
+		blobPath: journal.BlobPath(journalPath),
+		routeTables: routeTableReader{
+			dir:                  o.RoutesDir,
+			waitStart:            time.Now(),
+			cancel:               ctx.Done(),
+			impossibleByResponse: map[string]int{},
+		},
 	})
 }
 
@@ -60,7 +65,9 @@ func (o Output) reportProgress(fraction float64) {
 
 // writeRecording writes the trace, call log and expert ids as temporary files, and publishes them once all are
 // complete.
-func (o Output) writeRecording(j *journal.Journal, recording *graph.Recording, format string, expertsOut *expertWriter) (*Result, error) {
+func (o Output) writeRecording(
+	j *journal.Journal, recording *graph.Recording, format string, expertsOut *expertWriter,
+) (*Result, error) {
 	files, err := atomicfile.New(o.Path)
 	if err != nil {
 		return nil, notWrittenError{err}
@@ -91,10 +98,19 @@ type notWrittenError struct{ error }
 func (e notWrittenError) Unwrap() []error { return []error{e.error, ErrNotWritten} }
 
 // writeTraceAndLog writes the trace and the call log concurrently.
-func (o Output) writeTraceAndLog(path string, j *journal.Journal, recording *graph.Recording, result *Result, format string, expertsOut *expertWriter) error {
+func (o Output) writeTraceAndLog(
+	path string,
+	j *journal.Journal,
+	recording *graph.Recording,
+	result *Result,
+	format string,
+	expertsOut *expertWriter,
+) error {
 	var rowsWritten atomic.Int64
 	onRow := func() {
-		o.reportProgress(indexingFraction + float64((1-indexingFraction)*float64(rowsWritten.Add(1)))/float64(recording.Size.Nodes+len(recording.Calls)))
+		o.reportProgress(indexingFraction +
+			float64((1-indexingFraction)*float64(rowsWritten.Add(1)))/
+				float64(recording.Size.Nodes+len(recording.Calls)))
 	}
 
 	logErr := make(chan error)
@@ -102,9 +118,16 @@ func (o Output) writeTraceAndLog(path string, j *journal.Journal, recording *gra
 
 	date, _, _ := strings.Cut(j.Start.Started, "T")
 	header := trace.Header{
-		Model: recording.Model, Tokenizer: j.Start.Tokenizer, Template: j.Start.Template, Server: j.Server, Drafts: recording.Drafts, Date: date,
-		Source:     trace.Origin{Format: format, Digest: j.Digest},
-		Incomplete: strings.Join(result.Incomplete, "; "), Doubt: recording.Doubt, Prioritized: j.Prioritized(),
+		Model:       recording.Model,
+		Tokenizer:   j.Start.Tokenizer,
+		Template:    j.Start.Template,
+		Server:      j.Server,
+		Drafts:      recording.Drafts,
+		Date:        date,
+		Source:      trace.Origin{Format: format, Digest: j.Digest},
+		Incomplete:  strings.Join(result.Incomplete, "; "),
+		Doubt:       recording.Doubt,
+		Prioritized: j.Prioritized(),
 	}
 	if recording.BlockSize > 0 {
 		header.BlockSize = recording.BlockSize
@@ -149,7 +172,7 @@ func (o Output) finalPath(r *Result) string {
 		return o.Path
 	}
 
-	wouldLoseData := r.Calls == 0 || len(r.Incomplete) > 0 && !isIncomplete(o.Path)
+	wouldLoseData := r.Calls == 0 || (len(r.Incomplete) > 0 && !isIncomplete(o.Path))
 	if wouldLoseData {
 		return atomicfile.UnfinishedPath(o.Path)
 	}

@@ -105,7 +105,9 @@ func (p *Player) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		}
 		writeJSON(w, http.StatusOK, map[string]any{"object": "list", "data": models})
 	default:
-		p.writeError(w, http.StatusNotFound, fmt.Errorf("%s %s cannot be answered, because a recording has only calls to models", req.Method, path))
+		p.writeError(w, http.StatusNotFound, fmt.Errorf(
+			"%s %s cannot be answered, because a recording has only calls to models",
+			req.Method, path))
 	}
 }
 

@@ -113,7 +113,13 @@ func newRecorder(o Options, w *journal.Writer) *Recorder {
 		o.Transport = newTransport()
 	}
 
-	r := &Recorder{opts: o, journal: w, startTime: time.Now(), salt: randomUint64(), deltas: newDeltaEncoder(filepath.Dir(o.Journal), o.Redact)}
+	r := &Recorder{
+		opts:      o,
+		journal:   w,
+		startTime: time.Now(),
+		salt:      randomUint64(),
+		deltas:    newDeltaEncoder(filepath.Dir(o.Journal), o.Redact),
+	}
 	r.backgroundCtx, r.cancelBackground = context.WithCancel(context.Background())
 	r.trafficCtx, r.cancelTraffic = context.WithCancel(r.backgroundCtx)
 	r.memoryBudget.available.Store(inFlightBudgetFactor * int64(o.MaxCallBytes))
@@ -180,7 +186,9 @@ func (r *Recorder) appendEntry(e *journal.Entry) bool {
 		return true
 	}
 	if lost := r.journal.Lost(); lost.Entries > 0 {
-		r.logWriteFailureOnce.Do(func() { r.opts.Log("the recording is incomplete from now on; traffic passes as before: " + lost.Why) })
+		r.logWriteFailureOnce.Do(func() {
+			r.opts.Log("the recording is incomplete from now on; traffic passes as before: " + lost.Why)
+		})
 	}
 	return false
 }
@@ -232,7 +240,14 @@ func (r *Recorder) Close(ctx context.Context) error {
 	r.idResolver.close(ctx)
 	r.deltas.close()
 
-	r.appendEntry(&journal.Entry{End: &journal.End{Ms: r.nowMs(), Unrecorded: r.Counts().PassedOn, Hurried: ctx.Err() != nil, Drafts: accepted}})
+	r.appendEntry(&journal.Entry{
+		End: &journal.End{
+			Ms:         r.nowMs(),
+			Unrecorded: r.Counts().PassedOn,
+			Hurried:    ctx.Err() != nil,
+			Drafts:     accepted,
+		},
+	})
 	return r.journal.Close()
 }
 

@@ -88,7 +88,8 @@ func (r *idResolver) enqueue(lookup *idLookup) {
 func (r *idResolver) reserveMemory(lookup *idLookup) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	isFull := r.numResident == maxResidentLookups || r.residentBytes+lookup.sizeBytes() > queuedBudgetFactor*r.recorder.opts.MaxCallBytes
+	isFull := r.numResident == maxResidentLookups ||
+		r.residentBytes+lookup.sizeBytes() > queuedBudgetFactor*r.recorder.opts.MaxCallBytes
 	if r.closed || isFull {
 		return false
 	}
@@ -129,7 +130,10 @@ func (r *idResolver) runWorker() {
 			r.numResident, r.residentBytes = r.numResident-1, r.residentBytes-queued.lookup.sizeBytes()
 		}
 		if !settled && queued.parked != nil {
-			r.finalRetries = append(r.finalRetries, queuedLookup{parked: queued.parked, credentials: queued.credentials})
+			r.finalRetries = append(r.finalRetries, queuedLookup{
+				parked:      queued.parked,
+				credentials: queued.credentials,
+			})
 		}
 		r.numPending--
 		r.mu.Unlock()

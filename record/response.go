@@ -33,7 +33,12 @@ func (c *call) wrapResponse(resp *http.Response) io.ReadCloser {
 		c.markTooLarge()
 	}
 
-	body := &tappedBody{body: resp.Body, call: c, ctx: resp.Request.Context(), remainingBytes: resp.ContentLength}
+	body := &tappedBody{
+		body:           resp.Body,
+		call:           c,
+		ctx:            resp.Request.Context(),
+		remainingBytes: resp.ContentLength,
+	}
 	// SGLang returns ids in an extra event. If only the recorder asked for them, the client must not see that event.
 	c.hidesIDEvent = c.isStream && c.encoding == "" && resp.ContentLength < 0 && c.addedFields.causesIDEvent()
 	if c.hidesIDEvent {
@@ -162,7 +167,9 @@ func (c *call) forTape(data []byte) (trimmed []byte, ok bool) {
 // them. Such lists would repeat the whole context in every call's tape.
 func (c *call) withoutLongIDLists(data []byte) []byte {
 	const minListBytes = 16 << 10
-	for _, path := range []string{"prompt_token_ids", "choices.0.prompt_token_ids", "choices.0.routed_experts", dialect.Extension} {
+	for _, path := range []string{
+		"prompt_token_ids", "choices.0.prompt_token_ids", "choices.0.routed_experts", dialect.Extension,
+	} {
 		if len(data) < minListBytes || c.addedFields == nil {
 			break
 		}

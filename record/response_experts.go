@@ -44,8 +44,15 @@ func (c *call) storeExperts(from, promptTokens, outputTokens int) (stored *journ
 	if holes := newRows.Holes(int32(from)); len(holes) > 0 {
 		expertPrefix = int(holes[0][0])
 	}
-	return &journal.Experts{Offset: offset, From: int32(from), Rows: int32(newRows.Rows), Layers: int32(table.Layers), TopK: int32(table.TopK),
-		Checksum: linelog.Checksum(packed), Impossible: int32(numImpossible)}, expertPrefix
+	return &journal.Experts{
+		Offset:     offset,
+		From:       int32(from),
+		Rows:       int32(newRows.Rows),
+		Layers:     int32(table.Layers),
+		TopK:       int32(table.TopK),
+		Checksum:   linelog.Checksum(packed),
+		Impossible: int32(numImpossible),
+	}, expertPrefix
 }
 
 // expertTable returns the expert ids of a response, with holes before the first position that it covers.
@@ -72,7 +79,8 @@ func (c *call) expertTable(promptTokens, outputTokens int) (*experts.Table, erro
 	// too high.
 	const minRowsToInfer = 8
 	if topK == 0 && reported.Rows >= minRowsToInfer && r.inferredTopK.CompareAndSwap(0, int64(reported.TopK)) {
-		r.opts.Log(fmt.Sprintf("expert ids come without a shape and are read as %d in each of %d layers; --experts-per-token corrects that", reported.TopK, reported.Layers))
+		r.opts.Log(fmt.Sprintf("expert ids come without a shape and are read as %d in each of %d layers; --experts-per-token corrects that",
+			reported.TopK, reported.Layers))
 	}
 
 	if firstPos == 0 {

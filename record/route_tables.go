@@ -80,7 +80,7 @@ func tableName(requestID string) string {
 	name := []rune(requestID)
 	for i, c := range name {
 		isDigit := '0' <= c && c <= '9'
-		isLetter := 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z'
+		isLetter := ('a' <= c && c <= 'z') || ('A' <= c && c <= 'Z')
 		if !isDigit && !isLetter && !strings.ContainsRune("_.-", c) {
 			name[i] = '_'
 		}

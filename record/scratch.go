@@ -21,7 +21,9 @@ func (s *scratchFile) WriteAt(p []byte, offset int64) (n int, err error) {
 	return s.file.WriteAt(p, offset)
 }
 
-func (s *scratchFile) ReadAt(p []byte, offset int64) (int, error) { return s.file.ReadAt(p, offset) }
+func (s *scratchFile) ReadAt(p []byte, offset int64) (int, error) {
+	return s.file.ReadAt(p, offset)
+}
 
 func (s *scratchFile) close() {
 	if s.file != nil {

@@ -18,7 +18,8 @@ var secretNames = []string{
 // isSecret reports whether a header or parameter with this name holds a credential.
 func isSecret(name string) bool {
 	name = strings.ReplaceAll(strings.ToLower(name), "_", "-")
-	return name == "key" || slices.ContainsFunc(secretNames, func(part string) bool { return strings.Contains(name, part) })
+	return name == "key" ||
+		slices.ContainsFunc(secretNames, func(part string) bool { return strings.Contains(name, part) })
 }
 
 // requestSecrets returns the credentials in a request. They never reach the disk, even if a response or

@@ -147,7 +147,9 @@ func (r *Recorder) newProxy() *httputil.ReverseProxy {
 				r.opts.Log("no response from the server: " + err.Error())
 			}
 			writeJSON(w, http.StatusBadGateway, map[string]any{"error": map[string]any{
-				"message": "reprise record: no response from the server: " + err.Error(), "code": http.StatusBadGateway}})
+				"message": "reprise record: no response from the server: " + err.Error(),
+				"code":    http.StatusBadGateway,
+			}})
 		},
 	}
 }

@@ -58,7 +58,8 @@ func matchesCount(ids []uint32, count int32) bool {
 
 // promptIDs finds a prompt's ids by rendering the original request, or else by tokenizing its chat form.
 func (t *tokenizers) promptIDs(lookup *idLookup) (ids []uint32, from string) {
-	if t.recorder.opts.IDs != IDsLocal && t.recorder.capabilities.get(t.recorder.backgroundCtx, fetchTimeout).canRender[lookup.API] {
+	if t.recorder.opts.IDs != IDsLocal &&
+		t.recorder.capabilities.get(t.recorder.backgroundCtx, fetchTimeout).canRender[lookup.API] {
 		if ids := t.tokenizeOnServer(lookup, lookup.Path+renderPath, lookup.Body); ids != nil {
 			return ids, journal.FromRender
 		}
@@ -70,7 +71,9 @@ func (t *tokenizers) promptIDs(lookup *idLookup) (ids []uint32, from string) {
 		}
 	}
 
-	return t.tokenizeConversation(lookup, func(systemFirst bool) []byte { return wire.TokenizePrompt(lookup.API, lookup.Body, systemFirst) })
+	return t.tokenizeConversation(lookup, func(systemFirst bool) []byte {
+		return wire.TokenizePrompt(lookup.API, lookup.Body, systemFirst)
+	})
 }
 
 // isLlamaCpp reports whether the server's tokenizer is llama.cpp's.
@@ -78,7 +81,9 @@ func (t *tokenizers) isLlamaCpp() bool { return t.recorder.serverDialect.Load() 
 
 // tokenizeConversation tokenizes a conversation. If that fails for Anthropic's API, it retries with the
 // system messages first, which some templates require.
-func (t *tokenizers) tokenizeConversation(lookup *idLookup, buildRequest func(systemFirst bool) []byte) (ids []uint32, from string) {
+func (t *tokenizers) tokenizeConversation(
+	lookup *idLookup, buildRequest func(systemFirst bool) []byte,
+) (ids []uint32, from string) {
 	body := buildRequest(false)
 	ids, from = t.tokenize(lookup, body)
 	if ids != nil || lookup.API != wire.Messages {
@@ -108,7 +113,8 @@ func (t *tokenizers) outputIDs(lookup *idLookup, prompt []uint32) (ids []uint32,
 		conversation, from := t.tokenizeConversation(lookup, func(systemFirst bool) []byte {
 			return wire.TokenizeWithReply(lookup.API, lookup.Body, message, systemFirst)
 		})
-		if ids := extractOutput(conversation, prompt, t.templateSuffix(lookup), lookup.AtLimit); matchesCount(ids, lookup.OutputTokens) {
+		if ids := extractOutput(conversation, prompt, t.templateSuffix(lookup), lookup.AtLimit); matchesCount(
+			ids, lookup.OutputTokens) {
 			return ids, from
 		}
 	}
@@ -116,7 +122,8 @@ func (t *tokenizers) outputIDs(lookup *idLookup, prompt []uint32) (ids []uint32,
 	if lookup.Text == "" {
 		return nil, ""
 	}
-	if textIDs, from := t.tokenize(lookup, wire.TokenizeText(lookup.Model, lookup.Text)); matchesCount(textIDs, lookup.OutputTokens) {
+	if textIDs, from := t.tokenize(lookup, wire.TokenizeText(lookup.Model, lookup.Text)); matchesCount(
+		textIDs, lookup.OutputTokens) {
 		return textIDs, from
 	}
 	return nil, ""
@@ -147,7 +154,8 @@ func (t *tokenizers) templateSuffix(lookup *idLookup) []uint32 {
 	first, _ := t.tokenize(lookup, wire.TokenizeAnswer(model, "b"))
 	second, _ := t.tokenize(lookup, wire.TokenizeAnswer(model, "7"))
 	n := 0
-	for n < min(len(first), len(second)) && first[len(first)-1-n] == second[len(second)-1-n] {
+	for n < min(len(first), len(second)) &&
+		first[len(first)-1-n] == second[len(second)-1-n] {
 		n++
 	}
 
@@ -201,7 +209,8 @@ func (t *tokenizers) send(lookup *idLookup, method, path string, body []byte) []
 
 	ctx, cancel := context.WithTimeout(t.recorder.backgroundCtx, tokenizeTimeout)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, method, t.recorder.upstreamURL(path).String(), bytes.NewReader(body))
+	req, err := http.NewRequestWithContext(
+		ctx, method, t.recorder.upstreamURL(path).String(), bytes.NewReader(body))
 	if err != nil {
 		return nil
 	}
@@ -235,7 +244,7 @@ func (t *tokenizers) send(lookup *idLookup, method, path string, body []byte) []
 // logged, since /tokenize replaces it.
 func (t *tokenizers) observeStatus(path string, status int) {
 	warning := t.breakerFor(path).observe(status, time.Now())
-	if warning == "" || path != tokenizePath && path != templatePath {
+	if warning == "" || (path != tokenizePath && path != templatePath) {
 		return
 	}
 

@@ -78,7 +78,7 @@ func (c *call) writeToJournal() {
 	}
 
 	// A cancelled call counts as answered if some of its content arrived.
-	answered := entry.Outcome == journal.Done || entry.Outcome == journal.Cancelled && entry.FirstMs != nil
+	answered := entry.Outcome == journal.Done || (entry.Outcome == journal.Cancelled && entry.FirstMs != nil)
 	request := c.request
 	hasOnePrompt := request != nil && !request.Broken && !request.Batched
 	wantsIDs := !ids.isComplete() && c.recorder.opts.IDs != IDsAnswer
@@ -115,17 +115,31 @@ func (c *call) lossReason(entry *journal.Call, ids tokenIDs) string {
 
 // lacksLength reports whether neither the ids nor the server's counts give one of a call's lengths.
 func (i *tokenIDs) lacksLength(inputTokens, outputTokens int32) bool {
-	return i.inputFrom == "" && inputTokens < 0 || i.outputFrom == "" && outputTokens < 0
+	return (i.inputFrom == "" && inputTokens < 0) || (i.outputFrom == "" && outputTokens < 0)
 }
 
 // journalEntry returns the call's journal entry, without ids or text.
 func (c *call) journalEntry() *journal.Call {
 	reply := c.reply
 	entry := &journal.Call{
-		Seq: c.seq, API: string(c.api), Who: c.identity, Retry: c.attempt, Model: reply.Model,
-		StartMs: c.startMs, EndMs: max(c.lastByteMs, c.startMs), Status: c.status,
-		Response: reply.ID, Finish: reply.Finish, Input: reply.PromptTokens, Output: reply.OutputTokens, Cached: reply.Cached,
-		ChunkMs: reply.ChunkMs, ChunkIDs: reply.IDsByChunk(), Metrics: reply.Metrics, Corrected: reply.Corrected, Hidden: reply.Hidden(),
+		Seq:       c.seq,
+		API:       string(c.api),
+		Who:       c.identity,
+		Retry:     c.attempt,
+		Model:     reply.Model,
+		StartMs:   c.startMs,
+		EndMs:     max(c.lastByteMs, c.startMs),
+		Status:    c.status,
+		Response:  reply.ID,
+		Finish:    reply.Finish,
+		Input:     reply.PromptTokens,
+		Output:    reply.OutputTokens,
+		Cached:    reply.Cached,
+		ChunkMs:   reply.ChunkMs,
+		ChunkIDs:  reply.IDsByChunk(),
+		Metrics:   reply.Metrics,
+		Corrected: reply.Corrected,
+		Hidden:    reply.Hidden(),
 		Unchecked: c.gatewayDropsChunks && reply.HasIDs() && reply.OutputTokens < 0, // LiteLLM may have dropped ids, and no count would show it
 	}
 
@@ -212,7 +226,10 @@ func (c *call) observedIDs(entry *journal.Call) (ids tokenIDs) {
 
 	// Choices is 0 for a single choice. With several, the count covers all of them and cannot check the first one's
 	// ids.
-	if entry.Output >= 0 && entry.Choices == 0 && ids.outputFrom != "" && len(ids.output) != int(entry.Output) {
+	if entry.Output >= 0 &&
+		entry.Choices == 0 &&
+		ids.outputFrom != "" &&
+		len(ids.output) != int(entry.Output) {
 		ids.output, ids.outputFrom = nil, ""
 	}
 	return ids

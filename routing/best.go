@@ -36,7 +36,7 @@ func (b *Best) Offer(target int, score float64) {
 			b.hasLoad = true
 		}
 		load := Load(b.view.Load(target), b.loadAlpha)
-		if load < b.load || load == b.load && target < b.target {
+		if load < b.load || (load == b.load && target < b.target) {
 			b.target, b.load = target, load
 		}
 	}
@@ -57,5 +57,6 @@ func noTargetError(r *Request) error {
 
 // noSuchRankError returns the error for a request that asks for a rank beyond those of its server.
 func noSuchRankError(r *Request, numRanks int) error {
-	return usererr.New("request %d asks for data-parallel rank %d, but the highest rank is %d", r.Row, r.Rank, numRanks-1)
+	return usererr.New("request %d asks for data-parallel rank %d, but the highest rank is %d",
+		r.Row, r.Rank, numRanks-1)
 }

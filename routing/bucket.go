@@ -77,7 +77,8 @@ func Home(inputTokens int32, buckets []BucketView) (int32, error) {
 			continue
 		}
 		if home >= 0 {
-			return -1, fmt.Errorf("internal error: %d tokens fit bucket %s and bucket %s", inputTokens, buckets[home].Bucket().Name, b.Name)
+			return -1, fmt.Errorf("internal error: %d tokens fit bucket %s and bucket %s",
+				inputTokens, buckets[home].Bucket().Name, b.Name)
 		}
 		home = b.ID
 	}

@@ -90,7 +90,9 @@ func log2(x float64) float64 {
 	return math.Ldexp(float64(bits), -places)
 }
 
-func (p BucketScore) route(r *Request, buckets []BucketView, penalty func(int32, *Bucket) float64, load loadRule) BucketChoice {
+func (p BucketScore) route(
+	r *Request, buckets []BucketView, penalty func(int32, *Bucket) float64, load loadRule,
+) BucketChoice {
 	var best scoredBucket
 	for i, v := range buckets {
 		b := p.scoreBucket(r, v, penalty(r.InputTokens, v.Bucket()), load(v))

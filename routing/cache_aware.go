@@ -12,7 +12,10 @@ func init() {
 	Register(LocalPolicy{
 		Mode: "cache_aware",
 		Doc:  "the default of the vLLM and SGLang gateways: where the prompt's prefix was sent before, unless the load is imbalanced",
-		Keys: []string{"gateway", "cache_threshold", "balance_abs_threshold", "balance_rel_threshold", "eviction_interval_secs", "max_tree_size"},
+		Keys: []string{
+			"gateway", "cache_threshold", "balance_abs_threshold",
+			"balance_rel_threshold", "eviction_interval_secs", "max_tree_size",
+		},
 		New: func(s Settings, rng *arrival.Rand) Placement {
 			return Immediate(newCacheAware(s.CacheAwareSettings, randomPicker(rng)), Views|Keys)
 		},
@@ -62,8 +65,11 @@ func newCacheAware(s CacheAwareSettings, pickRandom func([]int32) int32) *cacheA
 
 	return &cacheAware{
 		// The tree matches single tokens. Under smg, all targets share one size limit.
-		CacheAwareSettings: s, pickRandom: pickRandom, index: newPromptIndex(1, s.Gateway == SMG),
-		maxTreeTokens: *cmp.Or(s.MaxTreeSize, &treeChars) / charsPerToken, evictionIntervalMs: *cmp.Or(s.EvictionIntervalSecs, &intervalSeconds) * 1000,
+		CacheAwareSettings: s,
+		pickRandom:         pickRandom,
+		index:              newPromptIndex(1, s.Gateway == SMG),
+		maxTreeTokens:      *cmp.Or(s.MaxTreeSize, &treeChars) / charsPerToken,
+		evictionIntervalMs: *cmp.Or(s.EvictionIntervalSecs, &intervalSeconds) * 1000,
 	}
 }
 
@@ -137,7 +143,9 @@ func (p *cacheAware) breakTie(targets []int32) int32 {
 // firstHolder returns the holder that sglang-router's tree names for a node: the one that created it.
 func (p *cacheAware) firstHolder() int32 {
 	matches := p.index.matchByTarget
-	return slices.MinFunc(p.holders.targets, func(a, b int32) int { return cmp.Compare(matches[a].firstPrompt, matches[b].firstPrompt) })
+	return slices.MinFunc(p.holders.targets, func(a, b int32) int {
+		return cmp.Compare(matches[a].firstPrompt, matches[b].firstPrompt)
+	})
 }
 
 func (p *cacheAware) leastLoadedHolder(v View) int32 {

@@ -112,7 +112,11 @@ type InstanceCandidate struct {
 // Reset empties the record; its storage is reused.
 func (d *Decision) Reset() {
 	if d != nil {
-		*d = Decision{Buckets: d.Buckets[:0], Instances: d.Instances[:0], Considered: d.Considered[:0]}
+		*d = Decision{
+			Buckets:    d.Buckets[:0],
+			Instances:  d.Instances[:0],
+			Considered: d.Considered[:0],
+		}
 	}
 }
 
@@ -247,7 +251,11 @@ func (d *Decision) truncateBuckets(chosen int32) {
 	d.Buckets = keepBest(d.Buckets,
 		func(b *BucketCandidate) bool { return b.ID == chosen },
 		func(a, b *BucketCandidate) int {
-			return cmp.Or(compareScores(a.Score, b.Score), cmp.Compare(a.LengthPenalty, b.LengthPenalty), cmp.Compare(a.ID, b.ID))
+			return cmp.Or(
+				compareScores(a.Score, b.Score),
+				cmp.Compare(a.LengthPenalty, b.LengthPenalty),
+				cmp.Compare(a.ID, b.ID),
+			)
 		})
 }
 
@@ -267,7 +275,8 @@ func (d *Decision) truncateInstances(chosen int32) {
 	d.Instances = keepBest(d.Instances,
 		func(i *InstanceCandidate) bool { return i.ID == chosen },
 		func(a, b *InstanceCandidate) int {
-			return cmp.Or(compareScores(a.Score, b.Score), compareObserved(a.Observed, b.Observed), cmp.Compare(policyOrder[a.ID], policyOrder[b.ID]),
+			return cmp.Or(compareScores(a.Score, b.Score), compareObserved(a.Observed, b.Observed),
+				cmp.Compare(policyOrder[a.ID], policyOrder[b.ID]),
 				cmp.Compare(a.Load, b.Load), cmp.Compare(a.ID, b.ID))
 		})
 	d.Considered = d.Considered[:min(len(d.Considered), numBestCandidates)]

@@ -73,7 +73,11 @@ func (d *Decision) readDeferred() {
 func newInstanceCandidate(v View, target int, prefix int32, loadAlpha float64) InstanceCandidate {
 	l := v.Load(target)
 	return InstanceCandidate{
-		ID: int32(target), Queue: int32(l.Waiting), Running: int32(l.Running), BlocksUsed: int32(l.BlocksUsed),
-		Load: Load(l, loadAlpha), Prefix: prefix,
+		ID:         int32(target),
+		Queue:      int32(l.Waiting),
+		Running:    int32(l.Running),
+		BlocksUsed: int32(l.BlocksUsed),
+		Load:       Load(l, loadAlpha),
+		Prefix:     prefix,
 	}
 }

@@ -35,7 +35,9 @@ func (d *Decision) AppendJSON(b []byte) []byte {
 	j.writeIntOrNull("regret_blocks", d.Regret)
 
 	if len(d.Considered) > 0 {
-		writeArray(&j, "considered", d.Considered, func(id *int32, j *jsonWriter) { j.buf = strconv.AppendInt(j.buf, int64(*id), 10) })
+		writeArray(&j, "considered", d.Considered, func(id *int32, j *jsonWriter) {
+			j.buf = strconv.AppendInt(j.buf, int64(*id), 10)
+		})
 	}
 	d.appendOptional(&j)
 	return append(j.buf, '}')

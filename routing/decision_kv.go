@@ -55,7 +55,9 @@ func (d *Decision) ensureInstance(target int) *InstanceCandidate {
 		d.readDeferred()
 	}
 
-	i, ok := slices.BinarySearchFunc(d.Instances, target, func(c InstanceCandidate, id int) int { return int(c.ID) - id })
+	i, ok := slices.BinarySearchFunc(d.Instances, target, func(c InstanceCandidate, id int) int {
+		return int(c.ID) - id
+	})
 	if !ok {
 		c := InstanceCandidate{ID: int32(target)}
 		if v := d.deferred.view; v != nil {

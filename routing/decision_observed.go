@@ -23,7 +23,11 @@ func compareObserved(a, b *Observed) int {
 	if a == nil || b == nil {
 		return 0
 	}
-	return cmp.Or(cmp.Compare(b.Score, a.Score), cmp.Compare(a.Tokens, b.Tokens), cmp.Compare(b.Match, a.Match))
+	return cmp.Or(
+		cmp.Compare(b.Score, a.Score),
+		cmp.Compare(a.Tokens, b.Tokens),
+		cmp.Compare(b.Match, a.Match),
+	)
 }
 
 func (o *Observed) appendTo(j *jsonWriter) {

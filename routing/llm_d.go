@@ -13,8 +13,10 @@ func init() {
 		Mode: "llm_d",
 		Doc:  "llm-d's endpoint picker: the highest weighted sum of a short queue, free KV cache and a prefix that was sent before",
 		Keys: []string{
-			"profile", "queue_scorer_weight", "kv_cache_utilization_scorer_weight", "prefix_cache_scorer_weight", "refresh_metrics_interval_ms",
-			"affinity_threshold", "max_ttft_penalty_ms", "peak_prefill_throughput", "max_prefix_tokens_to_match", "lru_capacity_per_server",
+			"profile", "queue_scorer_weight", "kv_cache_utilization_scorer_weight",
+			"prefix_cache_scorer_weight", "refresh_metrics_interval_ms",
+			"affinity_threshold", "max_ttft_penalty_ms", "peak_prefill_throughput",
+			"max_prefix_tokens_to_match", "lru_capacity_per_server",
 			"queue_depth_threshold", "kv_cache_util_threshold",
 		},
 		New: func(s Settings, rng *arrival.Rand) Placement {
@@ -112,7 +114,11 @@ func (p *defaultProfile) RouteInstance(r *Request, v View, nowMs float64) (Choic
 	if r.Decision != nil && len(p.filteredTargets) < numUnfiltered {
 		r.Decision.Consider(p.filteredTargets)
 		for i := range Candidates(v) {
-			r.Decision.Observe(i, Observed{Match: p.index.matchFraction(i), Waiting: int32(p.gauges[i].waiting), KVUsage: p.gauges[i].kvUsage})
+			r.Decision.Observe(i, Observed{
+				Match:   p.index.matchFraction(i),
+				Waiting: int32(p.gauges[i].waiting),
+				KVUsage: p.gauges[i].kvUsage,
+			})
 		}
 	}
 
@@ -130,9 +136,15 @@ func (p *defaultProfile) RouteInstance(r *Request, v View, nowMs float64) (Choic
 		if maxWaiting > minWaiting {
 			queueScore = float64(maxWaiting-gauges.waiting) / float64(maxWaiting-minWaiting)
 		}
-		score := float64(p.QueueWeight*queueScore) + float64(p.KVWeight*(1-gauges.kvUsage)) + float64(p.PrefixWeight*match)
+		score := float64(p.QueueWeight*queueScore) +
+			float64(p.KVWeight*(1-gauges.kvUsage)) + float64(p.PrefixWeight*match)
 		p.best.offer(i, -score) // negated, because the lowest offer wins
-		r.Decision.Observe(i, Observed{Match: match, Waiting: int32(gauges.waiting), KVUsage: gauges.kvUsage, Score: score})
+		r.Decision.Observe(i, Observed{
+			Match:   match,
+			Waiting: int32(gauges.waiting),
+			KVUsage: gauges.kvUsage,
+			Score:   score,
+		})
 	}
 	return p.pick(r, v, "highest_score")
 }
@@ -164,7 +176,8 @@ func (p *baselineProfile) RouteInstance(r *Request, v View, nowMs float64) (Choi
 	p.matchPrompt(r, v)
 
 	// Extend the counters to any targets that have joined the pool.
-	p.prefillTokens = append(p.prefillTokens, make([]int64, v.Len()-len(p.prefillTokens))...)
+	p.prefillTokens = append(p.prefillTokens,
+		make([]int64, v.Len()-len(p.prefillTokens))...)
 	p.inFlight = append(p.inFlight, make([]int, v.Len()-len(p.inFlight))...)
 
 	reason := p.filterByAffinity(v)
@@ -175,7 +188,10 @@ func (p *baselineProfile) RouteInstance(r *Request, v View, nowMs float64) (Choi
 	}
 
 	for i := range Candidates(v) {
-		observed := Observed{Match: p.index.matchFraction(i), Tokens: p.prefillTokens[i] + p.unmatchedTokens(r, i)}
+		observed := Observed{
+			Match:  p.index.matchFraction(i),
+			Tokens: p.prefillTokens[i] + p.unmatchedTokens(r, i),
+		}
 		if hasGauges {
 			observed.Waiting = int32(p.queueDepth(int32(i)))
 			observed.KVUsage = p.gauges[i].kvUsage
@@ -185,7 +201,8 @@ func (p *baselineProfile) RouteInstance(r *Request, v View, nowMs float64) (Choi
 
 	r.Decision.Consider(p.filteredTargets)
 	for _, i := range p.filteredTargets {
-		p.best.offer(int(i), float64(min(p.prefillTokens[i]+p.unmatchedTokens(r, int(i)), maxScoredTokens)))
+		p.best.offer(int(i),
+			float64(min(p.prefillTokens[i]+p.unmatchedTokens(r, int(i)), maxScoredTokens)))
 	}
 
 	c, err := p.pick(r, v, reason)

@@ -26,7 +26,12 @@ func (p *endpointPicker) refreshGauges(v View, nowMs float64) {
 	for i := range Candidates(v) {
 		if nowMs >= p.gauges[i].validUntilMs {
 			l := Reported(v, i)
-			p.gauges[i] = scrapedGauges{validUntilMs: untilMs, waiting: l.Waiting, running: l.Running, kvUsage: Load(l, 0)}
+			p.gauges[i] = scrapedGauges{
+				validUntilMs: untilMs,
+				waiting:      l.Waiting,
+				running:      l.Running,
+				kvUsage:      Load(l, 0),
+			}
 		}
 	}
 }

@@ -8,7 +8,10 @@ func init() {
 		Doc:  "the longest prefix found by probing the least loaded instances; each probe takes time",
 		Keys: []string{"precise_probe_topk", "precise_probe_latency_us", "load_alpha"},
 		New: func(s Settings, _ *arrival.Rand) Placement {
-			return Immediate(&Precise{TopK: s.PreciseProbeTopK, LatencyUs: s.PreciseProbeLatencyUs, LoadAlpha: s.LoadAlpha}, Views|Probes)
+			return Immediate(
+				&Precise{TopK: s.PreciseProbeTopK, LatencyUs: s.PreciseProbeLatencyUs, LoadAlpha: s.LoadAlpha},
+				Views|Probes,
+			)
 		},
 	})
 }

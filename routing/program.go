@@ -11,7 +11,10 @@ import (
 const Program = "program"
 
 func init() {
-	Register(LocalPolicy{Mode: Program, New: func(Settings, *arrival.Rand) Placement { return Immediate(noProgram{}, Views|Gauges) }})
+	Register(LocalPolicy{
+		Mode: Program,
+		New:  func(Settings, *arrival.Rand) Placement { return Immediate(noProgram{}, Views|Gauges) },
+	})
 	RegisterGlobal(GlobalPolicy{Mode: Program, New: func(GlobalSettings) GlobalRouter { return noProgram{} }})
 }
 

@@ -96,7 +96,8 @@ func (p *promptIndex) match(prompt *token.Seq, maxTokens, numTargets int) {
 			}
 			p.runs[0].Set(prompt, 0)
 			p.runs[1].Set(s.prompt, 0)
-			commonTokens = p.runs[0].Mismatch(&p.runs[1], s.from+p.unitTokens, p.promptTokens) / p.unitTokens * p.unitTokens
+			commonTokens = p.runs[0].Mismatch(
+				&p.runs[1], s.from+p.unitTokens, p.promptTokens) / p.unitTokens * p.unitTokens
 		}
 
 		p.path = append(p.path, s)
@@ -110,7 +111,10 @@ func (p *promptIndex) match(prompt *token.Seq, maxTokens, numTargets int) {
 // nextSharesPrompt reports whether s.next is still a child of s in the tree, and has the same prompt as s. A comparison
 // with that prompt then holds for the child too.
 func (s *segment) nextSharesPrompt() bool {
-	return s.next != nil && s.next.parent == s && s.next.prompt == s.prompt && len(s.next.holds) > 0
+	return s.next != nil &&
+		s.next.parent == s &&
+		s.next.prompt == s.prompt &&
+		len(s.next.holds) > 0
 }
 
 // matchFraction returns the part of the matched prompt that a target holds.
@@ -135,7 +139,11 @@ func (p *promptIndex) add(target int32) {
 		last = p.path[n-1]
 	}
 	if p.matchedTokens < p.promptTokens {
-		s := &segment{childKey: p.childKey(last, p.prompt, p.matchedTokens), from: p.matchedTokens, to: p.promptTokens}
+		s := &segment{
+			childKey: p.childKey(last, p.prompt, p.matchedTokens),
+			from:     p.matchedTokens,
+			to:       p.promptTokens,
+		}
 		p.children[s.childKey] = s
 		p.path = append(p.path, s)
 	}
@@ -152,7 +160,12 @@ func (p *promptIndex) add(target int32) {
 		i := slices.IndexFunc(s.holds, func(h *segmentHold) bool { return h.target == target })
 		if i < 0 {
 			i = len(s.holds)
-			s.holds = append(s.holds, &segmentHold{segment: s, target: target, to: s.from, firstPrompt: p.numSent})
+			s.holds = append(s.holds, &segmentHold{
+				segment:     s,
+				target:      target,
+				to:          s.from,
+				firstPrompt: p.numSent,
+			})
 		} else {
 			s.holds[i].unlink()
 		}

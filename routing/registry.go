@@ -75,7 +75,9 @@ func (g *registry[New]) add(p Policy[New]) {
 	}
 	parameter.Of(p.Parameters) // panics on an invalid struct, now rather than in a run
 	*g = append(*g, p)
-	slices.SortFunc(*g, func(a, b Policy[New]) int { return cmp.Compare(a.Mode, b.Mode) })
+	slices.SortFunc(*g, func(a, b Policy[New]) int {
+		return cmp.Compare(a.Mode, b.Mode)
+	})
 }
 
 // listPolicies returns all policies but [Program].
@@ -108,7 +110,8 @@ func (g registry[New]) checkMode(mode string, p *setting.Problems) {
 		known = append(known, listed.Mode)
 	}
 	if g.find(mode) == nil {
-		unknown := usererr.Unknown(usererr.This, "router", mode, known).Remedy("To list the routers, run: reprise catalog routers")
+		unknown := usererr.Unknown(usererr.This, "router", mode, known).
+			Remedy("To list the routers, run: reprise catalog routers")
 		p.Add(invalid.Setting("mode", mode, unknown))
 	}
 }

@@ -53,7 +53,11 @@ func (rr *RoundRobin) RouteInstance(r *Request, _ View, _ float64) (Choice, erro
 	if ranks := len(rr.workers[0].targets); rr.ranksFirst && r.Rank < 0 {
 		pos := rr.cursor % (len(rr.workers) * ranks)
 		rr.cursor = pos + 1
-		return Choice{Row: r.Row, Target: rr.workers[pos/ranks].targets[pos%ranks], Reason: "next_in_turn"}, nil
+		return Choice{
+			Row:    r.Row,
+			Target: rr.workers[pos/ranks].targets[pos%ranks],
+			Reason: "next_in_turn",
+		}, nil
 	}
 
 	i := rr.cursor % len(rr.workers)
@@ -74,10 +78,16 @@ func (rr *RoundRobin) RouteInstance(r *Request, _ View, _ float64) (Choice, erro
 
 // Worker implements [Follower].
 func (rr *RoundRobin) Worker(c Change) {
-	i, found := slices.BinarySearchFunc(rr.workers, c.Worker, func(w worker, id int32) int { return cmp.Compare(w.id, id) })
+	i, found := slices.BinarySearchFunc(rr.workers, c.Worker, func(w worker, id int32) int {
+		return cmp.Compare(w.id, id)
+	})
 	switch {
 	case c.State == Ready && !found:
-		rr.workers = slices.Insert(rr.workers, i, worker{c.Worker, slices.Clone(c.Targets), rr.savedRankCursors[c.Worker]})
+		rr.workers = slices.Insert(rr.workers, i, worker{
+			c.Worker,
+			slices.Clone(c.Targets),
+			rr.savedRankCursors[c.Worker],
+		})
 		delete(rr.savedRankCursors, c.Worker)
 	case c.State != Ready && found:
 		rr.savedRankCursors[c.Worker] = rr.workers[i].rankCursor

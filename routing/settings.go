@@ -88,9 +88,12 @@ func (s Settings) Without(missing Needs) error {
 
 // profileByKey maps each key of llm_d that only one profile reads to that profile.
 var profileByKey = map[string]string{
-	"queue_scorer_weight": DefaultProfile, "kv_cache_utilization_scorer_weight": DefaultProfile,
-	"prefix_cache_scorer_weight": DefaultProfile,
-	"affinity_threshold":         OptimizedBaseline, "max_ttft_penalty_ms": OptimizedBaseline, "peak_prefill_throughput": OptimizedBaseline,
+	"queue_scorer_weight":                DefaultProfile,
+	"kv_cache_utilization_scorer_weight": DefaultProfile,
+	"prefix_cache_scorer_weight":         DefaultProfile,
+	"affinity_threshold":                 OptimizedBaseline,
+	"max_ttft_penalty_ms":                OptimizedBaseline,
+	"peak_prefill_throughput":            OptimizedBaseline,
 }
 
 // Unread says why the router does not read a key, or returns "" if it does. The settings must be valid.
@@ -127,7 +130,13 @@ type GlobalSettings struct {
 // GlobalDefaults returns the default settings.
 func GlobalDefaults() GlobalSettings {
 	return GlobalSettings{
-		Mode: "strict_input_length", LengthPenaltyWeight: 1, LoadWeight: 1, CacheWeight: 1, Distance: ratioDistance, LoadBasis: capacityBasis, SpillLoad: 1,
+		Mode:                "strict_input_length",
+		LengthPenaltyWeight: 1,
+		LoadWeight:          1,
+		CacheWeight:         1,
+		Distance:            ratioDistance,
+		LoadBasis:           capacityBasis,
+		SpillLoad:           1,
 	}
 }
 

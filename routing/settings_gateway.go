@@ -50,7 +50,12 @@ const (
 )
 
 func cacheAwareDefaults() CacheAwareSettings {
-	return CacheAwareSettings{Gateway: VLLMRouter, CacheThreshold: 0.3, BalanceAbsThreshold: 64, BalanceRelThreshold: 1.5}
+	return CacheAwareSettings{
+		Gateway:             VLLMRouter,
+		CacheThreshold:      0.3,
+		BalanceAbsThreshold: 64,
+		BalanceRelThreshold: 1.5,
+	}
 }
 
 func llmdDefaults() LLMDSettings {
@@ -89,8 +94,8 @@ func (s LLMDSettings) checkLLMD(p *setting.Problems, isSelected bool) {
 
 	rate, tokens := s.PeakPrefillThroughput, s.MaxPrefixTokensToMatch
 	validRate := rate > 0 && rate <= math.MaxFloat64
-	p.Check(validRate || rate == 0 && !isSelected, "peak_prefill_throughput", rate, "a finite number above 0")
-	p.Check(tokens >= 1 || tokens == 0 && !isSelected, "max_prefix_tokens_to_match", tokens, "at least 1 token")
+	p.Check(validRate || (rate == 0 && !isSelected), "peak_prefill_throughput", rate, "a finite number above 0")
+	p.Check(tokens >= 1 || (tokens == 0 && !isSelected), "max_prefix_tokens_to_match", tokens, "at least 1 token")
 	if n := s.LRUCapacityPerServer; n != nil {
 		p.Check(*n >= 1 && *n <= math.MaxInt32, "lru_capacity_per_server", *n, "from 1 to 2,147,483,647 blocks")
 	}

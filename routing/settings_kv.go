@@ -55,8 +55,15 @@ const DefaultClass = "default"
 
 func kvDefaults() KVSettings {
 	return KVSettings{
-		OverlapScoreCredit: 1, HostCacheHitWeight: 0.75, PrefillLoadScale: 1, Ties: "seeded", PrefillLoadModel: "none", QueuePolicy: "fcfs",
-		TrackPrefillTokens: true, TrackActiveBlocks: true, AssumeKVReuse: true,
+		OverlapScoreCredit: 1,
+		HostCacheHitWeight: 0.75,
+		PrefillLoadScale:   1,
+		Ties:               "seeded",
+		PrefillLoadModel:   "none",
+		QueuePolicy:        "fcfs",
+		TrackPrefillTokens: true,
+		TrackActiveBlocks:  true,
+		AssumeKVReuse:      true,
 	}
 }
 
@@ -104,7 +111,8 @@ func (s KVSettings) checkKV(p *setting.Problems) {
 		keyPrefix := fmt.Sprintf("policy_classes.%d.", i)
 		first := slices.IndexFunc(s.Classes(), func(o Class) bool { return o.Name == c.Name })
 		if first != i {
-			duplicate := usererr.New("%s is %q, but policy_classes[%d] already has that name", usererr.This, c.Name, first).
+			duplicate := usererr.New("%s is %q, but policy_classes[%d] already has that name",
+				usererr.This, c.Name, first).
 				Remedy("Rename or remove one of them.")
 			p.Add(invalid.Setting(keyPrefix+"name", strconv.Quote(c.Name), duplicate))
 		}

@@ -87,7 +87,9 @@ func (b *rankBalancer) Worker(c Change) {
 	server.lastReportInterval = math.Inf(-1) // the next request reads the loads again
 
 	for _, target := range c.Targets {
-		i, found := slices.BinarySearchFunc(server.ranks, target, func(r *dpRank, t int32) int { return cmp.Compare(r.target, t) })
+		i, found := slices.BinarySearchFunc(server.ranks, target, func(r *dpRank, t int32) int {
+			return cmp.Compare(r.target, t)
+		})
 		switch {
 		case c.State == Ready && !found:
 			server.ranks = slices.Insert(server.ranks, i, &dpRank{target: target})
@@ -186,7 +188,8 @@ func (s *dpServer) pickRank(client, numClients int, d *Decision) (best *dpRank) 
 		r := s.ranks[(start+i)%len(s.ranks)]
 		counts := r.clients[client]
 		waiting := r.waiting + numClients*counts.sentSinceReport
-		score := float64(max(numClients*counts.numOpen, waiting+r.running)) + float64(float64(6*waiting)*max(0, r.kvUsage-0.5))
+		score := float64(max(numClients*counts.numOpen, waiting+r.running)) +
+			float64(float64(6*waiting)*max(0, r.kvUsage-0.5))
 		d.Score(int(r.target), score)
 		if score < minScore {
 			best = r

@@ -17,7 +17,7 @@ func appendFloat(b []byte, v float64) []byte {
 	if v > 1.0/128 && v < 1<<52 {
 		return appendFraction(b, v)
 	}
-	if abs := math.Abs(v); abs < 1e-6 && v != 0 || abs >= 1e21 {
+	if abs := math.Abs(v); (abs < 1e-6 && v != 0) || abs >= 1e21 {
 		return strconv.AppendFloat(b, v, 'e', -1, 64)
 	}
 	return strconv.AppendFloat(b, v, 'f', -1, 64)
@@ -35,7 +35,9 @@ func appendInt(b []byte, i int64) []byte {
 	return appendLastDigits(b, digits, 8-bits.TrailingZeros64(digits)/8)
 }
 
-var powersOfTen = [...]uint64{1, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9, 1e10, 1e11, 1e12, 1e13, 1e14, 1e15, 1e16, 1e17, 1e18}
+var powersOfTen = [...]uint64{
+	1, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9, 1e10, 1e11, 1e12, 1e13, 1e14, 1e15, 1e16, 1e17, 1e18,
+}
 
 // appendFraction gives the text of [strconv.AppendFloat], in a third of its time, for a number between
 // 2^-7 and 2^52 that is not whole. Nearly all times are such numbers.
@@ -60,7 +62,7 @@ func appendFraction(b []byte, v float64) []byte {
 		n, digits = n/10, digits-1
 	case 2*(10*one-aboveMultiple) < scale:
 		n, digits = n/10+1, digits-1
-	case 2*remainder > one || 2*remainder == one && n%2 == 1:
+	case 2*remainder > one || (2*remainder == one && n%2 == 1):
 		n++
 	}
 

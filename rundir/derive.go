@@ -13,7 +13,9 @@ const TimelineFile = "timeline.json.gz"
 // Derive registers a file that Close generates from source. Call it after starting source; otherwise
 // it does nothing.
 func (d *Draft) Derive(name, source string, convert func(dst io.Writer, src io.Reader) error) error {
-	i := slices.IndexFunc(d.files, func(f *File) bool { return filepath.Base(f.path) == source })
+	i := slices.IndexFunc(d.files, func(f *File) bool {
+		return filepath.Base(f.path) == source
+	})
 	if i < 0 {
 		return nil
 	}

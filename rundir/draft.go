@@ -79,7 +79,7 @@ func newDraft(dir string, overwrite bool) (*Draft, error) {
 			continue
 		}
 
-		if e.IsDir() || !isRunFile(e.Name()) && e.Name() != JournalFile {
+		if e.IsDir() || (!isRunFile(e.Name()) && e.Name() != JournalFile) {
 			foreign = append(foreign, e.Name())
 		}
 		if info, err := e.Info(); err == nil { // otherwise it was just deleted
@@ -89,12 +89,14 @@ func newDraft(dir string, overwrite bool) (*Draft, error) {
 
 	switch {
 	case len(foreign) > 0:
-		return nil, usererr.New("the folder %s holds files that are not part of a run (%s)", dir, abbreviateNames(foreign)).
+		return nil, usererr.New("the folder %s holds files that are not part of a run (%s)",
+			dir, abbreviateNames(foreign)).
 			Remedy("Choose a new folder, an empty one, or the folder of a run.")
 	case slices.Contains(present, InfoFile) && !overwrite:
 		return nil, usererr.New("the folder %s %w", dir, ErrHoldsRun)
 	case len(present) > 0 && !overwrite: // the files may all be hidden
-		return nil, usererr.New("the folder %s %w, which is unfinished (%s)", dir, ErrHoldsRun, abbreviateNames(present))
+		return nil, usererr.New("the folder %s %w, which is unfinished (%s)",
+			dir, ErrHoldsRun, abbreviateNames(present))
 	}
 	return d, nil
 }
@@ -241,7 +243,10 @@ func (d *Draft) checkUnchanged() error {
 	for _, e := range slices.DeleteFunc(entries, isPrediction) {
 		info, err := e.Info()
 		isSameFile := func(old os.FileInfo) bool { return os.SameFile(old, info) }
-		if err == nil && !isTemporary(e.Name()) && e.Name() != JournalFile && !slices.ContainsFunc(d.oldFiles, isSameFile) {
+		if err == nil &&
+			!isTemporary(e.Name()) &&
+			e.Name() != JournalFile &&
+			!slices.ContainsFunc(d.oldFiles, isSameFile) {
 			return usererr.New("another run has written %s into the folder %s meanwhile", e.Name(), d.dir).
 				Remedy("Give each run its own folder.")
 		}

@@ -27,7 +27,8 @@ const (
 )
 
 // fileNames lists all valid run files. Other packages write the unnamed ones with [Draft.File].
-var fileNames = []string{InfoFile, SummaryFile, RequestsFile, SamplesFile, TokensFile, RoutingFile, FleetFile, IdealFile,
+var fileNames = []string{InfoFile, SummaryFile, RequestsFile,
+	SamplesFile, TokensFile, RoutingFile, FleetFile, IdealFile,
 	"passes.jsonl", TimelineFile,
 	"trace.jsonl", "trace.jsonl.gz", "trace.jsonl.zst", tasks.RebuiltFile,
 	"per_request.parquet", "instances.parquet",

@@ -26,7 +26,8 @@ func (e *CellError) Error() string { return e.Message().Error() }
 
 // Message returns the error as a statement.
 func (e *CellError) Message() *usererr.Error {
-	return usererr.Invalid(e.Field, e.Value, e.Want).At(fmt.Sprintf("%s:%d", e.File, e.Line))
+	return usererr.Invalid(e.Field, e.Value, e.Want).
+		At(fmt.Sprintf("%s:%d", e.File, e.Line))
 }
 
 // RequestReader reads the lines of per_request.csv.

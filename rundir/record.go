@@ -72,7 +72,10 @@ var commonColumns = slices.Concat([]column{
 // tierHitColumns returns a column for the blocks from each cache tier that every run names.
 func tierHitColumns() (columns []column) {
 	for _, source := range tier.Shown(false) {
-		columns = append(columns, column{source.Key(), func(r *Record) any { return (*optionalInt)(r.Tiers.From(source)) }})
+		columns = append(columns, column{
+			source.Key(),
+			func(r *Record) any { return (*optionalInt)(r.Tiers.From(source)) },
+		})
 	}
 	return columns
 }

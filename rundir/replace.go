@@ -40,7 +40,9 @@ func isPrediction(e fs.DirEntry) bool { return e.IsDir() && e.Name() == Predicti
 // Entries lists a folder of results, without a run that [Beside] had to put inside it.
 func Entries(dir string) ([]fs.DirEntry, error) {
 	entries, err := os.ReadDir(dir)
-	return slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return e.IsDir() && unfinishedName.MatchString(e.Name()) }), err
+	return slices.DeleteFunc(entries, func(e fs.DirEntry) bool {
+		return e.IsDir() && unfinishedName.MatchString(e.Name())
+	}), err
 }
 
 // withRepetitions returns dir and the folders of its repetitions.

@@ -34,7 +34,8 @@ const minIntervalMs = 0.001
 // Validate reports every invalid setting as a [setting.Error].
 func (s Settings) Validate() error {
 	var p setting.Problems
-	p.Check(s.SampleIntervalMs >= minIntervalMs && s.SampleIntervalMs <= math.MaxFloat64, "sample_interval_ms", s.SampleIntervalMs,
+	p.Check(s.SampleIntervalMs >= minIntervalMs && s.SampleIntervalMs <= math.MaxFloat64,
+		"sample_interval_ms", s.SampleIntervalMs,
 		"a finite number of at least 0.001 ms")
 	if s.Dir != nil && *s.Dir == "" {
 		p.Add(invalid.Setting("dir", `""`, usererr.Invalid(usererr.This, "", "the path of a folder")))

@@ -23,7 +23,12 @@ import (
 // TraceOf describes a trace for run.json. Several files count as one trace.
 func TraceOf(t trace.Trace) Trace {
 	report := t.Report()
-	info := Trace{Format: t.Header().Format, Digest: Digest(t), Rows: int64(report.Rows), Used: int64(report.Rows)}
+	info := Trace{
+		Format: t.Header().Format,
+		Digest: Digest(t),
+		Rows:   int64(report.Rows),
+		Used:   int64(report.Rows),
+	}
 	info.Recording = tasks.IsRecording(t.Header())
 	if info.Recording {
 		info.RecordedHitRatio = report.RecordedHitRatio()
@@ -84,7 +89,11 @@ func ClassesOf(t trace.Trace, sla *metrics.SLA) (map[string]int, error) {
 	var problems setting.Problems
 	for i, c := range sla.OwnTargets() {
 		if report.Classes[c.Name] <= 0 {
-			problems.Add(invalid.Setting(fmt.Sprintf("sla.classes.%d.name", i), c.Name, unknownClassError(c.Name, report)))
+			problems.Add(invalid.Setting(
+				fmt.Sprintf("sla.classes.%d.name", i),
+				c.Name,
+				unknownClassError(c.Name, report),
+			))
 		}
 	}
 	if len(report.Classes) == 0 {
@@ -115,7 +124,9 @@ func unknownClassError(name string, r *trace.Report) *usererr.Error {
 }
 
 // nonRequestReasons are the reasons for leaving out a row that loses no request.
-var nonRequestReasons = []string{"a row of totals", "child", "no requests", trace.OtherModel, trace.NoCall, tasks.NeverBegun}
+var nonRequestReasons = []string{
+	"a row of totals", "child", "no requests", trace.OtherModel, trace.NoCall, tasks.NeverBegun,
+}
 
 // TraceFindings returns the rows that a trace's reader left out, and what it had to assume. timed says
 // whether the run starts tasks at their recorded times.
@@ -132,15 +143,26 @@ func TraceFindings(t trace.Trace, timed bool) (findings metrics.Findings) {
 	weight := metrics.WeightOfShare(numLostRequests, report.Rows)
 
 	for _, leftOut := range report.LeftOut {
-		if leftOut.Reason == trace.Duplicate || leftOut.Reason == trace.ResponseCache || leftOut.Reason == trace.WarmUp || leftOut.Reason == trace.SumOfRows {
-			findings.AddAtMost(weight, "not_requests", "%d of the trace's %s are no load on the servers (%s) and are left out: %s.", leftOut.Rows, human.Plural(report.Rows, "row"), leftOut.Reason,
+		if leftOut.Reason == trace.Duplicate ||
+			leftOut.Reason == trace.ResponseCache ||
+			leftOut.Reason == trace.WarmUp ||
+			leftOut.Reason == trace.SumOfRows {
+			findings.AddAtMost(weight, "not_requests",
+				"%d of the trace's %s are no load on the servers (%s) and are left out: %s.",
+				leftOut.Rows, human.Plural(report.Rows, "row"), leftOut.Reason,
 				advice.On("trace.rows", "--rows plain keeps them"))
 		} else if leftOut.Reason == tasks.ClientError {
-			findings.AddAtMost(metrics.Note, "rows_left_out", "%d of the trace's %s are left out (%s), and count neither as load nor as misses.", leftOut.Rows, human.Plural(report.Rows, "row"), leftOut.Reason)
+			findings.AddAtMost(metrics.Note, "rows_left_out",
+				"%d of the trace's %s are left out (%s), and count neither as load nor as misses.",
+				leftOut.Rows, human.Plural(report.Rows, "row"), leftOut.Reason)
 		} else if leftOut.Reason == tasks.FailedRequest {
-			findings.AddAtMost(weight, "rows_left_out", "%d of the trace's %s are left out (%s), so the run lacks their load, and only the log's own attainment counts them as misses: if timeouts cut them, give them their real lengths.", leftOut.Rows, human.Plural(report.Rows, "row"), leftOut.Reason)
+			findings.AddAtMost(weight, "rows_left_out",
+				"%d of the trace's %s are left out (%s), so the run lacks their load, and only the log's own attainment counts them as misses: if timeouts cut them, give them their real lengths.",
+				leftOut.Rows, human.Plural(report.Rows, "row"), leftOut.Reason)
 		} else if !slices.Contains(nonRequestReasons, leftOut.Reason) {
-			findings.AddAtMost(weight, "rows_left_out", "%d of the trace's %s are left out (%s), so the load is lower than the file's: fix or remove them.", leftOut.Rows, human.Plural(report.Rows, "row"), leftOut.Reason)
+			findings.AddAtMost(weight, "rows_left_out",
+				"%d of the trace's %s are left out (%s), so the load is lower than the file's: fix or remove them.",
+				leftOut.Rows, human.Plural(report.Rows, "row"), leftOut.Reason)
 		}
 	}
 
@@ -160,7 +182,11 @@ func TraceFindings(t trace.Trace, timed bool) (findings metrics.Findings) {
 
 // readingFinding returns the finding that a reader's note becomes, with the name of the assumption that it states, if any.
 func readingFinding(r *trace.Report, note trace.Note) metrics.Finding {
-	finding := metrics.Finding{Code: "trace_reading", Text: "Check how the trace was read: " + note.Text + ".", Advice: note.Advice}
+	finding := metrics.Finding{
+		Code:   "trace_reading",
+		Text:   "Check how the trace was read: " + note.Text + ".",
+		Advice: note.Advice,
+	}
 	if i := slices.IndexFunc(r.Assumptions, func(a trace.Assumption) bool { return a.Note == note.Text }); i >= 0 {
 		finding.Assumption = r.Assumptions[i].Name
 	}

@@ -184,8 +184,19 @@ func (w *Samples) Add(s metrics.Sample) error {
 	c := &w.line
 	c.text = c.text[:0]
 	c.beginLine()
-	for _, field := range [...]any{&s.TimeMs, &w.buckets[s.Bucket], &s.Instance, (*optionalInt)(&s.Queue), (*optionalInt)(&s.Running),
-		(*optionalInt)(&s.KVUsed), (*optionalInt)(&s.KVTotal), (*optionalInt)(&s.L1Used), &s.BusyFraction, &s.Pool, &s.State} {
+	for _, field := range [...]any{
+		&s.TimeMs,
+		&w.buckets[s.Bucket],
+		&s.Instance,
+		(*optionalInt)(&s.Queue),
+		(*optionalInt)(&s.Running),
+		(*optionalInt)(&s.KVUsed),
+		(*optionalInt)(&s.KVTotal),
+		(*optionalInt)(&s.L1Used),
+		&s.BusyFraction,
+		&s.Pool,
+		&s.State,
+	} {
 		c.appendCell(field)
 	}
 	c.endLine()

@@ -56,12 +56,22 @@ func (e *apiError) asStreamEvent() *apiError {
 // unknownModel returns the 404 error for a model that is not served.
 func unknownModel(name string) *apiError {
 	param := "model"
-	return &apiError{Message: fmt.Sprintf("The model `%s` does not exist.", name), Type: "NotFoundError", Param: &param, Code: http.StatusNotFound}
+	return &apiError{
+		Message: fmt.Sprintf("The model `%s` does not exist.", name),
+		Type:    "NotFoundError",
+		Param:   &param,
+		Code:    http.StatusNotFound,
+	}
 }
 
 // outOfService returns the 503 error of a stopped cluster.
 func outOfService() *apiError {
-	return &apiError{Message: ErrStopped.Error(), Type: "ServiceUnavailableError", Code: http.StatusServiceUnavailable, sentAsEvent: true}
+	return &apiError{
+		Message:     ErrStopped.Error(),
+		Type:        "ServiceUnavailableError",
+		Code:        http.StatusServiceUnavailable,
+		sentAsEvent: true,
+	}
 }
 
 // callError returns the error of a failed call, or nil if it is running or completed.

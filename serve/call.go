@@ -43,7 +43,9 @@ const maxChoices = 1024
 
 // expandChoices expands c into one call for each choice of each prompt, in prompt order. Chats generate until the model
 // stops unless max_tokens is given.
-func (s *Server) expandChoices(c *call, prompts [][]uint32, params *samplingParams, plugin *pluginArgs, isChat bool) ([]*call, *apiError) {
+func (s *Server) expandChoices(
+	c *call, prompts [][]uint32, params *samplingParams, plugin *pluginArgs, isChat bool,
+) ([]*call, *apiError) {
 	numChoices := params.numChoices()
 	switch {
 	case numChoices < 1:
@@ -116,7 +118,8 @@ func (s *Server) planOutput(c *call, params *samplingParams, plugin *pluginArgs,
 	case forced != nil:
 		c.output, c.finishReason = forced, "length"
 	default:
-		c.output, c.finishReason = syntheticOutput(c.prompt, numTokens, s.outputVocab, s.options.Seed+uint64(c.sampleIndex)), finishReason
+		c.output, c.finishReason = syntheticOutput(
+			c.prompt, numTokens, s.outputVocab, s.options.Seed+uint64(c.sampleIndex)), finishReason
 		s.applyStops(c, params)
 	}
 	return nil
@@ -141,8 +144,9 @@ func (s *Server) checkPrompt(ids []uint32) *apiError {
 		}
 	}
 	if maxModelLen := s.options.ContextTokens; len(ids) >= maxModelLen {
-		return badRequest("input_tokens", "This model's maximum context length is %d tokens. However, your request has %d input tokens. "+
-			"Please reduce the length of the input messages.", maxModelLen, len(ids))
+		return badRequest("input_tokens",
+			"This model's maximum context length is %d tokens. However, your request has %d input tokens. "+
+				"Please reduce the length of the input messages.", maxModelLen, len(ids))
 	}
 	return nil
 }
@@ -170,7 +174,8 @@ func (s *Server) initCall(c *call, r *http.Request, idPrefix string, params *sam
 		return badRequest("stream_options", "Stream options can only be defined when `stream=True`.")
 	case params != nil && params.MaxTokens != nil && int(*params.MaxTokens) > maxModelLen:
 		name := cmp.Or(params.maxTokensField, "max_tokens")
-		return badRequest(name, "%s=%d cannot be greater than max_model_len=%d. Please request fewer output tokens.", name, *params.MaxTokens, maxModelLen)
+		return badRequest(name, "%s=%d cannot be greater than max_model_len=%d. Please request fewer output tokens.",
+			name, *params.MaxTokens, maxModelLen)
 	}
 
 	// For the request id and the priority, a header overrides the body. For the session, the body wins.
@@ -196,10 +201,20 @@ func (s *Server) initCall(c *call, r *http.Request, idPrefix string, params *sam
 // toOffer converts c for the simulator.
 func (c *call) toOffer() *simulate.Offer {
 	return &simulate.Offer{
-		Images: int32(len(c.images)), ImageTokens: c.imageTokens(),
-		Label: metrics.Label{Request: c.name, Task: c.id, Session: c.SessionID, Class: c.class}, Class: c.class,
-		Prompt: token.IDs(saltedIDs(c.prompt, c.CacheSalt)), Output: token.IDs(saltedIDs(c.output, c.CacheSalt)),
-		MaxTokens: int32(len(c.output)), Priority: int32(max(math.MinInt32, min(math.MaxInt32, optional.Or(c.Priority, 0)))),
-		NoPriority: c.Priority == nil, Tokenized: c.isPretokenized,
+		Images:      int32(len(c.images)),
+		ImageTokens: c.imageTokens(),
+		Label: metrics.Label{
+			Request: c.name,
+			Task:    c.id,
+			Session: c.SessionID,
+			Class:   c.class,
+		},
+		Class:      c.class,
+		Prompt:     token.IDs(saltedIDs(c.prompt, c.CacheSalt)),
+		Output:     token.IDs(saltedIDs(c.output, c.CacheSalt)),
+		MaxTokens:  int32(len(c.output)),
+		Priority:   int32(max(math.MinInt32, min(math.MaxInt32, optional.Or(c.Priority, 0)))),
+		NoPriority: c.Priority == nil,
+		Tokenized:  c.isPretokenized,
 	}
 }

@@ -157,7 +157,13 @@ type completionFormat struct {
 }
 
 func (f completionFormat) newCompletion(c *call, choices ...completionChoice) *completionResponse {
-	return &completionResponse{ID: c.id, Object: "text_completion", Created: c.createdUnix, Model: f.model, Choices: choices}
+	return &completionResponse{
+		ID:      c.id,
+		Object:  "text_completion",
+		Created: c.createdUnix,
+		Model:   f.model,
+		Choices: choices,
+	}
 }
 
 func (completionFormat) beginChoice(*call) any { return nil }

@@ -29,15 +29,18 @@ func (s *Server) chatPrompt(conv *conversation, images []promptImage) ([]uint32,
 	case !isSet(conv.Messages) || string(conv.Messages) == "[]":
 		return nil, badRequest("messages", "messages must hold at least one message.")
 	case string(conv.Tools) == "[]":
-		return nil, badRequest("tools", "`tools` must not be an empty array. Either provide at least one tool or omit the field entirely.")
+		return nil, badRequest("tools",
+			"`tools` must not be an empty array. Either provide at least one tool or omit the field entirely.")
 	case isSet(conv.ToolChoice) && string(conv.ToolChoice) != `"none"` && !isSet(conv.Tools):
 		return nil, badRequest("tool_choice", "When using `tool_choice`, `tools` must be set.")
 	case isSet(conv.Template):
-		return nil, badRequest("chat_template", "chat_template is not supported, because this server uses only its tokenizer's template.")
+		return nil, badRequest("chat_template",
+			"chat_template is not supported, because this server uses only its tokenizer's template.")
 	case bool(conv.Continue):
 		return nil, badRequest("continue_final_message", "continue_final_message is not supported")
 	case conv.Special != nil && bool(*conv.Special):
-		return nil, badRequest("add_special_tokens", "add_special_tokens is not supported for messages: the template adds them")
+		return nil, badRequest("add_special_tokens",
+			"add_special_tokens is not supported for messages: the template adds them")
 	}
 
 	addsGenerationPrompt := conv.Generate == nil || bool(*conv.Generate)
@@ -50,7 +53,9 @@ func (s *Server) chatPrompt(conv *conversation, images []promptImage) ([]uint32,
 }
 
 // chatCalls builds the calls for a conversation from any of the chat-like APIs.
-func (s *Server) chatCalls(c *call, conv *conversation, trunc *truncationParams, params *samplingParams) ([]*call, *apiError) {
+func (s *Server) chatCalls(
+	c *call, conv *conversation, trunc *truncationParams, params *samplingParams,
+) ([]*call, *apiError) {
 	prompt, apiErr := s.chatPrompt(conv, c.images)
 	if apiErr == nil {
 		prompt, apiErr = s.truncatePrompt(prompt, trunc)
@@ -73,7 +78,12 @@ func toConversation(c *translate.Chat, err error) (*conversation, *apiError) {
 // vLLM does.
 func probeSystemFirst(t Tokenizer) func() bool {
 	return sync.OnceValue(func() bool {
-		_, err := t.Chat([]byte(`[{"role":"system","content":"t"},{"role":"user","content":"t"},{"role":"system","content":"t"},{"role":"user","content":"t"}]`), nil, nil, false)
+		_, err := t.Chat(
+			[]byte(`[{"role":"system","content":"t"},{"role":"user","content":"t"},{"role":"system","content":"t"},{"role":"user","content":"t"}]`),
+			nil,
+			nil,
+			false,
+		)
 		return err != nil
 	})
 }

@@ -31,7 +31,8 @@ func (s *Server) parseGenerate(c *call, r *http.Request, body []byte) ([]*call, 
 	var calls []*call
 	prompt, apiErr := s.checkIDs(req.TokenIDs)
 	if apiErr == nil {
-		calls, apiErr = s.expandChoices(c, [][]uint32{prompt}, req.Sampling, &req.Sampling.ExtraArgs, false)
+		calls, apiErr = s.expandChoices(
+			c, [][]uint32{prompt}, req.Sampling, &req.Sampling.ExtraArgs, false)
 	}
 	if apiErr != nil {
 		return nil, nil, apiErr.asStreamEvent() // in vLLM only the engine validates these
@@ -66,7 +67,11 @@ type generateFormat struct {
 func (generateFormat) beginChoice(*call) any { return nil }
 
 func (f generateFormat) chunk(c *call, p *outputPiece) any {
-	resp := &generateResponse{RequestID: c.id, Choices: []generateChoice{f.choice(c, p)}, Usage: c.partialUsage(p.tokensSoFar)}
+	resp := &generateResponse{
+		RequestID: c.id,
+		Choices:   []generateChoice{f.choice(c, p)},
+		Usage:     c.partialUsage(p.tokensSoFar),
+	}
 	if c.returnIDs && p.isFirst {
 		resp.PromptIDs = c.prompt
 	}
@@ -81,7 +86,12 @@ func (generateFormat) choice(c *call, p *outputPiece) generateChoice {
 }
 
 func (generateFormat) finalUsage(calls []*call, states []State) any {
-	return &generateResponse{RequestID: calls[0].id, Choices: []generateChoice{}, Usage: usageOf(calls, states), Metrics: requestMetricsOf(states)}
+	return &generateResponse{
+		RequestID: calls[0].id,
+		Choices:   []generateChoice{},
+		Usage:     usageOf(calls, states),
+		Metrics:   requestMetricsOf(states),
+	}
 }
 
 func (f generateFormat) fullResponse(calls []*call, pieces []outputPiece, states []State) any {

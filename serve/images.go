@@ -51,7 +51,9 @@ func imageParts(list gjson.Result, depth int) (parts []gjson.Result) {
 
 // parseWithImages is [parseBody] with a placeholder for each image among the messages in a field. It fetches no URL.
 func (s *Server) parseWithImages(body []byte, field string, into any) (images []promptImage, _ *apiError) {
-	if s.options.ImageTokens == nil || !bytes.Contains(body, []byte("image")) || !json.Valid(body) {
+	if s.options.ImageTokens == nil ||
+		!bytes.Contains(body, []byte("image")) ||
+		!json.Valid(body) {
 		return nil, parseBody(body, into)
 	}
 
@@ -59,11 +61,17 @@ func (s *Server) parseWithImages(body []byte, field string, into any) (images []
 	copiedBytes := 0
 	for _, part := range imageParts(gjson.GetBytes(body, field), 3) {
 		// OpenAI's APIs put the image into a data URL, and Anthropic's into source.data.
-		_, data, _ := strings.Cut(cmp.Or(part.Get("image_url.url").Str, part.Get("image_url").Str), ";base64,")
+		_, data, _ := strings.Cut(
+			cmp.Or(part.Get("image_url.url").Str, part.Get("image_url").Str),
+			";base64,",
+		)
 		data = cmp.Or(data, part.Get("source.data").Str)
 		header, _, err := image.DecodeConfig(base64.NewDecoder(base64.StdEncoding, strings.NewReader(data)))
-		if err != nil || min(header.Width, header.Height) < 1 || max(header.Width, header.Height) > imagesize.MaxSide {
-			return nil, badRequest(field, "Image %d of %s must be a PNG, JPEG or GIF in base64, with sides of at most %s pixels.",
+		if err != nil ||
+			min(header.Width, header.Height) < 1 ||
+			max(header.Width, header.Height) > imagesize.MaxSide {
+			return nil, badRequest(field,
+				"Image %d of %s must be a PNG, JPEG or GIF in base64, with sides of at most %s pixels.",
 				len(images)+1, field, human.Count(imagesize.MaxSide))
 		}
 
@@ -73,7 +81,8 @@ func (s *Server) parseWithImages(body []byte, field string, into any) (images []
 			return nil, badRequest(field, "%s may hold at most %s images.", field, human.Count(imagesize.MaxImages))
 		}
 
-		rewritten = fmt.Appendf(rewritten, `%s{"type":"text","text":%q}`, body[copiedBytes:part.Index], img.placeholder())
+		rewritten = fmt.Appendf(rewritten, `%s{"type":"text","text":%q}`,
+			body[copiedBytes:part.Index], img.placeholder())
 		copiedBytes = part.Index + len(part.Raw)
 	}
 	return images, parseBody(append(rewritten, body[copiedBytes:]...), into)
@@ -97,7 +106,9 @@ func (s *Server) expandImages(prompt []uint32, images []promptImage) (ids []uint
 	for i, img := range images {
 		offset := bytes.Index(text[searchedBytes:], []byte(img.placeholder()))
 		if offset < 0 {
-			return nil, badRequest("messages", "Image %d has no place in the chat template. Put images into the user's messages.", i+1)
+			return nil, badRequest("messages",
+				"Image %d has no place in the chat template. Put images into the user's messages.",
+				i+1)
 		}
 
 		// The image replaces every token that overlaps its placeholder.

@@ -89,7 +89,10 @@ func (l *tokenIDs) UnmarshalJSON(raw []byte) error {
 
 // typeError reports that raw does not have the type of kind. [parseBody] adds the field name.
 func typeError(raw []byte, kind any) error {
-	return &json.UnmarshalTypeError{Value: "value " + string(raw[:min(len(raw), 20)]), Type: reflect.TypeOf(kind)}
+	return &json.UnmarshalTypeError{
+		Value: "value " + string(raw[:min(len(raw), 20)]),
+		Type:  reflect.TypeOf(kind),
+	}
 }
 
 // jsonType describes a Go type in JSON terms.

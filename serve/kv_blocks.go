@@ -37,15 +37,24 @@ type cachedBlockID struct {
 }
 
 func newBlockRegistry(size int) *blockRegistry {
-	plain := func(dst []uint64, seq *token.Seq, size int) []uint64 { return seq.Words(dst, size) }
-	return &blockRegistry{blockSize: size, hashers: []blockHasher{plain}, blocksByHash: map[uint64]*registeredBlock{}, isCached: map[cachedBlockID]bool{}}
+	plain := func(dst []uint64, seq *token.Seq, size int) []uint64 {
+		return seq.Words(dst, size)
+	}
+	return &blockRegistry{
+		blockSize:    size,
+		hashers:      []blockHasher{plain},
+		blocksByHash: map[uint64]*registeredBlock{},
+		isCached:     map[cachedBlockID]bool{},
+	}
 }
 
 // setHashers takes the hasher of each pool from its first instance.
 func (b *blockRegistry) setHashers(instances []*cluster.Instance) {
 	b.hashers = nil
 	for i, in := range instances {
-		if i == 0 || in.Pool() != instances[i-1].Pool() || in.Bucket() != instances[i-1].Bucket() {
+		if i == 0 ||
+			in.Pool() != instances[i-1].Pool() ||
+			in.Bucket() != instances[i-1].Bucket() {
 			b.hashers = append(b.hashers, in.Words)
 		}
 	}
@@ -54,7 +63,9 @@ func (b *blockRegistry) setHashers(instances []*cluster.Instance) {
 // registerCall registers the blocks of a call. unregister releases them; cached blocks stay registered.
 func (b *blockRegistry) registerCall(c *call) (unregister func()) {
 	ids := slices.Concat(c.prompt, c.output)
-	seq, hashesByPool := token.IDs(saltedIDs(ids, c.CacheSalt)), make([][]uint64, len(b.hashers))
+	seq, hashesByPool :=
+		token.IDs(saltedIDs(ids, c.CacheSalt)),
+		make([][]uint64, len(b.hashers))
 	for i, hasher := range b.hashers {
 		hashesByPool[i] = hasher(nil, seq, b.blockSize)
 	}
@@ -64,7 +75,10 @@ func (b *blockRegistry) registerCall(c *call) (unregister func()) {
 	for _, hashes := range hashesByPool {
 		for i, hash := range hashes {
 			if b.blocksByHash[hash] == nil {
-				b.blocksByHash[hash] = &registeredBlock{ids: ids[i*b.blockSize : (i+1)*b.blockSize], salt: c.CacheSalt}
+				b.blocksByHash[hash] = &registeredBlock{
+					ids:  ids[i*b.blockSize : (i+1)*b.blockSize],
+					salt: c.CacheSalt,
+				}
 			}
 			b.blocksByHash[hash].refCount++
 		}
@@ -133,7 +147,14 @@ func (b *blockRegistry) convertEvent(instance int, event *engine.BlockEvent) any
 		return &blockRemovedEvent{Type: "BlockRemoved", Hashes: hashes, Medium: "GPU"}
 	}
 
-	stored := &blockStoredEvent{Type: "BlockStored", Hashes: hashes, IDs: []uint32{}, BlockSize: b.blockSize, Medium: "GPU", Attention: "full_attention"}
+	stored := &blockStoredEvent{
+		Type:      "BlockStored",
+		Hashes:    hashes,
+		IDs:       []uint32{},
+		BlockSize: b.blockSize,
+		Medium:    "GPU",
+		Attention: "full_attention",
+	}
 	if event.From > 0 {
 		parent := uint64(keys[event.From-1])
 		stored.Parent = &parent

@@ -71,7 +71,8 @@ func NewRankKVEvents(ctx context.Context, endpoint, topic string, ranks []int, b
 		for range n {
 			pub := &kvPublisher{subscribers: map[*subscriber]bool{}}
 			pub.topic = []byte(strings.ReplaceAll(topic, InstanceInTopic, strconv.Itoa(i)))
-			pub.addr, err = listenZMQ(ctx, listenAddress(host, port, len(k.publishers)), zmq4.Pub, pub.serveSubscriber)
+			pub.addr, err = listenZMQ(ctx, listenAddress(host, port, len(k.publishers)),
+				zmq4.Pub, pub.serveSubscriber)
 			if err != nil {
 				return nil, fmt.Errorf("instance %d: %w", i, err)
 			}

@@ -99,7 +99,10 @@ func (p *kvPublisher) serveSubscriber(peer *zmq4.Conn) {
 
 	// A subscription that matches the topic adds 1 to the count, and its cancellation subtracts 1.
 	for m, err := peer.RecvMsg(); err == nil; m, err = peer.RecvMsg() {
-		if frame := m.Bytes(); m.Type == zmq4.UsrMsg && len(frame) > 0 && frame[0] <= 1 && bytes.HasPrefix(p.topic, frame[1:]) {
+		if frame := m.Bytes(); m.Type == zmq4.UsrMsg &&
+			len(frame) > 0 &&
+			frame[0] <= 1 &&
+			bytes.HasPrefix(p.topic, frame[1:]) {
 			sub.numSubscriptions.Store(max(0, sub.numSubscriptions.Load()+2*int64(frame[0])-1))
 		}
 	}

@@ -35,7 +35,9 @@ func (b *replayBacklog) add(msg kvMessage) {
 func (b *replayBacklog) since(start uint64) (messages []kvMessage) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return lists.Filter(b.queue[max(0, len(b.queue)-backlogLength):], func(msg kvMessage) bool { return msg.sequence >= start })
+	return lists.Filter(b.queue[max(0, len(b.queue)-backlogLength):], func(msg kvMessage) bool {
+		return msg.sequence >= start
+	})
 }
 
 // Replay lets subscribers fetch missed messages, like vLLM 0.32's replay_endpoint. It opens one

@@ -30,7 +30,9 @@ func newDistribution(outputVocab []uint32) *tokenDistribution {
 		dist.logprobByID[id] = math.Round(math.Log(float64(n)/float64(len(outputVocab)))*1e6) / 1e6 // rounded to be identical on all machines
 		dist.rankedIDs = append(dist.rankedIDs, id)
 	}
-	slices.SortFunc(dist.rankedIDs, func(a, b uint32) int { return cmp.Or(cmp.Compare(countByID[b], countByID[a]), cmp.Compare(a, b)) })
+	slices.SortFunc(dist.rankedIDs, func(a, b uint32) int {
+		return cmp.Or(cmp.Compare(countByID[b], countByID[a]), cmp.Compare(a, b))
+	})
 	return dist
 }
 
@@ -82,7 +84,9 @@ func (s *Server) parseLogprobs(params *samplingParams, isChat bool) (*logprobWri
 	if isChat {
 		switch {
 		case isSet(params.Logprobs) && string(params.Logprobs) != "true":
-			return nil, badRequest("logprobs", "logprobs must be true or false, but is %s. Put a count into top_logprobs.", params.Logprobs)
+			return nil, badRequest("logprobs",
+				"logprobs must be true or false, but is %s. Put a count into top_logprobs.",
+				params.Logprobs)
 		case !isSet(params.Logprobs) && isSet(params.TopLogprobs) && string(params.TopLogprobs) != "0":
 			return nil, badRequest("top_logprobs", "when using `top_logprobs`, `logprobs` must be set to true.")
 		case !isSet(params.Logprobs):
@@ -99,10 +103,12 @@ func (s *Server) parseLogprobs(params *samplingParams, isChat bool) (*logprobWri
 
 	writer := &logprobWriter{server: s, distribution: s.distribution(), asIDs: bool(params.AsIDs)}
 	if json.Unmarshal(rawCount, &writer.numTop) != nil || writer.numTop < 0 {
-		return nil, badRequest(field, "%s must be a whole number from 0 to %d, but is %s.", field, maxLogprobs, rawCount)
+		return nil, badRequest(field, "%s must be a whole number from 0 to %d, but is %s.",
+			field, maxLogprobs, rawCount)
 	}
 	if writer.numTop > maxLogprobs {
-		return nil, badRequest(field, "Requested sample logprobs of %d, which is greater than max allowed: %d", writer.numTop, maxLogprobs)
+		return nil, badRequest(field, "Requested sample logprobs of %d, which is greater than max allowed: %d",
+			writer.numTop, maxLogprobs)
 	}
 	return writer, nil
 }
@@ -214,7 +220,11 @@ func (t *logprobWriter) forGenerate(ids []uint32) *generateLogprobs {
 	}
 
 	ranked := func(id uint32) rankedLogprob {
-		return rankedLogprob{id, t.distribution.logprob(id), t.distribution.rank(id, t.server.options.Vocabulary)}
+		return rankedLogprob{
+			id,
+			t.distribution.logprob(id),
+			t.distribution.rank(id, t.server.options.Vocabulary),
+		}
 	}
 
 	l := &generateLogprobs{Content: []generateLogprob{}}

@@ -76,7 +76,10 @@ func (s *Server) countTokens(body []byte) (any, *apiError) {
 		return nil, apiErr
 	}
 	ids, apiErr := s.chatPrompt(conv, images)
-	return map[string]any{"input_tokens": len(ids), "context_management": map[string]int{"original_input_tokens": len(ids)}}, apiErr
+	return map[string]any{
+		"input_tokens":       len(ids),
+		"context_management": map[string]int{"original_input_tokens": len(ids)},
+	}, apiErr
 }
 
 // messagesResponse is a response of /v1/messages.
@@ -154,7 +157,13 @@ func (f *messagesFormat) beginChoice(c *call) any {
 }
 
 func (f *messagesFormat) newMessage(c *call) *messagesResponse {
-	return &messagesResponse{ID: c.id, Type: "message", Role: "assistant", Content: []messageBlock{}, Model: f.model}
+	return &messagesResponse{
+		ID:      c.id,
+		Type:    "message",
+		Role:    "assistant",
+		Content: []messageBlock{},
+		Model:   f.model,
+	}
 }
 
 func (f *messagesFormat) chunk(_ *call, p *outputPiece) any {
@@ -167,7 +176,11 @@ func (f *messagesFormat) chunk(_ *call, p *outputPiece) any {
 		f.textStarted = true
 		s = eventSeries{messageEvent{Type: "content_block_start", Index: new(0), Block: &messageBlock{Type: "text"}}}
 	}
-	return append(s, messageEvent{Type: "content_block_delta", Index: new(0), Delta: messageBlock{"text_delta", p.text}})
+	return append(s, messageEvent{
+		Type:  "content_block_delta",
+		Index: new(0),
+		Delta: messageBlock{"text_delta", p.text},
+	})
 }
 
 func (f *messagesFormat) finalUsage(calls []*call, states []State) any {
@@ -175,7 +188,11 @@ func (f *messagesFormat) finalUsage(calls []*call, states []State) any {
 	if f.textStarted {
 		s = eventSeries{messageEvent{Type: "content_block_stop", Index: new(0)}}
 	}
-	return append(s, messageEvent{Type: "message_delta", Delta: messageEndOf(calls[0]), Usage: messageUsageOf(calls, states)})
+	return append(s, messageEvent{
+		Type:  "message_delta",
+		Delta: messageEndOf(calls[0]),
+		Usage: messageUsageOf(calls, states),
+	})
 }
 
 func (*messagesFormat) endStream() any { return messageEvent{Type: "message_stop"} }
@@ -203,5 +220,10 @@ func messageEndOf(c *call) messageEnd {
 func messageUsageOf(calls []*call, states []State) *messageUsage {
 	u := usageOf(calls, states)
 	d := u.Details
-	return &messageUsage{u.PromptTokens - int(d.CachedTokens+d.CreatedTokens), u.CompletionTokens, &d.CreatedTokens, &d.CachedTokens}
+	return &messageUsage{
+		u.PromptTokens - int(d.CachedTokens+d.CreatedTokens),
+		u.CompletionTokens,
+		&d.CreatedTokens,
+		&d.CachedTokens,
+	}
 }

@@ -54,8 +54,12 @@ type engineMetrics struct {
 // vLLM's histogram buckets for request latency, TTFT and TPOT (in s), tokens per pass, and
 // preemptions per request.
 var (
-	latencyBuckets    = []float64{.3, .5, .8, 1, 1.5, 2, 2.5, 5, 10, 15, 20, 30, 40, 50, 60, 120, 240, 480, 960, 1920, 7680}
-	ttftBuckets       = []float64{.001, .005, .01, .02, .04, .06, .08, .1, .25, .5, .75, 1, 2.5, 5, 7.5, 10, 20, 40, 80, 160, 640, 2560}
+	latencyBuckets = []float64{
+		.3, .5, .8, 1, 1.5, 2, 2.5, 5, 10, 15, 20, 30, 40, 50, 60, 120, 240, 480, 960, 1920, 7680,
+	}
+	ttftBuckets = []float64{
+		.001, .005, .01, .02, .04, .06, .08, .1, .25, .5, .75, 1, 2.5, 5, 7.5, 10, 20, 40, 80, 160, 640, 2560,
+	}
 	tpotBuckets       = []float64{.01, .025, .05, .075, .1, .15, .2, .3, .4, .5, .75, 1, 2.5, 5, 7.5, 10, 20, 40, 80}
 	passBuckets       = []float64{1, 8, 16, 32, 64, 128, 256, 512, 1024, 2048, 4096, 8192, 16384}
 	preemptionBuckets = []float64{1, 2, 3, 4, 5, 10, 20}
@@ -74,9 +78,16 @@ func countBuckets(contextTokens int) (buckets []float64) {
 }
 
 func newMetricsExporter(b *Backend, o *Options) *metricsExporter {
-	m := &metricsExporter{backend: b, options: o, registry: prometheus.NewRegistry(), engines: map[instanceKey]*engineMetrics{}}
+	m := &metricsExporter{
+		backend:  b,
+		options:  o,
+		registry: prometheus.NewRegistry(),
+		engines:  map[instanceKey]*engineMetrics{},
+	}
 	gauge := func(name, help string, labels ...string) *prometheus.Desc {
-		return prometheus.NewDesc("vllm:"+name, help, append([]string{"engine"}, labels...), prometheus.Labels{"model_name": o.Model})
+		return prometheus.NewDesc("vllm:"+name, help, append([]string{"engine"}, labels...), prometheus.Labels{
+			"model_name": o.Model,
+		})
 	}
 
 	m.running = gauge("num_requests_running", "Number of requests in model execution batches.")
@@ -98,7 +109,10 @@ func (m *metricsExporter) metricsFor(key instanceKey) *engineMetrics {
 		label := strconv.Itoa(len(m.engines))
 		r := prometheus.WrapRegistererWith(prometheus.Labels{"engine": label}, m.registry)
 		r.MustRegister(cacheInfo(m.options))
-		e = newEngineMetrics(prometheus.WrapRegistererWith(prometheus.Labels{"model_name": m.options.Model}, r), m.options)
+		e = newEngineMetrics(
+			prometheus.WrapRegistererWith(prometheus.Labels{"model_name": m.options.Model}, r),
+			m.options,
+		)
 		m.engines[key], e.label = e, label
 	}
 	return e
@@ -106,7 +120,11 @@ func (m *metricsExporter) metricsFor(key instanceKey) *engineMetrics {
 
 func newEngineMetrics(registerer prometheus.Registerer, options *Options) *engineMetrics {
 	labelled := func(name, help, label, value string) prometheus.Counter {
-		c := prometheus.NewCounter(prometheus.CounterOpts{Name: "vllm:" + name, Help: help, ConstLabels: prometheus.Labels{label: value}})
+		c := prometheus.NewCounter(prometheus.CounterOpts{
+			Name:        "vllm:" + name,
+			Help:        help,
+			ConstLabels: prometheus.Labels{label: value},
+		})
 		registerer.MustRegister(c)
 		return c
 	}
@@ -125,18 +143,23 @@ func newEngineMetrics(registerer prometheus.Registerer, options *Options) *engin
 		return labelled("prompt_tokens_by_source_total", "Number of prompt tokens by source.", "source", source)
 	}
 	byTier := func(source string) prometheus.Counter {
-		return labelled("prompt_tokens_cached_by_source_total", "Number of cached prompt tokens by the tier that had them.", "source", source)
+		return labelled("prompt_tokens_cached_by_source_total",
+			"Number of cached prompt tokens by the tier that had them.",
+			"source", source)
 	}
 
 	counts := countBuckets(options.ContextTokens)
 	m := &engineMetrics{
-		promptTokens:    counter("prompt_tokens_total", "Number of prefill tokens processed."),
-		outputTokens:    counter("generation_tokens_total", "Number of generation tokens processed."),
-		preemptions:     counter("num_preemptions_total", "Cumulative number of preemptions."),
-		cacheQueries:    counter("prefix_cache_queries_total", "Prefix cache queries, in terms of number of queried tokens."),
-		cacheHits:       counter("prefix_cache_hits_total", "Prefix cache hits, in terms of number of cached tokens."),
-		externalQueries: counter("external_prefix_cache_queries_total", "Queries of caches outside of the engine, in terms of number of queried tokens."),
-		externalHits:    counter("external_prefix_cache_hits_total", "Hits of caches outside of the engine, in terms of number of cached tokens."),
+		promptTokens: counter("prompt_tokens_total", "Number of prefill tokens processed."),
+		outputTokens: counter("generation_tokens_total", "Number of generation tokens processed."),
+		preemptions:  counter("num_preemptions_total", "Cumulative number of preemptions."),
+		cacheQueries: counter("prefix_cache_queries_total",
+			"Prefix cache queries, in terms of number of queried tokens."),
+		cacheHits: counter("prefix_cache_hits_total", "Prefix cache hits, in terms of number of cached tokens."),
+		externalQueries: counter("external_prefix_cache_queries_total",
+			"Queries of caches outside of the engine, in terms of number of queried tokens."),
+		externalHits: counter("external_prefix_cache_hits_total",
+			"Hits of caches outside of the engine, in terms of number of cached tokens."),
 		cachedTokens:    counter("prompt_tokens_cached_total", "Number of cached prompt tokens."),
 		computedTokens:  bySource("local_compute"),
 		localTokens:     bySource("local_cache_hit"),
@@ -146,19 +169,37 @@ func newEngineMetrics(registerer prometheus.Registerer, options *Options) *engin
 		peerTokens:      byTier("p2p"),
 		successByReason: map[string]prometheus.Counter{},
 
-		ttft:             histogram("time_to_first_token_seconds", "Histogram of time to first token in seconds.", ttftBuckets),
-		tpot:             histogram("request_time_per_output_token_seconds", "Histogram of time per output token per request in seconds.", tpotBuckets),
-		itl:              histogram("inter_token_latency_seconds", "Histogram of inter-token latency in seconds.", tpotBuckets),
-		e2e:              histogram("e2e_request_latency_seconds", "Histogram of e2e request latency in seconds.", latencyBuckets),
-		queue:            histogram("request_queue_time_seconds", "Histogram of time spent in WAITING phase for request.", latencyBuckets),
-		prefill:          histogram("request_prefill_time_seconds", "Histogram of time spent in PREFILL phase for request.", latencyBuckets),
-		decode:           histogram("request_decode_time_seconds", "Histogram of time spent in DECODE phase for request.", latencyBuckets),
-		inference:        histogram("request_inference_time_seconds", "Histogram of time spent in RUNNING phase for request.", latencyBuckets),
-		promptLength:     histogram("request_prompt_tokens", "Number of prefill tokens processed.", counts),
-		outputLength:     histogram("request_generation_tokens", "Number of generation tokens processed.", counts),
-		uncachedLength:   histogram("request_prefill_kv_computed_tokens", "Histogram of new KV tokens computed during prefill.", counts),
-		timesPreempted:   histogram("request_num_preemptions", "Histogram of the number of times a request was preempted.", preemptionBuckets),
-		tokensPerPass:    histogram("iteration_tokens_total", "Histogram of number of tokens per engine_step.", passBuckets),
+		ttft: histogram("time_to_first_token_seconds", "Histogram of time to first token in seconds.",
+			ttftBuckets),
+		tpot: histogram("request_time_per_output_token_seconds",
+			"Histogram of time per output token per request in seconds.",
+			tpotBuckets),
+		itl: histogram("inter_token_latency_seconds", "Histogram of inter-token latency in seconds.",
+			tpotBuckets),
+		e2e: histogram("e2e_request_latency_seconds", "Histogram of e2e request latency in seconds.",
+			latencyBuckets),
+		queue: histogram("request_queue_time_seconds",
+			"Histogram of time spent in WAITING phase for request.",
+			latencyBuckets),
+		prefill: histogram("request_prefill_time_seconds",
+			"Histogram of time spent in PREFILL phase for request.",
+			latencyBuckets),
+		decode: histogram("request_decode_time_seconds",
+			"Histogram of time spent in DECODE phase for request.",
+			latencyBuckets),
+		inference: histogram("request_inference_time_seconds",
+			"Histogram of time spent in RUNNING phase for request.",
+			latencyBuckets),
+		promptLength: histogram("request_prompt_tokens", "Number of prefill tokens processed.", counts),
+		outputLength: histogram("request_generation_tokens", "Number of generation tokens processed.", counts),
+		uncachedLength: histogram("request_prefill_kv_computed_tokens",
+			"Histogram of new KV tokens computed during prefill.",
+			counts),
+		timesPreempted: histogram("request_num_preemptions",
+			"Histogram of the number of times a request was preempted.",
+			preemptionBuckets),
+		tokensPerPass: histogram("iteration_tokens_total", "Histogram of number of tokens per engine_step.",
+			passBuckets),
 		tokensByPassEnd:  map[float64]int{},
 		blockTokens:      float64(options.BlockSize),
 		hasExternalCache: options.Tiered,
@@ -170,7 +211,8 @@ func newEngineMetrics(registerer prometheus.Registerer, options *Options) *engin
 		m.acceptedTokens = counter("spec_decode_num_accepted_tokens_total", "Number of accepted tokens.")
 	}
 	for _, reason := range []string{"stop", "length"} {
-		m.successByReason[reason] = labelled("request_success_total", "Count of successfully processed requests.", "finished_reason", reason)
+		m.successByReason[reason] = labelled("request_success_total", "Count of successfully processed requests.",
+			"finished_reason", reason)
 	}
 	return m
 }
@@ -209,7 +251,8 @@ func (m *metricsExporter) Describe(ch chan<- *prometheus.Desc) {
 func (m *metricsExporter) Collect(ch chan<- prometheus.Metric) {
 	var gauges []prometheus.Metric
 	m.backend.Look(func(in *cluster.Instance, nowMs float64) {
-		load, e := in.Load(nowMs), m.metricsFor(instanceKey{in.Bucket(), in.ID(), in.Pool()})
+		load, e := in.Load(nowMs),
+			m.metricsFor(instanceKey{in.Bucket(), in.ID(), in.Pool()})
 		add := func(desc *prometheus.Desc, value float64, labels ...string) {
 			labels = append([]string{e.label}, labels...)
 			gauges = append(gauges, prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, value, labels...))

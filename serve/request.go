@@ -90,7 +90,8 @@ func parseBody(body []byte, into any) *apiError {
 	case errors.As(err, &typeErr) && typeErr.Field == "":
 		return schemaError("", "The request must be an object, but is a JSON %s.", typeErr.Value)
 	case errors.As(err, &typeErr):
-		return schemaError(typeErr.Field, "%s must be %s, but is a JSON %s.", typeErr.Field, jsonType(typeErr.Type), typeErr.Value)
+		return schemaError(typeErr.Field, "%s must be %s, but is a JSON %s.",
+			typeErr.Field, jsonType(typeErr.Type), typeErr.Value)
 	case json.Valid(body):
 		return schemaError("", "The request is invalid: %s", usererr.Of(err).OneLine())
 	default:

@@ -77,14 +77,21 @@ func (s *Server) serveCalls(w http.ResponseWriter, r *http.Request, calls []*cal
 			return
 		}
 		ids, detok := c.output[:states[i].Tokens], s.newDetokenizer(c)
-		pieces[i] = outputPiece{ids: ids, text: detok.decodeNext(ids) + detok.flush(), isFirst: true, finishReason: &c.finishReason}
+		pieces[i] = outputPiece{
+			ids:          ids,
+			text:         detok.decodeNext(ids) + detok.flush(),
+			isFirst:      true,
+			finishReason: &c.finishReason,
+		}
 	}
 	sendJSON(w, format.fullResponse(calls, pieces, states))
 }
 
 // streamResponse writes the tokens of all choices as they are generated. Tokens that accumulate while the
 // client is not reading share a chunk.
-func (s *Server) streamResponse(w http.ResponseWriter, r *http.Request, calls []*call, format responseFormat, tickets Tickets) {
+func (s *Server) streamResponse(
+	w http.ResponseWriter, r *http.Request, calls []*call, format responseFormat, tickets Tickets,
+) {
 	stream := &responseStream{sseWriter: newSSEWriter(w), responseFormat: format, calls: calls}
 	for _, c := range calls {
 		stream.detokenizers = append(stream.detokenizers, s.newDetokenizer(c))
@@ -145,7 +152,11 @@ func (s *responseStream) sendNewTokens(i int, current State) *apiError {
 		}
 	}
 
-	p := outputPiece{ids: c.output[sent.Tokens:current.Tokens], tokensSoFar: current.Tokens, isFirst: sent.Tokens == 0}
+	p := outputPiece{
+		ids:         c.output[sent.Tokens:current.Tokens],
+		tokensSoFar: current.Tokens,
+		isFirst:     sent.Tokens == 0,
+	}
 	p.text = s.detokenizers[i].decodeNext(p.ids)
 	s.sentStates[i] = current
 	if current.Status == metrics.Completed {

@@ -37,9 +37,16 @@ type responsesRequest struct {
 // samplingParams returns the fields shared with other APIs.
 func (q *responsesRequest) samplingParams() *samplingParams {
 	params := &samplingParams{
-		MaxTokens: q.MaxTokens, maxTokensField: "max_output_tokens", Xargs: q.Xargs, Structured: q.Structured, ReturnIDs: q.ShowMessages,
-		SkipSpecial: q.SkipSpecial, Stop: q.Stop, IncludeStop: q.IncludeStop, StopTokenIDs: q.StopTokenIDs,
-		logitParams: q.logitParams,
+		MaxTokens:      q.MaxTokens,
+		maxTokensField: "max_output_tokens",
+		Xargs:          q.Xargs,
+		Structured:     q.Structured,
+		ReturnIDs:      q.ShowMessages,
+		SkipSpecial:    q.SkipSpecial,
+		Stop:           q.Stop,
+		IncludeStop:    q.IncludeStop,
+		StopTokenIDs:   q.StopTokenIDs,
+		logitParams:    q.logitParams,
 	}
 	if slices.Contains(q.Include, "message.output_text.logprobs") {
 		params.Logprobs, params.TopLogprobs = json.RawMessage("true"), q.TopLogprobs
@@ -84,7 +91,11 @@ func (s *Server) parseResponses(c *call, r *http.Request, body []byte) ([]*call,
 	}
 
 	contextLeft := s.options.ContextTokens - len(calls[0].prompt)
-	return calls, &responsesFormat{model: s.options.Model, tokenizer: s.options.Tokenizer, echoedFields: parseEchoed(body, contextLeft)}, nil
+	return calls, &responsesFormat{
+		model:        s.options.Model,
+		tokenizer:    s.options.Tokenizer,
+		echoedFields: parseEchoed(body, contextLeft),
+	}, nil
 }
 
 // validate rejects unsupported features, mainly those that need server-side state.
@@ -98,11 +109,13 @@ func (q *responsesRequest) validate() *apiError {
 	case bool(q.Background):
 		return badRequest("background", "background is not supported, because responses are not stored here.")
 	case q.Previous != "":
-		apiErr := badRequest("response_id", "Response with id '%s' not found: responses are not stored here.", q.Previous)
+		apiErr := badRequest("response_id", "Response with id '%s' not found: responses are not stored here.",
+			q.Previous)
 		apiErr.Type, apiErr.Code = "invalid_request_error", http.StatusNotFound
 		return apiErr
 	case isSet(q.Conversation):
-		return badRequest("conversation", "conversation is not supported, because conversations are not stored here. Send all of it in input.")
+		return badRequest("conversation",
+			"conversation is not supported, because conversations are not stored here. Send all of it in input.")
 	case isSet(q.Prompt):
 		return badRequest("prompt", "prompt template is not supported")
 	case isSet(q.History):

@@ -57,7 +57,10 @@ func (f *responsesFormat) streamError(apiErr *apiError) any {
 
 func (f *responsesFormat) openStream(c *call) any {
 	r := f.newResponse(c, "in_progress")
-	return f.numberEvents(responseEvent{Type: "response.created", Response: r}, responseEvent{Type: "response.in_progress", Response: r})
+	return f.numberEvents(
+		responseEvent{Type: "response.created", Response: r},
+		responseEvent{Type: "response.in_progress", Response: r},
+	)
 }
 
 func (*responsesFormat) beginChoice(*call) any { return nil }
@@ -116,7 +119,13 @@ func textEvent(c *call, suffix string) responseEvent {
 }
 
 func partEvent(c *call, suffix string, part *responseText) responseEvent {
-	return responseEvent{Type: "response.content_part." + suffix, Output: new(0), Content: new(0), ItemID: itemID(c), Part: part}
+	return responseEvent{
+		Type:    "response.content_part." + suffix,
+		Output:  new(0),
+		Content: new(0),
+		ItemID:  itemID(c),
+		Part:    part,
+	}
 }
 
 // itemOf returns the only output item of a response.
@@ -128,7 +137,15 @@ func itemID(c *call) string { return "msg_" + c.RequestID }
 
 // newResponse returns a response without output.
 func (f *responsesFormat) newResponse(c *call, status string) *responseObject {
-	return &responseObject{ID: c.id, Object: "response", Created: c.createdUnix, Model: f.model, Status: status, Output: []responseItem{}, echoedFields: f.echoedFields}
+	return &responseObject{
+		ID:           c.id,
+		Object:       "response",
+		Created:      c.createdUnix,
+		Model:        f.model,
+		Status:       status,
+		Output:       []responseItem{},
+		echoedFields: f.echoedFields,
+	}
 }
 
 // finalResponse returns the final response.
@@ -141,7 +158,8 @@ func (f *responsesFormat) finalResponse(calls []*call, states []State) *response
 	}
 
 	if text != "" {
-		r.Output = append(r.Output, *itemOf(c, "completed", responseText{"output_text", text, []struct{}{}, f.logprobs}))
+		r.Output = append(r.Output,
+			*itemOf(c, "completed", responseText{"output_text", text, []struct{}{}, f.logprobs}))
 	}
 	if c.returnIDs {
 		r.InputMessages = []rawMessage{{"raw_message_tokens", decodeTokens(f.tokenizer, c.prompt), c.prompt}}

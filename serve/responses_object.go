@@ -48,7 +48,14 @@ type echoedFields struct {
 
 // parseEchoed extracts the echoed fields from a validated request.
 func parseEchoed(body []byte, maxOutputTokens int) echoedFields {
-	fields := echoedFields{Parallel: true, MaxTokens: maxOutputTokens, Temperature: 1, TopP: 1, Tier: "auto", Truncation: "disabled"}
+	fields := echoedFields{
+		Parallel:    true,
+		MaxTokens:   maxOutputTokens,
+		Temperature: 1,
+		TopP:        1,
+		Tier:        "auto",
+		Truncation:  "disabled",
+	}
 	json.Unmarshal(body, &fields) // nulls and quoted numbers keep their defaults
 	fields.MaxTokens = min(fields.MaxTokens, maxOutputTokens)
 	if !isSet(fields.Tools) || string(fields.Tools) == "[]" {

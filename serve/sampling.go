@@ -73,7 +73,7 @@ type cacheSalt string
 func (s *cacheSalt) UnmarshalJSON(raw []byte) error {
 	var text *string
 	switch err := json.Unmarshal(raw, &text); {
-	case err != nil || text != nil && *text == "":
+	case err != nil || (text != nil && *text == ""):
 		return badRequest("cache_salt", "cache_salt must be a string that is not empty.")
 	case text == nil:
 		return nil
@@ -114,7 +114,8 @@ func (s *Server) validateSampling(params *samplingParams) *apiError {
 	case params.MinTokens < 0:
 		return badRequest("min_tokens", "min_tokens must be greater than or equal to 0, got %d.", params.MinTokens)
 	case params.MaxTokens != nil && params.MinTokens > *params.MaxTokens:
-		return badRequest("min_tokens", "min_tokens must be less than or equal to max_tokens=%d, got %d.", *params.MaxTokens, params.MinTokens)
+		return badRequest("min_tokens", "min_tokens must be less than or equal to max_tokens=%d, got %d.",
+			*params.MaxTokens, params.MinTokens)
 	case slices.Contains(params.Stop, ""):
 		return badRequest("stop", "stop cannot contain an empty string.")
 	case params.numChoices() > 1 && params.Temperature != nil && *params.Temperature < 1e-5:

@@ -70,7 +70,12 @@ func NewServer(b *Backend, o Options) *Server {
 		o.Now = time.Now
 	}
 
-	s := &Server{backend: b, options: o, outputVocab: o.Tokenizer.Words(), mux: http.NewServeMux()}
+	s := &Server{
+		backend:     b,
+		options:     o,
+		outputVocab: o.Tokenizer.Words(),
+		mux:         http.NewServeMux(),
+	}
 	s.distribution = sync.OnceValue(func() *tokenDistribution { return newDistribution(s.outputVocab) })
 	s.needsSystemFirst = probeSystemFirst(o.Tokenizer)
 	exporter := newMetricsExporter(b, &o)

@@ -15,7 +15,8 @@ func (s *Server) truncatePrompt(prompt []uint32, trunc *truncationParams) ([]uin
 	case trunc.Truncate == nil:
 		return prompt, nil
 	case int(*trunc.Truncate) < -1 || int(*trunc.Truncate) > maxModelLen:
-		return nil, badRequest("truncate_prompt_tokens", "truncate_prompt_tokens must be from -1 to %d, but is %d.", maxModelLen, *trunc.Truncate)
+		return nil, badRequest("truncate_prompt_tokens", "truncate_prompt_tokens must be from -1 to %d, but is %d.",
+			maxModelLen, *trunc.Truncate)
 	}
 
 	// -1 keeps as much of the prompt as leaves room for one output token.

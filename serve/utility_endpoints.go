@@ -21,7 +21,17 @@ type modelEntry struct {
 
 func (s *Server) handleModels(w http.ResponseWriter, _ *http.Request) {
 	o := &s.options
-	sendJSON(w, map[string]any{"object": "list", "data": []modelEntry{{o.Model, "model", o.Now().Unix(), "reprise", cmp.Or(o.Checkpoint, o.Model), o.ContextTokens}}})
+	sendJSON(w, map[string]any{
+		"object": "list",
+		"data": []modelEntry{{
+			o.Model,
+			"model",
+			o.Now().Unix(),
+			"reprise",
+			cmp.Or(o.Checkpoint, o.Model),
+			o.ContextTokens,
+		}},
+	})
 }
 
 func (s *Server) handleVersion(w http.ResponseWriter, _ *http.Request) {
@@ -46,11 +56,18 @@ func (s *Server) handleOpenAPI(w http.ResponseWriter, _ *http.Request) {
 		"openapi": "3.1.0",
 		"info":    map[string]string{"title": "Reprise simulated server", "version": vllmVersion},
 		"paths": map[string]any{
-			"/v1/completions": postRouteSchema(completionRequest{}), "/v1/chat/completions": postRouteSchema(chatRequest{}),
-			"/v1/responses": postRouteSchema(responsesRequest{}), "/v1/messages": postRouteSchema(messagesRequest{}), "/v1/messages/count_tokens": postRouteSchema(countRequest{}),
-			"/inference/v1/generate": postRouteSchema(generateRequest{}),
-			"/tokenize":              postRouteSchema(tokenizeRequest{}), "/detokenize": postRouteSchema(detokenizeRequest{}),
-			"/v1/models": get, "/version": get, "/health": get, "/metrics": get,
+			"/v1/completions":           postRouteSchema(completionRequest{}),
+			"/v1/chat/completions":      postRouteSchema(chatRequest{}),
+			"/v1/responses":             postRouteSchema(responsesRequest{}),
+			"/v1/messages":              postRouteSchema(messagesRequest{}),
+			"/v1/messages/count_tokens": postRouteSchema(countRequest{}),
+			"/inference/v1/generate":    postRouteSchema(generateRequest{}),
+			"/tokenize":                 postRouteSchema(tokenizeRequest{}),
+			"/detokenize":               postRouteSchema(detokenizeRequest{}),
+			"/v1/models":                get,
+			"/version":                  get,
+			"/health":                   get,
+			"/metrics":                  get,
 		},
 	})
 }
@@ -113,7 +130,12 @@ func (s *Server) tokenize(body []byte) (any, *apiError) {
 	if ids == nil {
 		ids = []uint32{} // not null
 	}
-	return map[string]any{"count": len(ids), "max_model_len": s.options.ContextTokens, "tokens": ids, "token_strs": pieces}, apiErr
+	return map[string]any{
+		"count":         len(ids),
+		"max_model_len": s.options.ContextTokens,
+		"tokens":        ids,
+		"token_strs":    pieces,
+	}, apiErr
 }
 
 // detokenizeRequest is the body of /detokenize.

@@ -25,8 +25,15 @@ var unitsBySuffix = map[string]*Unit{
 		Pattern: regexp.MustCompile(amountPattern + `(B|[bB]ytes?|b|bits?)(?:/s|ps)$`),
 	},
 	"cached": {Want: "a share such as 60% or 0.6", Pattern: regexp.MustCompile(`^([0-9]+\.?[0-9]*|\.[0-9]+) ?()(%)$`)},
-	"hour":   {Want: "a price in US dollars, such as 2.50", Pattern: regexp.MustCompile(`^\$([0-9]+\.?[0-9]*|\.[0-9]+)()()$`)},
-	"gib":    {Want: "gibibytes, or a size such as 512GiB or 2TB", bytesPerUnit: 1 << 30, Pattern: regexp.MustCompile(amountPattern + `(B?)$`)},
+	"hour": {
+		Want:    "a price in US dollars, such as 2.50",
+		Pattern: regexp.MustCompile(`^\$([0-9]+\.?[0-9]*|\.[0-9]+)()()$`),
+	},
+	"gib": {
+		Want:         "gibibytes, or a size such as 512GiB or 2TB",
+		bytesPerUnit: 1 << 30,
+		Pattern:      regexp.MustCompile(amountPattern + `(B?)$`),
+	},
 }
 
 var prefixFactors = map[string]float64{

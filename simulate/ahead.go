@@ -74,7 +74,9 @@ func (l *Loop) runAhead(ctx context.Context) (workload.Reason, error) {
 
 // workRemains reports whether a request runs, is in a front end, is still to arrive, or waits for the fleet.
 func (l *Loop) workRemains() bool {
-	if l.anyInstanceBusy() || l.aheadPlacer.InTransit() || !math.IsInf(l.Driver.Next(), 1) {
+	if l.anyInstanceBusy() ||
+		l.aheadPlacer.InTransit() ||
+		!math.IsInf(l.Driver.Next(), 1) {
 		return true
 	}
 	return l.fleet != nil && l.fleet.Pending()
@@ -278,7 +280,11 @@ type sampleBuffer struct {
 }
 
 func newSampleBuffer(numInstances int, intervalMs float64) *sampleBuffer {
-	return &sampleBuffer{intervalMs: intervalMs, byInstance: make([][]metrics.Sample, numInstances), numTaken: make([]int, numInstances)}
+	return &sampleBuffer{
+		intervalMs: intervalMs,
+		byInstance: make([][]metrics.Sample, numInstances),
+		numTaken:   make([]int, numInstances),
+	}
 }
 
 // takeDue takes the samples of instance i that are due before untilMs. It stops once the instance is idle, because the

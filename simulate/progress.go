@@ -26,7 +26,9 @@ type trackedCall struct {
 
 // hasMoved reports whether the row names another instance than c.instance, as it may after a retry.
 func (c *trackedCall) hasMoved(row *metrics.Row) bool {
-	return c.instance.ID() != row.Instance || c.instance.Bucket() != row.Bucket || c.instance.Pool() != row.Pool()
+	return c.instance.ID() != row.Instance ||
+		c.instance.Bucket() != row.Bucket ||
+		c.instance.Pool() != row.Pool()
 }
 
 // stopAfterEachPass makes all current and future instances stop after each pass.
@@ -85,7 +87,8 @@ func (l *Loop) reportProgress(nowMs float64) {
 			p.visitedInstances = append(p.visitedInstances, call.instance)
 		}
 
-		p.tokenMs = call.instance.TokenMs(p.tokenMs[:0], call.row, p.openRuns[call.row], call.numTokens)
+		p.tokenMs = call.instance.TokenMs(
+			p.tokenMs[:0], call.row, p.openRuns[call.row], call.numTokens)
 		call.numPasses = call.instance.Complete()
 		call.numTokens += len(p.tokenMs)
 		l.Driver.Progress(call.row, int32(call.numTokens), nowMs)

@@ -75,10 +75,20 @@ func NewStepper(s cluster.Service, l *metrics.Ledger, observer Observer, sampleM
 	}
 
 	s.Relax(false)
-	loop := Loop{Service: s, Ledger: l, Observer: observer, SampleMs: sampleMs, CapMs: math.Inf(1), fleet: cluster.FleetOf(s)}
+	loop := Loop{
+		Service:  s,
+		Ledger:   l,
+		Observer: observer,
+		SampleMs: sampleMs,
+		CapMs:    math.Inf(1),
+		fleet:    cluster.FleetOf(s),
+	}
 	loop.stopAfterEachPass()
 	return &Stepper{
-		loop: loop, onNews: onNews, openRuns: map[int32]cluster.Run{}, passCursors: make([]passCursor, len(s.Instances())),
+		loop:        loop,
+		onNews:      onNews,
+		openRuns:    map[int32]cluster.Run{},
+		passCursors: make([]passCursor, len(s.Instances())),
 	}
 }
 
@@ -86,7 +96,9 @@ func NewStepper(s cluster.Service, l *metrics.Ledger, observer Observer, sampleM
 func (s *Stepper) NowMs() float64 { return s.loop.nowMs }
 
 // NextMs returns the time of the next event, or +Inf. Call it after Decide.
-func (s *Stepper) NextMs() float64 { return min(s.loop.Service.NextMs(), s.loop.nextFleetMs()) }
+func (s *Stepper) NextMs() float64 {
+	return min(s.loop.Service.NextMs(), s.loop.nextFleetMs())
+}
 
 // Advance runs all instants before toMs and completes the passes that end at toMs.
 func (s *Stepper) Advance(toMs float64) error {
@@ -222,7 +234,9 @@ func (s *Stepper) Close(reason workload.Reason) (End, error) {
 }
 
 func (s *Stepper) findOffer(row int32) (i int, ok bool) {
-	return slices.BinarySearchFunc(s.openOffers, row, func(o openOffer, row int32) int { return cmp.Compare(o.row, row) })
+	return slices.BinarySearchFunc(s.openOffers, row, func(o openOffer, row int32) int {
+		return cmp.Compare(o.row, row)
+	})
 }
 
 // reportEnd reports the end of an offer with its remaining tokens.
@@ -263,7 +277,8 @@ func (s *Stepper) reportNews() error {
 			continue
 		}
 
-		s.tokenMs = instances[o.instanceIndex].TokenMs(s.tokenMs[:0], o.row, s.openRuns[o.row], o.reportedTokens)
+		s.tokenMs = instances[o.instanceIndex].TokenMs(
+			s.tokenMs[:0], o.row, s.openRuns[o.row], o.reportedTokens)
 		if len(s.tokenMs) > 0 {
 			o.reportedTokens += len(s.tokenMs)
 			s.onNews(News{Row: o.row, TokenMs: s.tokenMs, State: s.loop.Ledger.Row(o.row)})
@@ -277,7 +292,11 @@ func (s *Stepper) reportNews() error {
 func (l *Loop) instanceIndex(row *metrics.Row) int {
 	instances := l.Service.Instances() // by (bucket, pool, instance)
 	i, ok := slices.BinarySearchFunc(instances, row, func(in *cluster.Instance, r *metrics.Row) int {
-		return cmp.Or(cmp.Compare(in.Bucket(), r.Bucket), cmp.Compare(in.Pool(), r.Pool()), cmp.Compare(in.ID(), r.Instance))
+		return cmp.Or(
+			cmp.Compare(in.Bucket(), r.Bucket),
+			cmp.Compare(in.Pool(), r.Pool()),
+			cmp.Compare(in.ID(), r.Instance),
+		)
 	})
 	if !ok {
 		return -1

@@ -90,7 +90,12 @@ func (p *Parser) endStream() bool {
 
 // Reset makes the parser ready for another stream. It keeps its buffers.
 func (p *Parser) Reset() {
-	*p = Parser{limit: p.limit, partialLine: p.partialLine[:0], name: p.name[:0], data: p.data[:0]}
+	*p = Parser{
+		limit:       p.limit,
+		partialLine: p.partialLine[:0],
+		name:        p.name[:0],
+		data:        p.data[:0],
+	}
 }
 
 // resetEvent begins the next event.
@@ -166,7 +171,9 @@ func (p *Parser) endLine(line []byte) bool {
 }
 
 // Pending reports whether the stream has stopped inside an event.
-func (p *Parser) Pending() bool { return p.hasData && !p.eventDelivered || len(p.partialLine) > 0 }
+func (p *Parser) Pending() bool {
+	return (p.hasData && !p.eventDelivered) || len(p.partialLine) > 0
+}
 
 // Flush handles EOF, delivering a final event that lacks its empty line.
 func (p *Parser) Flush(event func(name, data []byte)) {
@@ -176,4 +183,6 @@ func (p *Parser) Flush(event func(name, data []byte)) {
 }
 
 // Buffered returns the number of bytes held for an incomplete event.
-func (p *Parser) Buffered() int { return len(p.partialLine) + len(p.name) + len(p.data) }
+func (p *Parser) Buffered() int {
+	return len(p.partialLine) + len(p.name) + len(p.data)
+}

@@ -17,7 +17,11 @@ type taskBuilder struct {
 // buildTask builds the task for a plan. Calls are named <task>/<turn>; a task of several calls is a
 // session with its name.
 func (a *taskBuilder) buildTask(id string, plan *taskPlan) *trace.Task {
-	task := &trace.Task{ID: id, ReleaseMs: plan.releaseMs, Nodes: make([]trace.Node, len(plan.turns))}
+	task := &trace.Task{
+		ID:        id,
+		ReleaseMs: plan.releaseMs,
+		Nodes:     make([]trace.Node, len(plan.turns)),
+	}
 	for i, turn := range plan.turns {
 		node := &task.Nodes[i]
 		*node = trace.Node{
@@ -34,15 +38,25 @@ func (a *taskBuilder) buildTask(id string, plan *taskPlan) *trace.Task {
 		if i == 0 {
 			node.Input = a.firstPrompt(turn.inputTokens, plan.group)
 		} else {
-			node.After = []trace.Edge{{From: int32(i - 1), Trigger: trace.Completion, DelayMs: turn.thinkMs}}
+			node.After = []trace.Edge{{
+				From:    int32(i - 1),
+				Trigger: trace.Completion,
+				DelayMs: turn.thinkMs,
+			}}
 			node.Extends = int32(i - 1)
-			node.Input, node.Keep = a.nextPrompt(&task.Nodes[i-1], turn.inputTokens+a.spec.imageTokens())
+			node.Input, node.Keep = a.nextPrompt(
+				&task.Nodes[i-1],
+				turn.inputTokens+a.spec.imageTokens(),
+			)
 		}
 		node.InputTokens = int32(node.Input.Len())
 
 		// A prompt also has the images of all earlier turns.
 		if a.spec.Images > 0 {
-			node.Details = &trace.Details{Images: int32((i + 1) * a.spec.Images), ImageTokens: int32(i+1) * a.spec.imageTokens()}
+			node.Details = &trace.Details{
+				Images:      int32((i + 1) * a.spec.Images),
+				ImageTokens: int32(i+1) * a.spec.imageTokens(),
+			}
 		}
 		if a.spec.KeepOutput {
 			node.Output = token.Stream(token.Identity(node.ID), int(turn.outputTokens))
@@ -89,7 +103,10 @@ func (a *taskBuilder) nextPrompt(prev *trace.Node, input int32) (prompt *token.S
 		keep = prev.InputTokens + prev.OutputTokens
 		context := prev.Input.Extend(int(prev.InputTokens), prev.Output)
 		ids := a.appendNewIDs(nil, numBlocks(input, blockSize))
-		return context.Extend(int(keep), token.Blocks(ids, int(blockSize), int(input), 0)), keep
+		return context.Extend(
+			int(keep),
+			token.Blocks(ids, int(blockSize), int(input), 0),
+		), keep
 	}
 
 	var ids []uint64
@@ -101,7 +118,10 @@ func (a *taskBuilder) nextPrompt(prev *trace.Node, input int32) (prompt *token.S
 
 	keep = prev.InputTokens - partialTokens
 	ids = a.appendNewIDs(ids, numBlocks(partialTokens+input, blockSize)-int32(len(ids)))
-	return prev.Input.Extend(int(keep), token.Blocks(ids, int(blockSize), int(partialTokens+input), 0)), keep
+	return prev.Input.Extend(
+		int(keep),
+		token.Blocks(ids, int(blockSize), int(partialTokens+input), 0),
+	), keep
 }
 
 // appendNewIDs appends n unused ids.

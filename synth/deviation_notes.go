@@ -41,7 +41,9 @@ type clipTracker struct {
 }
 
 // newClipTracker wraps a distribution whose samples a trace raises to at least minValue.
-func newClipTracker(key string, d arrival.Distribution, settings *arrival.DistributionSettings, minValue float64) *clipTracker {
+func newClipTracker(
+	key string, d arrival.Distribution, settings *arrival.DistributionSettings, minValue float64,
+) *clipTracker {
 	clipped, ok := d.(arrival.Clipped)
 	if !ok {
 		clipped = arrival.Clipped{Of: d, Max: math.Inf(1)}
@@ -73,7 +75,8 @@ func clippingMoved(clipped, raw, configured, tolerance float64) bool {
 // note says how the bounds have moved the mean and the standard deviation, or returns "" if they hardly have.
 func (t *clipTracker) note() string {
 	meanMoved := clippingMoved(t.clippedSamples.mean(), t.rawSamples.mean(), t.Of.Expected(), meanTolerance)
-	stdMoved := t.settings.StdDev != nil && clippingMoved(t.clippedSamples.std(), t.rawSamples.std(), *t.settings.StdDev, stdTolerance)
+	stdMoved := t.settings.StdDev != nil &&
+		clippingMoved(t.clippedSamples.std(), t.rawSamples.std(), *t.settings.StdDev, stdTolerance)
 	if !meanMoved && !stdMoved {
 		return ""
 	}
@@ -89,7 +92,8 @@ func (t *clipTracker) note() string {
 	if !math.IsInf(t.Max, 1) {
 		bounds += " and at most " + human.Short(t.Max)
 	}
-	return fmt.Sprintf("%s has %s, not %s, because %s of its draws were moved to be %s", t.key, actual, configured, human.Percent(t.numClipped/t.clippedSamples.n), bounds)
+	return fmt.Sprintf("%s has %s, not %s, because %s of its draws were moved to be %s",
+		t.key, actual, configured, human.Percent(t.numClipped/t.clippedSamples.n), bounds)
 }
 
 // trackClipping wraps each distribution in a [clipTracker], and returns the trackers.
@@ -106,7 +110,14 @@ func (d *distributions) trackClipping(s *Spec) []*clipTracker {
 		trackers = append(trackers, turnInput)
 	}
 
-	*d = distributions{arrival: d.arrival, input: input, turnInput: turnInput, output: output, turns: turns, think: think}
+	*d = distributions{
+		arrival:   d.arrival,
+		input:     input,
+		turnInput: turnInput,
+		output:    output,
+		turns:     turns,
+		think:     think,
+	}
 	return trackers
 }
 
@@ -120,8 +131,10 @@ func deviationNotes(s *Spec, trackers []*clipTracker, sharedFraction float64) (n
 	}
 
 	if math.Abs(sharedFraction-s.SharedPrefixRatio) > sharingTolerance {
-		notes = append(notes, fmt.Sprintf("groups share %s of the first inputs, not %s, because only whole blocks of %d tokens are shared",
-			human.Percent(sharedFraction), human.Percent(s.SharedPrefixRatio), s.BlockSize))
+		notes = append(notes,
+			fmt.Sprintf(
+				"groups share %s of the first inputs, not %s, because only whole blocks of %d tokens are shared",
+				human.Percent(sharedFraction), human.Percent(s.SharedPrefixRatio), s.BlockSize))
 	}
 	return notes
 }

@@ -104,16 +104,28 @@ func (p *taskPlan) validate(s *Spec) error {
 	for i, t := range p.turns {
 		inputTokens += int64(t.inputTokens) + int64(s.imageTokens())
 		if t.thinkMs > maxTimeMs {
-			return usererr.Invalid(fmt.Sprintf("the think time of turn %d", i), t.thinkMs, fmt.Sprintf("at most %d ms", int64(maxTimeMs)))
+			return usererr.Invalid(
+				fmt.Sprintf("the think time of turn %d", i),
+				t.thinkMs,
+				fmt.Sprintf("at most %d ms", int64(maxTimeMs)),
+			)
 		}
 		if totalTokens := t.promptTokens + int64(t.outputTokens); totalTokens > math.MaxInt32 {
-			return usererr.Invalid(fmt.Sprintf("the prompt of turn %d with its output", i), totalTokens, "at most 2,147,483,647 tokens")
+			return usererr.Invalid(
+				fmt.Sprintf("the prompt of turn %d with its output", i),
+				totalTokens,
+				"at most 2,147,483,647 tokens",
+			)
 		}
 	}
 
 	if ids := inputTokens / int64(s.BlockSize); ids > tasks.MaxBlockIDs {
-		return usererr.New("its %s input tokens need %s block ids with a block_size of %d, but a task may have at most %s",
-			human.Count(float64(inputTokens)), human.Count(float64(ids)), s.BlockSize, human.Count(tasks.MaxBlockIDs)).
+		return usererr.New(
+			"its %s input tokens need %s block ids with a block_size of %d, but a task may have at most %s",
+			human.Count(float64(inputTokens)),
+			human.Count(float64(ids)),
+			s.BlockSize,
+			human.Count(tasks.MaxBlockIDs)).
 			Remedy("Raise block_size, or lower system_prefix_tokens, input, turn_input or turns.")
 	}
 	return nil

@@ -45,7 +45,9 @@ func (s *Seq) FirstKeys(dst []Key, blockSize, maxBlocks int) []Key {
 // Words appends one content hash for each full block of s to dst. Given that all blocks before them are equal, two
 // blocks hold the same tokens if and only if their hashes are equal (up to 64-bit collisions). A block inside one trace
 // block takes that block's id as its hash.
-func (s *Seq) Words(dst []uint64, blockSize int) []uint64 { return s.WordsWith(nil, dst, blockSize) }
+func (s *Seq) Words(dst []uint64, blockSize int) []uint64 {
+	return s.WordsWith(nil, dst, blockSize)
+}
 
 // WordsWith is like [Seq.Words] but reuses c, if not nil, to avoid allocations.
 func (s *Seq) WordsWith(c *Scratch, dst []uint64, blockSize int) []uint64 {
@@ -68,7 +70,11 @@ func (s *Seq) WordsWith(c *Scratch, dst []uint64, blockSize int) []uint64 {
 // alignedBlockIDs returns the trace's block ids if each covers a whole number of blocks. This is the
 // common case and needs no splitting.
 func (s *Seq) alignedBlockIDs(blockSize int) (ids []uint64, each int, ok bool) {
-	if s == nil || s.parent != nil || s.leaf.BlockIDs == nil || s.leaf.Scope != 0 || s.leaf.BlockSize%blockSize != 0 {
+	if s == nil ||
+		s.parent != nil ||
+		s.leaf.BlockIDs == nil ||
+		s.leaf.Scope != 0 ||
+		s.leaf.BlockSize%blockSize != 0 {
 		return nil, 0, false
 	}
 	return s.leaf.BlockIDs, s.leaf.BlockSize / blockSize, true
@@ -236,7 +242,12 @@ func (w *blockWalker) feedLeaf(l *Leaf, from, to int) {
 	case l.Tokens != nil:
 		w.feedTokens(l.Tokens[from:to])
 	default:
-		w.feedRun(tokenRun{kind: streamRun, id: l.Stream, pos: l.Offset + from, n: to - from})
+		w.feedRun(tokenRun{
+			kind: streamRun,
+			id:   l.Stream,
+			pos:  l.Offset + from,
+			n:    to - from,
+		})
 	}
 }
 
@@ -244,7 +255,12 @@ func (w *blockWalker) feedLeaf(l *Leaf, from, to int) {
 func (w *blockWalker) feedTraceBlocks(l *Leaf, from, to int) {
 	for i := from / l.BlockSize; from < to; i++ {
 		end := min(to, (i+1)*l.BlockSize)
-		w.feedRun(tokenRun{kind: constantRun, scope: l.Scope, id: l.BlockIDs[i], n: end - from})
+		w.feedRun(tokenRun{
+			kind:  constantRun,
+			scope: l.Scope,
+			id:    l.BlockIDs[i],
+			n:     end - from,
+		})
 		from = end
 	}
 }

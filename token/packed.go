@@ -55,12 +55,15 @@ func (p Packed) At(block int) uint64 { return p[p.pairIndex(block)+1] }
 
 // Runs returns the part of p that describes blocks [from, to), which must not be empty. They keep
 // their positions.
-func (p Packed) Runs(from, to int) Packed { return p[p.pairIndex(from) : p.pairIndex(to-1)+2] }
+func (p Packed) Runs(from, to int) Packed {
+	return p[p.pairIndex(from) : p.pairIndex(to-1)+2]
+}
 
 // Mismatch returns the first block in [from, limit) at which p and o differ, or limit. Both must
 // describe all those blocks.
 func (p Packed) Mismatch(o Packed, from, limit int) int {
-	for i, j := p.pairIndex(from), o.pairIndex(from); from < limit && p[i+1] == o[j+1]; i, j = i+2, j+2 {
+	for i, j := p.pairIndex(from), o.pairIndex(from); from < limit &&
+		p[i+1] == o[j+1]; i, j = i+2, j+2 {
 		from = int(min(p[i], o[j]))
 		if p[i] != o[j] { // adjacent runs have different hashes
 			break

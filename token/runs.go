@@ -17,7 +17,9 @@ type leafSpan struct {
 }
 
 // Set makes r the tokens of s, followed by the stream of the given owner.
-func (r *Runs) Set(s *Seq, owner uint64) { r.seq, r.ownerStream = s, Leaf{Stream: owner} }
+func (r *Runs) Set(s *Seq, owner uint64) {
+	r.seq, r.ownerStream = s, Leaf{Stream: owner}
+}
 
 // spanAt finds the span that holds a position.
 func (r *Runs) spanAt(pos int) leafSpan {
@@ -34,7 +36,8 @@ func (s *leafSpan) runAt(pos int) (id uint64, end int) {
 	switch l := s.leaf; {
 	case l.BlockIDs != nil:
 		i := (pos - s.start) / l.BlockSize
-		return mix64(l.Scope + mix64(l.BlockIDs[i])), min(s.end, s.start+(i+1)*l.BlockSize)
+		return mix64(l.Scope + mix64(l.BlockIDs[i])),
+			min(s.end, s.start+(i+1)*l.BlockSize)
 	case l.Tokens != nil:
 		return mix64(uint64(l.Tokens[pos-s.start])), pos + 1
 	default:
@@ -75,7 +78,9 @@ func (s *leafSpan) mismatch(o *leafSpan, pos, end int) int {
 	}
 
 	// If the trace blocks of both leaves line up, equal ids can be skipped without hashing.
-	sameLayout := s.start == o.start && s.leaf.BlockSize == o.leaf.BlockSize && s.leaf.Scope == o.leaf.Scope
+	sameLayout := s.start == o.start &&
+		s.leaf.BlockSize == o.leaf.BlockSize &&
+		s.leaf.Scope == o.leaf.Scope
 	if a, b := s.leaf.BlockIDs, o.leaf.BlockIDs; sameLayout && a != nil && b != nil {
 		for i := (pos - s.start) / s.leaf.BlockSize; pos < end && a[i] == b[i]; i++ {
 			pos = s.start + (i+1)*s.leaf.BlockSize

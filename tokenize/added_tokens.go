@@ -12,7 +12,9 @@ type addedTokenIndex [256][]*addedToken
 
 func (t *addedTokenIndex) add(token *addedToken) {
 	group := &t[token.Content[0]]
-	i, _ := slices.BinarySearchFunc(*group, token, func(x, y *addedToken) int { return len(y.Content) - len(x.Content) })
+	i, _ := slices.BinarySearchFunc(*group, token, func(x, y *addedToken) int {
+		return len(y.Content) - len(x.Content)
+	})
 	*group = slices.Insert(*group, i, token)
 }
 
@@ -81,5 +83,6 @@ func beginsWithWord(text string) bool {
 // isWordRune reports whether r matches Unicode \w.
 func isWordRune(r rune) bool {
 	return r == '_' ||
-		unicode.In(r, unicode.L, unicode.M, unicode.Nd, unicode.Nl, unicode.Pc, unicode.Other_Alphabetic, unicode.Join_Control)
+		unicode.In(r, unicode.L, unicode.M, unicode.Nd, unicode.Nl,
+			unicode.Pc, unicode.Other_Alphabetic, unicode.Join_Control)
 }

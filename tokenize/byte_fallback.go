@@ -112,7 +112,8 @@ func (s metaspace) markSpaces(text string, position textPosition) string {
 		return text
 	}
 	text = strings.ReplaceAll(text, " ", spaceMark)
-	prepends := s.prependScheme == "always" && position != afterText || s.prependScheme == "first" && position == atStart
+	prepends := (s.prependScheme == "always" && position != afterText) ||
+		(s.prependScheme == "first" && position == atStart)
 	if prepends && !strings.HasPrefix(text, spaceMark) {
 		return spaceMark + text
 	}

@@ -57,14 +57,20 @@ func (m *Model) openTemplate(dir, source string) error {
 		return usererr.New("the chat template cannot be read as Jinja (%w)", err).At(path)
 	}
 	m.templateDigest = digest([]byte(source))
-	m.features = templateFeatures{m.takesParts(), strings.Contains(source, `"developer"`) || strings.Contains(source, "'developer'")}
+	m.features = templateFeatures{
+		m.takesParts(),
+		strings.Contains(source, `"developer"`) || strings.Contains(source, "'developer'"),
+	}
 	return nil
 }
 
 // takesParts reports whether the template iterates over content parts rather than printing the list.
 func (m *Model) takesParts() bool {
 	text, err := m.Render([]byte(`[{"role":"user","content":[{"type":"text","text":"part"}]}]`), nil, nil, true)
-	return err == nil && strings.Contains(text, "part") && !strings.Contains(text, "'type'") && !strings.Contains(text, `"type"`)
+	return err == nil &&
+		strings.Contains(text, "part") &&
+		!strings.Contains(text, "'type'") &&
+		!strings.Contains(text, `"type"`)
 }
 
 // readNamedTokens reads the special tokens that templates use by name. Each is a string or an
@@ -108,7 +114,9 @@ func (m *Model) Render(messages, tools, arguments json.RawMessage, generate bool
 }
 
 // render adds a conversation to the values of the template and runs it.
-func (m *Model) render(values map[string]jinja.Value, messages, tools, arguments json.RawMessage, generate bool) (string, error) {
+func (m *Model) render(
+	values map[string]jinja.Value, messages, tools, arguments json.RawMessage, generate bool,
+) (string, error) {
 	if m.template == nil {
 		return "", ErrNoTemplate
 	}

@@ -80,7 +80,8 @@ func (t templateFeatures) normalize(messages, tools json.RawMessage) (json.RawMe
 func (t templateFeatures) normalizeMessages(list []message) ([]message, error) {
 	// For a template without the developer role, such messages are merged into the system message, which needs their
 	// content as strings.
-	mergeSystem := !t.acceptsDeveloper && slices.ContainsFunc(list, func(m message) bool { return m.Role == "developer" })
+	mergeSystem := !t.acceptsDeveloper &&
+		slices.ContainsFunc(list, func(m message) bool { return m.Role == "developer" })
 	for i := range list {
 		if err := list[i].normalize(t.acceptsParts && !(mergeSystem && list[i].isSystem())); err != nil {
 			return nil, fmt.Errorf("messages: %w", err)
@@ -223,5 +224,6 @@ func withSystemFirst(list []message) []message {
 			systemTexts = append(systemTexts, text)
 		}
 	}
-	return append([]message{{Role: "system", Content: mustMarshal(strings.Join(systemTexts, "\n\n"))}}, others...)
+	return append([]message{{Role: "system", Content: mustMarshal(strings.Join(systemTexts, "\n\n"))}},
+		others...)
 }

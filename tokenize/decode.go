@@ -60,7 +60,9 @@ func (m *Model) AppendPiece(dst []byte, id uint32) []byte {
 }
 
 // Special reports whether id is a special token, such as end of text.
-func (m *Model) Special(id uint32) bool { return int(id) < len(m.pieces) && m.pieces[id].special }
+func (m *Model) Special(id uint32) bool {
+	return int(id) < len(m.pieces) && m.pieces[id].special
+}
 
 // maxWords bounds [Model.Words]. Low ids are early merges and thus frequent words.
 const maxWords = 4096

@@ -89,5 +89,5 @@ type mergeCandidate struct {
 }
 
 func (c mergeCandidate) Before(b mergeCandidate) bool {
-	return c.rank < b.rank || c.rank == b.rank && c.leftIndex < b.leftIndex
+	return c.rank < b.rank || (c.rank == b.rank && c.leftIndex < b.leftIndex)
 }

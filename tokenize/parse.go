@@ -29,7 +29,11 @@ func parseTokenizer(text []byte) (*Model, error) {
 	if err := m.readNormalizer(f.Normalizer); err != nil {
 		return nil, err
 	}
-	return m, errors.Join(m.readAddedTokens(f.Added), m.readPreTokenizer(f.PreTokenizer), m.readPostProcessor(f.PostProcessor))
+	return m, errors.Join(
+		m.readAddedTokens(f.Added),
+		m.readPreTokenizer(f.PreTokenizer),
+		m.readPostProcessor(f.PostProcessor),
+	)
 }
 
 // readVocabulary loads the vocabulary and the merges.
@@ -41,7 +45,8 @@ func (m *Model) readVocabulary(f *tokenizerFile) error {
 		return usererr.Invalid("model.type", bpe.Type, "BPE, the only supported kind of tokenizer")
 	}
 	if bpe.Prefix != "" || bpe.Suffix != "" || bpe.Dropout != 0 {
-		return usererr.New("the model has a subword prefix, a word suffix or dropout, and only BPE without them is supported")
+		return usererr.New(
+			"the model has a subword prefix, a word suffix or dropout, and only BPE without them is supported")
 	}
 
 	vocabSize := f.vocabSize()
@@ -89,7 +94,8 @@ func (m *Model) readMerges(list []mergeRule, vocab map[string]uint32) error {
 		right, hasRight := vocab[rule[1]]
 		merged, hasMerged := vocab[rule[0]+rule[1]]
 		if !hasLeft || !hasRight || !hasMerged {
-			return usererr.New("merges joins %q and %q, but the vocabulary lacks one of them or their concatenation", rule[0], rule[1])
+			return usererr.New("merges joins %q and %q, but the vocabulary lacks one of them or their concatenation",
+				rule[0], rule[1])
 		}
 		m.merges[tokenPair{left, right}] = mergeResult{uint32(rank), merged}
 	}
@@ -103,7 +109,8 @@ func (m *Model) readNormalizer(text json.RawMessage) error {
 		marksSpaces := p.Type == "Prepend" || replacesSpaces
 		if p.Type != "NFC" && (m.idByCharacter == nil || !marksSpaces) {
 			return usererr.New("the normalizer %s is not supported", p.Type).
-				Remedy("Use a tokenizer with NFC or none. With byte_fallback, Prepend and Replace of a space by %s work too.", spaceMark)
+				Remedy("Use a tokenizer with NFC or none. With byte_fallback, Prepend and Replace of a space by %s work too.",
+					spaceMark)
 		}
 	}
 	m.normalizers = list

@@ -31,7 +31,10 @@ func (m *Model) Transcript(now time.Time) *Transcript {
 	t := &Transcript{model: m, now: now}
 
 	// Mistral's templates require nine-character ids.
-	text, err := t.Output([]byte(`{"role":"assistant","tool_calls":[{"id":"call00000","function":{"name":"probe"}}]}`), nil)
+	text, err := t.Output(
+		[]byte(`{"role":"assistant","tool_calls":[{"id":"call00000","function":{"name":"probe"}}]}`),
+		nil,
+	)
 	t.callsAsText = err != nil || !strings.Contains(text, "probe")
 
 	text, err = t.Output([]byte(`{"role":"assistant","content":"probe"}`), nil)
@@ -94,7 +97,9 @@ func promptPrefixLen(prompt, conversation string) (n int) {
 	for n < min(len(prompt), len(conversation)) && prompt[n] == conversation[n] {
 		n++
 	}
-	if open := strings.LastIndexByte(prompt[:n], '<'); n < len(prompt) && open >= 0 && !strings.ContainsAny(prompt[open:n], "> \n") {
+	if open := strings.LastIndexByte(prompt[:n], '<'); n < len(prompt) &&
+		open >= 0 &&
+		!strings.ContainsAny(prompt[open:n], "> \n") {
 		return open // never inside a marker
 	}
 	for n > 0 && n < len(conversation) && !utf8.RuneStart(conversation[n]) {
@@ -158,7 +163,8 @@ func (t *Transcript) strftimeNow(args []jinja.Value, _ map[string]jinja.Value) (
 
 // dateLayouts are Go's layouts for the directives of strftime.
 var dateLayouts = map[string]string{
-	"%Y": "2006", "%y": "06", "%m": "01", "%B": "January", "%b": "Jan", "%d": "02", "%-d": "2", "%A": "Monday", "%a": "Mon",
+	"%Y": "2006", "%y": "06", "%m": "01", "%B": "January", "%b": "Jan",
+	"%d": "02", "%-d": "2", "%A": "Monday", "%a": "Mon",
 	"%H": "15", "%I": "03", "%M": "04", "%S": "05", "%p": "PM", "%Z": "MST", "%%": "%",
 }
 
@@ -170,7 +176,8 @@ func (m *message) inlineCalls() error {
 	}
 
 	for _, c := range m.ToolCalls {
-		call, err := parseOrdered(fmt.Appendf(nil, `{"name":%s,"arguments":%s}`, mustMarshal(c.Function.Name), argumentsObject(c.Function.Arguments)))
+		call, err := parseOrdered(fmt.Appendf(nil, `{"name":%s,"arguments":%s}`,
+			mustMarshal(c.Function.Name), argumentsObject(c.Function.Arguments)))
 		if err != nil {
 			return err
 		}

@@ -43,7 +43,8 @@ func (f *Fault) Message() *usererr.Error {
 
 	// A field keeps its name, even if a front end has a flag of that name.
 	asInFile := func(field string) usererr.Name { return usererr.Name{Text: human.Printable(field)} }
-	return message.ForSetting(cmp.Or(f.Field, "the row")).Named(asInFile).At(fmt.Sprintf("%s:%d", f.File, f.Line))
+	return message.ForSetting(cmp.Or(f.Field, "the row")).
+		Named(asInFile).At(fmt.Sprintf("%s:%d", f.File, f.Line))
 }
 
 // asFault converts err to a Fault, located at p unless it already has a location.

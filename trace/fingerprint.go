@@ -28,12 +28,15 @@ func (f *fingerprints) add(t *Task) {
 	content := shape
 	for i := range t.Nodes {
 		n := &t.Nodes[i]
-		shape = shape.mixString(n.ID).mix(uint64(n.Kind)).mixPair(n.InputTokens, n.OutputTokens).mixTime(n.NotBeforeMs).mixTime(n.DurationMs)
+		shape = shape.mixString(n.ID).mix(uint64(n.Kind)).
+			mixPair(n.InputTokens, n.OutputTokens).
+			mixTime(n.NotBeforeMs).mixTime(n.DurationMs)
 		for _, e := range n.After {
 			shape = shape.mixPair(e.From, e.AtOutput).mix(uint64(e.Trigger)).mixTime(e.DelayMs)
 		}
 
-		content = content.mixString(n.Session).mixString(n.Name).mixPair(n.Extends, n.Keep).mixTokens(n.Input, int(n.Keep)).mixTokens(n.Output, 0)
+		content = content.mixString(n.Session).mixString(n.Name).mixPair(n.Extends, n.Keep).
+			mixTokens(n.Input, int(n.Keep)).mixTokens(n.Output, 0)
 		if n.Details != nil {
 			content = content.mixDetails(n.Details)
 		}
@@ -75,7 +78,8 @@ func (h runningHash) mixString(s string) runningHash {
 func (h runningHash) mixTokens(s *token.Seq, inherited int) runningHash {
 	for ; s.Len() > inherited; s, _ = s.Parent() {
 		leaf := s.Leaf()
-		h = h.mixPair(int32(s.Len()), int32(leaf.BlockSize)).mix(leaf.Scope).mix(leaf.Stream)
+		h = h.mixPair(int32(s.Len()), int32(leaf.BlockSize)).
+			mix(leaf.Scope).mix(leaf.Stream)
 		for _, id := range leaf.BlockIDs {
 			h = h.mix(id)
 		}

@@ -39,7 +39,8 @@ func (s *idSet) addUnique(l *Label, places []rowPosition, t *Task) error {
 			if int(earlier.file) != place.File.fileIndex {
 				firstUse += fmt.Sprintf(" of file %d", earlier.file+1)
 			}
-			return place.Fault("id", strconv.Quote(n.ID), "a unique id").Worded(jsonrow.RepeatedID(n.ID, firstUse))
+			return place.Fault("id", strconv.Quote(n.ID), "a unique id").
+				Worded(jsonrow.RepeatedID(n.ID, firstUse))
 		}
 		s.firstUses[idHash] = compactPlace{int32(place.File.fileIndex), place.Line}
 	}

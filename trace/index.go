@@ -90,7 +90,10 @@ func (a *indexBuilder) add(l *Label, places []rowPosition) {
 
 // build makes the rows of each task contiguous.
 func (a *indexBuilder) build() *taskIndex {
-	index := &taskIndex{rows: make([]rowRef, len(a.rows)), tasks: make([]taskRef, len(a.rowsPerTask))}
+	index := &taskIndex{
+		rows:  make([]rowRef, len(a.rows)),
+		tasks: make([]taskRef, len(a.rowsPerTask)),
+	}
 	firstRow := int32(0)
 	for i, n := range a.rowsPerTask {
 		index.tasks[i].firstRow = firstRow
@@ -129,6 +132,8 @@ func (t *rowTrace[R]) validateAndSortTasks(hasExplicitIDs bool) (*taskCounter[R]
 		return nil, err
 	}
 
-	slices.SortStableFunc(t.index.tasks, func(a, b taskRef) int { return cmp.Compare(a.releaseMs, b.releaseMs) })
+	slices.SortStableFunc(t.index.tasks, func(a, b taskRef) int {
+		return cmp.Compare(a.releaseMs, b.releaseMs)
+	})
 	return counter, nil
 }

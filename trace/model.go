@@ -410,7 +410,8 @@ func (r *Report) Remarks() []string { return r.RemarksOn("trace") }
 // RemarksOn is like [Report.Remarks] for one of several traces, whose name starts each line.
 func (r *Report) RemarksOn(name string) (lines []string) {
 	if r.OutOfOrder > 0 {
-		lines = append(lines, fmt.Sprintf("%s: %s out of order: sorted by time", name, human.Plural(r.OutOfOrder, "row")))
+		lines = append(lines, fmt.Sprintf("%s: %s out of order: sorted by time",
+			name, human.Plural(r.OutOfOrder, "row")))
 	}
 	for _, l := range r.LeftOut {
 		lines = append(lines, fmt.Sprintf("%s: %s left out: %s", name, human.Plural(l.Rows, "row"), l.Reason))

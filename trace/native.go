@@ -67,12 +67,19 @@ func (f *nativeFormat) Begin(first []byte, place Place) (bool, error) {
 	h, rows := readHeader(&s)
 	place.File.checksum = &checksum.Verifier{Rows: rows}
 	if fault := s.Fault(); fault != nil {
-		return false, &Refusal{Faults: []*Fault{place.Fault(fault.Field, fault.Value, fault.Want).Worded(fault.Wording())}}
+		return false, &Refusal{
+			Faults: []*Fault{
+				place.Fault(fault.Field, fault.Value, fault.Want).Worded(fault.Wording()),
+			},
+		}
 	}
 	return true, f.addHeader(place, &h)
 }
 
-var headerFields = []string{"schema", "version", "block_size", "ids", "ids_cover", "model", "tokenizer", "template", "source", "server", "drafts", "date", "incomplete", "doubt", "text_only", "rows"}
+var headerFields = []string{
+	"schema", "version", "block_size", "ids", "ids_cover", "model", "tokenizer", "template",
+	"source", "server", "drafts", "date", "incomplete", "doubt", "text_only", "rows",
+}
 
 // readHeader returns a header and the number of rows that it states, or 0.
 func readHeader(s *jsonrow.Scanner) (h Header, rows int) {

@@ -188,7 +188,9 @@ func (r *nativeReader) setNotBefore(row *nativeRow, n *Node, releaseMs float64) 
 	case math.IsNaN(releaseMs):
 		message := usererr.New("not_before_ms is %v, but the task has no start time", row.startMs).
 			Remedy("Add not_before_ms to a root node of the task too, or remove it.")
-		return row.place.Fault("not_before_ms", fmt.Sprint(row.startMs), "not_before_ms on a root node of the task too").Worded(message)
+		return row.place.Fault("not_before_ms", fmt.Sprint(row.startMs),
+			"not_before_ms on a root node of the task too").
+			Worded(message)
 	}
 	n.NotBeforeMs = max(0, row.startMs-releaseMs)
 	return nil
@@ -216,7 +218,11 @@ func (r *nativeReader) linkNode(row *nativeRow, t *Task, i int, slab *Slab) erro
 			continue
 		}
 		if from := &t.Nodes[e.From]; from.Kind != LLM || e.AtOutput > from.OutputTokens {
-			return row.place.Fault("after.at_output", fmt.Sprint(e.AtOutput), fmt.Sprintf("at most %d, the output length of %s", from.OutputTokens, from.ID))
+			return row.place.Fault(
+				"after.at_output",
+				fmt.Sprint(e.AtOutput),
+				fmt.Sprintf("at most %d, the output length of %s", from.OutputTokens, from.ID),
+			)
 		}
 	}
 
@@ -227,7 +233,11 @@ func (r *nativeReader) linkNode(row *nativeRow, t *Task, i int, slab *Slab) erro
 		return err
 	}
 	if d := n.Details; d != nil && d.ImageTokens > n.InputTokens {
-		return row.place.Fault("image_tokens", fmt.Sprint(d.ImageTokens), fmt.Sprintf("at most %d, the length of the input that includes them", n.InputTokens))
+		return row.place.Fault(
+			"image_tokens",
+			fmt.Sprint(d.ImageTokens),
+			fmt.Sprintf("at most %d, the length of the input that includes them", n.InputTokens),
+		)
 	}
 	return nil
 }

@@ -123,7 +123,12 @@ func (r *nativeReader) checkBlockCount(row *nativeRow) {
 	}
 	if int64(len(row.input.blockIDs)) != wantBlocks {
 		message := jsonrow.WrongBlockCount(len(row.input.blockIDs), row.input.length, wantBlocks, coverage, blockSize)
-		r.scanner.Refuse("hash_ids", human.Plural(len(row.input.blockIDs), "id"), human.Plural(wantBlocks, "id"), message)
+		r.scanner.Refuse(
+			"hash_ids",
+			human.Plural(len(row.input.blockIDs), "id"),
+			human.Plural(wantBlocks, "id"),
+			message,
+		)
 	}
 }
 

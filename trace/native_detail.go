@@ -12,7 +12,9 @@ import (
 
 var (
 	expertFields   = []string{"key", "from", "holes"}
-	recordedFields = []string{"start_ms", "first_token_ms", "end_ms", "ids", "instance", "cached_tokens", "output_tokens"}
+	recordedFields = []string{
+		"start_ms", "first_token_ms", "end_ms", "ids", "instance", "cached_tokens", "output_tokens",
+	}
 )
 
 // parseDetail parses a field of Details.
@@ -65,7 +67,10 @@ func (r *nativeReader) parseMessages(slab *Slab) json.RawMessage {
 	if r.idPrefix != "" {
 		if e := gjson.GetBytes(raw, "extends"); e.Type == gjson.String && e.Str != "" {
 			idOffset := e.Index + len(`"`)
-			r.textBuf = append(append(append(r.textBuf[:0], raw[:idOffset]...), r.idPrefix...), raw[idOffset:]...)
+			r.textBuf = append(
+				append(append(r.textBuf[:0], raw[:idOffset]...), r.idPrefix...),
+				raw[idOffset:]...,
+			)
 			raw = r.textBuf
 		}
 	}

@@ -26,7 +26,11 @@ func newNativeFiles() nativeFiles {
 func (f *nativeFiles) addHeader(place Place, h *Header) error {
 	for _, other := range f.files {
 		if field, actual, want := firstConflict(h, f.headerByFile[other]); field != "" {
-			return &Refusal{Faults: []*Fault{place.Fault(field, actual, fmt.Sprintf("%s as in %s", want, other.Name()))}}
+			return &Refusal{
+				Faults: []*Fault{
+					place.Fault(field, actual, fmt.Sprintf("%s as in %s", want, other.Name())),
+				},
+			}
 		}
 	}
 
@@ -39,7 +43,11 @@ func (f *nativeFiles) addHeader(place Place, h *Header) error {
 	for _, s := range []struct {
 		merged *string
 		inFile string
-	}{{&f.mergedHeader.Model, h.Model}, {&f.mergedHeader.Tokenizer, h.Tokenizer}, {&f.mergedHeader.Template, h.Template}} {
+	}{
+		{&f.mergedHeader.Model, h.Model},
+		{&f.mergedHeader.Tokenizer, h.Tokenizer},
+		{&f.mergedHeader.Template, h.Template},
+	} {
 		if *s.merged != s.inFile {
 			*s.merged = ""
 		}

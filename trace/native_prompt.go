@@ -39,7 +39,8 @@ func (r *nativeReader) fillTokens(row *nativeRow, t *Task, i int, slab *Slab) er
 
 	r.reusesTokens = r.reusesTokens || n.Keep > 0
 	n.InputTokens += n.Keep
-	n.Input = r.buildPrompt(r.contextOf(t, n.Extends, n.Keep, slab), int(n.Keep), row, slab)
+	n.Input = r.buildPrompt(r.contextOf(t, n.Extends, n.Keep, slab),
+		int(n.Keep), row, slab)
 	return nil
 }
 
@@ -50,7 +51,11 @@ func checkKeep(row *nativeRow, from *Node) error {
 	case from.Kind != LLM:
 		return row.place.Fault("input.extends", from.ID, "a node of kind llm")
 	case keep > available:
-		return row.place.Fault("input.keep", fmt.Sprint(keep), fmt.Sprintf("at most %d, the input and output tokens of %s", available, from.ID))
+		return row.place.Fault(
+			"input.keep",
+			fmt.Sprint(keep),
+			fmt.Sprintf("at most %d, the input and output tokens of %s", available, from.ID),
+		)
 	case keep+numNew > math.MaxInt32:
 		return row.place.Fault("input", fmt.Sprintf("%d + %d tokens", keep, numNew), "at most 2,147,483,647 tokens")
 	}
@@ -159,7 +164,9 @@ func (r *nativeReader) Describe(h *Header, report *Report) error {
 	// The recorder gives block ids only to first prompts, so the lack of ids in its other prompts needs no note.
 	estimated := h.Source.Format == "record" && h.Depth == Blocks
 	if n := r.callsByDepth[Lengths]; n > 0 && h.Depth != Lengths && !estimated {
-		report.Notes = append(report.Notes, fmt.Sprintf("%d of %d prompts are known by their length only: their new tokens share no prefix", n, report.Calls))
+		report.Notes = append(report.Notes, fmt.Sprintf(
+			"%d of %d prompts are known by their length only: their new tokens share no prefix",
+			n, report.Calls))
 	}
 	return nil
 }

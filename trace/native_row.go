@@ -25,8 +25,10 @@ type nativeRow struct {
 }
 
 var (
-	nodeFields = []string{"id", "task", "session", "kind", "model", "attempt", "turn", "after", "not_before_ms", "input", "output",
-		"sampling", "priority", "strict_priority", "class", "accepted", "experts", "name", "duration_ms", "args", "result", "messages", "recorded", "dp_rank",
+	nodeFields = []string{"id", "task", "session", "kind", "model",
+		"attempt", "turn", "after", "not_before_ms", "input", "output",
+		"sampling", "priority", "strict_priority", "class", "accepted", "experts", "name",
+		"duration_ms", "args", "result", "messages", "recorded", "dp_rank",
 		"images", "image_tokens", "no_priority"}
 	edgeFields = []string{"id", "trigger", "at_output", "delay_ms", "inferred"}
 )
@@ -179,7 +181,8 @@ func (r *nativeReader) completeRow(fields *jsonrow.Members, row *nativeRow, slab
 	allowOnlyFor := func(kind string, names ...string) {
 		for _, name := range names {
 			if fields.Has(name) {
-				message := usererr.New("%s applies only to a node of kind %s, but the kind is %v", usererr.This, kind, row.node.Kind)
+				message := usererr.New("%s applies only to a node of kind %s, but the kind is %v",
+					usererr.This, kind, row.node.Kind)
 				s.Refuse(name, "it on a node of kind "+row.node.Kind.String(), "it on a node of kind "+kind, message)
 			}
 		}

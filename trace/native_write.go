@@ -59,7 +59,14 @@ func NewWriter(w io.Writer, h Header) (*Writer, error) {
 }
 
 func newWriter(h Header, out io.Writer, close, abort func() error) *Writer {
-	return &Writer{header: h, out: out, close: close, abort: abort, turnsBySession: map[string]int32{}, scopeBySession: map[string]uint64{}}
+	return &Writer{
+		header:         h,
+		out:            out,
+		close:          close,
+		abort:          abort,
+		turnsBySession: map[string]int32{},
+		scopeBySession: map[string]uint64{},
+	}
 }
 
 // Close completes the trace.
@@ -274,7 +281,10 @@ func (w *Writer) writeExperts(e *Experts) {
 }
 
 func (w *Writer) writeRecorded(r *Recorded) {
-	if r == nil || math.IsNaN(r.StartMs) && math.IsNaN(r.FirstTokenMs) && math.IsNaN(r.EndMs) && r.IDs == "" {
+	if r == nil || (math.IsNaN(r.StartMs) &&
+		math.IsNaN(r.FirstTokenMs) &&
+		math.IsNaN(r.EndMs) &&
+		r.IDs == "") {
 		return
 	}
 

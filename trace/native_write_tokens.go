@@ -17,8 +17,9 @@ func (w *Writer) writeInput(t *Task, n *Node) {
 	}
 
 	numNew := n.InputTokens - n.Keep
-	if n.Input != nil && n.Input.Len() != int(n.InputTokens) || numNew < 0 {
-		w.line.Refuse("the input has %d tokens of content and keeps %d, but its length is %d", n.Input.Len(), n.Keep, n.InputTokens)
+	if (n.Input != nil && n.Input.Len() != int(n.InputTokens)) || numNew < 0 {
+		w.line.Refuse("the input has %d tokens of content and keeps %d, but its length is %d",
+			n.Input.Len(), n.Keep, n.InputTokens)
 		return
 	}
 
@@ -44,7 +45,7 @@ func (w *Writer) writeNewTokens(t *Task, n *Node, numNew int) {
 		if numPieces == 2 {
 			blocks = pieces[0]
 		}
-		if numPieces > 2 || numPieces == 2 && blocks.BlockIDs == nil {
+		if numPieces > 2 || (numPieces == 2 && blocks.BlockIDs == nil) {
 			w.line.Refuse("the input has tokens of different kinds")
 		}
 	case numPieces == 1 && pieces[0].BlockIDs != nil:
@@ -66,7 +67,9 @@ func (w *Writer) writeNewTokens(t *Task, n *Node, numNew int) {
 
 // isPrivate reports whether a piece is unique to node n.
 func isPrivate(n *Node, piece token.Leaf) bool {
-	return piece.BlockIDs == nil && piece.Tokens == nil && piece.Stream == PrivatePrompt(n.ID, 0).Leaf().Stream
+	return piece.BlockIDs == nil &&
+		piece.Tokens == nil &&
+		piece.Stream == PrivatePrompt(n.ID, 0).Leaf().Stream
 }
 
 // writeTokenIDs writes token ids.
@@ -88,7 +91,8 @@ func (w *Writer) writeBlockIDs(leaf *token.Leaf, numPrivate int, session string)
 	case leaf.BlockSize != h.BlockSize:
 		w.line.Refuse("hash_ids stand for blocks of %d tokens, but the header says %d", leaf.BlockSize, h.BlockSize)
 	case h.IDsCover == CoverFull && (leaf.Length%leaf.BlockSize != 0 || numPrivate >= leaf.BlockSize):
-		w.line.Refuse("hash_ids must cover all full blocks, but cover %d tokens and leave out %d", leaf.Length, numPrivate)
+		w.line.Refuse("hash_ids must cover all full blocks, but cover %d tokens and leave out %d",
+			leaf.Length, numPrivate)
 	case h.IDsCover != CoverFull && numPrivate > 0:
 		w.line.Refuse("hash_ids do not cover the last %d tokens", numPrivate)
 	}
@@ -108,7 +112,8 @@ func (w *Writer) scopedIDs(leaf *token.Leaf, session string) []uint64 {
 		}
 	default:
 		if leaf.Scope != 0 {
-			w.line.Refuse("hash_ids are valid in one file or session, but the header says that they are valid everywhere")
+			w.line.Refuse(
+				"hash_ids are valid in one file or session, but the header says that they are valid everywhere")
 		}
 		return leaf.BlockIDs
 	}
@@ -143,7 +148,8 @@ func (w *Writer) writeOutput(n *Node, finish string) {
 	case len(leaf.BlockIDs) == 1 && leaf.Length == int(n.OutputTokens):
 		w.line.Int("length", int64(n.OutputTokens))
 		jsonrow.List(&w.line, "hash_ids", leaf.BlockIDs)
-	case leaf.BlockIDs != nil || n.Output != nil && leaf.Stream != Generated(n.ID, 0).Leaf().Stream:
+	case leaf.BlockIDs != nil ||
+		(n.Output != nil && leaf.Stream != Generated(n.ID, 0).Leaf().Stream):
 		w.line.Refuse("the output has tokens of another node")
 	default:
 		w.line.Int("length", int64(n.OutputTokens))

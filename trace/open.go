@@ -95,15 +95,24 @@ func (t *rowTrace[R]) readFileHeader(in *Input) error {
 
 // fillHeaderAndReport fills in header and report.
 func (t *rowTrace[R]) fillHeaderAndReport(pass *validationPass[R], counter *taskCounter[R]) error {
-	t.header = Header{Format: t.format.Name(), Source: Origin{Format: t.format.Name(), Digest: t.digest()}}
+	t.header = Header{
+		Format: t.format.Name(),
+		Source: Origin{Format: t.format.Name(), Digest: t.digest()},
+	}
 	t.report = counter.report
 
-	slices.SortFunc(pass.leftOut, func(a, b LeftOut) int { return strings.Compare(a.Reason, b.Reason) })
+	slices.SortFunc(pass.leftOut, func(a, b LeftOut) int {
+		return strings.Compare(a.Reason, b.Reason)
+	})
 	t.report.Rows = pass.numRows
 	t.report.LeftOut = pass.leftOut
 	t.report.OutOfOrder = pass.outOfOrder
 	for _, in := range t.inputs {
-		t.report.Files = append(t.report.Files, File{Path: in.Path(), Digest: in.digest, Bytes: in.file.Size()})
+		t.report.Files = append(t.report.Files, File{
+			Path:   in.Path(),
+			Digest: in.digest,
+			Bytes:  in.file.Size(),
+		})
 	}
 
 	return counter.reader.Describe(&t.header, &t.report)
@@ -164,7 +173,9 @@ func (c *taskCounter[R]) checkAndCount(t *Task, err error, g *rowGroup[R]) bool 
 	c.countTask(t)
 	for i := range t.Nodes {
 		if d := t.Nodes[i].Details; d != nil && d.DPRank != nil && *d.DPRank > c.report.MaxDPRank {
-			c.report.MaxDPRank, c.report.MaxDPRankAt = *d.DPRank, placeOf(&t.Nodes[i], g.places).String()
+			c.report.MaxDPRank, c.report.MaxDPRankAt =
+				*d.DPRank,
+				placeOf(&t.Nodes[i], g.places).String()
 		}
 	}
 	return true

@@ -54,7 +54,13 @@ type Place struct {
 
 // Fault returns an error located at p. It reads "FIELD must be WANT, but is VALUE."
 func (p Place) Fault(field, value, want string) *Fault {
-	return &Fault{File: p.File.Name(), Line: p.Line, Field: field, Value: value, Want: want}
+	return &Fault{
+		File:  p.File.Name(),
+		Line:  p.Line,
+		Field: field,
+		Value: value,
+		Want:  want,
+	}
 }
 
 func (p Place) String() string { return fmt.Sprintf("%s:%d", p.File.Name(), p.Line) }
@@ -68,7 +74,7 @@ func (p Place) AppendNodeID(dst []byte) []byte { return p.AppendTaskID(dst) }
 func CurrentID(id string) string {
 	file, digits, isOld := strings.Cut(id, "line:")
 	namesFile := strings.HasPrefix(file, "file") && strings.HasSuffix(file, ":")
-	if !isOld || file != "" && !namesFile {
+	if !isOld || (file != "" && !namesFile) {
 		return id
 	}
 
@@ -108,7 +114,9 @@ func releaseKey(ms float64) float64 {
 }
 
 // PrivatePrompt returns n prompt tokens that are unique to node id.
-func PrivatePrompt(id string, n int) *token.Seq { return token.Stream(token.Identity(id+"/input"), n) }
+func PrivatePrompt(id string, n int) *token.Seq {
+	return token.Stream(token.Identity(id+"/input"), n)
+}
 
 // Generated returns n synthetic output tokens for node id. Token j depends only on id and j.
 func Generated(id string, n int) *token.Seq { return token.Stream(token.Identity(id), n) }

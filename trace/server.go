@@ -40,7 +40,7 @@ type Drafts struct {
 
 // readDrafts parses the header's "drafts" field.
 func readDrafts(s *jsonrow.Scanner) (d *Drafts) {
-	if raw := s.Raw(); json.Unmarshal(raw, &d) != nil || d != nil && min(d.Accepted, d.Outputs) < 0 {
+	if raw := s.Raw(); json.Unmarshal(raw, &d) != nil || (d != nil && min(d.Accepted, d.Outputs) < 0) {
 		s.Fail("", jsonrow.Excerpt(raw), "an object with server, and the counts accepted_tokens and output_tokens")
 	}
 	return d
@@ -58,7 +58,8 @@ func (d *Drafts) toJSON() json.RawMessage {
 // readServer parses the header's "server" field.
 func readServer(s *jsonrow.Scanner) (server *Server) {
 	if raw := s.Raw(); json.Unmarshal(raw, &server) != nil {
-		s.Fail("", jsonrow.Excerpt(raw), "an object with engine, version, args, block_size, num_blocks, gpu, gpus and parallel")
+		s.Fail("", jsonrow.Excerpt(raw),
+			"an object with engine, version, args, block_size, num_blocks, gpu, gpus and parallel")
 	}
 	return server
 }

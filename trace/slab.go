@@ -56,13 +56,19 @@ func (s *Slab) Nodes(n int) []Node {
 }
 
 // Edges allocates n edges.
-func (s *Slab) Edges(n int) []Edge { return s.edges.alloc(n, nodeChunk, s.recycle) }
+func (s *Slab) Edges(n int) []Edge {
+	return s.edges.alloc(n, nodeChunk, s.recycle)
+}
 
 // Details allocates the details of one node.
-func (s *Slab) Details() *Details { return &s.details.alloc(1, nodeChunk, s.recycle)[0] }
+func (s *Slab) Details() *Details {
+	return &s.details.alloc(1, nodeChunk, s.recycle)[0]
+}
 
 // Recorded allocates the recorded times of one node.
-func (s *Slab) Recorded() *Recorded { return &s.recorded.alloc(1, nodeChunk, s.recycle)[0] }
+func (s *Slab) Recorded() *Recorded {
+	return &s.recorded.alloc(1, nodeChunk, s.recycle)[0]
+}
 
 // IDs returns a copy of block ids.
 func (s *Slab) IDs(ids []uint64) []uint64 {

@@ -82,7 +82,12 @@ type indexedStream[R any] struct {
 }
 
 func newIndexedStream[R any](t *rowTrace[R], recycle bool) *indexedStream[R] {
-	s := &indexedStream[R]{trace: t, reader: t.format.NewReader(), slab: newSlab(recycle), recycle: recycle}
+	s := &indexedStream[R]{
+		trace:   t,
+		reader:  t.format.NewReader(),
+		slab:    newSlab(recycle),
+		recycle: recycle,
+	}
 	for _, in := range t.inputs {
 		w := in.file.Window()
 		w.Cut = in.rowCut

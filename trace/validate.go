@@ -27,7 +27,10 @@ type validationPass[R any] struct {
 
 // validate checks all rows.
 func (t *rowTrace[R]) validate() (*validationPass[R], error) {
-	pass := &validationPass[R]{taskCounter: newTaskCounter(t.format.NewReader()), seenTasks: map[uint64]struct{}{}}
+	pass := &validationPass[R]{
+		taskCounter: newTaskCounter(t.format.NewReader()),
+		seenTasks:   map[uint64]struct{}{},
+	}
 	for _, in := range t.inputs {
 		if err := pass.validateFile(in); err != nil {
 			return nil, err
@@ -142,5 +145,6 @@ func allLeftOutError(leftOut []LeftOut) *usererr.Error {
 	for _, l := range leftOut {
 		reasons = append(reasons, human.Plural(l.Rows, "row")+": "+l.Reason)
 	}
-	return usererr.New("the trace has %w", ErrNoRequests).Because("all rows were left out (%s)", strings.Join(reasons, "; "))
+	return usererr.New("the trace has %w", ErrNoRequests).
+		Because("all rows were left out (%s)", strings.Join(reasons, "; "))
 }

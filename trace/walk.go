@@ -49,13 +49,21 @@ type fileWalker[R any] struct {
 
 // newFileWalker starts at the first row of in. If recycle is set, a group is valid only until the next read.
 // If sum is not nil, it receives the file's bytes.
-func newFileWalker[R any](in *Input, reader RowReader[R], o rowObserver, recycle bool, sum hash.Hash) (*fileWalker[R], error) {
+func newFileWalker[R any](
+	in *Input, reader RowReader[R], o rowObserver, recycle bool, sum hash.Hash,
+) (*fileWalker[R], error) {
 	r, err := in.file.Read(sum)
 	if err != nil {
 		return nil, err
 	}
 
-	w := &fileWalker[R]{input: in, reader: reader, rowObserver: o, lines: linefile.NewRows(r, in.rowCut), file: r}
+	w := &fileWalker[R]{
+		input:       in,
+		reader:      reader,
+		rowObserver: o,
+		lines:       linefile.NewRows(r, in.rowCut),
+		file:        r,
+	}
 	w.slabs[0] = newSlab(recycle)
 	w.slabs[1] = w.slabs[0]
 	if recycle {

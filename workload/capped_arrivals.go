@@ -57,8 +57,10 @@ func (d *Driver) slotPool() *slotPool {
 // Findings reports a concurrency cap that held back at least one task in a hundred.
 func (d *Driver) Findings() (findings metrics.Findings) {
 	if c, ok := d.startPolicy.(*cappedArrivals); ok && c.delayedTasks > 0 && 100*c.delayedTasks >= c.startedTasks {
-		findings.Add("concurrency_cap", "The concurrency limit of %d held back %s of the arrivals for %s on average, which no latency includes: %s.",
-			c.numUsed+c.numUnused, human.Percent(float64(c.delayedTasks)/float64(c.startedTasks)), human.Duration(c.totalWaitMs/float64(c.delayedTasks)),
+		findings.Add("concurrency_cap",
+			"The concurrency limit of %d held back %s of the arrivals for %s on average, which no latency includes: %s.",
+			c.numUsed+c.numUnused, human.Percent(float64(c.delayedTasks)/float64(c.startedTasks)),
+			human.Duration(c.totalWaitMs/float64(c.delayedTasks)),
 			advice.On("arrival.concurrency", "raise --concurrency to offer the whole rate"))
 	}
 	return findings

@@ -50,7 +50,9 @@ func newCappedTimeline(t *trace.Task, capMs float64) *cappedTimeline {
 		endMs = max(endMs, s.StartMs+s.Ms)
 	}
 
-	slices.SortStableFunc(calls, func(a, b metrics.Span) int { return cmp.Compare(a.StartMs, b.StartMs) })
+	slices.SortStableFunc(calls, func(a, b metrics.Span) int {
+		return cmp.Compare(a.StartMs, b.StartMs)
+	})
 	c.durationMs = endMs
 
 	// Walk the pauses between the calls. idleSinceMs is when all earlier calls have ended, and an empty call at the
@@ -73,7 +75,8 @@ func expectedMs(n *trace.Node) float64 {
 	if ms, known := tasks.Duration(n); known && (ms > 0 || n.Kind != trace.LLM) {
 		return ms
 	}
-	return float64(assumedPromptTokenMs*float64(n.InputTokens-n.Keep)) + float64(assumedOutputTokenMs*float64(max(1, n.OutputTokens)))
+	return float64(assumedPromptTokenMs*float64(n.InputTokens-n.Keep)) +
+		float64(assumedOutputTokenMs*float64(max(1, n.OutputTokens)))
 }
 
 // toUncappedMs converts a time since the task's start with the cap to the same moment in c.uncapped.
@@ -109,7 +112,9 @@ type cappedTimelines struct {
 
 // newCappedTimelines returns the timelines of a trace's tasks. The runs of a study may share them.
 func newCappedTimelines(t trace.Trace, capMs float64) (*cappedTimelines, error) {
-	return transform.Memoize(t, fmt.Sprint("timelines ", capMs), func() (*cappedTimelines, error) { return readTimelines(t, capMs) })
+	return transform.Memoize(t, fmt.Sprint("timelines ", capMs), func() (*cappedTimelines, error) {
+		return readTimelines(t, capMs)
+	})
 }
 
 func readTimelines(t trace.Trace, capMs float64) (*cappedTimelines, error) {

@@ -42,7 +42,11 @@ func releasedCallIDs(callMs float64, t trace.Trace, s Settings, limit *int) (map
 		nowMs := d.Next()
 		if len(inFlight) > 0 && inFlight[0].endMs <= nowMs {
 			nowMs = inFlight[0].endMs
-			d.Done(inFlight[0].row, Outcome{Status: metrics.Completed, OutputTokens: inFlight[0].tokens}, nowMs)
+			d.Done(
+				inFlight[0].row,
+				Outcome{Status: metrics.Completed, OutputTokens: inFlight[0].tokens},
+				nowMs,
+			)
 			inFlight = inFlight[1:]
 		} else if math.IsInf(nowMs, 1) {
 			break

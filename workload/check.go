@@ -20,7 +20,8 @@ func Check(t trace.Trace, s Settings) error {
 			Advise("trace.tokenizer", "Add --tokenizer DIR, where DIR is the folder with the model's tokenizer.json.")
 		return invalid.Setting("trace.tokenizer", "not set", missing)
 	case r.Calls > math.MaxInt32:
-		return usererr.New("the trace has %s calls, but a run takes at most 2,147,483,647", human.Count(float64(r.Calls))).
+		return usererr.New("the trace has %s calls, but a run takes at most 2,147,483,647",
+			human.Count(float64(r.Calls))).
 			Remedy("Cut out a part of it with reprise trace slice.")
 	case s.Mode == ModeTrace && r.Untimed > 0 && (r.Tasks > 1 || s.scaleFactor() != 1): // a single task starts at once
 		return untimedError(t)
@@ -55,9 +56,14 @@ func untimedError(t trace.Trace) error {
 		}
 
 		untimed := usererr.New("the trace has no arrival time for %s of its %s (the first is %q, line %d)",
-			human.Count(float64(r.Untimed)), human.Plural(r.Tasks, human.Task(r.Calls == r.Tasks)), name, task.Nodes[0].Line).
+			human.Count(float64(r.Untimed)),
+			human.Plural(r.Tasks, human.Task(r.Calls == r.Tasks)),
+			name,
+			task.Nodes[0].Line).
 			Advise("", "Set the load with %s or %s, or run a batch job with %s.",
-				usererr.Key("arrival.rate").To(2), usererr.Key("arrival.concurrency").To(8), usererr.Key("arrival.process").To("burst")).
+				usererr.Key("arrival.rate").To(2),
+				usererr.Key("arrival.concurrency").To(8),
+				usererr.Key("arrival.process").To("burst")).
 			Remedy("If each row stands for many requests, leave out the file, and give %s, %s and %s.",
 				usererr.Key("trace.input"), usererr.Key("trace.output"), usererr.Key("arrival.rate"))
 		for _, note := range r.AllNotes() {
@@ -161,7 +167,8 @@ func orderError(t *trace.Task, i, from int32) error {
 		return usererr.New("line %d: node %q is part of a dependency cycle: %s", n.Line, n.ID, n.ID+path.String()).
 			Remedy(`Remove one of these dependencies from "after".`)
 	}
-	return usererr.New(`line %d: "after" of node %q must name one of the %d nodes above it, but names number %d of the task`,
+	return usererr.New(
+		`line %d: "after" of node %q must name one of the %d nodes above it, but names number %d of the task`,
 		n.Line, n.ID, i, from)
 }
 
@@ -201,7 +208,8 @@ func findPath(t *trace.Task, from, goal int32, seen []bool) dependencyPath {
 func checkPause(n *trace.Node, field string, ms, speedup float64) error {
 	switch {
 	case !(ms >= 0 && isFinite(ms)):
-		return usererr.Invalid(fmt.Sprintf("line %d: %s of node %q", n.Line, field, n.ID), ms, "a finite number of at least 0")
+		return usererr.Invalid(fmt.Sprintf("line %d: %s of node %q", n.Line, field, n.ID), ms,
+			"a finite number of at least 0")
 	case ms/speedup > trace.MaxMs:
 		return usererr.New("line %d: %s of node %q is %v, which at a speedup of %v exceeds the limit of %g ms",
 			n.Line, field, n.ID, ms, speedup, float64(trace.MaxMs))

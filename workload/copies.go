@@ -25,8 +25,9 @@ func CopyFindings(t trace.Trace, s Settings) (findings metrics.Findings, err err
 
 	hidden, err := transform.HidesPreambles(t) // a preamble is the system prompt with the tool definitions
 	if hidden {
-		findings.Add("copies_share_nothing", "The copies of a task share no prefix, because Reprise cannot tell from this trace which part is the system prompt and the tool definitions, "+
-			"so real users may need fewer GPUs: use a trace with the text of its messages, or with several sessions whose ids can be compared.")
+		findings.Add("copies_share_nothing",
+			"The copies of a task share no prefix, because Reprise cannot tell from this trace which part is the system prompt and the tool definitions, "+
+				"so real users may need fewer GPUs: use a trace with the text of its messages, or with several sessions whose ids can be compared.")
 	}
 	if hidden || err != nil {
 		return findings, err
@@ -65,6 +66,8 @@ func addReuseFinding(t trace.Trace, s Settings, findings *metrics.Findings) (err
 	if rates.HasOneUser {
 		why = "it has one task, whose system prompt and tool definitions are taken to be the same for all users: record a second user"
 	}
-	findings.Add("copies_share_more", "The copies of the trace allow a prefix cache hit rate of %.0f %% and the trace itself %.0f %%, so real users may need many more GPUs, because %s.", 100*rates.Copied, 100*rates.Recorded, why)
+	findings.Add("copies_share_more",
+		"The copies of the trace allow a prefix cache hit rate of %.0f %% and the trace itself %.0f %%, so real users may need many more GPUs, because %s.",
+		100*rates.Copied, 100*rates.Recorded, why)
 	return nil
 }

@@ -131,7 +131,10 @@ func (p *taskRun) removeGap(g idleGap) {
 	}
 	for i, s := range p.result.Tools {
 		if endMs := s.StartMs + s.Ms; endMs > g.fromMs {
-			p.result.Tools[i] = metrics.Span{StartMs: g.shiftedMs(s.StartMs), Ms: g.shiftedMs(endMs) - g.shiftedMs(s.StartMs)}
+			p.result.Tools[i] = metrics.Span{
+				StartMs: g.shiftedMs(s.StartMs),
+				Ms:      g.shiftedMs(endMs) - g.shiftedMs(s.StartMs),
+			}
 		}
 	}
 }

@@ -54,7 +54,9 @@ func (c *inFlightCalls) remove(row int32) {
 	}
 }
 
-func (c *inFlightCalls) entry(row int32) *sentCall { return &c.ring[int(row)&(len(c.ring)-1)] }
+func (c *inFlightCalls) entry(row int32) *sentCall {
+	return &c.ring[int(row)&(len(c.ring)-1)]
+}
 
 func (c *inFlightCalls) grow() {
 	old := *c

@@ -86,7 +86,8 @@ func (d *Driver) Describe(summary *metrics.Summary) {
 
 	scalesRecorded := settings.Mode == ModeTrace && settings.DrawnArrivals() == nil && load.Scale != 1
 	if scalesRecorded && d.stopReason == Limit {
-		summary.Findings.Add("limit_counts_copies", "--limit also counts the copies that --scale adds, so each scale runs a different part of the trace, here its first %s, and may leave out a peak: cut the trace first, with reprise trace slice.",
+		summary.Findings.Add("limit_counts_copies",
+			"--limit also counts the copies that --scale adds, so each scale runs a different part of the trace, here its first %s, and may leave out a peak: cut the trace first, with reprise trace slice.",
 			human.Duration(1000*load.SpanS*load.Speedup))
 	}
 }
@@ -135,7 +136,10 @@ func (m *loadMeter) checkClosedLoop(load *metrics.Load, summary *metrics.Summary
 	if math.IsNaN(toMs) {
 		toMs = math.Inf(1)
 	}
-	load.Level = min(m.occupancy.level(slots, summary.Measured.StartMs, toMs), float64(used)/float64(slots))
+	load.Level = min(
+		m.occupancy.level(slots, summary.Measured.StartMs, toMs),
+		float64(used)/float64(slots),
+	)
 
 	switch {
 	case used < slots:
@@ -162,7 +166,8 @@ func (m *loadMeter) checkDrain(load *metrics.Load, summary *metrics.Summary) (fi
 	isFull := slots > 1 && load.Level >= minLevel
 
 	if hasWarmUp && measuresDrain && isFull && measured < minRounds*slots {
-		findings.AddAtMost(metrics.Caution, "not_steady", "Of the %s, %d ended while the concurrency was falling at the end of the run, so a steady load may be much slower than shown: %s.",
+		findings.AddAtMost(metrics.Caution, "not_steady",
+			"Of the %s, %d ended while the concurrency was falling at the end of the run, so a steady load may be much slower than shown: %s.",
 			human.Plural(measured, "measured request"), min(slots, measured), m.advise(m.fillAdvice(slots)))
 	}
 	return findings
@@ -180,7 +185,8 @@ func (m *loadMeter) fillAdvice(slots int) string {
 	case r.Independent && r.LastMs > r.FirstMs: // a log may not show what one user does
 		return "the trace ran out, and --duration repeats it"
 	}
-	return fmt.Sprintf("the trace ran out; --users %d repeats it in a steady state, and --duration for a fixed time", slots)
+	return fmt.Sprintf("the trace ran out; --users %d repeats it in a steady state, and --duration for a fixed time",
+		slots)
 }
 
 // checkProfile finds the signs that a run of fixed duration has not settled.
@@ -190,12 +196,16 @@ func (m *loadMeter) checkProfile(slots int, summary *metrics.Summary) (findings 
 	burstCalls := m.burstCalls                                       // calls whose long pauses the idle cap ended at the same instant
 	isBurst := burstCalls >= minBurstCalls && 20*burstCalls >= slots // at least 5 % of the slots
 	if isBurst && summary.Measured.Contains(m.wakeMs()) {
-		findings.Add("not_steady", "%d requests of the %d clients arrived in one burst, %s after the start, because the limit on think times ended their pauses together: %s.",
-			burstCalls, slots, human.Duration(capMs(d.idleCaps.TaskS)), advice.On("arrival.users", "--users %d has no such burst", slots))
+		findings.Add("not_steady",
+			"%d requests of the %d clients arrived in one burst, %s after the start, because the limit on think times ended their pauses together: %s.",
+			burstCalls,
+			slots,
+			human.Duration(capMs(d.idleCaps.TaskS)),
+			advice.On("arrival.users", "--users %d has no such burst", slots))
 	}
 
 	taskSummary := summary.Tasks
-	if taskSummary == nil || taskSummary.Completed == 0 && taskSummary.Failed > 0 {
+	if taskSummary == nil || (taskSummary.Completed == 0 && taskSummary.Failed > 0) {
 		return findings
 	}
 
@@ -208,22 +218,31 @@ func (m *loadMeter) checkProfile(slots int, summary *metrics.Summary) (findings 
 	}
 
 	if taskSummary.Makespan.N == 0 {
-		findings.Add("not_steady", "No whole %s ended in the measured part of %s, so the run shows only some of their stages: %s.", m.taskNoun(), human.Duration(durationMs), remedy(durationMs))
+		findings.Add("not_steady",
+			"No whole %s ended in the measured part of %s, so the run shows only some of their stages: %s.",
+			m.taskNoun(), human.Duration(durationMs), remedy(durationMs))
 		return findings
 	}
 
 	// By Little's law, a task in a steady state takes slots ÷ the rate at which tasks end. If that is far above the
 	// measured mean, the long tasks were still running at the end, and the mean leaves them out. Measured counts only
 	// completed tasks, so the failed ones are added in proportion.
-	ended := float64(taskSummary.Measured) * float64(taskSummary.Completed+taskSummary.Failed) / float64(taskSummary.Completed)
+	ended := float64(taskSummary.Measured) * float64(taskSummary.Completed+taskSummary.Failed) /
+		float64(taskSummary.Completed)
 	taskMs := float64(slots) * (min(taskSummary.EndMs, d.profile.CutOffMs) - taskSummary.StartMs) / ended
 	switch startsTogether := d.resumePoints == nil; { // no task was resumed in its middle
 	case taskMs > 1.5*taskSummary.Makespan.Mean:
-		findings.Add("not_steady", "The mean time of %s counts only the short %ss, since each of the %d clients finishes only one every %s: %s.",
-			human.Duration(taskSummary.Makespan.Mean), m.taskNoun(), slots, human.Duration(taskMs), remedy(taskMs))
+		findings.Add("not_steady",
+			"The mean time of %s counts only the short %ss, since each of the %d clients finishes only one every %s: %s.",
+			human.Duration(taskSummary.Makespan.Mean), m.taskNoun(),
+			slots, human.Duration(taskMs), remedy(taskMs))
 	case startsTogether && slots > 1 && durationMs < 2*taskSummary.Makespan.Mean:
-		findings.Add("not_steady", "The run lasted only %s and a %s takes %s, so those that started together were still synchronized: %s.",
-			human.Duration(durationMs), m.taskNoun(), human.Duration(taskSummary.Makespan.Mean), remedy(taskSummary.Makespan.Mean))
+		findings.Add("not_steady",
+			"The run lasted only %s and a %s takes %s, so those that started together were still synchronized: %s.",
+			human.Duration(durationMs),
+			m.taskNoun(),
+			human.Duration(taskSummary.Makespan.Mean),
+			remedy(taskSummary.Makespan.Mean))
 	}
 	return findings
 }
@@ -256,20 +275,26 @@ func (m *loadMeter) checkOpenLoop(load *metrics.Load, summary *metrics.Summary) 
 		actualRate := float64(load.Tasks-1) / load.SpanS // the rate at which the tasks really started
 		queuesForSlots := load.SlotWaitMs > 0 && summary.Overloaded()
 		if load.Rate != nil && actualRate < minLevel**load.Rate && !queuesForSlots {
-			findings.Add("load_not_reached", "The %s are too few to average out, and arrived at only %s per second: %s.",
-				human.Plural(load.Tasks, m.taskNoun()), human.Short(actualRate), m.advise(m.sustainAdvice(spanMs, 2*spanMs)))
+			findings.Add("load_not_reached",
+				"The %s are too few to average out, and arrived at only %s per second: %s.",
+				human.Plural(load.Tasks, m.taskNoun()),
+				human.Short(actualRate),
+				m.advise(m.sustainAdvice(spanMs, 2*spanMs)))
 		}
 		return findings
 	}
 
 	buildUpMs := m.ages.buildUpMs()
 	if spanMs == 0 {
-		findings.Add("load_not_reached", "No %s started later than the first, so the run is one batch and not a steady load: %s.",
+		findings.Add("load_not_reached",
+			"No %s started later than the first, so the run is one batch and not a steady load: %s.",
 			m.taskNoun(), m.advise(m.sustainAdvice(spanMs, buildUpMs)))
 		return findings
 	}
-	findings.Add("load_not_reached", "The %s started within %s, but one goes on for up to %s, so the load reached only %.0f %% of its steady-state level: %s.",
-		human.Plural(load.Tasks, m.taskNoun()), human.Duration(spanMs), human.Duration(buildUpMs), 100*load.Level,
+	findings.Add("load_not_reached",
+		"The %s started within %s, but one goes on for up to %s, so the load reached only %.0f %% of its steady-state level: %s.",
+		human.Plural(load.Tasks, m.taskNoun()), human.Duration(spanMs),
+		human.Duration(buildUpMs), 100*load.Level,
 		m.advise(m.sustainAdvice(spanMs, buildUpMs)))
 	return findings
 }
@@ -296,10 +321,11 @@ func (m *loadMeter) sustainAdvice(spanMs, buildUpMs float64) string {
 		// Multiplying the scale and dividing the rate by one factor keeps the total rate, and makes the arrivals last
 		// longer by that factor. Find the smallest power of two that suffices.
 		factor := 2.0
-		for factor*spanMs < needMs || r.Independent && factor*float64(r.Tasks) < enoughRequests {
+		for factor*spanMs < needMs || (r.Independent && factor*float64(r.Tasks) < enoughRequests) {
 			factor *= 2
 		}
-		remedy = fmt.Sprintf("--rate %.6g --scale %.6g keeps that rate up for longer", *settings.Rate/factor, settings.scaleFactor()*factor)
+		remedy = fmt.Sprintf("--rate %.6g --scale %.6g keeps that rate up for longer",
+			*settings.Rate/factor, settings.scaleFactor()*factor)
 	default:
 		remedy = "use a trace whose " + m.taskNoun() + "s start over at least " + human.Duration(needMs)
 	}

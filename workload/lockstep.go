@@ -38,7 +38,9 @@ func (m *loadMeter) checkLockStep(summary *metrics.Summary) (findings metrics.Fi
 
 	// similarStartsMs holds the start times of the similar tasks. Each of the other slots starts one task per task
 	// time, so the chance that it starts one just before a given start equals nearFraction.
-	starts := slices.DeleteFunc(slices.Clone(m.similarStartsMs), func(ms float64) bool { return !summary.Measured.Contains(ms) })
+	starts := slices.DeleteFunc(slices.Clone(m.similarStartsMs), func(ms float64) bool {
+		return !summary.Measured.Contains(ms)
+	})
 	expectedPairs := float64(len(starts)) * float64(m.driver.profile.numSlots-1) * nearFraction
 	if expectedPairs < minPairs {
 		return nil
@@ -75,8 +77,9 @@ func (m *loadMeter) checkLockStep(summary *metrics.Summary) (findings metrics.Fi
 		change = "fewer"
 	}
 	if m.isStaggered() {
-		findings.Add("lock_step", "The clients started one after the other but became synchronized, because their outputs are about equally long: they start together %.1f times as often as by chance. "+
-			"A fleet may serve far %s requests whose outputs vary.", ratio, change)
+		findings.Add("lock_step",
+			"The clients started one after the other but became synchronized, because their outputs are about equally long: they start together %.1f times as often as by chance. "+
+				"A fleet may serve far %s requests whose outputs vary.", ratio, change)
 		return findings
 	}
 
@@ -84,7 +87,9 @@ func (m *loadMeter) checkLockStep(summary *metrics.Summary) (findings metrics.Fi
 	if tasks := len(m.driver.profile.population.taskOrder); tasks > 1 {
 		repeated = human.Plural(tasks, m.taskNoun()) + " with about the same output tokens"
 	}
-	findings.Add("lock_step", "The users became synchronized, because they repeat %s: they start together %.0f times as often as by chance. "+
-		"A fleet may serve far %s users whose outputs vary: record more tasks, with outputs of real lengths.", repeated, ratio, change)
+	findings.Add("lock_step",
+		"The users became synchronized, because they repeat %s: they start together %.0f times as often as by chance. "+
+			"A fleet may serve far %s users whose outputs vary: record more tasks, with outputs of real lengths.",
+		repeated, ratio, change)
 	return findings
 }

@@ -74,9 +74,12 @@ func (c *cappedTimelines) correctForMix(load *metrics.Load, t *metrics.TaskSumma
 		// Advise a warm-up, in whole hours, that outlasts both this run and the longest task at the measured pace.
 		longestS := float64(c.maxTaskCalls) * userMs / float64(t.Calls) / 1000
 		warmUpS := float64(hourS * math.Ceil(max(longestS, t.EndMs/1000)/hourS))
-		findings.Add("not_steady", "The mix of tasks was still changing, as %s ended while the fleet served enough calls for %.0f, so latencies and throughput will change too: %s.",
+		findings.Add("not_steady",
+			"The mix of tasks was still changing, as %s ended while the fleet served enough calls for %.0f, so latencies and throughput will change too: %s.",
 			human.Plural(t.Measured, "task"), flow.tasksFromCalls,
-			advice.On("metrics.window_s", "run for longer than the longest task, with metrics.warm_up.seconds=%.0f and metrics.window_s=%.0f", warmUpS, 2*warmUpS))
+			advice.On("metrics.window_s",
+				"run for longer than the longest task, with metrics.warm_up.seconds=%.0f and metrics.window_s=%.0f",
+				warmUpS, 2*warmUpS))
 	}
 	return findings
 }

@@ -96,10 +96,14 @@ func Paced(t trace.Trace, s Settings, seed uint64) (trace.Trace, error) {
 	if !changesDurations {
 		return t, nil
 	}
-	return &tasks.Derived{Head: t.Header(), Counts: *t.Report(), Open: func() (trace.Source, error) {
-		source, err := t.Tasks()
-		return &pacedSource{source, rules[:], seed}, err
-	}}, nil
+	return &tasks.Derived{
+		Head:   t.Header(),
+		Counts: *t.Report(),
+		Open: func() (trace.Source, error) {
+			source, err := t.Tasks()
+			return &pacedSource{source, rules[:], seed}, err
+		},
+	}, nil
 }
 
 // pacedSource gives the tools and waits of a source the durations of their rules.

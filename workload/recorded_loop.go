@@ -69,7 +69,9 @@ func (d *Driver) applyRecordedLoop(s *Settings) error {
 		return nil
 	}
 
-	spans, err := transform.Memoize(d.trace, "recorded spans", func() ([]metrics.Span, error) { return recordedSpans(d.trace) })
+	spans, err := transform.Memoize(d.trace, "recorded spans", func() ([]metrics.Span, error) {
+		return recordedSpans(d.trace)
+	})
 	switch loop := findClosedLoop(spans); {
 	case loop == nil:
 	case d.keepsWorkers && tasksAreGuessed:
@@ -117,7 +119,9 @@ func findClosedLoop(byStart []metrics.Span) *recordedLoop {
 	)
 	endMs := func(s metrics.Span) float64 { return s.StartMs + s.Ms }
 	byEnd := slices.Clone(byStart)
-	slices.SortStableFunc(byEnd, func(a, b metrics.Span) int { return cmp.Compare(endMs(a), endMs(b)) })
+	slices.SortStableFunc(byEnd, func(a, b metrics.Span) int {
+		return cmp.Compare(endMs(a), endMs(b))
+	})
 
 	// There are as many workers as tasks ever ran at once.
 	loop := &recordedLoop{}
@@ -152,8 +156,9 @@ func findClosedLoop(byStart []metrics.Span) *recordedLoop {
 // recordedLoopFindings says how the run has treated a recorded closed loop.
 func (d *Driver) recordedLoopFindings() (findings metrics.Findings) {
 	if loop, ok := d.startPolicy.(*recordedLoop); ok && loop.startedTasks > loop.workers {
-		findings.Add("tasks_in_doubt", "The unnamed tasks were recorded one right after another, so they ran in a closed loop of %s: "+
-			"if they are independent users, pass --turns recorded.", human.Plural(loop.workers, "worker"))
+		findings.Add("tasks_in_doubt",
+			"The unnamed tasks were recorded one right after another, so they ran in a closed loop of %s: "+
+				"if they are independent users, pass --turns recorded.", human.Plural(loop.workers, "worker"))
 	}
 
 	if workers := d.ignoredWorkers; workers > 0 && d.counts.Tasks > workers {
@@ -161,8 +166,9 @@ func (d *Driver) recordedLoopFindings() (findings metrics.Findings) {
 		if workers == 1 { // most recordings are made one job after another
 			severity = metrics.Note
 		}
-		findings.AddAtMost(severity, "trace_reading", "The tasks seem to come from %s, but start at their recorded times at any speed of the server: "+
-			"to start each when a worker is free, pass --concurrency %d.", human.Plural(workers, "worker"), workers)
+		findings.AddAtMost(severity, "trace_reading",
+			"The tasks seem to come from %s, but start at their recorded times at any speed of the server: "+
+				"to start each when a worker is free, pass --concurrency %d.", human.Plural(workers, "worker"), workers)
 	}
 	return findings
 }

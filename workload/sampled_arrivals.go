@@ -17,7 +17,12 @@ func (s Settings) DrawnArrivals() *arrival.ProcessSettings {
 	if s.Process == "" && s.Rate == nil && s.CV == nil && s.Smoothness == nil {
 		return nil
 	}
-	return &arrival.ProcessSettings{Process: cmp.Or(s.Process, "poisson"), Rate: s.Rate, CV: s.CV, Smoothness: s.Smoothness}
+	return &arrival.ProcessSettings{
+		Process:    cmp.Or(s.Process, "poisson"),
+		Rate:       s.Rate,
+		CV:         s.CV,
+		Smoothness: s.Smoothness,
+	}
 }
 
 // Capped reports whether tasks arrive at a sampled rate and then wait for one of a limited number of
@@ -43,7 +48,8 @@ func (s Settings) checkSampledArrivals(problems *setting.Problems) {
 
 	const reason = "sampled arrivals replace the recorded times"
 	if s.Speedup != 1 {
-		conflict := usererr.Conflict(usererr.This, s.sampledArrivalsKey()).Because(reason).Remedy("Remove %s.", usererr.This)
+		conflict := usererr.Conflict(usererr.This, s.sampledArrivalsKey()).Because(reason).
+			Remedy("Remove %s.", usererr.This)
 		if s.Rate != nil {
 			conflict = conflict.Remedy("For another load, change %s.", usererr.Sibling("rate"))
 		}

@@ -25,7 +25,8 @@ func (s Settings) scaleSlots(slots int) int {
 	if s.Scale == nil {
 		return slots
 	}
-	return int(min(math.MaxInt32, max(1, math.Ceil(float64(float64(slots)**s.Scale)-rounding))))
+	return int(min(math.MaxInt32,
+		max(1, math.Ceil(float64(float64(slots)**s.Scale)-rounding))))
 }
 
 // A fleet that falls behind holds every copy that has arrived in memory. These are the limit for all copies, and the
@@ -39,7 +40,7 @@ const (
 // If t comes from [Drawn], its arrival process gives each copy an arrival of its own, at Scale times the rate. A closed
 // loop gets t itself, because the driver multiplies its slots instead.
 func Scaled(t trace.Trace, s Settings, l Limits, seed int64) (trace.Trace, error) {
-	closedLoop := s.Users != nil || s.Mode == ModeConcurrency && !s.Capped()
+	closedLoop := s.Users != nil || (s.Mode == ModeConcurrency && !s.Capped())
 	if s.scaleFactor() == 1 || closedLoop {
 		return t, nil
 	}
@@ -61,7 +62,11 @@ func Scaled(t trace.Trace, s Settings, l Limits, seed int64) (trace.Trace, error
 	}
 
 	open := func() (trace.Source, error) { return scaled.Source(), nil }
-	return &tasks.Derived{Head: t.Header(), Counts: scaled.Report(t.Report()), Open: open}, nil
+	return &tasks.Derived{
+		Head:   t.Header(),
+		Counts: scaled.Report(t.Report()),
+		Open:   open,
+	}, nil
 }
 
 // loadForCopies reads a trace of which a multiple is to be made.
@@ -121,10 +126,14 @@ func (s *sampledTrace) withScale(factor float64, l Limits) (trace.Trace, error) 
 		report.LastMs = arrivals.Next()
 	}
 
-	return &tasks.Derived{Head: s.Header(), Counts: report, Open: func() (trace.Source, error) {
-		passTimes := newTimes()
-		return retimedSource{copies.Source(), func(float64) float64 { return passTimes.Next() }}, nil
-	}}, nil
+	return &tasks.Derived{
+		Head:   s.Header(),
+		Counts: report,
+		Open: func() (trace.Source, error) {
+			passTimes := newTimes()
+			return retimedSource{copies.Source(), func(float64) float64 { return passTimes.Next() }}, nil
+		},
+	}, nil
 }
 
 // gapFunc returns a function that gives the time between a copy of a task and the arrival before it, at the unscaled

@@ -166,9 +166,16 @@ func primingTask(t *trace.Task, nodes []int) *trace.Task {
 	for k, i := range nodes {
 		original := &t.Nodes[i]
 		n := trace.Node{
-			ID: fmt.Sprintf("%s%s%d", original.ID, tasks.PrimeMark, k), Session: original.Session, Turn: original.Turn, Line: original.Line,
-			Input: original.Input, InputTokens: original.InputTokens, OutputTokens: 1,
-			Priority: original.Priority, NoPriority: original.NoPriority, Extends: none,
+			ID:           fmt.Sprintf("%s%s%d", original.ID, tasks.PrimeMark, k),
+			Session:      original.Session,
+			Turn:         original.Turn,
+			Line:         original.Line,
+			Input:        original.Input,
+			InputTokens:  original.InputTokens,
+			OutputTokens: 1,
+			Priority:     original.Priority,
+			NoPriority:   original.NoPriority,
+			Extends:      none,
 		}
 
 		if original.Output.Len() > 0 {
@@ -188,7 +195,8 @@ func (d *Driver) checkPrimed(call sentCall, status metrics.Status) {
 	hasWarmUp := d.profile != nil && d.profile.population != nil
 	harmless := status == metrics.Completed || status == metrics.Rejected || hasWarmUp
 	if d.primingSlots > 0 && !harmless && !d.isHalted() {
-		d.err = usererr.New("the snapshot's cache is not filled, because the priming call %s ended as %v", call.run.task.Nodes[call.node].ID, status).
+		d.err = usererr.New("the snapshot's cache is not filled, because the priming call %s ended as %v",
+			call.run.task.Nodes[call.node].ID, status).
 			Remedy("Remove --snapshot-seed (arrival.snapshot_seed) to start with an empty cache.")
 	}
 }

@@ -107,7 +107,12 @@ func (d *Driver) releaseQueued(q queuedCall, buf []Call) []Call {
 		waiter = nil
 	}
 
-	c := d.registerCall(q.run.task, sentCall{run: waiter, node: q.node, sentMs: q.atMs, taskStartMs: q.run.startMs})
+	c := d.registerCall(q.run.task, sentCall{
+		run:         waiter,
+		node:        q.node,
+		sentMs:      q.atMs,
+		taskStartMs: q.run.startMs,
+	})
 	q.run.recordSend(q.node, c.DueMs)
 	c.Last = q.run.unreleasedCalls == 0
 	d.reportSend(q)
@@ -127,7 +132,13 @@ func (d *Driver) registerCall(t *trace.Task, call sentCall) Call {
 			d.profile.Send(dueMs)
 		}
 	}
-	return Call{Row: d.inFlight.add(call), Task: t, Node: node, DueMs: d.startPolicy.arrivalMs(dueMs, d.nowMs), ReadyMs: dueMs}
+	return Call{
+		Row:     d.inFlight.add(call),
+		Task:    t,
+		Node:    node,
+		DueMs:   d.startPolicy.arrivalMs(dueMs, d.nowMs),
+		ReadyMs: dueMs,
+	}
 }
 
 // finishIfDone is called after each change of a task run at atMs. It shortens the task's next pause if an idle cap

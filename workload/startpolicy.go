@@ -52,7 +52,8 @@ func (tt *timetable) toRunMs(recordedMs float64) float64 {
 
 func (tt *timetable) setNext(t *trace.Task) error {
 	if !(t.ReleaseMs >= tt.releaseMs && isFinite(t.ReleaseMs)) {
-		return usererr.New("tasks must come in order of time, but task %q is released at %v ms and not at a finite time from %v ms on",
+		return usererr.New(
+			"tasks must come in order of time, but task %q is released at %v ms and not at a finite time from %v ms on",
 			t.ID, t.ReleaseMs, tt.releaseMs)
 	}
 
@@ -120,7 +121,8 @@ func (s *slotPool) predictStartMs(_ *trace.Task, offset int) float64 {
 
 // takesUnused reports whether an unused slot opens no later than a used one becomes free.
 func (s *slotPool) takesUnused() bool {
-	return s.numUnused > 0 && (len(s.freeMs) == 0 || s.nextUnusedMs() <= s.freeMs[0].atMs)
+	return s.numUnused > 0 &&
+		(len(s.freeMs) == 0 || s.nextUnusedMs() <= s.freeMs[0].atMs)
 }
 
 // nextUnusedMs returns when the next unused slot opens.

@@ -46,7 +46,8 @@ func (s Settings) checkUsers(problems *setting.Problems) {
 	if s.Rate != nil {
 		problems.Add(invalid.Setting("rate", *s.Rate, conflictWith("users", reason)))
 	} else if process := s.DrawnArrivals(); process != nil {
-		conflict := usererr.Conflict(s.sampledArrivalsKey(), usererr.Sibling("users")).Because("both set when requests arrive").
+		conflict := usererr.Conflict(s.sampledArrivalsKey(), usererr.Sibling("users")).
+			Because("both set when requests arrive").
 			Remedy("Remove one of them.")
 		problems.Add(invalid.Setting("process", process.Process, conflict))
 	}
@@ -140,7 +141,11 @@ func (s *Settings) fillSchedule(timelines *cappedTimelines, w *metrics.Window) e
 		w.Seconds = cmp.Or(w.Seconds, new(min(max(minWindowS, callsS), maxWindowS)))
 		s.Profile.DurationS = new(*warmUpS + *w.Seconds)
 	case *warmUpS >= *durationS:
-		tooShort := usererr.Invalid(usererr.This, usererr.Words("%v s", *durationS), fmt.Sprintf("longer than the warm-up of %v s", *warmUpS)).
+		tooShort := usererr.Invalid(
+			usererr.This,
+			usererr.Words("%v s", *durationS),
+			fmt.Sprintf("longer than the warm-up of %v s", *warmUpS),
+		).
 			Remedy("Raise it, or shorten %s.", usererr.Key("metrics.warm_up.seconds"))
 		return invalid.Setting("arrival.profile.duration_s", *durationS, tooShort)
 	default:
@@ -193,7 +198,8 @@ func (m *loadMeter) checkPopulation(load *metrics.Load, summary *metrics.Summary
 	}
 
 	if timelines.maxPauseMs == 0 && timelines.totalCalls > 0 {
-		summary.Findings.Add("no_pauses", "The trace has no think times, so each user sends the next request as soon as one ends, %s.",
+		summary.Findings.Add("no_pauses",
+			"The trace has no think times, so each user sends the next request as soon as one ends, %s.",
 			advice.On("", "as with --concurrency: to simulate people, use a trace with think times"))
 	}
 	summary.Findings.Join(m.checkLockStep(summary)...)
@@ -209,9 +215,11 @@ func (m *loadMeter) checkPopulation(load *metrics.Load, summary *metrics.Summary
 		findings.Add("load_not_reached", "The run ended before the %s had been measured in their steady state: %s.",
 			human.Plural(p.Users, "user"), m.advise(m.fillAdvice(p.Users)))
 	case *load.WarmUpS < roundedSeconds(neededMs):
-		findings.Add("not_steady", "The warm-up of %s is shorter than the %s that this traffic needs to fill queues and caches, so an overloaded fleet may seem to meet the SLO: %s.",
+		findings.Add("not_steady",
+			"The warm-up of %s is shorter than the %s that this traffic needs to fill queues and caches, so an overloaded fleet may seem to meet the SLO: %s.",
 			human.Duration(*load.WarmUpS*1000), human.Duration(neededMs),
-			advice.On("metrics.warm_up.seconds", "allow that warm-up, as a --duration of %s does", human.Duration(neededMs/maxWarmUpFraction)))
+			advice.On("metrics.warm_up.seconds", "allow that warm-up, as a --duration of %s does",
+				human.Duration(neededMs/maxWarmUpFraction)))
 	default:
 		return timelines.correctForMix(load, summary.Tasks)
 	}

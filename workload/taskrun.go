@@ -72,7 +72,7 @@ type queuedCall struct {
 }
 
 func (d *queuedCall) before(o *queuedCall) bool {
-	return d.atMs < o.atMs || d.atMs == o.atMs && d.winsTie(o)
+	return d.atMs < o.atMs || (d.atMs == o.atMs && d.winsTie(o))
 }
 
 // winsTie orders two calls that are due at the same time, so that every run releases them alike.
@@ -126,7 +126,9 @@ func isSingleCall(t *trace.Task) bool {
 }
 
 // newTaskRun returns the initial state of a task that starts at startMs.
-func newTaskRun(t *trace.Task, position int64, startMs, speedup float64, queue *callHeap, runsTool func(*trace.Node) bool) *taskRun {
+func newTaskRun(
+	t *trace.Task, position int64, startMs, speedup float64, queue *callHeap, runsTool func(*trace.Node) bool,
+) *taskRun {
 	run := &taskRun{
 		task: t, position: position, speedup: speedup, queue: queue, runsTool: runsTool,
 		nodes: make([]nodeState, len(t.Nodes)), unreleasedCalls: t.Calls(), endMs: startMs,
@@ -136,7 +138,11 @@ func newTaskRun(t *trace.Task, position int64, startMs, speedup float64, queue *
 		if run.runsInLoop(n) {
 			run.unreleasedNodes++
 		}
-		run.nodes[i] = nodeState{readyMs: startMs + n.NotBeforeMs/speedup, pendingEdges: len(n.After), firstOutEdge: none}
+		run.nodes[i] = nodeState{
+			readyMs:      startMs + n.NotBeforeMs/speedup,
+			pendingEdges: len(n.After),
+			firstOutEdge: none,
+		}
 	}
 	return run
 }
@@ -144,7 +150,7 @@ func newTaskRun(t *trace.Task, position int64, startMs, speedup float64, queue *
 // runsInLoop reports whether the driver hands a node to the loop. That loop is the event loop that owns the driver. Any
 // other node simply ends after its known duration.
 func (p *taskRun) runsInLoop(n *trace.Node) bool {
-	return n.Kind == trace.LLM || p.runsTool != nil && p.runsTool(n)
+	return n.Kind == trace.LLM || (p.runsTool != nil && p.runsTool(n))
 }
 
 // start schedules the root nodes.
@@ -165,7 +171,11 @@ func (p *taskRun) startRecorded(tt *timetable) {
 		switch n := &p.task.Nodes[i]; {
 		case n.Kind != trace.LLM:
 		case len(n.After) > 0:
-			p.enqueueCall(queuedCall{atMs: max(startMs, tt.toRunMs(n.Details.Recorded.StartMs)), line: n.Line, node: int32(i)})
+			p.enqueueCall(queuedCall{
+				atMs: max(startMs, tt.toRunMs(n.Details.Recorded.StartMs)),
+				line: n.Line,
+				node: int32(i),
+			})
 		default:
 			p.enqueueCall(queuedCall{atMs: p.nodes[i].readyMs, line: n.Line, node: int32(i)})
 		}

@@ -108,6 +108,7 @@ func (d *Driver) Unloaded(alone Makespans) func(task string) float64 {
 		t.ID = task
 		p.thinkSpread.varyTask(t)
 		// Add by how much the sampled think times make this copy longer than its original.
-		return alone.Of(task) + newCappedTimeline(t, p.thinkSpread.capMs).durationMs - p.population.timelines.byTask[i].durationMs
+		return alone.Of(task) + newCappedTimeline(t, p.thinkSpread.capMs).durationMs -
+			p.population.timelines.byTask[i].durationMs
 	}
 }

@@ -24,11 +24,12 @@ import (
 )
 
 var (
-	program            = flag.String("reprise", filepath.Join("bin", "reprise"), "the program")
-	parallel           = flag.Int("parallel", 2, "servers at a time")
-	maxPerPublisher    = flag.Int("each", 0, "published: the most servers of a publisher; 0: all")
-	csvPath            = flag.String("write", "", "published: write the figures to `FILE`, as for accuracy/fitted.csv")
-	keepDir            = flag.String("keep", "", "keep the files in `DIR`; planted does not measure a server again whose fit is there")
+	program         = flag.String("reprise", filepath.Join("bin", "reprise"), "the program")
+	parallel        = flag.Int("parallel", 2, "servers at a time")
+	maxPerPublisher = flag.Int("each", 0, "published: the most servers of a publisher; 0: all")
+	csvPath         = flag.String("write", "", "published: write the figures to `FILE`, as for accuracy/fitted.csv")
+	keepDir         = flag.String("keep", "",
+		"keep the files in `DIR`; planted does not measure a server again whose fit is there")
 	questionsPerServer = flag.Int("questions", 2, "planted: questions for each server, at most 4")
 	seed               = flag.Uint64("seed", 1, "planted: the seed of the errors")
 )
@@ -104,7 +105,9 @@ type weightedError struct{ err, weight float64 }
 
 // errorQuantile returns a quantile of the absolute errors in percent.
 func errorQuantile(samples []weightedError, q float64) float64 {
-	samples = slices.SortedFunc(slices.Values(samples), func(a, b weightedError) int { return cmp.Compare(math.Abs(a.err), math.Abs(b.err)) })
+	samples = slices.SortedFunc(slices.Values(samples), func(a, b weightedError) int {
+		return cmp.Compare(math.Abs(a.err), math.Abs(b.err))
+	})
 	total, below := 0.0, 0.0
 	for _, sample := range samples {
 		total += sample.weight

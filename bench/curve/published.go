@@ -29,7 +29,12 @@ type question struct {
 	maxErrorPercent float64
 }
 
-var questions = []question{{"TPOT between the loads", 3}, {"TTFT between the loads", 22}, {"capacity", 8}, {"TPOT at other lengths", 4.5}}
+var questions = []question{
+	{"TPOT between the loads", 3},
+	{"TTFT between the loads", 22},
+	{"capacity", 8},
+	{"TPOT at other lengths", 4.5},
+}
 
 // maxRejectedPercent is the percentage of the servers whose fit may be rejected. fit rejects an extreme factor, since
 // it cannot tell a server that is so far off from a wrong configuration.
@@ -54,7 +59,8 @@ func checkPublished(dir string) (met bool) {
 			fmt.Printf("%s, %s: left out: %.200v\n", l.publisher, l.server, err)
 			return
 		}
-		fmt.Printf("%s, %s: %.2f; refused: %.200v\n", l.publisher, l.server, results[i].errors, fmt.Sprint(results[i].fitErr))
+		fmt.Printf("%s, %s: %.2f; refused: %.200v\n",
+			l.publisher, l.server, results[i].errors, fmt.Sprint(results[i].fitErr))
 	})
 
 	met = true
@@ -78,12 +84,15 @@ func checkPublished(dir string) (met bool) {
 		}
 
 		median, p90 := errorQuantile(errors, 0.5), errorQuantile(errors, 0.9)
-		fmt.Printf("%-24s median %4.1f %% (goal %v), P90 %3.0f %%; %d sweeps of %d publishers\n", question.name, median, question.maxErrorPercent, p90, numSweeps, len(byPublisher))
+		fmt.Printf("%-24s median %4.1f %% (goal %v), P90 %3.0f %%; %d sweeps of %d publishers\n",
+			question.name, median, question.maxErrorPercent, p90, numSweeps, len(byPublisher))
 		table += fmt.Sprintf("%s,%.1f,%.0f,%d,%d\n", question.name, median, p90, numSweeps, len(byPublisher))
 		met = met && median <= question.maxErrorPercent
 	}
 
-	numRejected := len(slices.DeleteFunc(results, func(r *sweepScore) bool { return r == nil || r.fitErr == nil }))
+	numRejected := len(slices.DeleteFunc(results, func(r *sweepScore) bool {
+		return r == nil || r.fitErr == nil
+	}))
 	fmt.Printf("refused fits: %d of %d (goal %d %%)\n", numRejected, len(sweeps), maxRejectedPercent)
 	if *csvPath != "" {
 		exitOnError(os.WriteFile(*csvPath, []byte(table), 0o666))
@@ -121,7 +130,8 @@ func (s loadSweep) score(dir string) (*sweepScore, error) {
 	spread := fmt.Sprint("trace.spread=", heavy.spread/math.Sqrt(3))
 
 	result, fitFlag := &sweepScore{}, "--fitted=fit.json"
-	_, result.fitErr = runReprise(dir, append([]string{"fit", lightFile, heavyFile, "--set=" + spread, "--out=fit.json"}, heavy.flags()...)...)
+	_, result.fitErr = runReprise(dir,
+		append([]string{"fit", lightFile, heavyFile, "--set=" + spread, "--out=fit.json"}, heavy.flags()...)...)
 	if result.fitErr != nil {
 		settings := append([]string{spread}, heavy.settings...)
 		factor, found := rejectedFitFactor(settings, filepath.Join(dir, lightFile), filepath.Join(dir, heavyFile))
@@ -158,10 +168,13 @@ func (s loadSweep) score(dir string) (*sweepScore, error) {
 	}
 
 	// Compare the capacities at each TPOT target that lies within the measured range.
-	slowest := slices.MaxFunc(measured, func(a, b [2]float64) int { return cmp.Compare(a[tpot], b[tpot]) })
+	slowest := slices.MaxFunc(measured, func(a, b [2]float64) int {
+		return cmp.Compare(a[tpot], b[tpot])
+	})
 	for _, targetMs := range []float64{5, 7, 10, 15, 20, 25, 30, 40, 50, 60, 80, 100} {
 		if light.latencyMs[tpot] < targetMs && targetMs < slowest[tpot] {
-			result.errors[2] = append(result.errors[2], s.capacity(predicted, targetMs)/s.capacity(measured, targetMs)-1)
+			result.errors[2] = append(result.errors[2],
+				s.capacity(predicted, targetMs)/s.capacity(measured, targetMs)-1)
 		}
 	}
 	return result, nil
@@ -177,8 +190,14 @@ func (l *publishedLoad) flags() (flags []string) {
 // writeSummary writes the load as vllm bench serve would, and returns the file's name.
 func (l *publishedLoad) writeSummary(dir, name string) string {
 	n := float64(l.numRequests)
-	result := map[string]any{"completed": n, "total_input_tokens": math.Round(n * l.meanInput), "total_output_tokens": math.Round(n * l.meanOutput),
-		"max_concurrency": l.clients, "request_rate": l.rate, "dataset_name": "custom"} // the settings say whether tokens are random
+	result := map[string]any{
+		"completed":           n,
+		"total_input_tokens":  math.Round(n * l.meanInput),
+		"total_output_tokens": math.Round(n * l.meanOutput),
+		"max_concurrency":     l.clients,
+		"request_rate":        l.rate,
+		"dataset_name":        "custom",
+	} // the settings say whether tokens are random
 	for metric, ms := range l.latencyMs {
 		if ms > 0 {
 			result[l.statistics[metric]+"_"+metricNames[metric]+"_ms"] = ms
@@ -191,7 +210,9 @@ func (l *publishedLoad) writeSummary(dir, name string) string {
 // simulate returns the TPOT and TTFT of a load. Those of an open loop are means over several seeds of its arrivals.
 func (l *publishedLoad) simulate(dir string, flags []string) (ms [2]float64, err error) {
 	random := rand.New(rand.NewPCG(1, 1))
-	length := func(mean float64) float64 { return max(2, math.Round(mean*(1+l.spread*(2*random.Float64()-1)))) }
+	length := func(mean float64) float64 {
+		return max(2, math.Round(mean*(1+l.spread*(2*random.Float64()-1))))
+	}
 	var text strings.Builder
 	text.WriteString("timestamp_s,input_tokens,output_tokens\n")
 	for range l.numRequests {
@@ -208,12 +229,16 @@ func (l *publishedLoad) simulate(dir string, flags []string) (ms [2]float64, err
 	}
 
 	for seed := range numSeeds {
-		out, err := runReprise(dir, append([]string{"simulate", "load.csv", "--rows=plain", fmt.Sprint("--seed=", seed), "--json", "-q"}, flags...)...)
+		out, err := runReprise(dir,
+			append([]string{"simulate", "load.csv", "--rows=plain", fmt.Sprint("--seed=", seed), "--json", "-q"},
+				flags...)...)
 		if err != nil {
 			return ms, err
 		}
 		for metric := range ms {
-			ms[metric] += gjson.GetBytes(out, cmp.Or(l.statistics[metric], "mean")+"_"+metricNames[metric]+"_ms").Float() / float64(numSeeds)
+			ms[metric] += gjson.GetBytes(out,
+				cmp.Or(l.statistics[metric], "mean")+"_"+metricNames[metric]+"_ms").
+				Float() / float64(numSeeds)
 		}
 	}
 	return ms, nil
@@ -242,6 +267,10 @@ func (s loadSweep) capacity(times [][2]float64, targetMs float64) float64 {
 	}
 	tpotLogBelow, rateLogBelow := point(above - 1)
 	tpotLogAbove, rateLogAbove := point(above)
-	rateLog := rateLogBelow + (rateLogAbove-rateLogBelow)*(math.Log(targetMs)-tpotLogBelow)/max(tpotLogAbove-tpotLogBelow, 1e-3)
-	return math.Exp(min(max(rateLog, min(rateLogBelow, rateLogAbove)-maxLogOvershoot), max(rateLogBelow, rateLogAbove)+maxLogOvershoot))
+	rateLog := rateLogBelow +
+		(rateLogAbove-rateLogBelow)*(math.Log(targetMs)-tpotLogBelow)/max(tpotLogAbove-tpotLogBelow, 1e-3)
+	return math.Exp(min(
+		max(rateLog, min(rateLogBelow, rateLogAbove)-maxLogOvershoot),
+		max(rateLogBelow, rateLogAbove)+maxLogOvershoot,
+	))
 }

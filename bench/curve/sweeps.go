@@ -49,13 +49,25 @@ const maxClients, maxRequests = 256, 640
 // loadOf returns the load of a run on one plain instance, or nil.
 func loadOf(c *accuracy.Case) *publishedLoad {
 	set, err := c.Settings()
-	isPlain := c.Mode == "agg" && c.DP <= 1 && c.PP <= 1 && c.Run == "" && c.Feature == "" && cmp.Or(c.Extra["num_workers"], c.Extra["replicas"], "1") == "1"
-	if err != nil || !isPlain || c.Trust == "C" || c.Doubt != "" || c.Concurrency > maxClients || c.Input == 0 {
+	isPlain := c.Mode == "agg" &&
+		c.DP <= 1 &&
+		c.PP <= 1 &&
+		c.Run == "" &&
+		c.Feature == "" &&
+		cmp.Or(c.Extra["num_workers"], c.Extra["replicas"], "1") == "1"
+	if err != nil || !isPlain || c.Trust == "C" || c.Doubt != "" ||
+		c.Concurrency > maxClients || c.Input == 0 {
 		return nil
 	}
 
-	load := &publishedLoad{publisher: c.Origin(), meanInput: float64(c.Input), meanOutput: float64(c.Output), numRequests: c.Requests}
-	load.server = fmt.Sprint(c.Hardware, " ", c.Model, " ", c.Engine, c.Version, " ", c.Weights, " ", c.Cache, " TP", c.TP, " EP", c.ExpertEP)
+	load := &publishedLoad{
+		publisher:   c.Origin(),
+		meanInput:   float64(c.Input),
+		meanOutput:  float64(c.Output),
+		numRequests: c.Requests,
+	}
+	load.server = fmt.Sprint(c.Hardware, " ", c.Model, " ", c.Engine, c.Version,
+		" ", c.Weights, " ", c.Cache, " TP", c.TP, " EP", c.ExpertEP)
 	load.settings = slices.DeleteFunc(set, func(s string) bool { return strings.HasPrefix(s, "arrival.") })
 	if mean, err := strconv.ParseFloat(c.Extra["mean_osl"], 64); err == nil {
 		load.meanOutput = mean
@@ -71,7 +83,9 @@ func loadOf(c *accuracy.Case) *publishedLoad {
 
 	switch c.Arrival {
 	case "closed-loop":
-		load.clients, load.numRequests = c.Concurrency, min(cmp.Or(c.Requests, maxRequests), 10*c.Concurrency)
+		load.clients, load.numRequests =
+			c.Concurrency,
+			min(cmp.Or(c.Requests, maxRequests), 10*c.Concurrency)
 	case "poisson":
 		load.rate, _ = strconv.ParseFloat(c.Rate, 64) // 0 if it is not published
 	}
@@ -80,12 +94,14 @@ func loadOf(c *accuracy.Case) *publishedLoad {
 	// Later names win. The median gap between tokens is no TPOT, since it leaves out the passes with prompts.
 	for _, name := range []string{"itl mean", "tpot mean", "tpot median", "ttft mean", "ttft median"} {
 		index := slices.IndexFunc(c.Values, func(v accuracy.Value) bool { return v.Name() == name })
-		if index < 0 || c.Values[index].Metric == "ttft" && c.FirstDoubt != "" {
+		if index < 0 || (c.Values[index].Metric == "ttft" && c.FirstDoubt != "") {
 			continue
 		}
 		v := c.Values[index]
 		metric := max(tpot, slices.Index(metricNames[:], v.Metric))
-		load.latencyMs[metric], load.statistics[metric] = v.Value*cmp.Or(map[string]float64{"s": 1000}[v.Unit], 1), v.Stat
+		load.latencyMs[metric], load.statistics[metric] =
+			v.Value*cmp.Or(map[string]float64{"s": 1000}[v.Unit], 1),
+			v.Stat
 	}
 
 	hasArrivals := load.clients != 0 || load.rate != 0
@@ -111,8 +127,21 @@ func benchmarkLoads(path string) (loads []*publishedLoad) {
 			continue
 		}
 
-		l := &publishedLoad{publisher: "vllm-bench", server: r.Text("server"), meanInput: r.Number("isl"), meanOutput: r.Number("osl"), clients: r.Int("clients"), rate: r.Number("rate")}
-		l.settings = []string{"latency.gpu=" + s[0], "latency.model_name=" + s[1], "latency.weights=" + s[2], "engine.tensor_parallel_size=" + s[3], "latency.engine=vllm-0.8"}
+		l := &publishedLoad{
+			publisher:  "vllm-bench",
+			server:     r.Text("server"),
+			meanInput:  r.Number("isl"),
+			meanOutput: r.Number("osl"),
+			clients:    r.Int("clients"),
+			rate:       r.Number("rate"),
+		}
+		l.settings = []string{
+			"latency.gpu=" + s[0],
+			"latency.model_name=" + s[1],
+			"latency.weights=" + s[2],
+			"engine.tensor_parallel_size=" + s[3],
+			"latency.engine=vllm-0.8",
+		}
 
 		// Each row is a request. Consecutive rows with the same server, lengths and clients belong to one load.
 		if n := len(loads); n > 0 && loads[n-1].server == l.server &&
@@ -122,13 +151,19 @@ func benchmarkLoads(path string) (loads []*publishedLoad) {
 			loads = append(loads, l)
 		}
 		promptTokens[l] += r.Number("input")
-		times[l] = [2][]float64{append(times[l][tpot], r.Number("tpot_ms")), append(times[l][ttft], r.Number("ttft_ms"))}
+		times[l] = [2][]float64{
+			append(times[l][tpot], r.Number("tpot_ms")),
+			append(times[l][ttft], r.Number("ttft_ms")),
+		}
 	}
 
 	for l, latencies := range times {
 		l.numRequests = len(latencies[tpot])
 		l.meanInput = promptTokens[l] / float64(l.numRequests) // a tenth below the nominal length
-		l.latencyMs, l.statistics = [2]float64{fit.Median(latencies[tpot]), fit.Median(latencies[ttft])}, [2]string{"median", "median"}
+		l.latencyMs, l.statistics = [2]float64{
+			fit.Median(latencies[tpot]),
+			fit.Median(latencies[ttft]),
+		}, [2]string{"median", "median"}
 	}
 	return loads
 }
@@ -139,13 +174,16 @@ type loadSweep struct{ loads, otherLengths []*publishedLoad }
 // readSweeps returns the sweep with the shortest prompts of each server that has three loads or more. A hash of their
 // names chooses among the servers of a publisher.
 func readSweeps() (sweeps []loadSweep) {
-	tables, benchmarks := externaldata.Folder(externaldata.MeasurementsVariable), externaldata.Folder(externaldata.BenchmarksVariable)
+	tables, benchmarks :=
+		externaldata.Folder(externaldata.MeasurementsVariable),
+		externaldata.Folder(externaldata.BenchmarksVariable)
 	if tables == "" || benchmarks == "" {
 		log.Fatalf("want folders in %s and %s", externaldata.MeasurementsVariable, externaldata.BenchmarksVariable)
 	}
 
 	loads := benchmarkLoads(filepath.Join(benchmarks, "bench-requests.csv.gz"))
-	paths := append(must(filepath.Glob(filepath.Join(tables, "*.csv"))), must(filepath.Glob(filepath.Join(tables, "more", "*.csv")))...)
+	paths := append(must(filepath.Glob(filepath.Join(tables, "*.csv"))),
+		must(filepath.Glob(filepath.Join(tables, "more", "*.csv")))...)
 	for _, c := range must(accuracy.ReadFiles(paths)) {
 		if l := loadOf(c); l != nil {
 			loads = append(loads, l)
@@ -163,7 +201,8 @@ func readSweeps() (sweeps []loadSweep) {
 	countByPublisher := map[string]int{}
 	for _, name := range slices.SortedFunc(maps.Keys(loadsByServer), byHash) {
 		publisher := loadsByServer[name][0].publisher
-		if s := sweepOf(loadsByServer[name]); s.loads != nil && (*maxPerPublisher == 0 || countByPublisher[publisher] < *maxPerPublisher) {
+		if s := sweepOf(loadsByServer[name]); s.loads != nil &&
+			(*maxPerPublisher == 0 || countByPublisher[publisher] < *maxPerPublisher) {
 			sweeps = append(sweeps, s)
 			countByPublisher[publisher]++
 		}
@@ -194,7 +233,8 @@ func sweepOf(loads []*publishedLoad) (s loadSweep) {
 		// Add an evenly spaced sample of the loads with other lengths.
 		rest := slices.DeleteFunc(loads, func(l *publishedLoad) bool { return l.lengths() == first.lengths() })
 		for i := range min(maxOthers, len(rest)) {
-			s.otherLengths = append(s.otherLengths, rest[(2*i+1)*len(rest)/(2*min(maxOthers, len(rest)))])
+			s.otherLengths = append(s.otherLengths,
+				rest[(2*i+1)*len(rest)/(2*min(maxOthers, len(rest)))])
 		}
 		return s
 	}

@@ -83,7 +83,8 @@ func (q question) checkRate(seed int) (text string, holds bool) {
 	}
 
 	attained := q.runLonger(seed, longestMs, "--rate", rate.Raw).Get(summarykey.Attainment).Num
-	return fmt.Sprintf("%v requests/s attain %.1f %%", rate.Num, 100*attained), attained >= q.attainmentGoal-attainmentTolerance
+	return fmt.Sprintf("%v requests/s attain %.1f %%", rate.Num, 100*attained),
+		attained >= q.attainmentGoal-attainmentTolerance
 }
 
 func (q question) checkClosedLoop(seed int) (text string, holds bool) {
@@ -91,17 +92,23 @@ func (q question) checkClosedLoop(seed int) (text string, holds bool) {
 	shortThroughput := short.Get(summarykey.OutputThroughput).Num
 	longThroughput := q.runLonger(seed, short.Get(summarykey.DurationMs).Num).Get(summarykey.OutputThroughput).Num
 	relErr := shortThroughput/longThroughput - 1
-	return fmt.Sprintf("%.0f tok/s for %.0f (%+.1f %%)", shortThroughput, longThroughput, 100*relErr), math.Abs(relErr) <= throughputTolerance
+	return fmt.Sprintf("%.0f tok/s for %.0f (%+.1f %%)",
+		shortThroughput, longThroughput, 100*relErr), math.Abs(relErr) <= throughputTolerance
 }
 
 // runLonger returns the row of the run that checks an answer from a run of some duration.
 func (q question) runLonger(seed int, durationMs float64, flags ...string) gjson.Result {
-	return q.runSweep(seed+seedOffset, append(flags, "--set", fmt.Sprintf("metrics.window_s=%.0f", durationFactor*durationMs/1000))...).Get("rows.0")
+	return q.runSweep(seed+seedOffset,
+		append(flags, "--set", fmt.Sprintf("metrics.window_s=%.0f", durationFactor*durationMs/1000))...).Get("rows.0")
 }
 
 // runSweep returns the result of a sweep. Unlike simulate, that makes no second run for the error ranges.
 func (q question) runSweep(seed int, flags ...string) gjson.Result {
-	cmd := exec.Command(*program, slices.Concat([]string{"sweep", "--json", "--quiet", "--vary", fmt.Sprint("seed=", seed)}, q.flags, flags)...)
+	cmd := exec.Command(*program, slices.Concat(
+		[]string{"sweep", "--json", "--quiet", "--vary", fmt.Sprint("seed=", seed)},
+		q.flags,
+		flags,
+	)...)
 	var messages strings.Builder
 	cmd.Stderr = &messages
 	printed, err := cmd.Output()

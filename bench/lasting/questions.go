@@ -23,19 +23,26 @@ var fleets = []string{
 	"--model qwen3-30b-a3b --gpu a100-sxm-80 --set engine.dp_size=4 --set engine.backend=sglang",
 }
 
-func pick[T any](random *rand.Rand, values ...T) T { return values[random.IntN(len(values))] }
+func pick[T any](random *rand.Rand, values ...T) T {
+	return values[random.IntN(len(values))]
+}
 
 // sampleQuestion returns a question. Three of five ask for a rate.
 func sampleQuestion(seed uint64, number int) (q question) {
 	random := rand.New(rand.NewPCG(seed, uint64(number)))
 	flags := fmt.Sprintf("%s --input %d --output %d --cached %v --set trace.spread=%v", fleets[number%len(fleets)],
-		pick(random, 2000, 4000, 8000), pick(random, 300, 750, 2000), pick(random, 0, 0, 0, 0.5), pick(random, 0.5, 1, 1))
+		pick(random, 2000, 4000, 8000),
+		pick(random, 300, 750, 2000),
+		pick(random, 0, 0, 0, 0.5),
+		pick(random, 0.5, 1, 1))
 
 	if number%5 < 3 {
 		q.attainmentGoal = pick(random, 0.9, 0.95, 0.99)
-		flags += fmt.Sprintf(" --arrival poisson --slo ttft<=%ds,tpot<=%dms --attain %v", pick(random, 15, 60, 60, 300), pick(random, 100, 200, 1000), q.attainmentGoal)
+		flags += fmt.Sprintf(" --arrival poisson --slo ttft<=%ds,tpot<=%dms --attain %v",
+			pick(random, 15, 60, 60, 300), pick(random, 100, 200, 1000), q.attainmentGoal)
 	} else {
-		flags += fmt.Sprintf(" %s %d", pick(random, "--concurrency", "--concurrency", "--users"), pick(random, 32, 128, 256, 512))
+		flags += fmt.Sprintf(" %s %d",
+			pick(random, "--concurrency", "--concurrency", "--users"), pick(random, 32, 128, 256, 512))
 	}
 
 	q.flags = strings.Fields(flags)

@@ -92,7 +92,8 @@ func (l clientLoad) run(binary, out string) (runResult, error) {
 	}
 	defer stop()
 
-	run := exec.Command(binary, "replay", path, "--target", url, "--json", "-q", "--scrape", "0", "--out", filepath.Join(out, "live"), "--overwrite")
+	run := exec.Command(binary, "replay", path, "--target", url, "--json", "-q",
+		"--scrape", "0", "--out", filepath.Join(out, "live"), "--overwrite")
 	run.Stderr = os.Stderr
 	began := time.Now()
 	text, err := run.Output()
@@ -101,7 +102,11 @@ func (l clientLoad) run(binary, out string) (runResult, error) {
 
 // writeTrace writes the trace: every task arrives at 0.
 func (l clientLoad) writeTrace(path string) error {
-	w, err := trace.Create(path, trace.Header{Depth: trace.Tokens, IDs: trace.IDsGlobal, Model: "tiny"})
+	w, err := trace.Create(path, trace.Header{
+		Depth: trace.Tokens,
+		IDs:   trace.IDsGlobal,
+		Model: "tiny",
+	})
 	if err != nil {
 		return err
 	}
@@ -127,15 +132,27 @@ func (l clientLoad) newTask(i int, waits *arrival.Rand) *trace.Task {
 
 	// Node 2k is a tool and node 2k+1 is a call. Each node waits for the one before it.
 	for k := range l.callsPerTask {
-		tool := trace.Node{ID: fmt.Sprintf("t%d/tool%d", i, k), Kind: trace.Tool, Name: "wait", Extends: -1,
-			DurationMs: float64(l.meanToolTime.Milliseconds()) * (0.5 + waits.Float64())}
+		tool := trace.Node{
+			ID:         fmt.Sprintf("t%d/tool%d", i, k),
+			Kind:       trace.Tool,
+			Name:       "wait",
+			Extends:    -1,
+			DurationMs: float64(l.meanToolTime.Milliseconds()) * (0.5 + waits.Float64()),
+		}
 		if k > 0 {
 			tool.After = []trace.Edge{{From: int32(2*k - 1)}}
 		}
-		call := trace.Node{ID: fmt.Sprintf("t%d/%d", i, k), Kind: trace.LLM, Extends: -1, Turn: int32(k),
-			After:       []trace.Edge{{From: int32(2 * k)}},
-			InputTokens: int32(l.promptTokens), Input: token.IDs(ids(l.promptTokens, k)),
-			OutputTokens: int32(l.outputTokens), Output: token.IDs(ids(l.outputTokens, 3*k))}
+		call := trace.Node{
+			ID:           fmt.Sprintf("t%d/%d", i, k),
+			Kind:         trace.LLM,
+			Extends:      -1,
+			Turn:         int32(k),
+			After:        []trace.Edge{{From: int32(2 * k)}},
+			InputTokens:  int32(l.promptTokens),
+			Input:        token.IDs(ids(l.promptTokens, k)),
+			OutputTokens: int32(l.outputTokens),
+			Output:       token.IDs(ids(l.outputTokens, 3*k)),
+		}
 		t.Nodes = append(t.Nodes, tool, call)
 	}
 	return t
@@ -166,13 +183,18 @@ func (l clientLoad) report(full, short runResult) error {
 	lag := result.Repetitions[0].Lag
 	calls := float64(l.numTasks * l.callsPerTask)
 	chunks := calls * float64(l.outputTokens)
-	fmt.Printf("%d tasks, %.0f calls, %.0f chunks in %.1f s: %.0f chunks/s\n", l.numTasks, calls, chunks, full.wall.Seconds(), chunks/full.wall.Seconds())
+	fmt.Printf("%d tasks, %.0f calls, %.0f chunks in %.1f s: %.0f chunks/s\n",
+		l.numTasks, calls, chunks, full.wall.Seconds(), chunks/full.wall.Seconds())
 	fmt.Printf("lag of sending: p50 %.2f, p90 %.2f, p99 %.2f, max %.2f ms\n", lag.P50, lag.P90, lag.P99, lag.Max)
 
 	// Both runs make the same calls, so the further chunks account for the difference in CPU time.
 	marginalChunkS := (full.cpu - short.cpu).Seconds() / (chunks - calls)
 	meanChunkS := full.cpu.Seconds() / chunks
 	fmt.Printf("client: %.1f s of CPU, %.1f %% of a core for 1,000 chunks/s: %.0f µs a chunk (%.1f %%), %.2f ms a call with all that belongs to it\n",
-		full.cpu.Seconds(), 100*1000*meanChunkS, 1e6*marginalChunkS, 100*1000*marginalChunkS, 1e3*(short.cpu.Seconds()/calls-marginalChunkS))
+		full.cpu.Seconds(),
+		100*1000*meanChunkS,
+		1e6*marginalChunkS,
+		100*1000*marginalChunkS,
+		1e3*(short.cpu.Seconds()/calls-marginalChunkS))
 	return nil
 }

@@ -73,7 +73,8 @@ func measure(calls int) error {
 
 	for _, p := range []string{*program, *before} {
 		if p != "" {
-			err = errors.Join(err, measureCommand("  trace by "+p, p, "record", "finish", path, "--out", filepath.Join(dir, "t.jsonl.zst"), "--overwrite", "-q"))
+			err = errors.Join(err, measureCommand("  trace by "+p, p, "record", "finish",
+				path, "--out", filepath.Join(dir, "t.jsonl.zst"), "--overwrite", "-q"))
 		}
 	}
 	return err
@@ -87,7 +88,11 @@ func measureCommand(label, name string, args ...string) error {
 		return err
 	}
 	s := cmd.ProcessState
-	fmt.Printf("%s: %d MiB, %.1f s of CPU, %.1f s\n", label, s.SysUsage().(*syscall.Rusage).Maxrss>>10, (s.UserTime() + s.SystemTime()).Seconds(), time.Since(began).Seconds())
+	fmt.Printf("%s: %d MiB, %.1f s of CPU, %.1f s\n",
+		label,
+		s.SysUsage().(*syscall.Rusage).Maxrss>>10,
+		(s.UserTime() + s.SystemTime()).Seconds(),
+		time.Since(began).Seconds())
 	return nil
 }
 
@@ -109,7 +114,12 @@ func (u *fakeUpstream) RoundTrip(req *http.Request) (*http.Response, error) {
 
 func recordCalls(calls int) error {
 	upstream, random := &fakeUpstream{}, rand.New(rand.NewPCG(1, 2))
-	recorder, err := record.New(record.Options{Upstream: &url.URL{Scheme: "http", Host: "server"}, Journal: *journal, Ask: record.AskNever, Transport: upstream})
+	recorder, err := record.New(record.Options{
+		Upstream:  &url.URL{Scheme: "http", Host: "server"},
+		Journal:   *journal,
+		Ask:       record.AskNever,
+		Transport: upstream,
+	})
 	if err != nil {
 		return err
 	}
@@ -121,7 +131,8 @@ func recordCalls(calls int) error {
 		}
 		upstream.prompt[len(upstream.prompt)-1] = ']'
 		body := fmt.Appendf(nil, `{"model":"m","stream":true,"return_token_ids":true,"prompt":%s}`, upstream.prompt)
-		recorder.ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "/v1/completions", bytes.NewReader(body)))
+		recorder.ServeHTTP(httptest.NewRecorder(),
+			httptest.NewRequest(http.MethodPost, "/v1/completions", bytes.NewReader(body)))
 	}
 
 	if n := recorder.Counts(); n.WithIDs != calls || n.Lost > 0 {

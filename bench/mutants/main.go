@@ -98,8 +98,9 @@ func shuffledMutants(folder string, seed uint64) ([]mutant, error) {
 	mutants, err := mutantsBelow(folder)
 	folderHash := fnv.New64a()
 	folderHash.Write([]byte(folder))
-	rand.New(rand.NewPCG(seed, folderHash.Sum64())).Shuffle(len(mutants), func(a, b int) {
-		mutants[a], mutants[b] = mutants[b], mutants[a]
-	})
+	rand.New(rand.NewPCG(seed, folderHash.Sum64())).
+		Shuffle(len(mutants), func(a, b int) {
+			mutants[a], mutants[b] = mutants[b], mutants[a]
+		})
 	return mutants, err
 }

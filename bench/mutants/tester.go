@@ -40,8 +40,8 @@ type coverageBlock struct{ line, column, endLine, endColumn int }
 
 func (b *baselineRun) reaches(pos token.Position) bool {
 	for _, block := range b.uncoveredByFile[filepath.Base(pos.Filename)] {
-		begun := pos.Line > block.line || pos.Line == block.line && pos.Column >= block.column
-		ended := pos.Line > block.endLine || pos.Line == block.endLine && pos.Column >= block.endColumn
+		begun := pos.Line > block.line || (pos.Line == block.line && pos.Column >= block.column)
+		ended := pos.Line > block.endLine || (pos.Line == block.endLine && pos.Column >= block.endColumn)
 		if begun && !ended {
 			return false
 		}
@@ -73,7 +73,8 @@ func (t *mutantTester) testMutant(m mutant) (verdict, error) {
 	}
 
 	// A busy machine must not catch a mutant, so an endless loop is known by its CPU time.
-	err = t.testCommand(folder, 3*base.cpu+3*time.Second, 10*base.wall+2*time.Minute).Run()
+	err = t.testCommand(folder, 3*base.cpu+3*time.Second,
+		10*base.wall+2*time.Minute).Run()
 	if _, failed := errors.AsType[*exec.ExitError](err); failed {
 		return caught, nil
 	}
@@ -94,7 +95,8 @@ func (t *mutantTester) writeOverlay(m mutant) (string, error) {
 	mutated := filepath.Join(t.scratchDir, "mutant.go")
 	overlayFile := filepath.Join(t.scratchDir, "overlay.json")
 	text, err := json.Marshal(map[string]map[string]string{"Replace": {original: mutated}})
-	return "-overlay=" + overlayFile, errors.Join(err, os.WriteFile(mutated, m.apply(source), 0o644), os.WriteFile(overlayFile, text, 0o644))
+	return "-overlay=" + overlayFile, errors.Join(
+		err, os.WriteFile(mutated, m.apply(source), 0o644), os.WriteFile(overlayFile, text, 0o644))
 }
 
 // baseline runs the tests of the unchanged package once. They must pass.
@@ -137,7 +139,8 @@ func uncoveredBlocks(profile string) (map[string][]coverageBlock, error) {
 		file, rest, _ := strings.Cut(filepath.Base(line), ":")
 		var block coverageBlock
 		var statements, count int
-		_, scanErr := fmt.Sscanf(rest, "%d.%d,%d.%d %d %d", &block.line, &block.column, &block.endLine, &block.endColumn, &statements, &count)
+		_, scanErr := fmt.Sscanf(rest, "%d.%d,%d.%d %d %d",
+			&block.line, &block.column, &block.endLine, &block.endColumn, &statements, &count)
 		if scanErr == nil && count == 0 {
 			uncovered[file] = append(uncovered[file], block)
 		}
@@ -154,7 +157,16 @@ func (t *mutantTester) compileTests(folder, flag string) ([]byte, error) {
 // testCommand returns the command that runs the compiled tests, with at most 3 GiB of memory.
 func (t *mutantTester) testCommand(folder string, cpu, wall time.Duration, flags ...string) *exec.Cmd {
 	limits := fmt.Sprintf(`ulimit -t %.0f; ulimit -d 3145728; exec "$@"`, cpu.Seconds())
-	args := []string{"-c", limits, "sh", t.testBinary(), "-test.short", "-test.failfast", "-test.timeout=" + wall.String(), "-test.paniconexit0"}
+	args := []string{
+		"-c",
+		limits,
+		"sh",
+		t.testBinary(),
+		"-test.short",
+		"-test.failfast",
+		"-test.timeout=" + wall.String(),
+		"-test.paniconexit0",
+	}
 	cmd := exec.Command("sh", append(args, flags...)...)
 	cmd.Dir = folder
 	// Otherwise rapid would save the failing case among the package's files, and shrink it for long.

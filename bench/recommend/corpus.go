@@ -78,7 +78,8 @@ func checkCorpus() (ok bool) {
 			cheapest = b.cheapestCost(answer.cost)
 		}
 
-		fmt.Printf("%-18s costs %v, cheapest %v; %d calls, %d configurations, first winner refuted: %t\n", q.name, answer.cost, cheapest, answer.numCalls, len(b.space.Shapes()), answer.isRefuted)
+		fmt.Printf("%-18s costs %v, cheapest %v; %d calls, %d configurations, first winner refuted: %t\n",
+			q.name, answer.cost, cheapest, answer.numCalls, len(b.space.Shapes()), answer.isRefuted)
 		if answer.cost < answer.firstCost {
 			undercut = append(undercut, fmt.Sprintf("%s (%v, %v)", q.name, answer.firstCost, answer.cost))
 		}
@@ -96,7 +97,8 @@ func checkCorpus() (ok bool) {
 		}
 	}
 
-	fmt.Printf("\na later step undercuts the first confirmed fleet of %d questions: %s\n", len(undercut), strings.Join(undercut, ", "))
+	fmt.Printf("\na later step undercuts the first confirmed fleet of %d questions: %s\n",
+		len(undercut), strings.Join(undercut, ", "))
 	return printMerits(merits) && ok
 }
 
@@ -105,12 +107,17 @@ func checkCorpus() (ok bool) {
 func printMerits(merits []shortcutMerit) (earned bool) {
 	earned = true
 	w := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "\nshortcut\tearns its place\tsaves of all calls\tsaves at most\timproves (cost without, with)\tworsens")
+	fmt.Fprintln(w,
+		"\nshortcut\tearns its place\tsaves of all calls\tsaves at most\timproves (cost without, with)\tworsens")
 	for i, m := range merits {
 		earns := m.improves != nil || m.maxSaving >= minSavedFraction
 		earned = earned && (earns || *onlyQuestions != "")
-		fmt.Fprintf(w, "%s\t%t\t%.1f %%\t%.0f %% %s\t%s\t%s\n", search.Shortcuts[i], earns, 100-100*float64(m.callsWith)/float64(m.callsWithout),
-			100*m.maxSaving, m.maxSavingQuestion, strings.Join(m.improves, ", "), strings.Join(m.worsens, ", "))
+		fmt.Fprintf(w, "%s\t%t\t%.1f %%\t%.0f %% %s\t%s\t%s\n",
+			search.Shortcuts[i], earns, 100-100*float64(m.callsWith)/float64(m.callsWithout),
+			100*m.maxSaving,
+			m.maxSavingQuestion,
+			strings.Join(m.improves, ", "),
+			strings.Join(m.worsens, ", "))
 	}
 	w.Flush()
 	return earned
@@ -135,10 +142,16 @@ func (b *searchBench) search(without search.Shortcut) searchResult {
 	var recommendation study.Recommendation
 	var firstCost float64
 	sel := search.NewSelection(b.space, search.Effort{Large: true, Without: without})
-	sel.OnConfirmed = func(o *search.Outcome, _ *study.Confirmation) { firstCost = cmp.Or(firstCost, o.Cost()) }
+	sel.OnConfirmed = func(o *search.Outcome, _ *study.Confirmation) {
+		firstCost = cmp.Or(firstCost, o.Cost())
+	}
 	best := must(sel.Run(context.Background(), 0, &recommendation))
 
-	r := searchResult{cost: math.Inf(1), numCalls: builder.Runner.Calls(), isRefuted: recommendation.Confirmation != nil && recommendation.Confirmation.Replaced != nil}
+	r := searchResult{
+		cost:      math.Inf(1),
+		numCalls:  builder.Runner.Calls(),
+		isRefuted: recommendation.Confirmation != nil && recommendation.Confirmation.Replaced != nil,
+	}
 	r.firstCost = firstCost
 	if best != nil && !recommendation.Refuted() {
 		r.cost = best.Cost()
@@ -163,7 +176,9 @@ func (b *searchBench) cheapestCost(maxCost float64) float64 {
 		}
 	}
 
-	slices.SortStableFunc(candidates, func(a, b space.Candidate) int { return cmp.Compare(a.Cost(), b.Cost()) })
+	slices.SortStableFunc(candidates, func(a, b space.Candidate) int {
+		return cmp.Compare(a.Cost(), b.Cost())
+	})
 	for _, c := range candidates {
 		if meetsTarget(builder, c) {
 			return c.Cost()

@@ -50,9 +50,24 @@ var shorthands = map[string]string{
 func readCorpus() (list []corpusQuestion) {
 	for _, row := range must(csv.NewReader(strings.NewReader(corpusCSV)).ReadAll())[1:] {
 		number := func(column int) float64 { return must(strconv.ParseFloat(row[column], 64)) }
-		q := corpusQuestion{name: row[0], pattern: row[1], calls: number(2), rate: number(3), input: number(4), output: number(5),
-			attain: number(10), maxGPUs: int(number(11)), cheapestCost: number(13), maxAnswerCost: number(14)}
-		q.settings = []string{"latency.gpu=" + row[6], "latency.model_name=" + row[7], "sla.ttft_ms=" + row[8], "sla.tpot_ms=" + row[9]}
+		q := corpusQuestion{
+			name:          row[0],
+			pattern:       row[1],
+			calls:         number(2),
+			rate:          number(3),
+			input:         number(4),
+			output:        number(5),
+			attain:        number(10),
+			maxGPUs:       int(number(11)),
+			cheapestCost:  number(13),
+			maxAnswerCost: number(14),
+		}
+		q.settings = []string{
+			"latency.gpu=" + row[6],
+			"latency.model_name=" + row[7],
+			"sla.ttft_ms=" + row[8],
+			"sla.tpot_ms=" + row[9],
+		}
 		for word := range strings.FieldsSeq(row[12]) {
 			q.settings = append(q.settings, cmp.Or(shorthands[word], word))
 		}
@@ -90,7 +105,13 @@ func (q *corpusQuestion) writeLog(dir string) string {
 		atS += random.ExpFloat64() / rate
 		context, turnS := 0, atS
 		for range calls {
-			c := row{int(1000 * turnS), session, context + length(input), context / 16 * 16, length(q.output)}
+			c := row{
+				int(1000 * turnS),
+				session,
+				context + length(input),
+				context / 16 * 16,
+				length(q.output),
+			}
 			rows = append(rows, c)
 			context = c.prompt + c.answer
 			turnS += 10 + float64(5*random.ExpFloat64())
@@ -117,16 +138,37 @@ func (q *corpusQuestion) writeLog(dir string) string {
 // searchSpace returns the space of the question on its log.
 func (q *corpusQuestion) searchSpace(log string) *space.Space {
 	base := must(config.LoadBase(config.Sources{Trace: []string{log}, Set: q.settings}))
-	builder := &sweep.TrialBuilder{Runner: trial.NewRunner(0, nil), Target: study.Target{Attain: q.attain}, Excerpts: true}
-	scope := must(space.NewScope(must(builder, builder.Open(base, nil)), space.Constraints{Base: base, MaxGPUs: q.maxGPUs}))
+	builder := &sweep.TrialBuilder{
+		Runner:   trial.NewRunner(0, nil),
+		Target:   study.Target{Attain: q.attain},
+		Excerpts: true,
+	}
+	scope := must(space.NewScope(must(builder, builder.Open(base, nil)), space.Constraints{
+		Base:    base,
+		MaxGPUs: q.maxGPUs,
+	}))
 	return must(scope.List(context.Background(), nil))
 }
 
 // costBy returns the cost of the fleet that a program recommends without a proof.
 func (q *corpusQuestion) costBy(program, log string) float64 {
-	args := []string{"recommend", log, "--json", "--quiet", "--max-trials", "0", "--attain", fmt.Sprint(q.attain), "--max-gpus", fmt.Sprint(q.maxGPUs)}
+	args := []string{
+		"recommend",
+		log,
+		"--json",
+		"--quiet",
+		"--max-trials",
+		"0",
+		"--attain",
+		fmt.Sprint(q.attain),
+		"--max-gpus",
+		fmt.Sprint(q.maxGPUs),
+	}
 	for _, assignment := range q.settings {
 		args = append(args, "--set", assignment)
 	}
-	return cmp.Or(new(resourceUsage).run(program, args...).Get("best.gpus").Num, math.Inf(1))
+	return cmp.Or(
+		new(resourceUsage).run(program, args...).Get("best.gpus").Num,
+		math.Inf(1),
+	)
 }

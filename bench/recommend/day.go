@@ -21,7 +21,9 @@ func writeDay(dir string, calls int) string {
 	type row struct{ ms, session, prompt, cached, answer int }
 	var rows []row
 	r := rand.New(rand.NewPCG(1, 0))
-	logNormal := func(mu, sigma float64) int { return int(math.Exp(mu + float64(sigma*r.NormFloat64()))) }
+	logNormal := func(mu, sigma float64) int {
+		return int(math.Exp(mu + float64(sigma*r.NormFloat64())))
+	}
 
 	for session := 0; len(rows) < calls; session++ {
 		// A session gets a uniform start time, and is kept with a probability that follows the time of day.

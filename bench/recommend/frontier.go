@@ -15,6 +15,9 @@ func timeFrontier() {
 		return
 	}
 	var usage resourceUsage
-	answer := usage.run(*program, "recommend", *azureTrace, "--model", "deepseek-v3", "--gpu", "gb200", "--frontier", "--json", "--quiet", "--jobs", "1")
-	fmt.Printf("%-10s %s: %d points; %d trials; %v\n", name, filepath.Base(*program), answer.Get("frontier.#").Int(), answer.Get("search.trials").Int(), usage)
+	answer := usage.run(*program, "recommend", *azureTrace, "--model", "deepseek-v3",
+		"--gpu", "gb200", "--frontier", "--json", "--quiet", "--jobs", "1")
+	fmt.Printf("%-10s %s: %d points; %d trials; %v\n",
+		name, filepath.Base(*program), answer.Get("frontier.#").Int(),
+		answer.Get("search.trials").Int(), usage)
 }

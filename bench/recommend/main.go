@@ -43,11 +43,14 @@ var (
 	wekaDir        = flag.String("weka", "", "with -day: the folder of Weka's agent traces")
 	dayMode        = flag.Bool("day", false, "time searches on a day's log and for many agents")
 	thorough       = flag.Bool("thorough", false, "with -azure: also check that --thorough finds no cheaper fleet")
-	onlyQuestions  = flag.String("only", "", "with -azure, -day or -corpus: the names of some questions, separated by commas")
+	onlyQuestions  = flag.String("only", "",
+		"with -azure, -day or -corpus: the names of some questions, separated by commas")
 
 	corpusMode = flag.Bool("corpus", false, "judge the shortcuts of the search on a corpus of questions")
-	exhaustive = flag.Bool("exhaustive", false, "with -corpus: find the cheapest fleets again, by trying every candidate")
-	trialDir   = flag.String("trials", "", "with -corpus: a folder that keeps the trials; empty it when the simulator changes")
+	exhaustive = flag.Bool("exhaustive", false,
+		"with -corpus: find the cheapest fleets again, by trying every candidate")
+	trialDir = flag.String("trials", "",
+		"with -corpus: a folder that keeps the trials; empty it when the simulator changes")
 )
 
 const maxGPUs = 32
@@ -81,7 +84,8 @@ func main() {
 
 	var searchUsage, sweepUsage resourceUsage
 	answer := searchUsage.ask("recommend", "--vary", "tp=2,4,8", "--max-gpus", fmt.Sprint(maxGPUs))
-	fmt.Printf("recommend:  $%v an hour, proven: %v; %v\n", answer.Get("best.usd_per_hour"), answer.Get("search.proven"), searchUsage)
+	fmt.Printf("recommend:  $%v an hour, proven: %v; %v\n",
+		answer.Get("best.usd_per_hour"), answer.Get("search.proven"), searchUsage)
 
 	cheapest := math.Inf(1)
 	for _, tp := range []int{2, 4, 8} {
@@ -91,7 +95,8 @@ func main() {
 		}
 	}
 
-	fmt.Printf("exhaustive: $%v an hour; %v\nratio of CPU times: %.2f\n", cheapest, sweepUsage, searchUsage.cpu.Seconds()/sweepUsage.cpu.Seconds())
+	fmt.Printf("exhaustive: $%v an hour; %v\nratio of CPU times: %.2f\n",
+		cheapest, sweepUsage, searchUsage.cpu.Seconds()/sweepUsage.cpu.Seconds())
 	if cheapest != answer.Get("best.usd_per_hour").Num {
 		log.Fatal("the costs differ")
 	}
@@ -119,7 +124,8 @@ func keepsPace(name string, args []string, current resourceUsage) bool {
 	for round := 1; ; round++ {
 		gpus := before.run(*earlierProgram, args...).Get("best.gpus").Int()
 		ratio := current.cpu.Seconds() / before.cpu.Seconds()
-		fmt.Printf("%-10s %s: %d GPUs; ratio of CPU times after round %d: %.2f\n", name, filepath.Base(*earlierProgram), gpus, round, ratio)
+		fmt.Printf("%-10s %s: %d GPUs; ratio of CPU times after round %d: %.2f\n",
+			name, filepath.Base(*earlierProgram), gpus, round, ratio)
 		if ratio <= maxCPURatio || round == rounds {
 			return ratio <= maxCPURatio
 		}

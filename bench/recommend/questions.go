@@ -25,14 +25,19 @@ type timedQuestion struct {
 }
 
 var timedQuestions = []timedQuestion{
-	{"hybrid", uniformLengths(400, 600, 200), 1.5, "--model qwen3.5-27b --gpu h100-sxm --slo ttft<=1s,tpot<=40ms --attain 95%"},
+	{"hybrid", uniformLengths(400, 600, 200), 1.5,
+		"--model qwen3.5-27b --gpu h100-sxm --slo ttft<=1s,tpot<=40ms --attain 95%"},
 	{"llama", azureLengths(1445), 15, "--model llama-3.1-70b --gpu h100-sxm --slo ttft<=2s,tpot<=30ms --attain 95%"},
 	{"two-nodes", azureLengths(600), 10, "--model deepseek-v3 --gpu h100-sxm --slo ttft<=2s,tpot<=60ms --attain 95%"},
-	{"sglang", azureLengths(600), 4, "--model deepseek-v3 --gpu h200-sxm --engine sglang --slo ttft<=2s,tpot<=25ms --attain 95%"},
-	{"gb200", uniformLengths(2400, 2000, 300), 80, "--model deepseek-v3.1-nvfp4 --gpu gb200 --slo ttft<=3s,tpot<=25ms --attain 90%"},
+	{"sglang", azureLengths(600), 4,
+		"--model deepseek-v3 --gpu h200-sxm --engine sglang --slo ttft<=2s,tpot<=25ms --attain 95%"},
+	{"gb200", uniformLengths(2400, 2000, 300), 80,
+		"--model deepseek-v3.1-nvfp4 --gpu gb200 --slo ttft<=3s,tpot<=25ms --attain 90%"},
 	{"100/s", azureLengths(2867), 100, "--model qwen3-32b --gpu h100-sxm --slo ttft<=1s,tpot<=30ms --attain 95%"},
-	{"long", uniformLengths(1200, 8000, 200), 36, "--model llama-3.1-70b --gpu h100-sxm --slo ttft<=3s,tpot<=35ms --attain 95% --max-gpus 192"},
-	{"500/s", azureLengths(8000), 500, "--model qwen3-32b --gpu h100-sxm --slo ttft<=1s,tpot<=30ms --attain 95% --max-gpus 256"},
+	{"long", uniformLengths(1200, 8000, 200), 36,
+		"--model llama-3.1-70b --gpu h100-sxm --slo ttft<=3s,tpot<=35ms --attain 95% --max-gpus 192"},
+	{"500/s", azureLengths(8000), 500,
+		"--model qwen3-32b --gpu h100-sxm --slo ttft<=1s,tpot<=30ms --attain 95% --max-gpus 256"},
 }
 
 // uniformLengths samples the lengths of n calls from half to one and a half times their means.
@@ -40,7 +45,10 @@ func uniformLengths(n, input, output int) func() []callLengths {
 	return func() (calls []callLengths) {
 		r := rand.New(rand.NewPCG(2, 0))
 		for range n {
-			calls = append(calls, callLengths{fmt.Sprint(input/2 + r.IntN(input)), fmt.Sprint(output/2 + r.IntN(output))})
+			calls = append(calls, callLengths{
+				fmt.Sprint(input/2 + r.IntN(input)),
+				fmt.Sprint(output/2 + r.IntN(output)),
+			})
 		}
 		return calls
 	}
@@ -100,11 +108,16 @@ func timeQuestions() (isFast bool) {
 			continue
 		}
 
-		args := append([]string{"recommend", q.writeTrace(dir), "--json", "--quiet", "--jobs", "1"}, strings.Fields(q.flags)...)
+		args := append([]string{"recommend", q.writeTrace(dir), "--json", "--quiet", "--jobs", "1"},
+			strings.Fields(q.flags)...)
 		ask := func(more ...string) (u resourceUsage, gpus int64) {
 			answer := u.run(*program, slices.Concat(args, more)...)
 			fmt.Printf("%-10s %s: %d GPUs, replacing %d; %d trials, proven: %v; %v\n", q.name, filepath.Base(*program),
-				answer.Get("best.gpus").Int(), answer.Get("confirmation.replaced.gpus").Int(), answer.Get("search.trials").Int(), answer.Get("search.proven"), u)
+				answer.Get("best.gpus").Int(),
+				answer.Get("confirmation.replaced.gpus").Int(),
+				answer.Get("search.trials").Int(),
+				answer.Get("search.proven"),
+				u)
 			return u, answer.Get("best.gpus").Int()
 		}
 

@@ -37,7 +37,8 @@ var (
 	program     = flag.String("program", "bin/reprise", "the program to measure")
 	startTime   = time.Now()
 	client      = &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 1000}}
-	requestBody = `{"model":"m","stream":true,"messages":[{"role":"user","content":"` + strings.Repeat("word ", 4000) + `"}]}`
+	requestBody = `{"model":"m","stream":true,"messages":[{"role":"user","content":"` +
+		strings.Repeat("word ", 4000) + `"}]}`
 )
 
 func main() {
@@ -45,7 +46,8 @@ func main() {
 	server := httptest.NewServer(http.HandlerFunc(serveCompletion))
 	defer server.Close()
 
-	fmt.Println("streams: first chunk p50, later chunks p50 and p99 (ms), direct → recorded; recorder's CPU and peak memory")
+	fmt.Println(
+		"streams: first chunk p50, later chunks p50 and p99 (ms), direct → recorded; recorder's CPU and peak memory")
 	for _, n := range []int{1, 50, 1000} {
 		direct, recorded := measureStreams(server.URL, n), ""
 		cost := measureRecorder(server.URL, func(url string) { recorded = measureStreams(url, n) })
@@ -58,7 +60,9 @@ func main() {
 		query string
 	}{{1, "mib=15"}, {4, "mib=15"}, {1, "mib=64"}, {4, "mib=64"}, {1, "mib=512&event"}} {
 		fmt.Printf("%d × %s: %s\n", c.calls, c.query, measureRecorder(server.URL, func(url string) {
-			runStaggered(c.calls, 0, func() { post(url, c.query, func(r io.Reader) { must(io.Copy(io.Discard, r)) }) })
+			runStaggered(c.calls, 0, func() {
+				post(url, c.query, func(r io.Reader) { must(io.Copy(io.Discard, r)) })
+			})
 		}))
 	}
 }
@@ -90,7 +94,8 @@ func serveCompletion(w http.ResponseWriter, req *http.Request) {
 		io.WriteString(w, end)
 	default:
 		for i := range chunksPerStream {
-			fmt.Fprintf(w, `data: {"sent":%d,"choices":[{"delta":{"content":" word"},"token_ids":[%d]}]}`+"\n\n", time.Since(startTime), i)
+			fmt.Fprintf(w, `data: {"sent":%d,"choices":[{"delta":{"content":" word"},"token_ids":[%d]}]}`+"\n\n",
+				time.Since(startTime), i)
 			w.(http.Flusher).Flush()
 			time.Sleep(chunkGap)
 		}
@@ -149,7 +154,8 @@ func measureStreams(url string, n int) string {
 func measureRecorder(upstream string, load func(url string)) string {
 	dir := must(os.MkdirTemp("", "recorder"))
 	defer os.RemoveAll(dir)
-	cmd := exec.Command(*program, "record", "--upstream", upstream, "--listen", "127.0.0.1:0", "--out", filepath.Join(dir, "t.jsonl"))
+	cmd := exec.Command(*program, "record", "--upstream", upstream, "--listen",
+		"127.0.0.1:0", "--out", filepath.Join(dir, "t.jsonl"))
 	stderr := bufio.NewReader(must(cmd.StderrPipe()))
 	must(0, cmd.Start())
 
@@ -165,5 +171,6 @@ func measureRecorder(upstream string, load func(url string)) string {
 	kib := must(strconv.Atoi(string(regexp.MustCompile(`VmHWM:\s*(\d+)`).FindSubmatch(status)[1])))
 	must(0, cmd.Process.Kill())
 	_ = cmd.Wait() // it was killed
-	return fmt.Sprintf("%.2f s, %d MiB", (cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()).Seconds(), kib>>10)
+	return fmt.Sprintf("%.2f s, %d MiB",
+		(cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()).Seconds(), kib>>10)
 }

@@ -40,7 +40,11 @@ type outputIndex struct {
 }
 
 func indexOutput(documents map[string]json.RawMessage) outputIndex {
-	c := outputIndex{map[fieldPath][]string{}, map[string]bool{"": true}, map[string]any{}}
+	c := outputIndex{
+		map[fieldPath][]string{},
+		map[string]bool{"": true},
+		map[string]any{},
+	}
 	for name, doc := range documents {
 		var value any
 		_ = json.Unmarshal(doc, &value) // a file that is not JSON stays null
@@ -72,7 +76,11 @@ func (o outputIndex) add(exactPath string, f fieldPath, value any) {
 		seen := map[string]int{}
 		for _, entry := range v {
 			label := labelOf(entry)
-			o.add(fmt.Sprintf("%s[%s%d]", exactPath, label, seen[label]), fieldPath{f.parent, f.key + "[]"}, entry)
+			o.add(
+				fmt.Sprintf("%s[%s%d]", exactPath, label, seen[label]),
+				fieldPath{f.parent, f.key + "[]"},
+				entry,
+			)
 			seen[label]++
 		}
 	default:
@@ -106,7 +114,9 @@ func lostFields(before, after outputIndex) (lost []fieldPath) {
 	for f, types := range before.typesByField {
 		newTypes, exists := after.typesByField[f]
 		isGone := !exists && after.isObject[f.parent] && !strings.HasSuffix(f.key, "[]")
-		keepsType := len(types) == 0 || len(newTypes) == 0 || slices.ContainsFunc(types, func(t string) bool { return slices.Contains(newTypes, t) })
+		keepsType := len(types) == 0 ||
+			len(newTypes) == 0 ||
+			slices.ContainsFunc(types, func(t string) bool { return slices.Contains(newTypes, t) })
 		if isGone || !keepsType {
 			lost = append(lost, f)
 		}
@@ -117,10 +127,14 @@ func lostFields(before, after outputIndex) (lost []fieldPath) {
 // movedValues describes the values that differ by more than the tolerance, the least nested first.
 func movedValues(before, after outputIndex) (moved []string) {
 	depth := func(path string) int { return strings.Count(path, ".") + strings.Count(path, "[") }
-	paths := slices.SortedFunc(maps.Keys(before.valuesByPath), func(a, b string) int { return cmp.Or(depth(a)-depth(b), cmp.Compare(a, b)) })
+	paths := slices.SortedFunc(maps.Keys(before.valuesByPath), func(a, b string) int {
+		return cmp.Or(depth(a)-depth(b), cmp.Compare(a, b))
+	})
 	for _, path := range paths {
 		oldValue := before.valuesByPath[path]
-		if newValue, ok := after.valuesByPath[path]; ok && hasMoved(oldValue, newValue) && !wallClockPattern.MatchString(path) {
+		if newValue, ok := after.valuesByPath[path]; ok &&
+			hasMoved(oldValue, newValue) &&
+			!wallClockPattern.MatchString(path) {
 			moved = append(moved, fmt.Sprintf("%s: %s → %s", path, formatValue(oldValue), formatValue(newValue)))
 		}
 	}

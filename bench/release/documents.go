@@ -58,7 +58,7 @@ func jsonOf(data []byte) json.RawMessage {
 	var values []json.RawMessage
 	for decoder := json.NewDecoder(bytes.NewReader(data)); len(values) < maxJSONLines; {
 		var value json.RawMessage
-		if decoder.Decode(&value) != nil || value[0] != '{' && value[0] != '[' {
+		if decoder.Decode(&value) != nil || (value[0] != '{' && value[0] != '[') {
 			break
 		}
 		values = append(values, value)

@@ -21,10 +21,21 @@ var readers = []struct {
 	names    *regexp.Regexp
 	commands []string
 }{
-	{regexp.MustCompile(`\.(csv|tsv|jsonl?|parquet|log|txt|prom)(\.gz|\.zst)?$`), []string{"trace info FILE --json", "simulate FILE --limit 300 --json" + hardwareFlags}},
-	{regexp.MustCompile(`\.(json|log|txt|prom)(\.gz|\.zst)?$`), []string{"explain FILE --gpu h100-sxm", "explain FILE" + hardwareFlags, "fit FILE --out fit.json" + hardwareFlags}},
-	{regexp.MustCompile(`\.(ya?ml|log|sh)$`), []string{"simulate --deployment FILE --gpu h100-sxm --json" + trafficFlags, "recommend --deployment FILE --gpu h100-sxm"}},
-	{regexp.MustCompile(`\.ya?ml$`), []string{"simulate FILE --limit 300 --json", "simulate FILE --json" + trafficFlags}},
+	{regexp.MustCompile(`\.(csv|tsv|jsonl?|parquet|log|txt|prom)(\.gz|\.zst)?$`),
+		[]string{"trace info FILE --json", "simulate FILE --limit 300 --json" + hardwareFlags}},
+	{regexp.MustCompile(`\.(json|log|txt|prom)(\.gz|\.zst)?$`),
+		[]string{
+			"explain FILE --gpu h100-sxm",
+			"explain FILE" + hardwareFlags,
+			"fit FILE --out fit.json" + hardwareFlags,
+		}},
+	{regexp.MustCompile(`\.(ya?ml|log|sh)$`),
+		[]string{
+			"simulate --deployment FILE --gpu h100-sxm --json" + trafficFlags,
+			"recommend --deployment FILE --gpu h100-sxm",
+		}},
+	{regexp.MustCompile(`\.ya?ml$`),
+		[]string{"simulate FILE --limit 300 --json", "simulate FILE --json" + trafficFlags}},
 	{regexp.MustCompile(`\.jsonl?$`), []string{"record otlp FILE --out spans.jsonl"}},
 	{regexp.MustCompile(`\.json$`), []string{"latency show --model FILE --gpu h100-sxm --json"}},
 }

@@ -38,11 +38,14 @@ import (
 var (
 	prebuiltProgram = flag.String("built", "", "a program that was built from COMMIT, which spares building it")
 	after           = flag.String("after", "", "the commit or program to check; default: this checkout")
-	only            = flag.String("only", "", "regular expression for the names of scripts, pages and files; default: all")
-	limit           = flag.Duration("limit", time.Minute, "time limit of a command; today's build gets three times as long")
-	out             = flag.String("out", filepath.Join("bench", "out"), "folder for the programs, and for their outputs in release.jsonl")
-	reportOnly      = flag.Bool("judge", false, "run nothing, and report on the outputs in release.jsonl")
-	maxShownValues  = flag.Int("figures", 4, "moved figures to show for each command")
+	only            = flag.String("only", "",
+		"regular expression for the names of scripts, pages and files; default: all")
+	limit = flag.Duration("limit", time.Minute,
+		"time limit of a command; today's build gets three times as long")
+	out = flag.String("out", filepath.Join("bench", "out"),
+		"folder for the programs, and for their outputs in release.jsonl")
+	reportOnly     = flag.Bool("judge", false, "run nothing, and report on the outputs in release.jsonl")
+	maxShownValues = flag.Int("figures", 4, "moved figures to show for each command")
 )
 
 func main() {

@@ -16,7 +16,8 @@ import (
 var (
 	shBlock = regexp.MustCompile("(?s)\n```sh\n(.*?)\n```")
 	// shellText matches a line or a code span that starts with the program, a variable or an assignment.
-	shellText = regexp.MustCompile("(?m)^[ \t]*(?:\\$ )?((?:reprise |\\$?[A-Z]\\w*=|\\$[A-Z]).*)|`((?:reprise |[A-Z]\\w*=)[^`\n]*)`")
+	shellText = regexp.MustCompile(
+		"(?m)^[ \t]*(?:\\$ )?((?:reprise |\\$?[A-Z]\\w*=|\\$[A-Z]).*)|`((?:reprise |[A-Z]\\w*=)[^`\n]*)`")
 )
 
 // playManual plays the sh blocks of each page as its test does: after "reprise init", and with a mock for the server.
@@ -32,7 +33,8 @@ func (r *runner) playManual() {
 
 			s.allowedAddresses = slices.Clone(freePorts)
 			server := s.startServer("plugin", "cached", "per_output=1ms")
-			text = strings.NewReplacer("go run ./cmd/reprise ", "reprise ", "http://localhost:8000", server).Replace(text)
+			text = strings.NewReplacer("go run ./cmd/reprise ", "reprise ",
+				"http://localhost:8000", server).Replace(text)
 			s.env = append(s.env, "PATH="+os.Getenv("PATH"))
 			if !strings.Contains(text, "reprise init\n") {
 				s.runProgram(s.timeLimit, s.oldProgram, "init")

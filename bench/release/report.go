@@ -24,7 +24,13 @@ type diffReport struct {
 
 // readReport compares both builds' results in the records. It keeps up to maxShown moved values of each command.
 func readReport(records io.Reader, maxShown int) (*diffReport, error) {
-	r := &diffReport{counts: map[string]int{}, statusChanges: map[string][]string{}, lostFields: map[string][]string{}, writtenFields: map[string]bool{}, movesByGroup: map[string][]string{}}
+	r := &diffReport{
+		counts:        map[string]int{},
+		statusChanges: map[string][]string{},
+		lostFields:    map[string][]string{},
+		writtenFields: map[string]bool{},
+		movesByGroup:  map[string][]string{},
+	}
 	for decoder := json.NewDecoder(records); ; {
 		var record commandRecord
 		switch err := decoder.Decode(&record); {
@@ -47,7 +53,12 @@ func readReport(records io.Reader, maxShown int) (*diffReport, error) {
 func (r *diffReport) add(record commandRecord, maxShown int) string {
 	title := record.Where + ": reprise " + strings.Join(record.Args, " ")
 	if record.Before.Status != record.After.Status {
-		change := strings.Replace(fmt.Sprintf("%d → %d", record.Before.Status, record.After.Status), fmt.Sprint(statusKilled), "killed, as at the time limit", 1)
+		change := strings.Replace(
+			fmt.Sprintf("%d → %d", record.Before.Status, record.After.Status),
+			fmt.Sprint(statusKilled),
+			"killed, as at the time limit",
+			1,
+		)
 		lines := append([]string{title}, lastMessage(record.After.Stderr)...)
 		r.statusChanges[change] = append(r.statusChanges[change], strings.Join(lines, "\n      "))
 	}
@@ -70,7 +81,8 @@ func (r *diffReport) add(record commandRecord, maxShown int) string {
 		return "by status and fields"
 	}
 	if moved := movedValues(before, after); moved != nil {
-		lines := append([]string{fmt.Sprintf("%s (%d of %d)", title, len(moved), len(before.valuesByPath))}, moved[:min(maxShown, len(moved))]...)
+		lines := append([]string{fmt.Sprintf("%s (%d of %d)", title, len(moved), len(before.valuesByPath))},
+			moved[:min(maxShown, len(moved))]...)
 		group := groupOf(record.Args, moved)
 		r.movesByGroup[group] = append(r.movesByGroup[group], strings.Join(lines, "\n      "))
 	}
@@ -121,7 +133,8 @@ func (r *diffReport) print(w io.Writer) {
 
 	r.printSection(w, "Exit statuses that changed", r.statusChanges)
 	r.printSection(w, "Files, JSON fields and CSV columns that are gone", lost)
-	r.printSection(w, fmt.Sprintf("Figures and lengths of lists that moved by over %.0f %%", 100*tolerance), r.movesByGroup)
+	r.printSection(w, fmt.Sprintf("Figures and lengths of lists that moved by over %.0f %%", 100*tolerance),
+		r.movesByGroup)
 
 	fmt.Fprintln(w, "Commands")
 	for _, category := range slices.Sorted(maps.Keys(r.counts)) {

@@ -75,7 +75,13 @@ func (r *runner) withSession(kind, name string, play func(*session)) {
 
 	fmt.Fprintln(os.Stderr, name)
 	// Confined, the program follows no URL that a file names.
-	s.env = []string{"WORK=" + s.dir, "HOME=/no-home", "TMPDIR=" + r.scratchDir, "HF_HUB_OFFLINE=1", input.Confine(r.scratchDir)}
+	s.env = []string{
+		"WORK=" + s.dir,
+		"HOME=/no-home",
+		"TMPDIR=" + r.scratchDir,
+		"HF_HUB_OFFLINE=1",
+		input.Confine(r.scratchDir),
+	}
 	exitOnError(os.Mkdir(s.dir, 0o755))
 
 	play(s)
@@ -86,7 +92,12 @@ func (r *runner) withSession(kind, name string, play func(*session)) {
 }
 
 func (s *session) recordSkip(args []string, why string) {
-	exitOnError(s.records.Encode(commandRecord{Source: s.kind, Where: s.name, Args: args, Skipped: why}))
+	exitOnError(s.records.Encode(commandRecord{
+		Source:  s.kind,
+		Where:   s.name,
+		Args:    args,
+		Skipped: why,
+	}))
 }
 
 // compareBuilds runs a command with both builds. If it has neither --json nor --out, it is first run with --json added.
@@ -129,7 +140,9 @@ func (s *session) compareBuilds(args []string) {
 // runBoth runs each build in a copy of startDir, under the same path. It moves the earlier build's copy to resultDir.
 func (s *session) runBoth(args []string, startDir, resultDir string) commandRecord {
 	r := commandRecord{Source: s.kind, Where: s.name, Args: args}
-	r.Live = slices.ContainsFunc(args, func(arg string) bool { return slices.Contains(s.allowedAddresses, flagValue(arg)) })
+	r.Live = slices.ContainsFunc(args, func(arg string) bool {
+		return slices.Contains(s.allowedAddresses, flagValue(arg))
+	})
 	runInCopy := func(program string, limit time.Duration) buildResult {
 		exitOnError(os.RemoveAll(s.dir))
 		exitOnError(exec.Command("cp", "-pPR", startDir, s.dir).Run())
@@ -172,5 +185,10 @@ func (s *session) runProgram(limit time.Duration, program string, args ...string
 	}
 	state := cmd.ProcessState
 	cpu := state.UserTime() + state.SystemTime()
-	return buildResult{Status: state.ExitCode(), CPUS: cpu.Seconds(), Stderr: strings.TrimSpace(stderr.String()), stdout: stdout.Bytes()}
+	return buildResult{
+		Status: state.ExitCode(),
+		CPUS:   cpu.Seconds(),
+		Stderr: strings.TrimSpace(stderr.String()),
+		stdout: stdout.Bytes(),
+	}
 }

@@ -30,8 +30,15 @@ func (r *runner) playScripts() {
 			archive, err := txtar.ParseFile(filepath.Join(r.sourceDir, name))
 			exitOnError(err)
 			exitOnError(txtar.Write(archive, s.dir))
-			exitOnError(os.CopyFS(filepath.Join(s.dir, "examples"), os.DirFS(filepath.Join(r.sourceDir, "examples"))))
-			s.env = append(s.env, "PATH="+os.Getenv("PATH"), "PYTHONPATH="+filepath.Join(r.sourceDir, "python"), "PYTHONDONTWRITEBYTECODE=1")
+			exitOnError(os.CopyFS(
+				filepath.Join(s.dir, "examples"),
+				os.DirFS(filepath.Join(r.sourceDir, "examples")),
+			))
+			s.env = append(s.env,
+				"PATH="+os.Getenv("PATH"),
+				"PYTHONPATH="+filepath.Join(r.sourceDir, "python"),
+				"PYTHONDONTWRITEBYTECODE=1",
+			)
 			s.allowedAddresses = slices.Clone(freePorts)
 			for line := range strings.Lines(string(archive.Comment)) {
 				s.playLine(line)

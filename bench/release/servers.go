@@ -34,9 +34,9 @@ func namesOtherServer(args, allowed []string) bool {
 	isReplay := slices.Contains(args, "replay")
 	namesAllowed, awaitsAddress := false, false
 	for _, arg := range args {
-		isFlag := addressFlag.MatchString(arg) || isReplay && strings.HasPrefix(arg, "--against")
+		isFlag := addressFlag.MatchString(arg) || (isReplay && strings.HasPrefix(arg, "--against"))
 		value := flagValue(arg)
-		isAddress := awaitsAddress || isFlag && value != arg || addressPattern.MatchString(value)
+		isAddress := awaitsAddress || (isFlag && value != arg) || addressPattern.MatchString(value)
 		if isAddress && !slices.Contains(allowed, value) {
 			return true
 		}

@@ -153,7 +153,11 @@ func (w *stopwatch) Write(p []byte) (int, error) {
 		}
 
 		w.numTrials = e.Trials
-		reached := [...]bool{stageVerdict: e.Trials >= 1, stageFirstPoints: e.Trials >= 2, stageKnee: e.Knee != nil}
+		reached := [...]bool{
+			stageVerdict:     e.Trials >= 1,
+			stageFirstPoints: e.Trials >= 2,
+			stageKnee:        e.Knee != nil,
+		}
 		for stage, isReached := range reached {
 			if isReached && w.cpuSByStage[stage] == 0 {
 				w.cpuSByStage[stage] = w.pageCPUS() + cpuSeconds(w.cmd.Process.Pid)

@@ -46,8 +46,10 @@ var catalog = []struct {
 	{"scaling", "Autoscaling policies (cluster.scaling.policy)", scalingPolicyEntries, nil},
 	{"latency", "Latency models (latency.model)", latencyModelEntries, nil},
 	{"formats", "Trace formats (trace.format)", formatEntries, nil},
-	{"gpus", "Supported GPUs (latency.gpu)", gpuEntries, []string{"GB", "GB/s", "link GB/s", "bf16 TFLOP/s", "fp8", "fp4"}},
-	{"models", "Supported language models (latency.model_name)", modelEntries, []string{"total", "active", "layers", "KV KiB", "weights"}},
+	{"gpus", "Supported GPUs (latency.gpu)", gpuEntries,
+		[]string{"GB", "GB/s", "link GB/s", "bf16 TFLOP/s", "fp8", "fp4"}},
+	{"models", "Supported language models (latency.model_name)", modelEntries,
+		[]string{"total", "active", "layers", "KV KiB", "weights"}},
 }
 
 func newCatalog() *cobra.Command {
@@ -57,7 +59,8 @@ func newCatalog() *cobra.Command {
 		listCmd := &cobra.Command{
 			Use:   section.kind + " [WORD...]",
 			Short: section.short,
-			Long:  section.short + ".\nWith words, only entries whose name has all of them are listed. --json has more detail.",
+			Long: section.short +
+				".\nWith words, only entries whose name has all of them are listed. --json has more detail.",
 			RunE: func(cmd *cobra.Command, words []string) error {
 				entries := matchingEntries(section.entries(), words)
 				switch {
@@ -90,12 +93,16 @@ func newCatalog() *cobra.Command {
 // as another name of an entry.
 func matchingEntries(entries []catalogEntry, words []string) []catalogEntry {
 	matches := slices.DeleteFunc(slices.Clone(entries), func(e catalogEntry) bool {
-		return slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(strings.ToLower(e.Name), strings.ToLower(w)) })
+		return slices.ContainsFunc(words, func(w string) bool {
+			return !strings.Contains(strings.ToLower(e.Name), strings.ToLower(w))
+		})
 	})
 	if len(matches) > 0 {
 		return matches
 	}
-	return slices.DeleteFunc(entries, func(e catalogEntry) bool { return e.hasAlias == nil || !e.hasAlias(strings.Join(words, " ")) })
+	return slices.DeleteFunc(entries, func(e catalogEntry) bool {
+		return e.hasAlias == nil || !e.hasAlias(strings.Join(words, " "))
+	})
 }
 
 // printEntries prints a table for each configuration key.
@@ -158,7 +165,12 @@ func (e *catalogEntry) sentences() []string {
 
 func engineEntries() (list []catalogEntry) {
 	for _, b := range engine.Builders() {
-		e := catalogEntry{Name: b.Backend, Rules: b.Rules, About: b.Doc, Checked: map[string]string{}}
+		e := catalogEntry{
+			Name:    b.Backend,
+			Rules:   b.Rules,
+			About:   b.Doc,
+			Checked: map[string]string{},
+		}
 		for _, set := range b.RuleSets {
 			e.Checked[set.Name] = set.Checked
 		}
@@ -169,10 +181,20 @@ func engineEntries() (list []catalogEntry) {
 
 func routerEntries() (list []catalogEntry) {
 	for _, p := range routing.Policies() {
-		list = append(list, catalogEntry{Name: p.Mode, Key: "cluster.router.mode", Settings: p.Keys, About: p.Doc})
+		list = append(list, catalogEntry{
+			Name:     p.Mode,
+			Key:      "cluster.router.mode",
+			Settings: p.Keys,
+			About:    p.Doc,
+		})
 	}
 	for _, p := range routing.GlobalPolicies() {
-		list = append(list, catalogEntry{Name: p.Mode, Key: "cluster.global_router.mode", Settings: p.Keys, About: p.Doc})
+		list = append(list, catalogEntry{
+			Name:     p.Mode,
+			Key:      "cluster.global_router.mode",
+			Settings: p.Keys,
+			About:    p.Doc,
+		})
 	}
 	return list
 }
@@ -200,9 +222,12 @@ func gpuEntries() (list []catalogEntry) {
 		if gpu.FP4 > 0 {
 			about += fmt.Sprintf(", %.5g fp4", gpu.FP4/1e12)
 		}
-		about += fmt.Sprintf(", %.0f GB/s, %.1f GB, link %.0f GB/s; source %s", gpu.Bandwidth/1e9, gpu.Memory/1e9, gpu.Link/1e9, gpu.Source)
+		about += fmt.Sprintf(", %.0f GB/s, %.1f GB, link %.0f GB/s; source %s",
+			gpu.Bandwidth/1e9, gpu.Memory/1e9, gpu.Link/1e9, gpu.Source)
 
-		roundOrDash := func(v float64) string { return cmp.Or(strings.TrimPrefix(fmt.Sprintf("%.0f", v), "0"), "-") }
+		roundOrDash := func(v float64) string {
+			return cmp.Or(strings.TrimPrefix(fmt.Sprintf("%.0f", v), "0"), "-")
+		}
 		hasAlias := func(name string) bool {
 			match, err := hardware.Find(name)
 			return err == nil && match.Name == gpu.Name
@@ -212,10 +237,16 @@ func gpuEntries() (list []catalogEntry) {
 			Generation: gpu.Generation, Memory: gpu.Memory, Bandwidth: gpu.Bandwidth, Link: gpu.Link,
 			BF16: gpu.BF16, FP8: gpu.FP8, FP4: gpu.FP4, NodeGPUs: deploy.NodeGPUs(&gpu),
 		}
-		list = append(list, catalogEntry{Name: gpu.Name, About: about, GPUFacts: facts, hasAlias: hasAlias, cells: []string{
-			fmt.Sprintf("%.1f", gpu.Memory/1e9), roundOrDash(gpu.Bandwidth / 1e9), roundOrDash(gpu.Link / 1e9),
-			roundOrDash(gpu.BF16 / 1e12), roundOrDash(gpu.FP8 / 1e12), roundOrDash(gpu.FP4 / 1e12),
-		}})
+		list = append(list, catalogEntry{
+			Name:     gpu.Name,
+			About:    about,
+			GPUFacts: facts,
+			hasAlias: hasAlias,
+			cells: []string{
+				fmt.Sprintf("%.1f", gpu.Memory/1e9), roundOrDash(gpu.Bandwidth / 1e9), roundOrDash(gpu.Link / 1e9),
+				roundOrDash(gpu.BF16 / 1e12), roundOrDash(gpu.FP8 / 1e12), roundOrDash(gpu.FP4 / 1e12),
+			},
+		})
 	}
 	return list
 }

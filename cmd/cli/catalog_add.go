@@ -57,7 +57,8 @@ parameters that are then printed with the model card. The families are:
 			if name != "" || checkpoint.ID(model) == "" {
 				model.Name = strings.ToLower(cmp.Or(name, model.Name))
 				if !validModelName.MatchString(model.Name) {
-					return usererr.Invalid("the model's name", model.Name, "letters and digits, with dots, dashes or underscores between them").
+					return usererr.Invalid("the model's name", model.Name,
+						"letters and digits, with dots, dashes or underscores between them").
 						Remedy("Choose a name such as --name my-model.")
 				}
 			}
@@ -73,7 +74,8 @@ parameters that are then printed with the model card. The families are:
 
 			text := fmt.Sprintf("added %s to %s: %s\n", model.Name, catalogFile, describeModel(model))
 			if family != "" {
-				text += fmt.Sprintf("Read as %s, it has %.1f B parameters. If its model card says otherwise, the family is wrong: remove the rows again.\n", model.Type, float64(model.Total())/1e9)
+				text += fmt.Sprintf("Read as %s, it has %.1f B parameters. If its model card says otherwise, the family is wrong: remove the rows again.\n",
+					model.Type, float64(model.Total())/1e9)
 			}
 			if checkpoint.LacksFormat(model) {
 				text += "Its name suggests quantized weights, but its files state none: if they are, set latency.weights.\n"
@@ -88,7 +90,8 @@ parameters that are then printed with the model card. The families are:
 
 	cmd.Flags().StringVar(&name, "name", "", "model `NAME` (default: its id, folder or file)")
 	cmd.Flags().StringVar(&catalogFile, "to", "", "catalogue `FILE.csv` to extend (default: your own)")
-	cmd.Flags().StringVar(&family, "family", "", "read it as this `FAMILY`, such as llama or mixtral (default: its model_type)")
+	cmd.Flags().StringVar(&family, "family", "",
+		"read it as this `FAMILY`, such as llama or mixtral (default: its model_type)")
 	return cmd
 }
 
@@ -101,7 +104,8 @@ func modelToAdd(ctx context.Context, source, family string) (*arch.Model, error)
 	if err == nil || !hub.IsID(id) || strings.EqualFold(filepath.Ext(id), ".json") {
 		m, err := predict.ModelAs(source, family)
 		if errors.As(err, new(*json.SyntaxError)) && filepath.Ext(source) != ".json" {
-			return nil, usererr.Of(err).Remedy("Give the config.json of the model's checkpoint, or its Hugging Face id.")
+			return nil, usererr.Of(err).
+				Remedy("Give the config.json of the model's checkpoint, or its Hugging Face id.")
 		}
 		return m, err
 	}
@@ -135,11 +139,17 @@ func familyLines() string {
 func modelEntries() (list []catalogEntry) {
 	added, err := predict.AddedModels(predict.ModelsFile())
 	for _, m := range append(arch.All(), added...) {
-		list = append(list, catalogEntry{Name: m.Name, About: describeModel(m), ModelFacts: modelFacts(m), cells: modelCells(m), hasAlias: func(name string) bool {
-			spelling, _ := arch.Match(name)
-			match, err := arch.Find(spelling)
-			return err == nil && match.Name == m.Name
-		}})
+		list = append(list, catalogEntry{
+			Name:       m.Name,
+			About:      describeModel(m),
+			ModelFacts: modelFacts(m),
+			cells:      modelCells(m),
+			hasAlias: func(name string) bool {
+				spelling, _ := arch.Match(name)
+				match, err := arch.Find(spelling)
+				return err == nil && match.Name == m.Name
+			},
+		})
 	}
 
 	if err != nil {
@@ -150,8 +160,14 @@ func modelEntries() (list []catalogEntry) {
 
 func modelFacts(m *arch.Model) *study.ModelFacts {
 	facts := &study.ModelFacts{
-		Parameters: m.Total(), Active: m.Active(), Layers: m.Depth(), MoE: m.MoE(), Images: m.Vision != arch.Vision{},
-		Context: m.Positions, KVBytes: m.KVBytesPerToken(precision.BF16), Weights: m.Weights.String(),
+		Parameters: m.Total(),
+		Active:     m.Active(),
+		Layers:     m.Depth(),
+		MoE:        m.MoE(),
+		Images:     m.Vision != arch.Vision{},
+		Context:    m.Positions,
+		KVBytes:    m.KVBytesPerToken(precision.BF16),
+		Weights:    m.Weights.String(),
 	}
 	if m.MoE() {
 		facts.Experts = m.Routed().Experts
@@ -170,10 +186,18 @@ func modelCells(m *arch.Model) []string {
 	}
 
 	kibPerToken := m.KVBytesPerToken(precision.BF16) / 1024
-	return []string{formatCount(m.Total()), formatCount(m.Active()), fmt.Sprint(m.Depth()), fmt.Sprintf("%.4g", kibPerToken), format}
+	return []string{
+		formatCount(m.Total()),
+		formatCount(m.Active()),
+		fmt.Sprint(m.Depth()),
+		fmt.Sprintf("%.4g", kibPerToken),
+		format,
+	}
 }
 
 func describeModel(m *arch.Model) string {
-	return fmt.Sprintf("%d layers, %.4g B parameters, %.4g B active, %.4g KiB of bf16 cache per token, weights %s; source %s",
-		m.Depth(), float64(m.Total())/1e9, float64(m.Active())/1e9, m.KVBytesPerToken(precision.BF16)/1024, m.Weights, m.Source)
+	return fmt.Sprintf(
+		"%d layers, %.4g B parameters, %.4g B active, %.4g KiB of bf16 cache per token, weights %s; source %s",
+		m.Depth(), float64(m.Total())/1e9, float64(m.Active())/1e9,
+		m.KVBytesPerToken(precision.BF16)/1024, m.Weights, m.Source)
 }

@@ -28,7 +28,8 @@ func (f columnFlag) Set(text string) error {
 	kind, field, _ := strings.Cut(text, "=")
 	kinds := f.columns.Keys()
 	if field == "" {
-		return usererr.Invalid(usererr.This, text, "THING=FIELD, such as input=usage.in").Remedy("For THING, use %s.", usererr.Or(kinds))
+		return usererr.Invalid(usererr.This, text, "THING=FIELD, such as input=usage.in").
+			Remedy("For THING, use %s.", usererr.Or(kinds))
 	}
 	if !slices.Contains(kinds, kind) {
 		return usererr.Unknown(usererr.This, "kind of column", kind, nil).
@@ -40,7 +41,8 @@ func (f columnFlag) Set(text string) error {
 	var fieldByKind map[string]string
 	_ = json.Unmarshal([]byte(f.String()), &fieldByKind) // fails only while no column is set
 	if earlier := fieldByKind[kind]; earlier != "" && earlier != field {
-		return usererr.New("%s names two fields for %s, %q and %q", usererr.This, kind, earlier, field).Remedy("Remove one of them.")
+		return usererr.New("%s names two fields for %s, %q and %q", usererr.This, kind, earlier, field).
+			Remedy("Remove one of them.")
 	}
 
 	update, _ := json.Marshal(map[string]string{kind: field})

@@ -29,11 +29,20 @@ const (
 
 // commonUses holds the commonest use of each command that needs arguments, by [commandName].
 var commonUses = map[string]commonUse{
-	"simulate":  {example: []string{exampleRun}, takesMeans: true},
-	"sweep":     {example: []string{"reprise sweep examples/gateway.csv" + exampleHardware + " --vary instances=1,2,4"}, keepsRemedies: true},
-	"recommend": {example: []string{"reprise recommend examples/gateway.csv" + exampleHardware + exampleSLO}, takesMeans: true},
-	"fleet":     {example: []string{"reprise fleet examples/gateway.csv" + exampleHardware + exampleSLO}},
-	"fit":       {example: []string{"reprise fit examples/benchmark.txt" + exampleHardware + " --out fitted.json"}, keepsRemedies: true},
+	"simulate": {example: []string{exampleRun}, takesMeans: true},
+	"sweep": {
+		example:       []string{"reprise sweep examples/gateway.csv" + exampleHardware + " --vary instances=1,2,4"},
+		keepsRemedies: true,
+	},
+	"recommend": {
+		example:    []string{"reprise recommend examples/gateway.csv" + exampleHardware + exampleSLO},
+		takesMeans: true,
+	},
+	"fleet": {example: []string{"reprise fleet examples/gateway.csv" + exampleHardware + exampleSLO}},
+	"fit": {
+		example:       []string{"reprise fit examples/benchmark.txt" + exampleHardware + " --out fitted.json"},
+		keepsRemedies: true,
+	},
 	"explain": {
 		arguments: "the folder of a run, a log or a benchmark's result",
 		example:   []string{exampleRun + " --slo 'ttft<=100ms' --out missed", "reprise explain missed"},
@@ -44,7 +53,11 @@ var commonUses = map[string]commonUse{
 	},
 	"compare": {
 		arguments: "the folders of two runs, which simulate or replay writes with --out",
-		example:   []string{exampleRun + " --out base", exampleRun + " --instances 2 --out new", "reprise compare base new"},
+		example: []string{
+			exampleRun + " --out base",
+			exampleRun + " --instances 2 --out new",
+			"reprise compare base new",
+		},
 	},
 
 	"replay": {example: []string{"reprise replay examples/agents.jsonl --target " + exampleURL}, takesMeans: true},
@@ -77,7 +90,9 @@ var commonUses = map[string]commonUse{
 	"trace slice":    {example: []string{"reprise trace slice examples/gateway.csv --tasks 100 --out first.jsonl"}},
 	"trace validate": {example: []string{"reprise trace validate examples/gateway.csv"}},
 	"trace retokenize": {
-		example: []string{"reprise trace retokenize examples/conversations.jsonl --tokenizer examples/tokenizer --out tokens.jsonl"},
+		example: []string{
+			"reprise trace retokenize examples/conversations.jsonl --tokenizer examples/tokenizer --out tokens.jsonl",
+		},
 	},
 	"trace diff": {
 		arguments: "two trace files",
@@ -114,7 +129,8 @@ func (u commonUse) addTo(err error) error {
 	}
 
 	if strings.Contains(u.example[0], exampleURL) {
-		return message.Remedy("If you have no server, first start a simulated one in another terminal:").Remedy("  %s", exampleServer)
+		return message.Remedy("If you have no server, first start a simulated one in another terminal:").
+			Remedy("  %s", exampleServer)
 	}
 	return message
 }

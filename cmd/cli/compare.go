@@ -29,13 +29,19 @@ type verdictFlags struct {
 	changeToDetect, failures, groupBy string
 }
 
-var failureModes = []string{string(compare.FailuresAuto), string(compare.FailuresInfinite), string(compare.FailuresIgnore)}
+var failureModes = []string{
+	string(compare.FailuresAuto),
+	string(compare.FailuresInfinite),
+	string(compare.FailuresIgnore),
+}
 
 func (f *verdictFlags) add(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	f.addPrimary(cmd)
-	flags.StringVar(&f.changeToDetect, "show", f.changeToDetect, "report how many runs would detect a change of this `PERCENT`")
-	flags.StringVar(&f.failures, "failures", f.failures, "count failed, rejected and unfinished requests as infinitely slow, or ignore them: `auto|infinite|ignore`")
+	flags.StringVar(&f.changeToDetect, "show", f.changeToDetect,
+		"report how many runs would detect a change of this `PERCENT`")
+	flags.StringVar(&f.failures, "failures", f.failures,
+		"count failed, rejected and unfinished requests as infinitely slow, or ignore them: `auto|infinite|ignore`")
 	flags.StringVar(&f.groupBy, "by", "", "add figures for groups of requests: `bucket|prompt-length[=LIMITS]`")
 	addCompletion(cmd, "failures", oneOf(failureModes...))
 	addCompletion(cmd, "by", oneOf("bucket", "prompt-length"))
@@ -44,7 +50,8 @@ func (f *verdictFlags) add(cmd *cobra.Command) {
 // addPrimary adds --primary alone, and gives the other flags their defaults.
 func (f *verdictFlags) addPrimary(cmd *cobra.Command) {
 	f.changeToDetect, f.failures = "3%", string(compare.FailuresAuto)
-	cmd.Flags().StringSliceVar(&f.primary, "primary", nil, "`FIGURES` that get a verdict in a comparison, such as p90_ttft,p99_e2e")
+	cmd.Flags().StringSliceVar(&f.primary, "primary", nil,
+		"`FIGURES` that get a verdict in a comparison, such as p90_ttft,p99_e2e")
 }
 
 func (f *verdictFlags) compareOptions() (opts compare.Options, err error) {
@@ -84,7 +91,8 @@ type compareFlags struct {
 
 // addGates adds --fail-on-regression.
 func (f *compareFlags) addGates(cmd *cobra.Command) {
-	cmd.Flags().StringSliceVar(&f.gates, "fail-on-regression", nil, "exit with 3 on a regression above `FIGURE=PERCENT`, such as p90_ttft=5%, or if the new side does less of the work")
+	cmd.Flags().StringSliceVar(&f.gates, "fail-on-regression", nil,
+		"exit with 3 on a regression above `FIGURE=PERCENT`, such as p90_ttft=5%, or if the new side does less of the work")
 }
 
 // optionsWithGates returns the options with the gates of --fail-on-regression.
@@ -137,7 +145,8 @@ Exit codes: 0 success, 2 bad command line or run, 3 regression found.`,
 	flags := cmd.Flags()
 	f.addGates(cmd)
 	flags.BoolVar(&f.strict, "strict", false, "refuse runs that did not do the same work")
-	flags.BoolVar(&f.showAll, "all", false, "print all figures with their definitions, the parts of E2E, and the requests that slowed most")
+	flags.BoolVar(&f.showAll, "all", false,
+		"print all figures with their definitions, the parts of E2E, and the requests that slowed most")
 	flags.BoolVar(&f.variation, "variation", false, "compare run-to-run variation: FREE... -- REPLAYED...")
 	flags.BoolVar(&f.json, "json", false, "print JSON")
 	flags.BoolVar(&f.csv, "csv", false, "print CSV, one row per figure")
@@ -168,7 +177,8 @@ func parseRunGroups(cmd *cobra.Command, args []string) ([][]string, error) {
 	if dash >= 0 {
 		base, rest := slices.Clone(args[:dash]), slices.Clone(args[dash:])
 		if slices.Contains(rest, "--") {
-			return nil, usererr.New(`"--" is given twice, but there are only two sides`).Remedy("Keep the one between the base runs and the new runs.")
+			return nil, usererr.New(`"--" is given twice, but there are only two sides`).
+				Remedy("Keep the one between the base runs and the new runs.")
 		}
 		if err := flags.Parse(rest); err != nil {
 			return nil, cmd.FlagErrorFunc()(cmd, err)
@@ -179,7 +189,8 @@ func parseRunGroups(cmd *cobra.Command, args []string) ([][]string, error) {
 
 		groups = [][]string{base, flags.Args()}
 		if dash == 0 || len(rest) == 0 || flags.NArg() == 0 {
-			return nil, usererr.New(`one side of "--" has no run`).Remedy(`Name the base runs before "--", and the new runs after it.`)
+			return nil, usererr.New(`one side of "--" has no run`).
+				Remedy(`Name the base runs before "--", and the new runs after it.`)
 		}
 	}
 
@@ -218,7 +229,12 @@ func (f *compareFlags) run(cmd *cobra.Command, args []string) error {
 }
 
 // compareSides compares two sides and prints the result, with layOut if it is text.
-func (f *compareFlags) compareSides(cmd *cobra.Command, paths [][]string, opts compare.Options, layOut func(c reports.Comparisons, showAll bool) []page.Table) error {
+func (f *compareFlags) compareSides(
+	cmd *cobra.Command,
+	paths [][]string,
+	opts compare.Options,
+	layOut func(c reports.Comparisons, showAll bool) []page.Table,
+) error {
 	defer debug.SetGCPercent(debug.SetGCPercent(15)) // columns hold no pointers, so collecting often is cheap
 
 	logs := logruns.Set{Tool: toolInfo()}
@@ -248,7 +264,8 @@ func (f *compareFlags) compareSides(cmd *cobra.Command, paths [][]string, opts c
 		// CSV has no place for warnings, so they go to standard error.
 		differs := "work differs: " + human.Printable(reports.FormatDifferences(r.Work...))
 		if !r.SameWork && f.strict {
-			return usererr.New("--strict refuses these runs, because their %s", differs).Remedy("Remove --strict to compare them anyway.")
+			return usererr.New("--strict refuses these runs, because their %s", differs).
+				Remedy("Remove --strict to compare them anyway.")
 		} else if !r.SameWork && f.csv {
 			printRemark(cmd.ErrOrStderr(), differs)
 		}
@@ -307,7 +324,8 @@ func printResult(w io.Writer, asJSON, asMarkdown bool, value any, tables ...page
 		return page.WriteMarkdown(w, tables)
 	}
 	file, ok := w.(*os.File)
-	return page.WriteText(w, tables, ok && term.IsTerminal(int(file.Fd())) && os.Getenv("NO_COLOR") == "")
+	return page.WriteText(w, tables,
+		ok && term.IsTerminal(int(file.Fd())) && os.Getenv("NO_COLOR") == "")
 }
 
 func (f *compareFlags) compareVariation(w, stderr io.Writer, paths [][]string) error {

@@ -12,7 +12,15 @@ import (
 
 // bareNumberIsSeconds holds the flags for which a bare number can only mean seconds. For the
 // others, such as --retry-delay 500, it could be another unit.
-var bareNumberIsSeconds = map[string]bool{"max-time": true, "timeout": true, "stall": true, "ramp": true, "for": true, "window": true, "measure": true}
+var bareNumberIsSeconds = map[string]bool{
+	"max-time": true,
+	"timeout":  true,
+	"stall":    true,
+	"ramp":     true,
+	"for":      true,
+	"window":   true,
+	"measure":  true,
+}
 
 // bareDuration is a duration flag that handles a number without a unit.
 type bareDuration struct {
@@ -40,7 +48,8 @@ func parseDuration(text string, numberMeansSeconds bool) (time.Duration, error) 
 	case !isBareNumber:
 		return 0, usererr.Invalid(usererr.This, text, "a time such as 500ms, 30s, 10m or 2h")
 	case !numberMeansSeconds:
-		return 0, usererr.New("%s needs a unit after %s", usererr.This, text).Remedy("Write %ss or %sms, for example.", text, text)
+		return 0, usererr.New("%s needs a unit after %s", usererr.This, text).
+			Remedy("Write %ss or %sms, for example.", text, text)
 	}
 	return seconds, nil
 }

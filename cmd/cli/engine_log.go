@@ -42,7 +42,9 @@ func (f *fitFlags) checkLogIsAlone(args []string) error {
 
 // openEngineLog reads the log that the arguments name, and what the flags say of its server. unused has findings for
 // the flags that have no effect with a log.
-func (f *fitFlags) openEngineLog(cmd *cobra.Command, args []string) (log *enginelog.Log, base *config.Base, unused metrics.Findings, err error) {
+func (f *fitFlags) openEngineLog(
+	cmd *cobra.Command, args []string,
+) (log *enginelog.Log, base *config.Base, unused metrics.Findings, err error) {
 	if err := f.checkLogIsAlone(args); err != nil {
 		return nil, nil, nil, err
 	}
@@ -55,7 +57,10 @@ func (f *fitFlags) openEngineLog(cmd *cobra.Command, args []string) (log *engine
 	unused = f.unusedKeyFindings(cmd, base, measurement.Pace{})
 	for _, key := range keys.Diff(new(config.Defaults()), base.Written()) {
 		within := func(section string) bool { return keys.Within(key, section) }
-		describesLoad := slices.ContainsFunc([]string{"trace", "metrics", "seed", "cluster.router", "cluster.num_instances"}, within)
+		describesLoad := slices.ContainsFunc(
+			[]string{"trace", "metrics", "seed", "cluster.router", "cluster.num_instances"},
+			within,
+		)
 		if describesLoad && !slices.ContainsFunc(unusedByFit, within) && f.correction.isOnCommandLine(cmd, key) {
 			unused.Join(metrics.NoEffect(base.NameOf(key), "an engine's log shows the load of each server"))
 		}
@@ -126,8 +131,11 @@ func (f *fitFlags) runEngineLog(cmd *cobra.Command, args []string) error {
 	}
 
 	speed := server.Speed
-	table := page.Table{Head: page.Cells("of "+human.Plural(speed.Samples, "logging interval"), "measured", "predicted before")}
+	table := page.Table{
+		Head: page.Cells("of "+human.Plural(speed.Samples, "logging interval"), "measured", "predicted before"),
+	}
 	table.Add(page.Cells(speed.Name(), human.Duration(speed.TPOTMs), human.Duration(speed.TPOTMs/speed.Factor))...)
 	table.Note = "An engine's log has no TTFT, so the predicted TTFT stays as uncertain as before."
-	return f.saveAndPrint(cmd, outcome, table, health.LogTable(log, server), f.usageNote(outcome), findingsTable(outcome))
+	return f.saveAndPrint(cmd, outcome, table, health.LogTable(log, server),
+		f.usageNote(outcome), findingsTable(outcome))
 }

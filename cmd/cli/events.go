@@ -19,13 +19,14 @@ type eventStream struct {
 }
 
 func (e *eventStream) add(cmd *cobra.Command) {
-	cmd.Flags().Func("progress", "write each trial and each result so far to standard error, in this `FORMAT`: json", func(format string) error {
-		if format != "json" {
-			return usererr.Invalid(usererr.This, format, "json")
-		}
-		e.out = cmd.ErrOrStderr()
-		return nil
-	})
+	cmd.Flags().Func("progress", "write each trial and each result so far to standard error, in this `FORMAT`: json",
+		func(format string) error {
+			if format != "json" {
+				return usererr.Invalid(usererr.This, format, "json")
+			}
+			e.out = cmd.ErrOrStderr()
+			return nil
+		})
 	addCompletion(cmd, "progress", oneOf("json"))
 }
 

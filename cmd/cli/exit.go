@@ -41,7 +41,8 @@ const noFileMessage = "interrupted: no file was written"
 
 // notReplacedError is the error of a command that saved its result beside the one that it was to replace.
 func notReplacedError(oldPath, newPath, reason string) error {
-	return asRunFailure(usererr.New("%s is unchanged, because the new result %s", oldPath, reason).Remedy("Find the new result in %s.", newPath))
+	return asRunFailure(usererr.New("%s is unchanged, because the new result %s", oldPath, reason).
+		Remedy("Find the new result in %s.", newPath))
 }
 
 // appendError adds a later error to the first. It is printed last, and sets the exit code only if it is alone.

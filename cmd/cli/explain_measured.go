@@ -54,7 +54,9 @@ func (f *explainFlags) explainLog(ctx context.Context, cmd *cobra.Command, path 
 	logs := logruns.Set{Tool: toolInfo()}
 	defer logs.Close()
 
-	result, err := health.OfLog(&logs, path, f.options, func(dir string, o diagnose.Options) (*diagnose.Diagnosis, error) {
+	result, err := health.OfLog(&logs, path, f.options, func(
+		dir string, o diagnose.Options,
+	) (*diagnose.Diagnosis, error) {
 		d, err := diagnoseRun(ctx, cmd, dir, o, f.quiet)
 		if err == nil {
 			d.Findings.Join(sloFindings(cmd.Flags())...)

@@ -58,7 +58,12 @@ func (w *watchedWriter) Write(p []byte) (int, error) {
 
 // describeFailure describes the error that has ended a command with an exit code.
 func describeFailure(err error, code int) study.Failure {
-	failure := study.Failure{Schema: study.FailureSchema, Version: study.Version, ExitCode: code, Message: messageOf(withModelSize(err))}
+	failure := study.Failure{
+		Schema:   study.FailureSchema,
+		Version:  study.Version,
+		ExitCode: code,
+		Message:  messageOf(withModelSize(err)),
+	}
 	failure.Size = modelSizeIn(err)
 
 	failure.Problems = problemsOf(err)
@@ -68,7 +73,8 @@ func describeFailure(err error, code int) study.Failure {
 
 	// A single problem gets the error's full text, with the locations that its wrappers have added, unless the problem
 	// is about a setting.
-	isOfSetting := errors.As(err, new(*keys.Problem)) || errors.As(err, new(*setting.Error))
+	isOfSetting := errors.As(err, new(*keys.Problem)) ||
+		errors.As(err, new(*setting.Error))
 	if len(failure.Problems) == 1 && !isOfSetting {
 		failure.Problems[0].Text = err.Error()
 	}
@@ -101,7 +107,9 @@ func (e *fleetMemoryError) Unwrap() error { return e.error }
 // withLayout adds to a sweep's out-of-memory error what is needed to suggest a layout that starts. It does so only if
 // nothing but the load is varied.
 func withLayout(err error, builder *sweep.TrialBuilder, base *config.Base, grid sweep.Grid) error {
-	variesFleet := slices.ContainsFunc(grid.Names(), func(name string) bool { return !keys.Within(name, "arrival") })
+	variesFleet := slices.ContainsFunc(grid.Names(), func(name string) bool {
+		return !keys.Within(name, "arrival")
+	})
 	shortage, lacksMemory := errors.AsType[*capacity.Shortage](err)
 	if variesFleet || !lacksMemory {
 		return err
@@ -160,9 +168,18 @@ func problemsOf(err error) (problems []study.Problem) {
 		problems[0].Advice = e.message.Advice()
 		return problems
 	case *keys.Problem:
-		return []study.Problem{{Key: e.Key, Flag: flagInLocation(e.At), Text: e.Text, Advice: e.Message().Advice()}}
+		return []study.Problem{{
+			Key:    e.Key,
+			Flag:   flagInLocation(e.At),
+			Text:   e.Text,
+			Advice: e.Message().Advice(),
+		}}
 	case *setting.Error:
-		problem := study.Problem{Flag: flagInLocation(e.Field), Text: e.Error(), Advice: e.Message().Advice()}
+		problem := study.Problem{
+			Flag:   flagInLocation(e.Field),
+			Text:   e.Error(),
+			Advice: e.Message().Advice(),
+		}
 		if problem.Flag == "" {
 			problem.Key = e.Field
 		}
@@ -186,7 +203,12 @@ func problemsOfMessage(message *usererr.Error, causes []study.Problem) []study.P
 	blamesOwnFlag := flag != "" && (cause == nil || usererr.Of(cause).Flag() != flag)
 	hasDetails := flag != "" || message.Advice().Text != ""
 	if blamesOwnFlag || (causes == nil && hasDetails) {
-		return []study.Problem{{Key: message.Advice().Key, Flag: flag, Text: message.Error(), Advice: message.Advice()}}
+		return []study.Problem{{
+			Key:    message.Advice().Key,
+			Flag:   flag,
+			Text:   message.Error(),
+			Advice: message.Advice(),
+		}}
 	}
 
 	for i := range causes {
@@ -218,7 +240,11 @@ func shortageOf(s *capacity.Shortage) *study.Shortage {
 		{Key: tunable.MaxNumSeqs, Value: study.LabelJSON(fmt.Sprint(s.MaxSeqs))},
 	}
 	return &study.Shortage{
-		Model: s.Model, GPU: s.GPU, Memory: deploy.MemoryOf(&s.Memory, 0), Needs: s.Needs, Excess: s.Needs - s.Memory.Usable,
-		Fits: slices.DeleteFunc(fits, func(f study.Fit) bool { return string(f.Value) == "0" }),
+		Model:  s.Model,
+		GPU:    s.GPU,
+		Memory: deploy.MemoryOf(&s.Memory, 0),
+		Needs:  s.Needs,
+		Excess: s.Needs - s.Memory.Usable,
+		Fits:   slices.DeleteFunc(fits, func(f study.Fit) bool { return string(f.Value) == "0" }),
 	}
 }

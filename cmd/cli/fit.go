@@ -83,7 +83,8 @@ the deployment that you described, 130 interrupted.`,
 
 	flags := cmd.Flags()
 	flags.StringVar(&f.targetURL, "target", "", "measure the server at `URL`")
-	flags.BoolVar(&f.whileBusy, "while-busy", false, "with --target: measure even if the server is serving other requests, or does not report them")
+	flags.BoolVar(&f.whileBusy, "while-busy", false,
+		"with --target: measure even if the server is serving other requests, or does not report them")
 	flags.StringArrayVar(&f.passLogs, "pass-log", nil, "`FILE` that logs a server's forward passes; repeatable")
 	flags.BoolVar(&f.fitsRequests, "requests", false, "fit to request times instead of forward passes")
 	flags.StringVar(&f.outFile, "out", "", "write the model to `FILE`; with --target, "+defaultFitFile+" by default")
@@ -100,8 +101,10 @@ func (f *fitFlags) addServerFlags(cmd *cobra.Command) {
 	flags.StringVar(&f.configFile, "config", "", "configuration `FILE` of the servers (default: a simulation's own)")
 	flags.StringVar(&s.GPU, "gpu", "", "`GPU` of the measured server, from the catalogue or a .csv file")
 	flags.StringVar(&s.ModelName, "model", "", "language `MODEL` that it served, from the catalogue or a config.json")
-	flags.StringVar(&s.Weights, "weights", "", "number `FORMATS` of the weights, such as fp8; default: the checkpoint's")
-	flags.StringVar(&s.KVCache, "kv-cache-dtype", "", "number `FORMAT` of the KV cache; default: the checkpoint's or the engine's")
+	flags.StringVar(&s.Weights, "weights", "",
+		"number `FORMATS` of the weights, such as fp8; default: the checkpoint's")
+	flags.StringVar(&s.KVCache, "kv-cache-dtype", "",
+		"number `FORMAT` of the KV cache; default: the checkpoint's or the engine's")
 	flags.StringVar(&s.Engine, "engine", "vllm", "engine `PRESET` for host time and CUDA graphs, as in latency.engine")
 
 	flags.IntVar(&f.deployment.TensorParallel, "tp", 1, "tensor parallel size: GPUs per data-parallel rank")
@@ -122,13 +125,15 @@ func (f *fitFlags) run(cmd *cobra.Command, args []string) error {
 	case cmd.Flags().Changed("target"):
 		return f.runTarget(cmd, args)
 	case f.whileBusy:
-		return usererr.Needs("--while-busy", "--target").Remedy("Add --target URL to measure a server, or remove --while-busy.")
+		return usererr.Needs("--while-busy", "--target").
+			Remedy("Add --target URL to measure a server, or remove --while-busy.")
 	case len(args) == 1 && len(f.passLogs) == 0 && livefit.IsFolder(args[0]):
 		return f.refitSavedRuns(cmd, args[0])
 	case slices.ContainsFunc(args, isEngineLog):
 		return f.runEngineLog(cmd, args)
 	case f.fitsRequests && len(f.passLogs) > 0:
-		return usererr.Conflict("--pass-log", "--requests").Because("a fit uses the times of either forward passes or requests").
+		return usererr.Conflict("--pass-log", "--requests").
+			Because("a fit uses the times of either forward passes or requests").
 			Remedy("Remove one of them.")
 	case f.fitsRequests && len(args) == 0:
 		return usererr.Needs("--requests", "measured requests").Remedy(measurementRemedy)
@@ -151,7 +156,8 @@ func (f *fitFlags) run(cmd *cobra.Command, args []string) error {
 		return err
 	}
 	if f.settings.GPU == "" {
-		remarkOnUnusedFlags(cmd, "without --gpu and --model a forward pass is linear in its token counts", "weights", "kv-cache-dtype", "engine", "tp", "dp", "ep")
+		remarkOnUnusedFlags(cmd, "without --gpu and --model a forward pass is linear in its token counts",
+			"weights", "kv-cache-dtype", "engine", "tp", "dp", "ep")
 	}
 	return f.runPassLogs(cmd.Context(), cmd.OutOrStdout(), args)
 }
@@ -159,13 +165,16 @@ func (f *fitFlags) run(cmd *cobra.Command, args []string) error {
 // runPassLogs fits a model to pass logs.
 func (f *fitFlags) runPassLogs(ctx context.Context, w io.Writer, runs []string) error {
 	if f.configFile != "" && len(runs) == 0 {
-		return usererr.Needs("--config "+f.configFile, "the run that it describes").Remedy("Name the run's folder, or remove --config.")
+		return usererr.Needs("--config "+f.configFile, "the run that it describes").
+			Remedy("Name the run's folder, or remove --config.")
 	}
 	switch s := f.settings; {
 	case s.GPU != "" && s.ModelName == "":
-		return usererr.Needs("--gpu", "--model").Remedy("Add the measured model, such as --model %s, or remove --gpu.", example.Model)
+		return usererr.Needs("--gpu", "--model").
+			Remedy("Add the measured model, such as --model %s, or remove --gpu.", example.Model)
 	case s.GPU == "" && s.ModelName != "":
-		return usererr.Needs("--model", "--gpu").Remedy("Add the measured GPU, such as --gpu %s, or remove --model.", example.GPU)
+		return usererr.Needs("--model", "--gpu").
+			Remedy("Add the measured GPU, such as --gpu %s, or remove --model.", example.GPU)
 	}
 
 	paths := f.passLogs
@@ -176,7 +185,8 @@ func (f *fitFlags) runPassLogs(ctx context.Context, w io.Writer, runs []string) 
 				continue // a replay, whose passes the server logged
 			}
 			if _, err := os.Stat(run); errors.Is(err, os.ErrNotExist) {
-				return usererr.New("the folder %s has no passes.jsonl with the times of forward passes", filepath.Dir(run)).
+				return usererr.New("the folder %s has no passes.jsonl with the times of forward passes",
+					filepath.Dir(run)).
 					Remedy("Add --requests to fit the times of its requests, or give a server's forward passes with --pass-log FILE.").
 					Remedy("To get that file from a simulation, run it with --set output.passes=true.")
 			}
@@ -193,7 +203,9 @@ func (f *fitFlags) runPassLogs(ctx context.Context, w io.Writer, runs []string) 
 	f.deployment.Backend = f.settings.Engine
 	base := fit.SumsBase
 	if predict.Hardware(f.settings) {
-		base = func([]fit.Logged) (fit.Base, error) { return predict.RooflineBase(f.settings, f.deployment) }
+		base = func([]fit.Logged) (fit.Base, error) {
+			return predict.RooflineBase(f.settings, f.deployment)
+		}
 	}
 	card, err := fit.PassLog(log, base)
 	if err != nil {
@@ -251,20 +263,33 @@ func printCard(out io.Writer, card *fit.Card, frontEndSummary string) error {
 	w := screen.Fit(out)
 	fmt.Fprintf(w, "%s: %s\n", card.Base, predict.Formula(card))
 	fmt.Fprintf(w, "fitted to %d forward passes; left out: %d of warm-up, %d stalled, %d empty, %d mistimed, %d of frequent kinds\n",
-		card.Passes, card.Dropped.WarmUp, card.Dropped.Stalled, card.Dropped.Empty, card.Dropped.Mistimed, card.Dropped.Crowded)
+		card.Passes, card.Dropped.WarmUp, card.Dropped.Stalled,
+		card.Dropped.Empty, card.Dropped.Mistimed, card.Dropped.Crowded)
 
 	for _, e := range []struct {
 		name string
 		fit.Errors
-	}{{"held out", card.HeldOut.All}, {"  decodes", card.HeldOut.Decode}, {"  prompts", card.HeldOut.Prefill}, {"  mixed", card.HeldOut.Mixed}, {"in sample", card.InSample}} {
+	}{
+		{"held out", card.HeldOut.All},
+		{"  decodes", card.HeldOut.Decode},
+		{"  prompts", card.HeldOut.Prefill},
+		{"  mixed", card.HeldOut.Mixed},
+		{"in sample", card.InSample},
+	} {
 		if e.Count > 0 {
-			fmt.Fprintf(w, "%-10s %6d forward passes: mean error %.1f %%, median %.1f %%, P90 %.1f %%, P99 %.1f %%, bias %+.1f %%\n", e.name, e.Count, e.MAPE, e.Median, e.P90, e.P99, e.Bias)
+			fmt.Fprintf(w, "%-10s %6d forward passes: mean error %.1f %%, median %.1f %%, P90 %.1f %%, P99 %.1f %%, bias %+.1f %%\n",
+				e.name, e.Count, e.MAPE, e.Median, e.P90, e.P99, e.Bias)
 		}
 	}
 
 	fmt.Fprintf(w, "all forward passes together: %.3f of the logged time\n%s\n", card.Total, frontEndSummary)
 	_, err := fmt.Fprintf(w, "domain: %d to %d new tokens, %d to %d decodes, %d to %d tokens of context\n",
-		card.Domain.Tokens[0], card.Domain.Tokens[1], card.Domain.Decodes[0], card.Domain.Decodes[1], card.Domain.Context[0], card.Domain.Context[1])
+		card.Domain.Tokens[0],
+		card.Domain.Tokens[1],
+		card.Domain.Decodes[0],
+		card.Domain.Decodes[1],
+		card.Domain.Context[0],
+		card.Domain.Context[1])
 	return err
 }
 

@@ -31,7 +31,9 @@ type correctionFlags struct {
 func (f *correctionFlags) add(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	endGroup := beginGroup(cmd, systemGroup)
-	f.keyFlags.defineFlags(flags, slices.DeleteFunc(slices.Clone(systemFlags), func(k keyFlag) bool { return k.name != "instances" && k.name != "router" }))
+	f.keyFlags.defineFlags(flags, slices.DeleteFunc(slices.Clone(systemFlags), func(k keyFlag) bool {
+		return k.name != "instances" && k.name != "router"
+	}))
 	f.keyFlags.addServers(flags)
 	flags.StringArrayVar(&f.set, "set", nil, "set a configuration `key=value`; repeatable")
 	addCompletion(cmd, "router", oneOf(routerNames()...))
@@ -40,8 +42,10 @@ func (f *correctionFlags) add(cmd *cobra.Command) {
 
 	endGroup = beginGroup(cmd, loadGroup)
 	f.keyFlags.defineFlags(flags, []keyFlag{
-		{"rate", "arrival.rate", false, "the benchmark sent `N` requests per second, if its result does not say; inf: all at once"},
-		{"concurrency", "arrival.concurrency", false, "the benchmark ran at most `N` requests at a time, if its result does not say"},
+		{"rate", "arrival.rate", false,
+			"the benchmark sent `N` requests per second, if its result does not say; inf: all at once"},
+		{"concurrency", "arrival.concurrency", false,
+			"the benchmark ran at most `N` requests at a time, if its result does not say"},
 		{"images", "trace.images", false, "each request of the benchmark had `N` images"},
 		imageSizeFlag,
 	})
@@ -60,7 +64,9 @@ func (f *correctionFlags) add(cmd *cobra.Command) {
 // checkUnset returns an error if a flag is given that only a correction takes.
 func (f *correctionFlags) checkUnset(cmd *cobra.Command) error {
 	if i := slices.IndexFunc(f.requestFitFlags, cmd.Flags().Changed); i >= 0 {
-		return usererr.New("--%s applies only to a fit of requests, but this is a fit of forward passes", f.requestFitFlags[i]).OfFlag("--" + f.requestFitFlags[i]).
+		return usererr.New("--%s applies only to a fit of requests, but this is a fit of forward passes",
+			f.requestFitFlags[i]).
+			OfFlag("--" + f.requestFitFlags[i]).
 			Remedy("Add --requests, or describe the servers with --config FILE instead.")
 	}
 	return nil
@@ -159,7 +165,9 @@ func mediansTable(outcome *fitting.Outcome) (table page.Table) {
 		table.Rows = append(table.Rows, page.Cells(row...))
 	}
 
-	byLoad := func(a, b *measurement.Load) int { return a.Pace.Load().Compare(b.Pace.Load()) }
+	byLoad := func(a, b *measurement.Load) int {
+		return a.Pace.Load().Compare(b.Pace.Load())
+	}
 	for _, load := range slices.SortedStableFunc(slices.Values(outcome.Loads), byLoad) {
 		point := points[slices.Index(outcome.Loads, load)]
 		if table.Rows != nil {
@@ -205,15 +213,19 @@ func findingsTable(outcome *fitting.Outcome) page.Table {
 // cardNotes says in sentences what was fitted.
 func cardNotes(c *fit.Card) []string {
 	requests, factor := c.Requests, c.Weights[0]
-	notes := []string{fmt.Sprintf("Your forward passes take %s times as long as predicted.", fitting.FormatFactor(factor))}
+	notes := []string{
+		fmt.Sprintf("Your forward passes take %s times as long as predicted.", fitting.FormatFactor(factor)),
+	}
 	if t := terms.Of(c); t != terms.None {
 		notes[0] = fmt.Sprintf("On your servers, %s.", t.Times(factor))
 	}
 
 	if !requests.KeptRequestTime() {
-		notes = append(notes, fmt.Sprintf("Each request takes %s outside the engine, with your network and gateway.", human.Duration(requests.RequestUs/1000)))
+		notes = append(notes, fmt.Sprintf("Each request takes %s outside the engine, with your network and gateway.",
+			human.Duration(requests.RequestUs/1000)))
 	} else {
-		notes = append(notes, fmt.Sprintf("The time outside the engine is not fitted, and stays %s for each request.", human.Duration(requests.RequestUs/1000)))
+		notes = append(notes, fmt.Sprintf("The time outside the engine is not fitted, and stays %s for each request.",
+			human.Duration(requests.RequestUs/1000)))
 	}
 
 	if ms := c.Settings.ImageMs; ms != nil {
@@ -229,18 +241,24 @@ func cardNotes(c *fit.Card) []string {
 func loadNotes(outcome *fitting.Outcome) (notes []string) {
 	requests := outcome.Card.Requests
 	if outcome.RandomRouting {
-		notes = append(notes, "The prompts are assumed to be random tokens, which activate other experts than text does; for text, add --set latency.routing=recorded.")
+		notes = append(notes,
+			"The prompts are assumed to be random tokens, which activate other experts than text does; for text, add --set latency.routing=recorded.")
 	}
 	if effect := outcome.TextEffect(); effect != "" {
-		notes = append(notes, fmt.Sprintf("Later runs assume text (%s at these loads), unless they have --set latency.routing=random.", effect))
+		notes = append(notes, fmt.Sprintf(
+			"Later runs assume text (%s at these loads), unless they have --set latency.routing=random.",
+			effect))
 	}
 
-	allRebuilt := len(outcome.Loads) > 1 && !slices.ContainsFunc(outcome.Loads, func(l *measurement.Load) bool { return !l.Rebuilt })
+	allRebuilt := len(outcome.Loads) > 1 &&
+		!slices.ContainsFunc(outcome.Loads, func(l *measurement.Load) bool { return !l.Rebuilt })
 	if allRebuilt {
 		notes = append(notes, "The loads are rebuilt from the benchmarks' settings.")
 	}
 	if spreads := measurement.InferredSpreads(outcome.Loads); spreads != nil {
-		notes = append(notes, fmt.Sprintf("The measured times suggest that output lengths vary by about %.0f %%; --set trace.spread overrides that.", 100*spreads[len(spreads)/2]))
+		notes = append(notes, fmt.Sprintf(
+			"The measured times suggest that output lengths vary by about %.0f %%; --set trace.spread overrides that.",
+			100*spreads[len(spreads)/2]))
 	}
 
 	for i, load := range outcome.Loads {
@@ -249,27 +267,35 @@ func loadNotes(outcome *fitting.Outcome) (notes []string) {
 			notes = append(notes, fmt.Sprintf("The load of %s is rebuilt from the benchmark's settings.", name))
 		}
 		if load.Rebuilt && load.Shares {
-			notes = append(notes, fmt.Sprintf("The simulation of %s finds %s of its prompt tokens cached.", name, human.Percent(requests.Points[i].CachedPredicted/100)))
+			notes = append(notes, fmt.Sprintf("The simulation of %s finds %s of its prompt tokens cached.",
+				name, human.Percent(requests.Points[i].CachedPredicted/100)))
 		}
 		if length := load.Drafts.AcceptanceLength; length > 0 {
-			notes = append(notes, fmt.Sprintf("The fit uses the acceptance length that %s states, %.2f tokens per forward pass.", name, length))
+			notes = append(notes, fmt.Sprintf(
+				"The fit uses the acceptance length that %s states, %.2f tokens per forward pass.",
+				name, length))
 		}
 
 		if load.Compared < load.Measured {
-			notes = append(notes, fmt.Sprintf("The fit uses %s of the %s measured requests of %s.", human.Count(float64(load.Compared)), human.Count(float64(load.Measured)), name))
+			notes = append(notes, fmt.Sprintf("The fit uses %s of the %s measured requests of %s.",
+				human.Count(float64(load.Compared)), human.Count(float64(load.Measured)), name))
 		}
 		if load.Unstreamed > 0 && !load.Doubt.Coarse {
-			notes = append(notes, fmt.Sprintf("The TTFT of %s of %s is not used, since the whole output came at once.", human.Plural(load.Unstreamed, "request"), name))
+			notes = append(notes, fmt.Sprintf("The TTFT of %s of %s is not used, since the whole output came at once.",
+				human.Plural(load.Unstreamed, "request"), name))
 		}
 
 		if load.FromEnds {
-			notes = append(notes, fmt.Sprintf("The fit reads the timestamps of %s as the ends of the requests; other commands read them as arrivals.", name))
+			notes = append(notes,
+				fmt.Sprintf("The fit reads the timestamps of %s as the ends of the requests; other commands read them as arrivals.",
+					name))
 		}
 		if load.Instances > 1 {
 			notes = append(notes, fmt.Sprintf("The %d instances of %s are simulated one by one.", load.Instances, name))
 		}
 		if p := &requests.Points[i]; p.LeftOut > 0 {
-			notes = append(notes, fmt.Sprintf("The fit leaves out %s of %s (%s).", human.Plural(p.LeftOut, "row"), name, measurement.FormatReasons(p.Reasons)))
+			notes = append(notes, fmt.Sprintf("The fit leaves out %s of %s (%s).",
+				human.Plural(p.LeftOut, "row"), name, measurement.FormatReasons(p.Reasons)))
 		}
 	}
 	return notes
@@ -290,5 +316,6 @@ func addPathsToFitAdvice(cfg *config.Config, r *config.Result) {
 	if n := cfg.Cluster.NumInstances; n != nil && *n == 1 { // one instance may be the default, which fit does not take
 		fleet += " --instances N"
 	}
-	logged.Advice = fmt.Sprintf("reprise fit --requests %s %s corrects the prediction, if this fleet wrote the log", cfg.Trace.Path[0], fleet)
+	logged.Advice = fmt.Sprintf("reprise fit --requests %s %s corrects the prediction, if this fleet wrote the log",
+		cfg.Trace.Path[0], fleet)
 }

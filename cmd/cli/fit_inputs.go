@@ -37,7 +37,7 @@ var passLogField = regexp.MustCompile(`(?i)\bt_(start|end)_ns|decode_reqs`)
 func holdsRequests(path string) bool {
 	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
 		isFolder := err == nil && info.IsDir()
-		return path == "-" || traffic.IsURL(path) || isFolder && logruns.IsLog(path)
+		return path == "-" || traffic.IsURL(path) || (isFolder && logruns.IsLog(path))
 	}
 
 	in, err := trace.OpenInput(path)
@@ -53,7 +53,8 @@ func checkNotURL(path string) error {
 	if !traffic.IsURL(path) {
 		return nil
 	}
-	return usererr.New("%s is a URL, but a server's speed is read from a run, a log or a benchmark's result", traffic.RedactURL(path)).
+	return usererr.New("%s is a URL, but a server's speed is read from a run, a log or a benchmark's result",
+		traffic.RedactURL(path)).
 		Remedy("Give the server's log, or measure it with reprise fit --target URL.").
 		Remedy("To read the traffic from a Prometheus, give its URL to simulate, sweep or recommend.")
 }
@@ -88,7 +89,9 @@ func measurementPaths(args []string) (paths []string, err error) {
 
 // isOnCommandLine reports whether a flag or --set gave a key, and not a configuration file.
 func (f *correctionFlags) isOnCommandLine(cmd *cobra.Command, key string) bool {
-	byFlag := func(k keyFlag) bool { return keys.Within(key, k.key) && cmd.Flags().Changed(k.name) }
+	byFlag := func(k keyFlag) bool {
+		return keys.Within(key, k.key) && cmd.Flags().Changed(k.name)
+	}
 	bySet := func(assignment string) bool {
 		name, _, _ := strings.Cut(assignment, "=")
 		name = strings.TrimSpace(name)
@@ -109,11 +112,18 @@ func (f *correctionFlags) withoutFileKeys(cmd *cobra.Command, base *config.Base,
 
 // loadServerConfig returns the configuration of the measured servers, and the load that the flags state.
 // Without --config, simulations describe their own servers. paths is nil for the runs of --target.
-func (f *fitFlags) loadServerConfig(cmd *cobra.Command, paths []string) (base *config.Base, pace measurement.Pace, err error) {
+func (f *fitFlags) loadServerConfig(
+	cmd *cobra.Command, paths []string,
+) (base *config.Base, pace measurement.Pace, err error) {
 	flags := cmd.Flags()
 	sources := config.Sources{Traceless: true, Set: f.correction.set}
 	onlyRuns := !slices.ContainsFunc(paths, func(path string) bool { return !isRun(path) })
-	usesRunConfig := f.configFile == "" && onlyRuns && paths != nil && isSimulation(paths[0]) && !flags.Changed("server-command") && !flags.Changed("deployment")
+	usesRunConfig := f.configFile == "" &&
+		onlyRuns &&
+		paths != nil &&
+		isSimulation(paths[0]) &&
+		!flags.Changed("server-command") &&
+		!flags.Changed("deployment")
 	if f.configFile != "" {
 		sources.File = setupFilesOf([]string{f.configFile})[0]
 	} else if usesRunConfig {
@@ -124,14 +134,21 @@ func (f *fitFlags) loadServerConfig(cmd *cobra.Command, paths []string) (base *c
 	if preset := f.settings.Engine; flags.Changed("engine") {
 		backend, _, _ := strings.Cut(preset, "-")
 		if backend != "plain" {
-			sources.Short = append(sources.Short, config.Short{Flag: "--engine", Set: fmt.Sprintf("engine.backend=%q", backend)})
+			sources.Short = append(sources.Short, config.Short{
+				Flag: "--engine",
+				Set:  fmt.Sprintf("engine.backend=%q", backend),
+			})
 		}
 		if backend != preset || preset == "plain" {
-			sources.Short = append(sources.Short, config.Short{Flag: "--engine", Set: fmt.Sprintf("latency.engine=%q", preset)})
+			sources.Short = append(sources.Short, config.Short{
+				Flag: "--engine",
+				Set:  fmt.Sprintf("latency.engine=%q", preset),
+			})
 		}
 	}
 
-	if rate := flags.Lookup("rate"); slices.Contains([]string{"inf", "infinity"}, strings.ToLower(rate.Value.String())) {
+	if rate := flags.Lookup("rate"); slices.Contains(
+		[]string{"inf", "infinity"}, strings.ToLower(rate.Value.String())) {
 		pace.Rate = math.Inf(1)
 		rate.Changed = false // arrival.rate takes only finite numbers
 	}
@@ -156,7 +173,9 @@ func (f *fitFlags) loadServerConfig(cmd *cobra.Command, paths []string) (base *c
 
 	// --gpu and --model replace the latency settings of the simulation.
 	if usesRunConfig && flags.Changed("gpu") && flags.Changed("model") {
-		for _, key := range []string{"model", "path", "speedup", "decode_speedup", "request_us", "prompt_token_us", "prefill_ms", "decode_ms"} {
+		for _, key := range []string{
+			"model", "path", "speedup", "decode_speedup", "request_us", "prompt_token_us", "prefill_ms", "decode_ms",
+		} {
 			base = f.correction.withoutFileKeys(cmd, base, "latency."+key)
 		}
 	}
@@ -177,14 +196,18 @@ var unusedByFit = []string{"arrival", "limits", "sla", "output", "cluster.faults
 
 // unusedKeyFindings reports the keys that a correction does not read. Those of a configuration file are expected there
 // and get only a note. Those of a run were given to that run, and get no finding.
-func (f *fitFlags) unusedKeyFindings(cmd *cobra.Command, base *config.Base, pace measurement.Pace) (findings metrics.Findings) {
+func (f *fitFlags) unusedKeyFindings(
+	cmd *cobra.Command, base *config.Base, pace measurement.Pace,
+) (findings metrics.Findings) {
 	const reason = "a fit takes its load from the measurements and needs only the servers' settings"
 	var commandLineKeys, fileKeys []string
 	for _, key := range keys.Diff(new(config.Defaults()), base.Written()) {
-		setsPace := pace != (measurement.Pace{}) && slices.Contains([]string{"arrival.rate", "arrival.concurrency", "arrival.mode"}, key)
+		setsPace := pace != (measurement.Pace{}) &&
+			slices.Contains([]string{"arrival.rate", "arrival.concurrency", "arrival.mode"}, key)
 		setsLengthSpread := key == "trace.spread" && base.Written().Trace.Input == nil
 		switch {
-		case setsPace, setsLengthSpread, !slices.ContainsFunc(unusedByFit, func(section string) bool { return keys.Within(key, section) }):
+		case setsPace, setsLengthSpread,
+			!slices.ContainsFunc(unusedByFit, func(section string) bool { return keys.Within(key, section) }):
 		case f.correction.isOnCommandLine(cmd, key):
 			commandLineKeys = append(commandLineKeys, key)
 		case f.configFile != "" && !isRun(f.configFile) && key != "trace.path" && base.Mentions(key):
@@ -199,13 +222,17 @@ func (f *fitFlags) unusedKeyFindings(cmd *cobra.Command, base *config.Base, pace
 
 // instanceCountWarning warns of a configuration of a whole fleet for a replay that had one target, which is
 // more often a trial on one server than a router.
-func (f *fitFlags) instanceCountWarning(cmd *cobra.Command, base *config.Base, path string) (findings metrics.Findings) {
+func (f *fitFlags) instanceCountWarning(
+	cmd *cobra.Command, base *config.Base, path string,
+) (findings metrics.Findings) {
 	n := base.Written().Cluster.NumInstances
 	if f.configFile == "" || n == nil || *n == 1 || f.correction.isOnCommandLine(cmd, "cluster.num_instances") {
 		return nil
 	}
 	if r, err := rundir.Open(path); err == nil && r.Info.Live != nil && len(r.Info.Live.Targets) == 1 {
-		findings.Add("description_in_doubt", "%s was sent to one address, but %s has %d instances: state --instances 1 for a single server, or %d for their router.", path, f.configFile, *n, *n)
+		findings.Add("description_in_doubt",
+			"%s was sent to one address, but %s has %d instances: state --instances 1 for a single server, or %d for their router.",
+			path, f.configFile, *n, *n)
 	}
 	return findings
 }

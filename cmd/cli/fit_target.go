@@ -37,7 +37,10 @@ func (f *fitFlags) runTarget(cmd *cobra.Command, args []string) error {
 	defer stop()
 
 	key := strings.TrimSpace(os.Getenv(apiKeyVariable))
-	o := livefit.Options{WhileBusy: f.whileBusy, Live: live.Options{Tool: toolInfo(), Key: key, Begun: abort.setCleanup}}
+	o := livefit.Options{
+		WhileBusy: f.whileBusy,
+		Live:      live.Options{Tool: toolInfo(), Key: key, Begun: abort.setCleanup},
+	}
 	if err := f.checkTarget(cmd, args, o.Live.Key); err != nil {
 		return err
 	}
@@ -66,7 +69,8 @@ func (f *fitFlags) runTarget(cmd *cobra.Command, args []string) error {
 	}
 	o.Say = func(line string) { printRemark(bar.writerAbove(cmd.ErrOrStderr()), line) }
 
-	abort.runningMessage = "interrupted: the same command goes on with the finished loads in " + f.outFile + runsSuffix + ", if the server's token counter has not moved"
+	abort.runningMessage = "interrupted: the same command goes on with the finished loads in " +
+		f.outFile + runsSuffix + ", if the server's token counter has not moved"
 	abort.isRunning.Store(true)
 	err = asRunFailure(probe.Measure(ctx, o))
 	bar.stop()
@@ -92,7 +96,8 @@ func (f *fitFlags) checkTarget(cmd *cobra.Command, args []string, key string) er
 	case len(args) > 0:
 		return conflictWithTarget("the file " + args[0])
 	case !httpguts.ValidHeaderFieldValue(key):
-		return usererr.New("%s has a line break or another control character", apiKeyVariable).Remedy("Set it to the key alone.")
+		return usererr.New("%s has a line break or another control character", apiKeyVariable).
+			Remedy("Set it to the key alone.")
 	case f.outFile == "" && pathExists(defaultFitFile):
 		return usererr.New("the default output %s already exists", defaultFitFile).OfFlag("--out").
 			Remedy("Add --out %s to replace it, or choose another --out.", defaultFitFile)
@@ -110,7 +115,8 @@ func (f *fitFlags) checkTarget(cmd *cobra.Command, args []string, key string) er
 }
 
 func conflictWithTarget(subject string) error {
-	return usererr.Conflict(subject, "--target").Because("a measurement sends loads of its own").Remedy("Remove one of them.")
+	return usererr.Conflict(subject, "--target").Because("a measurement sends loads of its own").
+		Remedy("Remove one of them.")
 }
 
 // refitSavedRuns fits the runs of an earlier measurement again.
@@ -120,7 +126,8 @@ func (f *fitFlags) refitSavedRuns(cmd *cobra.Command, dir string) error {
 		return err
 	}
 	if pace != (measurement.Pace{}) {
-		return usererr.New("--rate and --concurrency cannot be used with %s, which states its own loads", dir).Remedy("Remove them.")
+		return usererr.New("--rate and --concurrency cannot be used with %s, which states its own loads", dir).
+			Remedy("Remove them.")
 	}
 
 	p, err := livefit.Open(base, dir)
@@ -131,7 +138,9 @@ func (f *fitFlags) refitSavedRuns(cmd *cobra.Command, dir string) error {
 }
 
 // fitProbe fits a finished measurement, and prints its curve. base and pace are what the user gave.
-func (f *fitFlags) fitProbe(ctx context.Context, cmd *cobra.Command, probe *livefit.Probe, base *config.Base, pace measurement.Pace) error {
+func (f *fitFlags) fitProbe(
+	ctx context.Context, cmd *cobra.Command, probe *livefit.Probe, base *config.Base, pace measurement.Pace,
+) error {
 	correction, err := probe.Prepare()
 	if err != nil {
 		return err
@@ -147,14 +156,19 @@ func (f *fitFlags) fitProbe(ctx context.Context, cmd *cobra.Command, probe *live
 	}
 	if outcome.Refusal != nil && f.targetURL != "" {
 		outcome.Refusal = usererr.Of(outcome.Refusal).
-			Remedy("To fit the same runs again, give the folder %s in place of --target and --concurrency.", f.outFile+runsSuffix)
+			Remedy("To fit the same runs again, give the folder %s in place of --target and --concurrency.",
+				f.outFile+runsSuffix)
 	}
-	if err := f.saveAndPrint(cmd, outcome, curveTable(probe, outcome), page.Table{Findings: outcome.Findings}); err != nil || f.json || f.outFile == "" {
+	if err := f.saveAndPrint(cmd, outcome, curveTable(probe, outcome), page.Table{Findings: outcome.Findings}); err != nil ||
+		f.json || f.outFile == "" {
 		return err
 	}
 
-	next := "reprise recommend --fitted " + shell.Quote(f.outFile) + " --input 2000 --output 200 --rate 20 " + example.SLOFlag
-	_, err = fmt.Fprintf(cmd.OutOrStdout(), "\nNext, size a fleet with your own log, or with your lengths, rate and SLO:\n  %s\n", next)
+	next := "reprise recommend --fitted " + shell.Quote(f.outFile) +
+		" --input 2000 --output 200 --rate 20 " + example.SLOFlag
+	_, err = fmt.Fprintf(cmd.OutOrStdout(),
+		"\nNext, size a fleet with your own log, or with your lengths, rate and SLO:\n  %s\n",
+		next)
 	return asRunFailure(err)
 }
 
@@ -177,8 +191,10 @@ func curveTable(probe *livefit.Probe, outcome *fitting.Outcome) page.Table {
 
 	if outcome.Refusal == nil {
 		check := outcome.HeldOut[0]
-		table.Note = fmt.Sprintf("The load \"check\" was held out of the fit: its TPOT is predicted %s off, and its TTFT %s.",
-			human.Change(check.Predicted.TPOTMs/check.Measured.TPOTMs), human.Change(check.Predicted.TTFTMs/check.Measured.TTFTMs))
+		table.Note = fmt.Sprintf(
+			"The load \"check\" was held out of the fit: its TPOT is predicted %s off, and its TTFT %s.",
+			human.Change(check.Predicted.TPOTMs/check.Measured.TPOTMs),
+			human.Change(check.Predicted.TTFTMs/check.Measured.TTFTMs))
 	}
 	table.Note = strings.TrimSpace(probe.BatchLimit() + " " + table.Note)
 	return table

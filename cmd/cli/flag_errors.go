@@ -35,7 +35,8 @@ func explainFlagError(cmd *cobra.Command, args []string, err error) error {
 		return offerVary(cmd, e, invalidValueError(e))
 	case *pflag.InvalidSyntaxError:
 		name, _, _ := strings.Cut(e.GetSpecifiedFlag(), "=") // the value may be a secret
-		return usererr.New("%q is not a valid flag", name).Remedy("Write a flag with two dashes, as --NAME VALUE or --NAME=VALUE.")
+		return usererr.New("%q is not a valid flag", name).
+			Remedy("Write a flag with two dashes, as --NAME VALUE or --NAME=VALUE.")
 	}
 	return err
 }
@@ -70,7 +71,8 @@ func unknownFlagError(cmd *cobra.Command, e *pflag.NotExistError) *usererr.Error
 	}
 
 	if closest := closestFlag(cmd, name); closest != nil {
-		return usererr.New("unknown flag %s%s", typedFlag, didYouMean("--"+closest.Name)).Remedy("%s", strings.TrimSpace(helpLineOf(closest)))
+		return usererr.New("unknown flag %s%s", typedFlag, didYouMean("--"+closest.Name)).
+			Remedy("%s", strings.TrimSpace(helpLineOf(closest)))
 	}
 
 	if letterWithValue.MatchString(typedFlag) {
@@ -79,7 +81,8 @@ func unknownFlagError(cmd *cobra.Command, e *pflag.NotExistError) *usererr.Error
 	}
 	message := usererr.New("unknown flag %s", typedFlag)
 	if owners := commandsWithFlag(cmd.Root(), name); owners != nil {
-		message = message.Remedy("It belongs to other commands, such as %s.", usererr.And(owners[:min(len(owners), maxOwners)]))
+		message = message.Remedy("It belongs to other commands, such as %s.",
+			usererr.And(owners[:min(len(owners), maxOwners)]))
 	}
 	return message.Remedy("%s", cmp.Or(relatedFlagsRemedy(cmd, name), overviewRemedy(cmd)))
 }
@@ -138,7 +141,8 @@ func withOtherUnknownFlags(message *usererr.Error, cmd *cobra.Command, args []st
 		if remedy := foreignFlagRemedy(cmd, name); remedy != "" && cmd.Flags().Lookup(name) == nil {
 			message = message.Remedy("%s is unknown too. %s", typedFlag, remedy)
 		} else if closest := closestFlag(cmd, name); closest != nil {
-			message = message.Remedy("%s is unknown too%s%s", typedFlag, didYouMean("--"+closest.Name), helpLineOf(closest))
+			message = message.Remedy("%s is unknown too%s%s",
+				typedFlag, didYouMean("--"+closest.Name), helpLineOf(closest))
 		} else if remedy := relatedFlagsRemedy(cmd, name); remedy != "" {
 			message = message.Remedy("%s is unknown too. %s", typedFlag, remedy)
 		} else {

@@ -14,9 +14,17 @@ import (
 
 // extraFlagsByKey maps the settings that [flagsByKey] lacks to flags whose names differ from the key.
 var extraFlagsByKey = map[string]string{
-	"arrival.profile": "duration", "arrival.idle_caps": "idle-cap",
-	"model_name": "model", "tensor_parallel_size": "tp", "dp_size": "dp", "pipeline_parallel_size": "pp", "expert_parallel_size": "ep", "decode_context_parallel_size": "dcp",
-	"sla.ttft_ms": "sla-ttft", "sla.itl_ms": "sla-itl", "sla.e2e_ms": "sla-e2e",
+	"arrival.profile":              "duration",
+	"arrival.idle_caps":            "idle-cap",
+	"model_name":                   "model",
+	"tensor_parallel_size":         "tp",
+	"dp_size":                      "dp",
+	"pipeline_parallel_size":       "pp",
+	"expert_parallel_size":         "ep",
+	"decode_context_parallel_size": "dcp",
+	"sla.ttft_ms":                  "sla-ttft",
+	"sla.itl_ms":                   "sla-itl",
+	"sla.e2e_ms":                   "sla-e2e",
 }
 
 // withFlagNames rewrites setting errors to name the flag that the user typed. Other errors are unchanged.
@@ -58,7 +66,9 @@ func nameByFlag(flags *pflag.FlagSet, key string) usererr.Name {
 	if columnKind, ok := strings.CutPrefix(strings.TrimPrefix(key, "trace."), "column."); ok {
 		return usererr.Name{Text: "--column " + columnKind, Setter: "--column " + columnKind + "="}
 	}
-	if routerKey, ok := strings.CutPrefix(key, "router."); ok && routerKey != "mode" && flags.Lookup("router-set") != nil {
+	if routerKey, ok := strings.CutPrefix(key, "router."); ok &&
+		routerKey != "mode" &&
+		flags.Lookup("router-set") != nil {
 		return usererr.Name{Text: "--router-set " + routerKey, Setter: "--router-set " + routerKey + "="}
 	}
 	if strings.HasPrefix(key, "metrics.warm_up.") && flags.Changed("window-after") {

@@ -21,7 +21,8 @@ func takeGPUCount(flags *pflag.FlagSet, gpus []string, maxGPUsFlag *int) (gpuCou
 	for i, text := range gpus {
 		name, count := deploy.CutGPUCount(text)
 		if i > 0 && count != gpuCount {
-			return 0, usererr.New("--gpu must give every GPU the same count, but that of %s differs", text).OfFlag("--gpu").
+			return 0, usererr.New("--gpu must give every GPU the same count, but that of %s differs", text).
+				OfFlag("--gpu").
 				Remedy("Use one count, which is the limit for all, or run the command once for each GPU.")
 		}
 		gpus[i] = name
@@ -33,7 +34,11 @@ func takeGPUCount(flags *pflag.FlagSet, gpus []string, maxGPUsFlag *int) (gpuCou
 		*maxGPUsFlag = cmp.Or(gpuCount, *maxGPUsFlag)
 		return gpuCount, nil
 	case gpuCount > 0 && *maxGPUsFlag > gpuCount:
-		return 0, usererr.Invalid("--max-gpus", *maxGPUsFlag, fmt.Sprintf("at most the %s of --gpu", human.Plural(gpuCount, "GPU")))
+		return 0, usererr.Invalid(
+			"--max-gpus",
+			*maxGPUsFlag,
+			fmt.Sprintf("at most the %s of --gpu", human.Plural(gpuCount, "GPU")),
+		)
 	}
 	return *maxGPUsFlag, nil
 }

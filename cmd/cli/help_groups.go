@@ -27,7 +27,9 @@ const (
 )
 
 // groupOrder is the order of the groups in the help.
-var groupOrder = []string{defaultGroup, systemGroup, serverGroup, loadGroup, windowGroup, forcingGroup, resultGroup, readingGroup}
+var groupOrder = []string{
+	defaultGroup, systemGroup, serverGroup, loadGroup, windowGroup, forcingGroup, resultGroup, readingGroup,
+}
 
 // mainFlags lists the flags that a first use of a command needs. They open its help, in this order.
 var mainFlags = map[string][]string{
@@ -137,7 +139,8 @@ func usageSections(cmd *cobra.Command) []string {
 		sections = append(sections, groupedFlags(cmd))
 	}
 	if cmd.HasAvailableSubCommands() {
-		sections = append(sections, fmt.Sprintf("Use \"%s [command] --help\" for more information about a command.", cmd.CommandPath()))
+		sections = append(sections, fmt.Sprintf("Use \"%s [command] --help\" for more information about a command.",
+			cmd.CommandPath()))
 	}
 	return sections
 }

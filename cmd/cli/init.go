@@ -47,7 +47,8 @@ Existing files are never replaced, and an existing folder "examples" is left as 
 
 			message := fmt.Sprintf("wrote %s, %s and %s/", yaml, csv, folder)
 			if !addExamples {
-				message = fmt.Sprintf("wrote %s and %s, but not the manual's examples, because %s exists", yaml, csv, folder)
+				message = fmt.Sprintf("wrote %s and %s, but not the manual's examples, because %s exists",
+					yaml, csv, folder)
 			}
 			printRemark(cmd.ErrOrStderr(), message, "next: reprise simulate "+yaml)
 			return nil

@@ -63,31 +63,44 @@ requests with CONTEXT tokens each. With several --decodes, or with neither flag,
 	flags, s := cmd.Flags(), &f.settings
 	flags.StringVar(&s.GPU, "gpu", "", "`GPU` from the catalogue, or a .csv file that describes one")
 	flags.StringVar(&s.ModelName, "model", "", "`MODEL` from the catalogue, or the path of its config.json")
-	flags.StringVar(&s.Weights, "weights", "", "number `FORMATS` of the weights, as in latency.weights; default: the checkpoint's")
-	flags.StringVar(&s.KVCache, "kv-cache-dtype", "", "number `FORMAT` of the KV cache; default: the checkpoint's or the engine's")
+	flags.StringVar(&s.Weights, "weights", "",
+		"number `FORMATS` of the weights, as in latency.weights; default: the checkpoint's")
+	flags.StringVar(&s.KVCache, "kv-cache-dtype", "",
+		"number `FORMAT` of the KV cache; default: the checkpoint's or the engine's")
 	flags.StringVar(&s.Routing, "routing", "", "expert popularity, as in latency.routing: `recorded|random|uniform`")
-	flags.StringVar(&s.Engine, "engine", "vllm", "engine `PRESET` for host time and CUDA graphs, such as vllm or sglang, as in latency.engine")
-	flags.StringVar(&s.Calibration, "calibration", "", "corrections from measured runs, as in latency.calibration: `auto|engine|off`")
+	flags.StringVar(&s.Engine, "engine", "vllm",
+		"engine `PRESET` for host time and CUDA graphs, such as vllm or sglang, as in latency.engine")
+	flags.StringVar(&s.Calibration, "calibration", "",
+		"corrections from measured runs, as in latency.calibration: `auto|engine|off`")
 
 	flags.IntVar(&f.deployment.TensorParallel, "tp", 1, "tensor parallel size: GPUs per data-parallel rank")
-	flags.IntVar(&f.deployment.DecodeContextParallel, "dcp", 1, "GPUs of a DP rank that divide the cached tokens among them")
+	flags.IntVar(&f.deployment.DecodeContextParallel, "dcp", 1,
+		"GPUs of a DP rank that divide the cached tokens among them")
 	flags.IntVar(&f.deployment.DataParallel, "dp", 1, "attention data-parallel ranks")
 	flags.IntVar(&s.Pipeline, "pp", 0, "pipeline stages")
 	flags.IntVar(&s.ExpertGPUs, "ep", 0, "expert-parallel ranks")
-	flags.StringVar(&s.AllToAll, "all2all-backend", "", "`METHOD` by which tokens reach their experts, as in latency.all2all_backend")
-	flags.BoolVar(&s.TwoBatches, "two-batch-overlap", false, "overlap the all-to-all of one half of a step with the other half")
+	flags.StringVar(&s.AllToAll, "all2all-backend", "",
+		"`METHOD` by which tokens reach their experts, as in latency.all2all_backend")
+	flags.BoolVar(&s.TwoBatches, "two-batch-overlap", false,
+		"overlap the all-to-all of one half of a step with the other half")
 
-	flags.Float64Var(&f.memory.Utilization, "gpu-memory-utilization", 0, "fraction of the memory that the engine may use")
+	flags.Float64Var(&f.memory.Utilization, "gpu-memory-utilization", 0,
+		"fraction of the memory that the engine may use")
 	flags.IntVar(&f.memory.BlockSize, "block-size", 0, "tokens in a KV block")
 	flags.IntVar(&f.memory.MaxTokens, "max-num-batched-tokens", 0, "token budget of a forward pass")
 	flags.IntVar(&f.memory.MaxSeqs, "max-num-seqs", 0, "maximum concurrent requests")
 
-	flags.StringArrayVar(&f.prompts, "prefill", nil, "`N@BEFORE` adds N prompt tokens after BEFORE cached ones; repeatable")
-	flags.StringArrayVar(&f.decodes, "decodes", nil, "`N@CONTEXT` adds N decodes of CONTEXT tokens; repeat for more forward passes")
-	flags.StringArrayVar(&f.ranks, "rank", nil, "`WORK` of one DP rank: prefill=N@BEFORE,decodes=N@CONTEXT or idle; repeatable")
-	flags.BoolVar(&f.noPadding, "no-padding", false, "do not pad DP ranks to the largest one, even where the engine does")
+	flags.StringArrayVar(&f.prompts, "prefill", nil,
+		"`N@BEFORE` adds N prompt tokens after BEFORE cached ones; repeatable")
+	flags.StringArrayVar(&f.decodes, "decodes", nil,
+		"`N@CONTEXT` adds N decodes of CONTEXT tokens; repeat for more forward passes")
+	flags.StringArrayVar(&f.ranks, "rank", nil,
+		"`WORK` of one DP rank: prefill=N@BEFORE,decodes=N@CONTEXT or idle; repeatable")
+	flags.BoolVar(&f.noPadding, "no-padding", false,
+		"do not pad DP ranks to the largest one, even where the engine does")
 	flags.Uint8Var(&f.draftTokens, "drafts", 0, "speculative decoding: each decode verifies `N` draft tokens")
-	flags.StringVar(&f.deployment.Draft.Method, "draft-method", "ngram", "`METHOD` of --drafts: ngram, or eagle, mtp, dflash or dspark, which run a draft model")
+	flags.StringVar(&f.deployment.Draft.Method, "draft-method", "ngram",
+		"`METHOD` of --drafts: ngram, or eagle, mtp, dflash or dspark, which run a draft model")
 
 	cmd.MarkFlagsMutuallyExclusive("rank", "prefill")
 	cmd.MarkFlagsMutuallyExclusive("rank", "decodes")
@@ -119,7 +132,10 @@ type latencyReport struct {
 }
 
 // defaultPasses lists the passes shown by default.
-var defaultPasses = struct{ prompts, decodes []string }{[]string{"2048@0"}, []string{"1@2048", "32@2048", "256@2048"}}
+var defaultPasses = struct{ prompts, decodes []string }{
+	[]string{"2048@0"},
+	[]string{"1@2048", "32@2048", "256@2048"},
+}
 
 // validate checks the flags, and removes a count of 1 from --gpu.
 func (f *latencyShowFlags) validate(isSet func(flag string) bool) error {
@@ -191,13 +207,19 @@ func (f *latencyShowFlags) run(cmd *cobra.Command) error {
 	// The range to expect on real servers is given for the longest context of any pass.
 	var longestContext int64
 	for _, p := range passes {
-		longestContext = max(longestContext, p.sums.DecodeLongest, (p.sums.PrefillBefore+p.sums.PrefillNew)/max(1, p.sums.PrefillSeqs))
+		longestContext = max(
+			longestContext,
+			p.sums.DecodeLongest,
+			(p.sums.PrefillBefore+p.sums.PrefillNew)/max(1, p.sums.PrefillSeqs),
+		)
 	}
 	report.Expected = model.Expect(longestContext, 0, 0)
 
 	deployment, err := f.resolve(loader)
 	if settingErr, ok := errors.AsType[*setting.Error](err); ok { // unlike withFlagNames, this leaves the key for JSON
-		settingErr.Wording = settingErr.Message().Named(func(key string) usererr.Name { return nameByFlag(cmd.Flags(), key) })
+		settingErr.Wording = settingErr.Message().Named(func(key string) usererr.Name {
+			return nameByFlag(cmd.Flags(), key)
+		})
 	}
 	if err != nil {
 		return err
@@ -223,10 +245,15 @@ func (f *latencyShowFlags) run(cmd *cobra.Command) error {
 // model's size.
 func (f *latencyShowFlags) explainError(cmd *cobra.Command, err error) error {
 	named := withFlagNames(cmd.Flags(), err)
-	if !slices.ContainsFunc(setting.All(err), func(e *setting.Error) bool { return e.Field == "gpu" || e.Field == "model_name" }) {
+	if !slices.ContainsFunc(setting.All(err), func(e *setting.Error) bool {
+		return e.Field == "gpu" || e.Field == "model_name"
+	}) {
 		return f.withRemedies(named)
 	}
-	return &footprint.Refusal{Cause: named, Question: footprint.Question{Latency: f.settings, GPUs: []string{f.settings.GPU}}}
+	return &footprint.Refusal{
+		Cause:    named,
+		Question: footprint.Question{Latency: f.settings, GPUs: []string{f.settings.GPU}},
+	}
 }
 
 // predictPasses times all prompts and decodes as one pass, or separately if --decodes is repeated.
@@ -246,7 +273,10 @@ func (f *latencyShowFlags) predictPasses(model *roofline.Model) ([]predictedPass
 		}
 		switch {
 		case i == 0 || len(f.decodes) > 1:
-			passes = append(passes, predictedPass{Name: kind + " " + text, sums: latency.Pass{Window: model.Window()}})
+			passes = append(passes, predictedPass{
+				Name: kind + " " + text,
+				sums: latency.Pass{Window: model.Window()},
+			})
 		case kind == "prefill":
 			passes[0].Name += ", " + text
 		default:
@@ -293,10 +323,15 @@ func (f *latencyShowFlags) resolve(loader *predict.Loader) (deploy.Deployment, e
 	}
 
 	isSetByKey := map[string]bool{
-		"engine.gpu_memory_utilization": memory.Utilization > 0, "engine.block_size": memory.BlockSize > 0, "engine.max_num_seqs": memory.MaxSeqs > 0,
-		"engine.max_num_batched_tokens": memory.MaxTokens > 0, "engine.sglang.chunked_prefill_size": memory.MaxTokens > 0,
+		"engine.gpu_memory_utilization":      memory.Utilization > 0,
+		"engine.block_size":                  memory.BlockSize > 0,
+		"engine.max_num_seqs":                memory.MaxSeqs > 0,
+		"engine.max_num_batched_tokens":      memory.MaxTokens > 0,
+		"engine.sglang.chunked_prefill_size": memory.MaxTokens > 0,
 	}
-	d, _, err := deploy.Resolve(loader, engineCfg, f.settings, metrics.Aggregated, func(key string) bool { return isSetByKey[key] })
+	d, _, err := deploy.Resolve(loader, engineCfg, f.settings, metrics.Aggregated, func(key string) bool {
+		return isSetByKey[key]
+	})
 
 	// A deployment that has a memory plan can be shown despite an error.
 	if d.Memory != nil {
@@ -334,7 +369,8 @@ func (f *latencyShowFlags) print(out io.Writer, report *latencyReport) error {
 	if report.Problem == "" {
 		lines = append(lines, "memory: "+predict.Explain(report.Memory, report.blockSize))
 	}
-	_, err := fmt.Fprintln(w, strings.Join(append(lines, report.Findings.Closing(width, "--json")...), "\n"))
+	_, err := fmt.Fprintln(w,
+		strings.Join(append(lines, report.Findings.Closing(width, "--json")...), "\n"))
 	return err
 }
 
@@ -361,7 +397,9 @@ func printPasses(w io.Writer, passes []predictedPass) error {
 		if l.LimitMs > 0 {
 			ofPeak = fmt.Sprintf("%.0f %%", 100*l.LimitMs/l.Ms)
 		}
-		t.Addf("%s\t%.3f\t%.1f %%\t%.4g\t%.4g\t%s\t%s", l.Name, l.Ms, 100*l.Ms/p.Ms, l.FLOPs/1e9, (l.Bytes+l.Message)/1e9, ofPeak, source)
+		t.Addf("%s\t%.3f\t%.1f %%\t%.4g\t%.4g\t%s\t%s",
+			l.Name, l.Ms, 100*l.Ms/p.Ms, l.FLOPs/1e9,
+			(l.Bytes+l.Message)/1e9, ofPeak, source)
 	}
 	return t.Write(w)
 }

@@ -42,7 +42,10 @@ func (f *latencyShowFlags) addChunks(p *latency.Pass, kind, text string) error {
 // predictStep times the step that --rank describes. Ranks that are not described are idle.
 func (f *latencyShowFlags) predictStep(model *roofline.Model) ([]predictedPass, error) {
 	ranks := make([]latency.Pass, f.deployment.DataParallel)
-	step := predictedPass{Name: fmt.Sprintf("step of %d DP ranks", len(ranks)), Ranks: make([]stepRank, len(ranks))}
+	step := predictedPass{
+		Name:  fmt.Sprintf("step of %d DP ranks", len(ranks)),
+		Ranks: make([]stepRank, len(ranks)),
+	}
 	var maxTokens int64
 	for i := range ranks {
 		p, r := &ranks[i], &step.Ranks[i]
@@ -53,8 +56,9 @@ func (f *latencyShowFlags) predictStep(model *roofline.Model) ([]predictedPass, 
 
 		for part := range strings.SplitSeq(f.ranks[i], ",") {
 			kind, size, _ := strings.Cut(strings.TrimSpace(part), "=")
-			if kind != "prefill" && kind != "decodes" || f.addChunks(p, kind, size) != nil {
-				return nil, usererr.Invalid("--rank", f.ranks[i], "idle, or prefill=N@BEFORE and decodes=N@CONTEXT joined by commas").
+			if (kind != "prefill" && kind != "decodes") || f.addChunks(p, kind, size) != nil {
+				return nil, usererr.Invalid("--rank", f.ranks[i],
+					"idle, or prefill=N@BEFORE and decodes=N@CONTEXT joined by commas").
 					Remedy("Write it like --rank prefill=512@0,decodes=32@4096.")
 			}
 		}

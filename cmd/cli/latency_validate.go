@@ -105,7 +105,12 @@ func (f *latencyValidateFlags) validateServing(cmd *cobra.Command) error {
 	}
 
 	if f.listEach {
-		return computeAndPrint(cmd.OutOrStdout(), f.json, func() ([]comparedValue, error) { return comparedValues(outcomes), nil }, printCompared)
+		return computeAndPrint(
+			cmd.OutOrStdout(),
+			f.json,
+			func() ([]comparedValue, error) { return comparedValues(outcomes), nil },
+			printCompared,
+		)
 	}
 	report := accuracy.Summarize(outcomes)
 	if f.json {
@@ -151,7 +156,9 @@ func (f *latencyValidateFlags) print(w io.Writer, r *accuracy.Report) error {
 			kind = "experts"
 		}
 		e := &g.Errors
-		table.Addf("%d\t%.1f\t%.1f\t%.1f\t%+.1f\t%s\t%s\t%s\t%s%s", e.Count, e.MAPE, e.Median, e.P90, e.Bias, kind, g.Trust, g.Metric, g.Source, suffix)
+		table.Addf("%d\t%.1f\t%.1f\t%.1f\t%+.1f\t%s\t%s\t%s\t%s%s",
+			e.Count, e.MAPE, e.Median, e.P90, e.Bias, kind,
+			g.Trust, g.Metric, g.Source, suffix)
 	}
 
 	for i := range r.Totals {
@@ -193,7 +200,16 @@ func comparedValues(outcomes []accuracy.Outcome) []comparedValue {
 	for i := range outcomes {
 		o := &outcomes[i]
 		settings, _ := o.Case.Settings() // an error is the reason in LeftOut
-		list[i] = comparedValue{o.Value.ID, o.Case.Line, o.Value.Name(), o.Value.Unit, o.Value.Value, o.Predicted, o.LeftOut, settings}
+		list[i] = comparedValue{
+			o.Value.ID,
+			o.Case.Line,
+			o.Value.Name(),
+			o.Value.Unit,
+			o.Value.Value,
+			o.Predicted,
+			o.LeftOut,
+			settings,
+		}
 	}
 	return list
 }
@@ -209,7 +225,8 @@ func printCompared(w io.Writer, list []comparedValue) error {
 		if v.LeftOut == "" {
 			result = fmt.Sprintf("predicted %.5g (%+.1f %%)", v.Predicted, 100*(v.Predicted/v.Measured-1))
 		}
-		fmt.Fprintln(&text, " ", human.EscapeControls(fmt.Sprintf("%s: measured %.5g %s, %s", v.Metric, v.Measured, v.Unit, result)))
+		fmt.Fprintln(&text, " ",
+			human.EscapeControls(fmt.Sprintf("%s: measured %.5g %s, %s", v.Metric, v.Measured, v.Unit, result)))
 	}
 
 	_, err := io.WriteString(w, text.String())

@@ -22,7 +22,8 @@ type tableErrors struct {
 // leaveOneOutErrors returns the leave-one-out errors of each --tables file.
 func (f *latencyValidateFlags) leaveOneOutErrors() ([]tableErrors, error) {
 	if f.gpu == "" {
-		return nil, usererr.Needs("--tables", "the GPU that the kernels were measured on").Remedy("Add it, such as --gpu %s.", example.GPU)
+		return nil, usererr.Needs("--tables", "the GPU that the kernels were measured on").
+			Remedy("Add it, such as --gpu %s.", example.GPU)
 	}
 	g, err := predict.GPU(f.gpu)
 	if err != nil {
@@ -50,11 +51,13 @@ func (f *latencyValidateFlags) leaveOneOutErrors() ([]tableErrors, error) {
 }
 
 func printTableErrors(w io.Writer, list []tableErrors) error {
-	t := screen.NewTable("format", "without the shape: kernels", "median", "P90", "without the point: kernels", "median", "P90", "table", "built-in law: median", "P90", "from 8k on: median", "P90")
+	t := screen.NewTable("format", "without the shape: kernels", "median", "P90", "without the point: kernels",
+		"median", "P90", "table", "built-in law: median", "P90", "from 8k on: median", "P90")
 	for _, table := range list {
 		for _, e := range table.Formats {
 			t.Addf("%s\t%d\t%.1f\t%.1f\t%d\t%.1f\t%.1f\t%s\t%.1f\t%.1f\t%.1f\t%.1f",
-				e.Format, e.Shapes.Count, e.Shapes.Median, e.Shapes.P90, e.Points.Count, e.Points.Median, e.Points.P90, table.Table,
+				e.Format, e.Shapes.Count, e.Shapes.Median, e.Shapes.P90,
+				e.Points.Count, e.Points.Median, e.Points.P90, table.Table,
 				e.Law.Median, e.Law.P90, e.LongLaw.Median, e.LongLaw.P90)
 		}
 	}
@@ -80,7 +83,9 @@ func (f *latencyValidateFlags) simulateRecorded() ([]recordedMetric, error) {
 		}
 		for i := range outcomes {
 			o := &outcomes[i]
-			list = append(list, recordedMetric{folder, o.Value.Name(), o.Value.Value, o.Predicted, 100 * o.Error()})
+			list = append(list,
+				recordedMetric{folder, o.Value.Name(), o.Value.Value, o.Predicted, 100 * o.Error()},
+			)
 		}
 	}
 	return list, nil

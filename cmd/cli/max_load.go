@@ -98,7 +98,8 @@ func (f *sweepFlags) explainEmptyGrid(cmd *cobra.Command, args []string) error {
 	// A list in another flag was meant as an axis.
 	assignments := slices.Clone(flagValuesOrArgs(cmd, "set"))
 	for _, k := range f.keyFlags.shortFlags {
-		assignments = append(assignments, k.name+"="+cmd.Flags().Lookup(k.name).Value.String())
+		assignments = append(assignments,
+			k.name+"="+cmd.Flags().Lookup(k.name).Value.String())
 	}
 	var axes []string
 	for _, assignment := range assignments {
@@ -107,7 +108,8 @@ func (f *sweepFlags) explainEmptyGrid(cmd *cobra.Command, args []string) error {
 		}
 	}
 	if axes != nil {
-		return withRemedy(errNothingVaries, "Only --vary takes several values, so use %s instead.", strings.Join(axes, " "))
+		return withRemedy(errNothingVaries, "Only --vary takes several values, so use %s instead.",
+			strings.Join(axes, " "))
 	}
 
 	base, err := f.loadBase(cmd, args)

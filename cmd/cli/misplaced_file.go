@@ -99,7 +99,9 @@ func explainMisplacedFile(cmd *cobra.Command, err error) error {
 	}
 
 	// The empty name stands for the positional arguments.
-	for _, flag := range []string{"", "trace", "deployment", "server-command", "model", "fitted", "data", "spec", configFlag} {
+	for _, flag := range []string{
+		"", "trace", "deployment", "server-command", "model", "fitted", "data", "spec", configFlag,
+	} {
 		for _, path := range flagValuesOrArgs(cmd, flag) {
 			if flag != "server-command" && !mayHaveCaused(err, path) { // no error quotes a command
 				continue
@@ -107,7 +109,8 @@ func explainMisplacedFile(cmd *cobra.Command, err error) error {
 
 			lacksTimes := errors.Is(err, measurement.ErrNoTimes) && strings.HasPrefix(err.Error(), path+":")
 			if lacksTimes && flag == "" && readsRuns(cmd) {
-				return suggestSimulating(cmd, usererr.Of(err), "Or simulate it first", shell.Quote(path)+exampleHardware)
+				return suggestSimulating(cmd, usererr.Of(err),
+					"Or simulate it first", shell.Quote(path)+exampleHardware)
 			}
 			if message := misplacedMeasurement(cmd, flag, path); message != nil {
 				return withMessage(err, message)
@@ -159,7 +162,8 @@ func misplacedInput(cmd *cobra.Command, flag, path string) *usererr.Error {
 		return sweepFolderError(path)
 	case isRun(path) && takesOnlyTrace && pathExists(requests) && cmd.Parent().Name() != "record":
 		return usererr.New("%s holds the results of a run, and is not a trace", path).
-			Remedy("Give the trace of that run, or only the times and lengths of its requests: %s", shell.Quote(requests))
+			Remedy("Give the trace of that run, or only the times and lengths of its requests: %s",
+				shell.Quote(requests))
 	}
 
 	// Find the flag that takes this kind of file. An empty rightFlag means a positional argument.
@@ -176,7 +180,8 @@ func misplacedInput(cmd *cobra.Command, flag, path string) *usererr.Error {
 
 	message := usererr.New("%s is %s, which --%s does not take", path, kind.noun, flag)
 	if flag == "" {
-		message = usererr.New("%s is %s, which reprise %s does not take as an argument", path, kind.noun, commandName(cmd))
+		message = usererr.New("%s is %s, which reprise %s does not take as an argument",
+			path, kind.noun, commandName(cmd))
 	}
 
 	rightArgs := "--" + rightFlag + " " + shell.Quote(path)
@@ -188,7 +193,8 @@ func misplacedInput(cmd *cobra.Command, flag, path string) *usererr.Error {
 	case kind.flag == "spec":
 		return message.Remedy("To write its trace, run: reprise trace generate %s --out trace.jsonl", rightArgs)
 	case needsOtherCommand && readsRuns(cmd) && kind.flag == configFlag:
-		return suggestSimulating(cmd, message, "Simulate it first, with a TRACE unless it names its traffic", shell.Quote(path)+" TRACE")
+		return suggestSimulating(cmd, message, "Simulate it first, with a TRACE unless it names its traffic",
+			shell.Quote(path)+" TRACE")
 	case needsOtherCommand && readsRuns(cmd):
 		return suggestSimulating(cmd, message, "Simulate it first", "TRACE "+rightArgs)
 	case needsOtherCommand && kind.flag == configFlag:
@@ -221,14 +227,18 @@ func offerUpload(cmd *cobra.Command, err error) error {
 	isRejectedFile := func(path string) bool {
 		return headOfFile(path) != nil && strings.Contains(err.Error(), filepath.Base(path))
 	}
-	if commandName(cmd) != "ui" || reportError(err, io.Discard) != exitBadInput || !slices.ContainsFunc(cmd.Flags().Args(), isRejectedFile) {
+	if commandName(cmd) != "ui" ||
+		reportError(err, io.Discard) != exitBadInput ||
+		!slices.ContainsFunc(cmd.Flags().Args(), isRejectedFile) {
 		return err
 	}
-	return usererr.Of(err).Remedy("To explore a log or a deployment, start reprise ui without the file, and upload it on the page.")
+	return usererr.Of(err).
+		Remedy("To explore a log or a deployment, start reprise ui without the file, and upload it on the page.")
 }
 
 func benchmarkRemedy(path string) string {
-	return "To compare it with the prediction for your GPU and model, run: reprise explain " + shell.Quote(path) + exampleHardware
+	return "To compare it with the prediction for your GPU and model, run: reprise explain " +
+		shell.Quote(path) + exampleHardware
 }
 
 // misplacedMeasurement is [misplacedInput] for a log or a benchmark's result in the place of settings.
@@ -251,7 +261,8 @@ func misplacedMeasurement(cmd *cobra.Command, flag, path string) *usererr.Error 
 		return nil
 	case holdsBenchmark(path) && flag == "fitted":
 		return wrongKindError("a benchmark's result").
-			Remedy("Make the file for --fitted from it: reprise fit %s%s --out fitted.json", shell.Quote(path), exampleHardware)
+			Remedy("Make the file for --fitted from it: reprise fit %s%s --out fitted.json",
+				shell.Quote(path), exampleHardware)
 	case holdsBenchmark(path):
 		return wrongKindError("a benchmark's result").Remedy("%s", benchmarkRemedy(path))
 	case flag != "data" && isTable && requestLogHeader.Match(headOfFile(path)):
@@ -273,7 +284,9 @@ func explainForcedFormat(cmd *cobra.Command, err error) error {
 
 	format := cmd.Flags().Lookup("format").Value.String()
 	if _, canWrite := writableFormats()[format]; canWrite && lacksFlag(cmd, "to") {
-		return usererr.Of(err).Remedy("--format describes the input. To choose the output's format, replace it by --to %s.", format)
+		return usererr.Of(err).
+			Remedy("--format describes the input. To choose the output's format, replace it by --to %s.", format)
 	}
-	return usererr.Of(err).Remedy("--format describes the input. If that is not %s, remove the flag to have the format detected.", format)
+	return usererr.Of(err).
+		Remedy("--format describes the input. If that is not %s, remove the flag to have the format detected.", format)
 }

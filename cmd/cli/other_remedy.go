@@ -21,7 +21,8 @@ func (e *otherRemedyError) Message() *usererr.Error { return e.message }
 
 // withRemedy replaces the remedies of an error. If one of them was advice, so is the new one.
 func withRemedy(err error, format string, args ...any) error {
-	return withMessage(err, usererr.New("%s", usererr.Of(err).Statement()).Remedy(format, args...))
+	return withMessage(err,
+		usererr.New("%s", usererr.Of(err).Statement()).Remedy(format, args...))
 }
 
 // withMessage is [withRemedy] for the statement too.

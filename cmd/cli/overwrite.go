@@ -93,7 +93,8 @@ func checkFitOutput(path string) error {
 		_, err = fit.ReadCard(path, text)
 	}
 	if err != nil {
-		return usererr.New("the file %s already exists, and is not from reprise fit", path).Remedy("Choose another --out.")
+		return usererr.New("the file %s already exists, and is not from reprise fit", path).
+			Remedy("Choose another --out.")
 	}
 	return nil
 }

@@ -16,7 +16,9 @@ func remarkOnPipes(cmd *cobra.Command, dir string) {
 			continue
 		}
 		if info, err := os.Stat(flag.Value.String()); err == nil && info.Mode()&fs.ModeNamedPipe != 0 {
-			printRemark(cmd.ErrOrStderr(), fmt.Sprintf("--%s was a pipe, so the files in %s name %s, which cannot be read again: give --%[1]s when you run them, and a server its real model", name, dir, flag.Value))
+			printRemark(cmd.ErrOrStderr(), fmt.Sprintf(
+				"--%s was a pipe, so the files in %s name %s, which cannot be read again: give --%[1]s when you run them, and a server its real model",
+				name, dir, flag.Value))
 		}
 	}
 }

@@ -50,9 +50,11 @@ func (p *progressBar) updateTrials(done, total int) {
 		return
 	}
 	if p.bar == nil && total == 0 {
-		p.bar = p.container.AddSpinner(0, mpb.BarWidth(2), mpb.PrependDecorators(decor.CurrentNoUnit("searching: %d trials ")))
+		p.bar = p.container.AddSpinner(
+			0, mpb.BarWidth(2), mpb.PrependDecorators(decor.CurrentNoUnit("searching: %d trials ")))
 	} else if p.bar == nil {
-		p.bar = p.container.AddBar(int64(total), mpb.BarRemoveOnComplete(), mpb.PrependDecorators(decor.Name("simulating ")),
+		p.bar = p.container.AddBar(int64(total), mpb.BarRemoveOnComplete(),
+			mpb.PrependDecorators(decor.Name("simulating ")),
 			mpb.AppendDecorators(decor.CountersNoUnit("%d of %d trials")))
 	}
 	p.bar.SetCurrent(int64(done))

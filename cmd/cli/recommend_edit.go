@@ -42,7 +42,8 @@ func (o *deploymentOutput) matchesChecksum() bool {
 
 func (o *deploymentOutput) add(cmd *cobra.Command) {
 	defer beginGroup(cmd, resultGroup)()
-	cmd.Flags().StringVar(&o.path, "deployment-out", "", "write the file of --deployment, with the best fleet's values, to `FILE`")
+	cmd.Flags().StringVar(&o.path, "deployment-out", "",
+		"write the file of --deployment, with the best fleet's values, to `FILE`")
 }
 
 // validate rejects a path that cannot or must not be written, before the search begins.
@@ -76,7 +77,8 @@ func (o *deploymentOutput) validate(cmd *cobra.Command, f *runFlags) error {
 	}
 
 	o.initialStamp = input.StampOf(o.path)
-	o.inPlace = len(f.keyFlags.deployments) == 1 && resolvePath(f.keyFlags.deployments[0]) == resolvePath(o.path)
+	o.inPlace = len(f.keyFlags.deployments) == 1 &&
+		resolvePath(f.keyFlags.deployments[0]) == resolvePath(o.path)
 	return nil
 }
 

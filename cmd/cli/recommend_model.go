@@ -22,7 +22,10 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-var modelConfigUsage = configUsage{sections: []string{"engine", "latency", "seed"}, reason: "without traffic and --slo no fleet is sized"}
+var modelConfigUsage = configUsage{
+	sections: []string{"engine", "latency", "seed"},
+	reason:   "without traffic and --slo no fleet is sized",
+}
 
 // readBase reads the configuration of the question, and checks its GPUs.
 func (f *recommendFlags) readBase(cmd *cobra.Command, args []string) (err error) {
@@ -40,7 +43,11 @@ func (f *recommendFlags) readBase(cmd *cobra.Command, args []string) (err error)
 	}
 
 	// A server's command gives its model only to a configuration with a GPU. Files may be pipes, and are not read again.
-	if f.keyFlags.serverCommand != "" && len(args) == 0 && question.Base.Written().Latency.GPU == "" && !question.Frontier && !mingpus.HasWork(question.Base) {
+	if f.keyFlags.serverCommand != "" &&
+		len(args) == 0 &&
+		question.Base.Written().Latency.GPU == "" &&
+		!question.Frontier &&
+		!mingpus.HasWork(question.Base) {
 		question.GPUs = mingpus.CommonGPUs
 		question.Base, err = f.loadBase(cmd, args, assignGPU(question.GPUs[0])...)
 		return err
@@ -48,7 +55,10 @@ func (f *recommendFlags) readBase(cmd *cobra.Command, args []string) (err error)
 
 	for _, gpu := range question.GPUs {
 		if _, err := question.Base.Loader().GPU(gpu); err != nil {
-			return &footprint.Refusal{Cause: invalid.FileOfFlag("--gpu", gpu, err), Question: mingpus.SizeQuestion(question.Base)}
+			return &footprint.Refusal{
+				Cause:    invalid.FileOfFlag("--gpu", gpu, err),
+				Question: mingpus.SizeQuestion(question.Base),
+			}
 		}
 	}
 	return nil
@@ -66,9 +76,12 @@ func (f *recommendFlags) withRequestedGPUs(err error) error {
 
 // sizeModel answers a question that has a model, but no traffic, load or SLO.
 func (f *recommendFlags) sizeModel(ctx context.Context, cmd *cobra.Command) error {
-	for _, name := range []string{"out", "deployment-out", "fail-on", "attain", "window", "vary", "space", "also", "borders", "policy"} {
+	for _, name := range []string{
+		"out", "deployment-out", "fail-on", "attain", "window", "vary", "space", "also", "borders", "policy",
+	} {
 		if cmd.Flags().Changed(name) {
-			return usererr.Needs("--"+name, "traffic and an SLO").Because("a model alone is not enough to size a fleet").
+			return usererr.Needs("--"+name, "traffic and an SLO").
+				Because("a model alone is not enough to size a fleet").
 				Remedy("Remove --%s, or add both: %s %s", name, example.TrafficFlags, example.SLOFlag)
 		}
 	}
@@ -86,14 +99,19 @@ func (f *recommendFlags) sizeModel(ctx context.Context, cmd *cobra.Command) erro
 	if err != nil {
 		return err
 	}
-	result.Findings.Join(slices.Concat(f.unusedKeyFindings, modelConfigUsage.unusedKeyFindings(base.Without(tunable.Price)))...)
+	result.Findings.Join(slices.Concat(
+		f.unusedKeyFindings,
+		modelConfigUsage.unusedKeyFindings(base.Without(tunable.Price)),
+	)...)
 	remarkOnUnusedFlags(cmd, modelConfigUsage.reason, "price", "max-trials", "thorough", "model-error", "overwrite")
 
 	if out := cmd.OutOrStdout(); f.json {
 		err = printJSON(out, result)
 	} else {
-		_, err = fmt.Fprintln(out, strings.Join(mingpus.Lines(result, cmp.Or(screen.Width(out), screen.DefaultWidth)), "\n"))
-		remarkOnFindings(cmd, slices.Concat(result.Findings.Of(metrics.Void), result.Findings.Of(metrics.Caution)))
+		_, err = fmt.Fprintln(out,
+			strings.Join(mingpus.Lines(result, cmp.Or(screen.Width(out), screen.DefaultWidth)), "\n"))
+		remarkOnFindings(cmd,
+			slices.Concat(result.Findings.Of(metrics.Void), result.Findings.Of(metrics.Caution)))
 	}
 
 	if err == nil && !mingpus.Fits(result) {

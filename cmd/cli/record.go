@@ -79,12 +79,16 @@ Exit codes: 0 success, 1 the recording failed or lost calls, 2 bad command line.
 	flags.StringVar(&f.upstream, "upstream", "", "server `URL`")
 	flags.StringVar(&f.listen, "listen", "127.0.0.1:8080", "`ADDRESS` to listen on; port 0 picks a free one")
 	flags.StringVarP(&f.outFile, "out", "o", "", "`FILE` for the trace; .gz and .zst are compressed")
-	flags.StringVar(&f.returnTokenIDs, "return-token-ids", record.AskAuto, "ask the server for token ids: `auto|always|never`")
-	flags.StringVar(&f.idSource, "ids", record.IDsAuto, "get missing ids from the server and then --tokenizer, only from --tokenizer, or not at all: `auto|local|answer`")
+	flags.StringVar(&f.returnTokenIDs, "return-token-ids", record.AskAuto,
+		"ask the server for token ids: `auto|always|never`")
+	flags.StringVar(&f.idSource, "ids", record.IDsAuto,
+		"get missing ids from the server and then --tokenizer, only from --tokenizer, or not at all: `auto|local|answer`")
 	flags.StringVar(&f.tokenizer, "tokenizer", "", "model `DIR` with tokenizer.json")
 	f.addConversion(cmd)
-	flags.IntVar(&f.topK, "experts-per-token", 0, "the model's top-k, for expert ids that come without a shape (default: inferred from them)")
-	flags.IntVar(&f.maxCallMiB, "max-call-mib", record.DefaultMaxCallBytes>>20, "largest request or response to record, in `MiB`")
+	flags.IntVar(&f.topK, "experts-per-token", 0,
+		"the model's top-k, for expert ids that come without a shape (default: inferred from them)")
+	flags.IntVar(&f.maxCallMiB, "max-call-mib", record.DefaultMaxCallBytes>>20,
+		"largest request or response to record, in `MiB`")
 	flags.BoolVar(&f.redact, "redact", false, "omit messages, tool arguments and tool results")
 	flags.BoolVar(&f.overwrite, "overwrite", false, "replace existing output")
 	flags.BoolVar(&f.keepJournal, "keep-journal", false, "keep the journal after writing the trace")
@@ -98,7 +102,8 @@ Exit codes: 0 success, 1 the recording failed or lost calls, 2 bad command line.
 
 // addConversion adds the flags that apply when the trace is written.
 func (f *recordFlags) addConversion(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&f.pauseTool, "pause-tool", "", "record the think time before a user message as a run of the tool `NAME`, for agents that send results that way")
+	cmd.Flags().StringVar(&f.pauseTool, "pause-tool", "",
+		"record the think time before a user message as a run of the tool `NAME`, for agents that send results that way")
 	cmd.Flags().StringVar(&f.routesDir, "routes-dir", "", "`DIR` where the server saves expert ids that responses lack")
 }
 
@@ -113,7 +118,8 @@ func (f *recordFlags) validateOutput() error {
 		return usererr.Missing("file for the trace").Remedy("Add one, such as --out calls.jsonl.")
 	}
 	if f.outFile == "-" {
-		return usererr.New("a recording cannot be written to standard output").Remedy("Name a file, such as --out calls.jsonl.")
+		return usererr.New("a recording cannot be written to standard output").
+			Remedy("Name a file, such as --out calls.jsonl.")
 	}
 	if _, err := os.Stat(f.outFile); err == nil && !f.overwrite {
 		return fileExistsError("--out", f.outFile)
@@ -123,9 +129,16 @@ func (f *recordFlags) validateOutput() error {
 
 // options validates the flags and converts them to recorder options.
 func (f *recordFlags) options(stderr io.Writer) (record.Options, error) {
-	opts := record.Options{Journal: f.outFile + ".journal", Ask: f.returnTokenIDs, IDs: f.idSource, Redact: f.redact,
-		MaxCallBytes: f.maxCallMiB << 20, DescribeServer: true,
-		PauseTool: f.pauseTool, ExpertsPerToken: f.topK}
+	opts := record.Options{
+		Journal:         f.outFile + ".journal",
+		Ask:             f.returnTokenIDs,
+		IDs:             f.idSource,
+		Redact:          f.redact,
+		MaxCallBytes:    f.maxCallMiB << 20,
+		DescribeServer:  true,
+		PauseTool:       f.pauseTool,
+		ExpertsPerToken: f.topK,
+	}
 
 	if f.maxCallMiB < 1 || f.maxCallMiB > 255 {
 		return opts, usererr.Invalid("--max-call-mib", f.maxCallMiB, "from 1 to 255")
@@ -211,7 +224,8 @@ func (f *recordFlags) run(cmd *cobra.Command) error {
 	terminated := make(chan os.Signal, 1)
 	signal.Notify(terminated, syscall.SIGTERM)
 	if !f.quiet {
-		printRemark(stderr, fmt.Sprintf("recording http://%s, which passes on to %s; Ctrl-C ends it", listener.Addr(), human.URL(f.upstream)))
+		printRemark(stderr, fmt.Sprintf("recording http://%s, which passes on to %s; Ctrl-C ends it",
+			listener.Addr(), human.URL(f.upstream)))
 	}
 
 	server, serveErr := serveUntil(ctx, listener, recorder)
@@ -222,7 +236,8 @@ func (f *recordFlags) run(cmd *cobra.Command) error {
 		if lost := recorder.Counts().LostCalls; lost > 0 {
 			err = usererr.New("%s could not be written: %w", human.Plural(lost, "call"), err)
 		}
-		return asRunFailure(usererr.Of(err).Remedy("Recover what was recorded: reprise record finish %s --out FILE", opts.Journal))
+		return asRunFailure(usererr.Of(err).
+			Remedy("Recover what was recorded: reprise record finish %s --out FILE", opts.Journal))
 	}
 
 	f.printResult(stderr, result)

@@ -45,7 +45,9 @@ REPRISE_API_KEY is sent to the server as a bearer token.
 
 Exit codes: 0 success, 1 the trace cannot be written or calls are lost, 2 bad command line.`,
 		Args: cobra.ExactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error { return f.finish(cmd, args[0]) },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return f.finish(cmd, args[0])
+		},
 	}
 
 	flags := cmd.Flags()
@@ -87,7 +89,11 @@ func (f *recordFlags) lookUpTokenIDs(ctx context.Context, stderr io.Writer, jour
 		return nil
 	}
 
-	opts := record.Options{Journal: journal, Ask: record.AskNever, Log: func(line string) { printRemark(stderr, line) }}
+	opts := record.Options{
+		Journal: journal,
+		Ask:     record.AskNever,
+		Log:     func(line string) { printRemark(stderr, line) },
+	}
 	if err := f.addSources(&opts); err != nil {
 		return err
 	}
@@ -117,7 +123,9 @@ func (f *recordFlags) recoveryHint(journal string) string {
 }
 
 // shutdown gives open calls a grace period, cancels the rest and writes the trace.
-func (f *recordFlags) shutdown(stderr io.Writer, server *http.Server, recorder *record.Recorder, abort *aborter, terminated bool) (*record.Result, error) {
+func (f *recordFlags) shutdown(
+	stderr io.Writer, server *http.Server, recorder *record.Recorder, abort *aborter, terminated bool,
+) (*record.Result, error) {
 	wait := shutdownGrace
 	limit := time.Duration(math.MaxInt64)
 	journal := f.outFile + ".journal"
@@ -125,7 +133,8 @@ func (f *recordFlags) shutdown(stderr io.Writer, server *http.Server, recorder *
 		wait, limit = sigtermGrace, sigtermLimit
 	}
 	if n := recorder.Counts().InFlight; n > 0 && !f.quiet {
-		printRemark(stderr, fmt.Sprintf("waiting for %s in flight, %v at most; Ctrl-C stops waiting", human.Plural(n, "call"), wait))
+		printRemark(stderr, fmt.Sprintf("waiting for %s in flight, %v at most; Ctrl-C stops waiting",
+			human.Plural(n, "call"), wait))
 	}
 
 	shutdownCtx, cancel := context.WithTimeout(context.Background(), limit)
@@ -135,7 +144,9 @@ func (f *recordFlags) shutdown(stderr io.Writer, server *http.Server, recorder *
 
 	// A kill may follow SIGTERM, so --quiet does not hide this message.
 	if terminated {
-		defer time.AfterFunc(sigtermLimit+time.Second, func() { printRemark(stderr, "the trace is not written yet: "+f.recoveryHint(journal)) }).Stop()
+		defer time.AfterFunc(sigtermLimit+time.Second, func() {
+			printRemark(stderr, "the trace is not written yet: "+f.recoveryHint(journal))
+		}).Stop()
 	}
 
 	if server.Shutdown(callsCtx) != nil {
@@ -155,7 +166,9 @@ func (f *recordFlags) shutdown(stderr io.Writer, server *http.Server, recorder *
 }
 
 // writeTrace converts a journal, and shows its progress if that takes long.
-func (f *recordFlags) writeTrace(ctx context.Context, stderr io.Writer, journal string, abort *aborter) (*record.Result, error) {
+func (f *recordFlags) writeTrace(
+	ctx context.Context, stderr io.Writer, journal string, abort *aborter,
+) (*record.Result, error) {
 	var percent atomic.Int32
 
 	// Only the first line of progress has the hint.
@@ -171,7 +184,13 @@ func (f *recordFlags) writeTrace(ctx context.Context, stderr io.Writer, journal 
 }
 
 func (f *recordFlags) output(abort *aborter) record.Output {
-	return record.Output{Path: f.outFile, RoutesDir: f.routesDir, PauseTool: f.pauseTool, Protect: true, Begun: abort.setCleanup}
+	return record.Output{
+		Path:      f.outFile,
+		RoutesDir: f.routesDir,
+		PauseTool: f.pauseTool,
+		Protect:   true,
+		Begun:     abort.setCleanup,
+	}
 }
 
 // startProgressLines prints a line of progress now and then, until stop is called.
@@ -230,7 +249,8 @@ func (f *recordFlags) printResult(w io.Writer, result *record.Result) {
 		return
 	}
 
-	line := fmt.Sprintf("%s: %s, %s (%d with token ids", result.Path, human.Plural(result.Tasks, "task"), human.Plural(result.Calls, "call"), result.WithIDs)
+	line := fmt.Sprintf("%s: %s, %s (%d with token ids",
+		result.Path, human.Plural(result.Tasks, "task"), human.Plural(result.Calls, "call"), result.WithIDs)
 	if result.Experts > 0 {
 		line += fmt.Sprintf(", %d with expert ids", result.Experts)
 	}

@@ -44,7 +44,8 @@ Exit codes after Ctrl-C: 0 every call was answered, 1 some were not in the recor
 	flags := cmd.Flags()
 	flags.StringVar(&f.listen, "listen", "127.0.0.1:8080", "`ADDRESS` to listen on; port 0 picks a free one")
 	flags.BoolVar(&f.pauses, "pauses", false, "keep the recorded delays between chunks")
-	flags.BoolVar(&f.tolerant, "tolerant", false, "match requests by their position in the conversation, and report what differs")
+	flags.BoolVar(&f.tolerant, "tolerant", false,
+		"match requests by their position in the conversation, and report what differs")
 	flags.BoolVarP(&f.quiet, "quiet", "q", false, "hide progress and remarks")
 	return cmd
 }
@@ -63,7 +64,9 @@ func (f *playFlags) run(cmd *cobra.Command, path string) error {
 	if f.quiet {
 		remarks = io.Discard
 	}
-	player.Pauses, player.Log = f.pauses, func(line string) { printRemark(cmd.ErrOrStderr(), human.Printable(line)) }
+	player.Pauses, player.Log = f.pauses, func(line string) {
+		printRemark(cmd.ErrOrStderr(), human.Printable(line))
+	}
 	player.Tolerant = f.tolerant
 
 	ctx, stop := signal.NotifyContext(cmd.Context(), stopSignals()...)
@@ -71,7 +74,9 @@ func (f *playFlags) run(cmd *cobra.Command, path string) error {
 	printRemark(remarks, fmt.Sprintf("playing http://%s, which answers from %s; Ctrl-C ends it", listener.Addr(), path))
 	printRemark(cmd.ErrOrStderr(), player.Notes()...)
 	if player.Rebuilt() {
-		printRemark(remarks, "no responses in "+path+record.CallsSuffix+": they are rebuilt from the text and function calls in the trace")
+		printRemark(remarks,
+			"no responses in "+path+record.CallsSuffix+
+				": they are rebuilt from the text and function calls in the trace")
 	}
 
 	server, err := serveUntil(ctx, listener, player)
@@ -83,7 +88,8 @@ func (f *playFlags) run(cmd *cobra.Command, path string) error {
 	answers, played, missed := player.Counts()
 	printRemark(remarks, fmt.Sprintf("%d of %s played", played, human.Plural(answers, "response")))
 	if first := player.FirstUnplayed(); first != "" {
-		printRemark(cmd.ErrOrStderr(), fmt.Sprintf("%s not played; the first is call %s", human.Plural(answers-played, "recorded call"), human.Printable(first)))
+		printRemark(cmd.ErrOrStderr(), fmt.Sprintf("%s not played; the first is call %s",
+			human.Plural(answers-played, "recorded call"), human.Printable(first)))
 	}
 	if n := player.Tolerated(); n > 0 {
 		printRemark(cmd.ErrOrStderr(), human.Plural(n, "request")+" differed from the recording")

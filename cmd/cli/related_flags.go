@@ -43,12 +43,17 @@ func visibleFlags(cmd *cobra.Command) (flags []*pflag.Flag) {
 }
 
 // vagueWords say nothing on the topic of a flag.
-var vagueWords = strings.Fields("max min num no per of to on in for use with enable disable size len name file path type mode")
+var vagueWords = strings.Fields(
+	"max min num no per of to on in for use with enable disable size len name file path type mode")
 
 // topicWords returns the words of a name or a help text that tell its topic.
 func topicWords(text string) []string {
-	words := strings.FieldsFunc(strings.ToLower(text), func(c rune) bool { return !unicode.IsLetter(c) && !unicode.IsDigit(c) })
-	return slices.DeleteFunc(words, func(word string) bool { return len(word) < 2 || slices.Contains(vagueWords, word) })
+	words := strings.FieldsFunc(strings.ToLower(text), func(c rune) bool {
+		return !unicode.IsLetter(c) && !unicode.IsDigit(c)
+	})
+	return slices.DeleteFunc(words, func(word string) bool {
+		return len(word) < 2 || slices.Contains(vagueWords, word)
+	})
 }
 
 // helpDetails matches the examples and remarks that end a flag's help.
@@ -59,7 +64,8 @@ func relatedness(flag *pflag.Flag, name string) (score int) {
 	summary := helpDetails.ReplaceAllString(flag.Usage, "")
 	for _, word := range topicWords(name) {
 		isWord := func(other string) bool { return strings.TrimSuffix(other, "s") == strings.TrimSuffix(word, "s") }
-		if slices.ContainsFunc(topicWords(flag.Name), isWord) || slices.Contains(synonyms.Flags.Of(word), flag.Name) {
+		if slices.ContainsFunc(topicWords(flag.Name), isWord) ||
+			slices.Contains(synonyms.Flags.Of(word), flag.Name) {
 			score += 2
 		} else if slices.ContainsFunc(topicWords(summary), isWord) {
 			score++
@@ -70,7 +76,9 @@ func relatedness(flag *pflag.Flag, name string) (score int) {
 
 // relatedFlagsRemedy shows the help of the flags that share the most words with a name, or returns "".
 func relatedFlagsRemedy(cmd *cobra.Command, name string) string {
-	flags := slices.DeleteFunc(visibleFlags(cmd), func(flag *pflag.Flag) bool { return relatedness(flag, name) == 0 })
+	flags := slices.DeleteFunc(visibleFlags(cmd), func(flag *pflag.Flag) bool {
+		return relatedness(flag, name) == 0
+	})
 	if len(flags) == 0 {
 		return ""
 	}

@@ -63,7 +63,9 @@ func (f *replayFlags) checkAgainst(cmd *cobra.Command) error {
 }
 
 // runAgainst runs both sides.
-func (f *replayFlags) runAgainst(ctx context.Context, cmd *cobra.Command, t trace.Trace, opts live.Options, abort *aborter, bar *liveProgress) (err error) {
+func (f *replayFlags) runAgainst(
+	ctx context.Context, cmd *cobra.Command, t trace.Trace, opts live.Options, abort *aborter, bar *liveProgress,
+) (err error) {
 	dir, cleanUp := f.outDir, func() error { return nil }
 	abort.runningMessage = "interrupted: the same command with --resume keeps the complete repetitions"
 
@@ -77,7 +79,12 @@ func (f *replayFlags) runAgainst(ctx context.Context, cmd *cobra.Command, t trac
 	}
 	defer cleanUp()
 
-	run := againstRun{replayFlags: f, cmd: cmd, abort: abort, dirs: [2]string{filepath.Join(dir, "base"), filepath.Join(dir, "new")}}
+	run := againstRun{
+		replayFlags: f,
+		cmd:         cmd,
+		abort:       abort,
+		dirs:        [2]string{filepath.Join(dir, "base"), filepath.Join(dir, "new")},
+	}
 	if err := run.prepareSides(ctx, t, opts, cleanUp); err != nil {
 		return err
 	}
@@ -135,7 +142,10 @@ func (d *againstRun) compareResults(results [2]*live.Result) error {
 	for i, r := range results {
 		d.dirs[i] = cmp.Or(r.Beside, d.dirs[i])
 	}
-	if d.outDir != "" && !d.quiet && results[0].Unchanged == "" && len(results[0].Repetitions) > 0 {
+	if d.outDir != "" &&
+		!d.quiet &&
+		results[0].Unchanged == "" &&
+		len(results[0].Repetitions) > 0 {
 		printRemark(stderr, fmt.Sprintf("files of the runs: %s (more figures: reprise compare %[1]s)", d.outDir))
 	}
 
@@ -155,7 +165,12 @@ func (d *againstRun) compareResults(results [2]*live.Result) error {
 		return c.ServerTables(addressOf(results[0]), addressOf(results[1]), showAll)
 	}
 
-	compareErr := d.comparison.compareSides(d.cmd, [][]string{d.dirs[:1], d.dirs[1:]}, opts, layOut)
+	compareErr := d.comparison.compareSides(
+		d.cmd,
+		[][]string{d.dirs[:1], d.dirs[1:]},
+		opts,
+		layOut,
+	)
 
 	// The replay has written these runs itself, so an error in comparing them is not bad input.
 	if _, hasExitCode := errors.AsType[*exitError](compareErr); !hasExitCode {

@@ -35,7 +35,8 @@ func checkReplayInputs(cmd *cobra.Command, args []string, quiet bool) error {
 			prediction = filepath.Join(dir, "..", rundir.PredictionFolder)
 		}
 		if isRun(dir) && isRun(prediction) && !quiet {
-			printRemark(cmd.ErrOrStderr(), fmt.Sprintf("only the workload of %s is taken; %s has its fleet too", dir, prediction))
+			printRemark(cmd.ErrOrStderr(), fmt.Sprintf("only the workload of %s is taken; %s has its fleet too",
+				dir, prediction))
 		}
 	}
 	return nil
@@ -48,14 +49,17 @@ func sweepFolderError(dir string) *usererr.Error {
 }
 
 func isSweepFolder(dir string) bool {
-	return input.Exists(filepath.Join(dir, study.SweepFile)) && input.Exists(filepath.Join(dir, study.ResultsFile)) && !isRun(dir)
+	return input.Exists(filepath.Join(dir, study.SweepFile)) &&
+		input.Exists(filepath.Join(dir, study.ResultsFile)) &&
+		!isRun(dir)
 }
 
 // firstOfSeveralReplays returns the first run in a folder of repetitions or of two sides, and otherwise "".
 func firstOfSeveralReplays(dir string) string {
 	entries, _ := rundir.Entries(dir) // a file has none
 	for _, entry := range entries {
-		if !rundir.IsRepetition(entry) && !slices.Contains([]string{"base", "new", rundir.PredictionFolder}, entry.Name()) {
+		if !rundir.IsRepetition(entry) &&
+			!slices.Contains([]string{"base", "new", rundir.PredictionFolder}, entry.Name()) {
 			return "" // it may be a folder of traces
 		}
 	}

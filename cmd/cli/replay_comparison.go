@@ -67,7 +67,8 @@ func printReplayJSON(w io.Writer, r *live.Result, prediction *comparedPrediction
 	}
 
 	openResult := result[:len(result)-len("}")]
-	return printJSON(w, json.RawMessage(slices.Concat(openResult, []byte(`,"prediction":`), comparison, []byte("}"))))
+	return printJSON(w,
+		json.RawMessage(slices.Concat(openResult, []byte(`,"prediction":`), comparison, []byte("}"))))
 }
 
 // fitAdvice says how to correct the prediction by the measurement in dir, which is "" if that was not kept.

@@ -64,7 +64,8 @@ func (f *replayFlags) verdictError(r *live.Result) error {
 	case r.Faithful() || f.allowUnfaithful:
 		return nil
 	case outage != nil:
-		return asRunFailure(usererr.Of(outage).Remedy("To exit with 0 although the run is not faithful, add --allow-unfaithful."))
+		return asRunFailure(usererr.Of(outage).
+			Remedy("To exit with 0 although the run is not faithful, add --allow-unfaithful."))
 	}
 	return asRunFailure(usererr.New("the run is not faithful, because calls failed or differ from the recording").
 		Remedy("To exit with 0 all the same, add --allow-unfaithful."))

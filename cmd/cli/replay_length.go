@@ -31,7 +31,8 @@ func (f *replayFlags) announceLength(cmd *cobra.Command) {
 		length.Bound = work.About
 	}
 
-	printRemark(cmd.ErrOrStderr(), describeLengths(slices.Repeat([]work.Length{length}, f.runsLeft), f.preparedWork))
+	printRemark(cmd.ErrOrStderr(),
+		describeLengths(slices.Repeat([]work.Length{length}, f.runsLeft), f.preparedWork))
 }
 
 // announceLength says how long the loads that have not run yet will take. Of a search, only the first is known.
@@ -107,7 +108,8 @@ func describeLengths(lengths []work.Length, prepared *work.Prepared) string {
 		text += " at the servers' pace"
 	}
 
-	startsOverTime := work.IsOpenLoop(prepared.Arrival) && prepared.Played.Report().LastMs > prepared.Played.Report().FirstMs
+	startsOverTime := work.IsOpenLoop(prepared.Arrival) &&
+		prepared.Played.Report().LastMs > prepared.Played.Report().FirstMs
 	if startsOverTime || prepared.Arrival.Profile != nil {
 		return text + "; --duration shortens it"
 	}

@@ -22,8 +22,10 @@ const policyKeyPrefix = "policy."
 func (f *replayFlags) addPolicy(cmd *cobra.Command) {
 	defer beginGroup(cmd, serverGroup)()
 	flags := cmd.Flags()
-	flags.StringVar(&f.policyCommand.Command, "policy", "", "let the program that `COMMAND` starts route, hold and order the calls; set its keys with --router-set policy.NAME=VALUE")
-	flags.DurationVar(&f.policyCommand.Timeout, "policy-timeout", policy.DefaultTimeout, "how long that program may take to start or to answer")
+	flags.StringVar(&f.policyCommand.Command, "policy", "",
+		"let the program that `COMMAND` starts route, hold and order the calls; set its keys with --router-set policy.NAME=VALUE")
+	flags.DurationVar(&f.policyCommand.Timeout, "policy-timeout", policy.DefaultTimeout,
+		"how long that program may take to start or to answer")
 }
 
 // describePolicy asks the program of --policy what it is, and sets its keys.
@@ -33,7 +35,8 @@ func (f *replayFlags) describePolicy(cmd *cobra.Command) (err error) {
 		return err
 	}
 	if flags.Changed("router") && f.settings.Router.Mode != routing.Program {
-		return usererr.Conflict("--router", "--policy").Because("the program is the router").Remedy("Remove one of them.")
+		return usererr.Conflict("--router", "--policy").Because("the program is the router").
+			Remedy("Remove one of them.")
 	}
 
 	program, err := policy.Describe(f.policyCommand.Command, f.policyCommand.Timeout)
@@ -54,7 +57,8 @@ func (f *replayFlags) describePolicy(cmd *cobra.Command) (err error) {
 	}{f.policyProgram.DefaultKeys()}
 	reader := keys.Read(&section, func(string) bool { return false })
 	for _, leaf := range f.baseConfig.Leaves() {
-		if _, isProgramKey := keys.Lookup(&section, leaf.Path); isProgramKey && strings.HasPrefix(leaf.Path, policyKeyPrefix) {
+		if _, isProgramKey := keys.Lookup(&section, leaf.Path); isProgramKey &&
+			strings.HasPrefix(leaf.Path, policyKeyPrefix) {
 			reader.Set(leaf.Path + "=" + string(leaf.Value))
 		}
 	}

@@ -51,7 +51,8 @@ func (f *replayFlags) checkTargets() error {
 			targets, len(pools)).Remedy("Give only the URL of its gateway.")
 	case targets != pools[0].Instances:
 		instances := pools[0].Instances
-		return usererr.New("--target names %d servers, but the fleet has %s", targets, human.Plural(instances, "instance")).
+		return usererr.New("--target names %d servers, but the fleet has %s",
+			targets, human.Plural(instances, "instance")).
 			Remedy("Name each of them or only their gateway, or add %s", f.flagsForPart(targets, instances))
 	}
 	return nil
@@ -86,7 +87,8 @@ func (f *replayFlags) predictionRemarks(t trace.Trace) (remarks []string) {
 	if instances := plan.Pools[0].Instances; len(plan.Pools) > 1 {
 		remarks = append(remarks, "the target stands for the whole fleet, so it must be its gateway")
 	} else if instances > len(f.settings.Targets) {
-		remarks = append(remarks, fmt.Sprintf("--target stands for %d instances; for one: %s", instances, f.flagsForPart(1, instances)))
+		remarks = append(remarks, fmt.Sprintf("--target stands for %d instances; for one: %s",
+			instances, f.flagsForPart(1, instances)))
 	}
 
 	difference := f.differenceFromInput()
@@ -111,7 +113,8 @@ func (f *replayFlags) differenceFromInput() string {
 		predictedValue := predicted.Get(key)
 		areKnown := storedValue.Type == gjson.Number && predictedValue.Type == gjson.Number
 		if areKnown && math.Abs(predictedValue.Num-storedValue.Num) > roundingTolerance*storedValue.Num {
-			return fmt.Sprintf("the prediction differs from the figures stored in %s: %s is %.6g, not %.6g", filepath.Dir(f.storedSetup), key, predictedValue.Num, storedValue.Num)
+			return fmt.Sprintf("the prediction differs from the figures stored in %s: %s is %.6g, not %.6g",
+				filepath.Dir(f.storedSetup), key, predictedValue.Num, storedValue.Num)
 		}
 	}
 	return ""

@@ -34,8 +34,12 @@ func (p *liveProgress) update(now live.Progress) {
 		p.bar = p.container.AddBar(int64(now.Calls),
 			mpb.BarRemoveOnComplete(),
 			mpb.BarBtmExtender(p.warningLines...),
-			mpb.PrependDecorators(decor.Any(func(decor.Statistics) string { return p.last.Load().Title() })),
-			mpb.AppendDecorators(decor.Any(func(decor.Statistics) string { return progressLine(p.last.Load()) })))
+			mpb.PrependDecorators(decor.Any(func(decor.Statistics) string {
+				return p.last.Load().Title()
+			})),
+			mpb.AppendDecorators(decor.Any(func(decor.Statistics) string {
+				return progressLine(p.last.Load())
+			})))
 	}
 	p.bar.SetTotal(int64(now.Calls), false)
 	p.bar.SetCurrent(int64(now.Ended))

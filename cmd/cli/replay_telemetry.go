@@ -26,7 +26,9 @@ func (f *telemetryFlags) add(cmd *cobra.Command) {
 
 // start launches the requested exporters. The caller must call stop, even after an error. It
 // fails if spans were lost.
-func (f *telemetryFlags) start(cmd *cobra.Command, s *live.Settings) (observers []live.Observer, stop func() error, err error) {
+func (f *telemetryFlags) start(
+	cmd *cobra.Command, s *live.Settings,
+) (observers []live.Observer, stop func() error, err error) {
 	var exporter *telemetry.Exporter
 	routes := http.NewServeMux()
 	server := &http.Server{Handler: routes, ReadHeaderTimeout: 10 * time.Second}
@@ -46,7 +48,11 @@ func (f *telemetryFlags) start(cmd *cobra.Command, s *live.Settings) (observers 
 		if err != nil {
 			return nil, stop, fmt.Errorf("--otlp: %w", err)
 		}
-		observers = append(observers, &telemetry.Spans{Exporter: exporter, Speedup: s.Arrival.Speedup, Executes: s.Tools.Kind == live.PaceExecute})
+		observers = append(observers, &telemetry.Spans{
+			Exporter: exporter,
+			Speedup:  s.Arrival.Speedup,
+			Executes: s.Tools.Kind == live.PaceExecute,
+		})
 	}
 
 	if f.listen != "" {

@@ -67,15 +67,19 @@ The folder of a sweep or a recommendation gets its answer, and plots of cost and
 	flags := cmd.Flags()
 	flags.StringVar(&f.html, "html", "", "write the page to `FILE`")
 	flags.StringVar(&f.svg, "svg", "", "`PATH` of a .svg file for one plot, or of a folder for all")
-	flags.StringVar(&f.plot, "plot", "", "plot `NAME` for --svg: ttft (default), tpot, e2e, makespan, ttft-time, tpot-time, e2e-time, offered, completed, waiting, running, kv, instances, frontier, frontier-tasks, frontier-price; of a sweep or a recommendation: cost, load-ttft, load-tpot, load-e2e, load-attainment, frontier, frontier-price")
-	flags.StringVar(&f.format, "format", "", "print tables, or llm-d's benchmark report 0.2: `text|md|benchmark-report`")
+	flags.StringVar(&f.plot, "plot", "",
+		"plot `NAME` for --svg: ttft (default), tpot, e2e, makespan, ttft-time, tpot-time, e2e-time, offered, completed, waiting, running, kv, instances, frontier, frontier-tasks, frontier-price; of a sweep or a recommendation: cost, load-ttft, load-tpot, load-e2e, load-attainment, frontier, frontier-price")
+	flags.StringVar(&f.format, "format", "",
+		"print tables, or llm-d's benchmark report 0.2: `text|md|benchmark-report`")
 	flags.StringVar(&f.out, "out", "", "write the output of --format to `FILE`")
 	flags.StringVar(&f.timeline, "timeline", "", "write a gzipped Perfetto trace to `FILE`")
-	flags.StringVar(&f.timelineWindow, "timeline-window", "", "keep only this part of the timeline: `FROM..TO`, such as 60s..90s")
+	flags.StringVar(&f.timelineWindow, "timeline-window", "",
+		"keep only this part of the timeline: `FROM..TO`, such as 60s..90s")
 	flags.StringVar(&f.parquet, "parquet", "", "write Parquet files to `DIR`")
 
 	flags.Float64Var(&f.reportOptions.GPUs, "gpus", 0, "GPUs of live runs, for the title, the cost and the frontier")
-	flags.Float64Var(&f.reportOptions.USDPerGPUHour, "price", 0, "a GPU-hour costs `USD` US dollars (default: the price of each run)")
+	flags.Float64Var(&f.reportOptions.USDPerGPUHour, "price", 0,
+		"a GPU-hour costs `USD` US dollars (default: the price of each run)")
 	flags.Float64Var(&f.reportOptions.USDPerGPUHour, "usd-per-gpu-hour", 0, "the same as --price")
 	for _, name := range []string{"price", "usd-per-gpu-hour"} {
 		flag := flags.Lookup(name)
@@ -83,7 +87,8 @@ The folder of a sweep or a recommendation gets its answer, and plots of cost and
 	}
 
 	addAttain(cmd, &f.reportOptions.Attain, "the requests that must meet a run's SLO")
-	flags.BoolVar(&f.overwrite, "overwrite", false, "replace existing files; earlier pages and plots are always replaced")
+	flags.BoolVar(&f.overwrite, "overwrite", false,
+		"replace existing files; earlier pages and plots are always replaced")
 	addCompletion(cmd, "format", oneOf(reportFormats...))
 	return cmd
 }
@@ -94,11 +99,13 @@ func (f *reportFlags) validate(flags *pflag.FlagSet) (err error) {
 		return usererr.Unknown("--format", "format", f.format, reportFormats).
 			Remedy("For a page or a plot, use --html FILE or --svg FILE instead.")
 	case f.out != "" && f.format == "":
-		return usererr.Needs("--out", "--format").Remedy("Add --format text or --format md. For a page, use --html FILE in place of --out.")
+		return usererr.Needs("--out", "--format").
+			Remedy("Add --format text or --format md. For a page, use --html FILE in place of --out.")
 	case f.plot != "" && f.svg == "":
 		return usererr.Needs("--plot", "--svg").Remedy("Add the file to write, such as --svg plot.svg.")
 	case f.timelineWindow != "" && f.timeline == "":
-		return usererr.Needs("--timeline-window", "--timeline").Remedy("Add the file to write, such as --timeline timeline.json.gz.")
+		return usererr.Needs("--timeline-window", "--timeline").
+			Remedy("Add the file to write, such as --timeline timeline.json.gz.")
 	case !(f.reportOptions.GPUs >= 0) || math.IsInf(f.reportOptions.GPUs, 0):
 		return usererr.Invalid("--gpus", f.reportOptions.GPUs, "a positive number")
 	case !(f.reportOptions.USDPerGPUHour >= 0) || math.IsInf(f.reportOptions.USDPerGPUHour, 0):
@@ -150,7 +157,8 @@ func (f *reportFlags) run(cmd *cobra.Command, args []string) error {
 	}
 
 	if _, isRunReport := view.(*reports.Report); !isRunReport {
-		remarkOnUnusedFlags(cmd, "this folder keeps the prices and the verdicts of its own command", "price", "usd-per-gpu-hour", "gpus", "by", "primary", "show", "failures")
+		remarkOnUnusedFlags(cmd, "this folder keeps the prices and the verdicts of its own command",
+			"price", "usd-per-gpu-hour", "gpus", "by", "primary", "show", "failures")
 	} else if len(paths) == 1 {
 		remarkOnUnusedFlags(cmd, "there is no second run to compare with", "by", "primary", "show", "failures")
 	}
@@ -208,7 +216,9 @@ func (f *reportFlags) open(paths [][]string, files *page.Files) (view reportView
 			return nil, nil, usererr.Conflict("--attain", path).Because("its trials were judged when they ran").
 				Remedy("Repeat the command that wrote it with this --attain; it reuses the trials.")
 		case studyView != nil:
-			if plots := studyView.Plots(); f.plot == "" && plots != nil && strings.EqualFold(filepath.Ext(f.svg), ".svg") {
+			if plots := studyView.Plots(); f.plot == "" &&
+				plots != nil &&
+				strings.EqualFold(filepath.Ext(f.svg), ".svg") {
 				f.plot = plots[0].Key
 			}
 			return studyView, nil, nil
@@ -246,7 +256,8 @@ func (f *reportFlags) addPlots(files *page.Files, plots []page.Plot) (err error)
 			Remedy("Repeat the sweep with --slo, or with a load as its last --vary.")
 	}
 	if f.plot != "" && !slices.Contains(keys, f.plot) {
-		return usererr.New("--plot: these runs have no plot %q", f.plot).OfFlag("--plot").Remedy("Use %s.", usererr.Or(keys))
+		return usererr.New("--plot: these runs have no plot %q", f.plot).OfFlag("--plot").
+			Remedy("Use %s.", usererr.Or(keys))
 	}
 	return err
 }
@@ -266,7 +277,9 @@ func (f *reportFlags) addExports(files *page.Files, allRuns []*runs.Run) error {
 	if err != nil {
 		return blameFlag("--timeline-window", err)
 	}
-	err = files.Add(f.timeline, func(w io.Writer) error { return reports.WriteTimeline(w, allRuns[0], window) })
+	err = files.Add(f.timeline, func(w io.Writer) error {
+		return reports.WriteTimeline(w, allRuns[0], window)
+	})
 	if f.parquet == "" {
 		return err
 	}
@@ -275,7 +288,9 @@ func (f *reportFlags) addExports(files *page.Files, allRuns []*runs.Run) error {
 	for _, name := range []string{rundir.RequestsFile, rundir.SamplesFile} {
 		src, fileErr := os.Open(allRuns[0].Path(name))
 		if fileErr == nil {
-			fileErr = files.Add(filepath.Join(f.parquet, parquet.Name(name)), func(w io.Writer) error { return parquet.FromCSV(w, src) })
+			fileErr = files.Add(filepath.Join(f.parquet, parquet.Name(name)), func(w io.Writer) error {
+				return parquet.FromCSV(w, src)
+			})
 			src.Close()
 		} else if name == rundir.SamplesFile && errors.Is(fileErr, os.ErrNotExist) {
 			continue

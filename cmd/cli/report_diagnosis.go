@@ -17,12 +17,21 @@ const maxCallsToTryChanges = 50_000
 // of use without them, so a failure is only remarked on.
 func (f *reportFlags) explainMiss(cmd *cobra.Command, view reportView) {
 	report, isRunReport := view.(*reports.Report)
-	if !isRunReport || f.html == "" || report.Missed() == nil || !report.Missed().Requests.Has("request_id") {
+	if !isRunReport ||
+		f.html == "" ||
+		report.Missed() == nil ||
+		!report.Missed().Requests.Has("request_id") {
 		return
 	}
 
 	run := report.Missed()
-	diagnosis, err := diagnoseRun(cmd.Context(), cmd, run.Dir, diagnose.Options{Attain: f.reportOptions.Attain, MostCalls: maxCallsToTryChanges}, false)
+	diagnosis, err := diagnoseRun(
+		cmd.Context(),
+		cmd,
+		run.Dir,
+		diagnose.Options{Attain: f.reportOptions.Attain, MostCalls: maxCallsToTryChanges},
+		false,
+	)
 	if err != nil {
 		printRemark(cmd.ErrOrStderr(), "the page does not say why the SLO was missed: "+usererr.Of(err).OneLine())
 		return
@@ -41,7 +50,12 @@ func (f *reportFlags) explainMiss(cmd *cobra.Command, view reportView) {
 	for _, t := range diagnosis.Tables() {
 		changes := reports.ChangeTable{Head: t.Head}
 		for _, r := range t.Rows {
-			changes.Rows = append(changes.Rows, reports.Change{Flags: r.Flags, Price: r.Price, Cells: r.Cells, Meets: r.Meets})
+			changes.Rows = append(changes.Rows, reports.Change{
+				Flags: r.Flags,
+				Price: r.Price,
+				Cells: r.Cells,
+				Meets: r.Meets,
+			})
 		}
 		why.Changes = append(why.Changes, changes)
 	}

@@ -42,7 +42,8 @@ func (f *runFlags) add(cmd *cobra.Command) {
 // addFleetForTrace adds the flags of a simulated fleet that refer to the trace.
 func (f *runFlags) addFleetForTrace(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.StringVar(&f.onUnroutable, "on-unroutable", "", "if a request fits no bucket, refuse the trace or reject the request: `refuse|reject` (cluster.on_unroutable)")
+	flags.StringVar(&f.onUnroutable, "on-unroutable", "",
+		"if a request fits no bucket, refuse the trace or reject the request: `refuse|reject` (cluster.on_unroutable)")
 	addCompletion(cmd, "on-unroutable", oneOf("refuse", "reject"))
 	flags.BoolVar(&f.likeServer, "like-server", false, "start from the recorded server's settings")
 }
@@ -62,7 +63,10 @@ func setupFilesOf(args []string) []string {
 	args = slices.Clone(args)
 	for i, dir := range args {
 		// The first file of a pair identifies the kind of folder, and the second holds the setup.
-		for _, files := range [][2]string{{study.RecommendationFile, study.ConfigFile}, {rundir.InfoFile, rundir.InfoFile}} {
+		for _, files := range [][2]string{
+			{study.RecommendationFile, study.ConfigFile},
+			{rundir.InfoFile, rundir.InfoFile},
+		} {
 			if _, err := os.Stat(filepath.Join(dir, files[0])); err == nil {
 				args[i] = filepath.Join(dir, files[1])
 			}

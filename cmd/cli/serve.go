@@ -69,14 +69,17 @@ Exit codes: 0 stopped, 1 the server failed, 2 bad command line or configuration.
 
 	flags := cmd.Flags()
 	flags.StringVar(&f.listen, "listen", "127.0.0.1:8000", "`ADDRESS` to listen on; port 0 picks a free one")
-	flags.StringVar(&f.model, "model", "simulated", "served model `NAME`; with --gpu, also the model from the catalogue")
+	flags.StringVar(&f.model, "model", "simulated",
+		"served model `NAME`; with --gpu, also the model from the catalogue")
 	flags.IntVar(&f.outputTokens, "output-tokens", 256, "output length if a request sets no limit")
 	flags.StringVar(&f.tokenizer, "tokenizer", "", "model `DIR` with tokenizer.json (default: one token per byte)")
 	flags.IntVar(&f.vocabulary, "vocabulary", 0, "vocabulary size (default: the tokenizer's)")
 	flags.Float64Var(&f.speed, "speed", 1, "simulated time per real time; 0: as fast as possible")
-	flags.StringVar(&f.eventsAddress, "kv-events", "", "publish KV events over ZMQ, on one port per data-parallel rank from this one: `tcp://HOST:PORT`")
+	flags.StringVar(&f.eventsAddress, "kv-events", "",
+		"publish KV events over ZMQ, on one port per data-parallel rank from this one: `tcp://HOST:PORT`")
 	flags.StringVar(&f.eventsTopic, "kv-events-topic", "", "KV event `TOPIC`; {instance} becomes the instance number")
-	flags.StringVar(&f.eventsReplayAddress, "kv-events-replay", "", "serve missed KV events, also on one port per DP rank: `tcp://HOST:PORT`")
+	flags.StringVar(&f.eventsReplayAddress, "kv-events-replay", "",
+		"serve missed KV events, also on one port per DP rank: `tcp://HOST:PORT`")
 	flags.DurationVar(&f.stopAfter, "for", 0, "stop after this time")
 	flags.StringVar(&f.outDir, "out", "", "`DIR` for the results (output.dir)")
 	flags.StringArrayVar(&f.set, "set", nil, "set a configuration `key=value`; repeatable")
@@ -99,7 +102,8 @@ func (f *serveFlags) validate(cmd *cobra.Command) error {
 	case f.outputTokens < 1:
 		return usererr.Invalid("--output-tokens", f.outputTokens, "at least 1")
 	case f.vocabulary < 0 || f.vocabulary > 1<<31:
-		return usererr.Invalid("--vocabulary", f.vocabulary, "a number of token ids up to 2,147,483,648, or 0 for the tokenizer's")
+		return usererr.Invalid("--vocabulary", f.vocabulary,
+			"a number of token ids up to 2,147,483,648, or 0 for the tokenizer's")
 	case f.eventsReplayAddress != "" && f.eventsAddress == "":
 		return usererr.Needs("--kv-events-replay", "--kv-events").Remedy(addEvents)
 	case f.eventsTopic != "" && f.eventsAddress == "":
@@ -117,7 +121,11 @@ const byteTokens = 1 << 8
 func (f *serveFlags) openTokenizer() (serve.Tokenizer, error) {
 	if f.tokenizer == "" {
 		if f.vocabulary != 0 && f.vocabulary < byteTokens {
-			return nil, usererr.Invalid("--vocabulary", f.vocabulary, fmt.Sprintf("at least %d, a token for each byte", byteTokens))
+			return nil, usererr.Invalid(
+				"--vocabulary",
+				f.vocabulary,
+				fmt.Sprintf("at least %d, a token for each byte", byteTokens),
+			)
 		}
 		return serve.Bytes{}, nil
 	}
@@ -130,7 +138,11 @@ func (f *serveFlags) openTokenizer() (serve.Tokenizer, error) {
 		return nil, usererr.New("--tokenizer %s has no token to make up outputs from", f.tokenizer).
 			Because("no token's text encodes to its own id").Remedy("Choose another tokenizer, or remove --tokenizer.")
 	case f.vocabulary != 0 && f.vocabulary < tokenizer.Vocabulary():
-		return nil, usererr.Invalid("--vocabulary", f.vocabulary, fmt.Sprintf("at least the %d ids of the tokenizer", tokenizer.Vocabulary()))
+		return nil, usererr.Invalid(
+			"--vocabulary",
+			f.vocabulary,
+			fmt.Sprintf("at least the %d ids of the tokenizer", tokenizer.Vocabulary()),
+		)
 	}
 	return tokenizer, nil
 }
@@ -189,13 +201,15 @@ func (f *serveFlags) run(cmd *cobra.Command, args []string) error {
 	}
 
 	if f.eventsAddress != "" && serving.Changes() {
-		conflict := usererr.Conflict("--kv-events", "cluster.scaling or cluster.faults").Because("each instance has a fixed port").
+		conflict := usererr.Conflict("--kv-events", "cluster.scaling or cluster.faults").
+			Because("each instance has a fixed port").
 			Remedy("Remove those sections, or remove --kv-events.")
 		return errors.Join(conflict, serving.Abort())
 	}
 	for _, p := range cfg.Plan().Pools {
 		if f.eventsAddress != "" && p.Engine.BlockSize != serving.Engine().BlockSize {
-			conflict := usererr.New("--kv-events needs one size of block, but the pools have blocks of %d and %d tokens",
+			conflict := usererr.New(
+				"--kv-events needs one size of block, but the pools have blocks of %d and %d tokens",
 				serving.Engine().BlockSize, p.Engine.BlockSize).
 				Remedy("Give all pools the same engine.block_size and engine.decode_context_parallel_size, or remove --kv-events.")
 			return errors.Join(conflict, serving.Abort())
@@ -218,7 +232,9 @@ func (f *serveFlags) run(cmd *cobra.Command, args []string) error {
 
 	end, err := f.serve(cmd, listener, tokenizer, serving, events)
 	if events != nil && events.Dropped() > 0 {
-		printRemark(cmd.ErrOrStderr(), fmt.Sprintf("--kv-events: slow subscribers missed %s; --kv-events-replay lets them catch up", human.Plural(events.Dropped(), "message")))
+		printRemark(cmd.ErrOrStderr(), fmt.Sprintf(
+			"--kv-events: slow subscribers missed %s; --kv-events-replay lets them catch up",
+			human.Plural(events.Dropped(), "message")))
 	}
 	if err != nil {
 		return asRunFailure(errors.Join(err, serving.Abort()))
@@ -257,7 +273,11 @@ func (f *serveFlags) newPublisher(ctx context.Context, ranks []int, blockSize in
 
 // serve answers requests until the server is stopped.
 func (f *serveFlags) serve(
-	cmd *cobra.Command, listener net.Listener, tokenizer serve.Tokenizer, serving *config.Serving, events *serve.KVEvents,
+	cmd *cobra.Command,
+	listener net.Listener,
+	tokenizer serve.Tokenizer,
+	serving *config.Serving,
+	events *serve.KVEvents,
 ) (simulate.End, error) {
 	closing, abort, stop := f.stopContexts(cmd.Context())
 	defer stop()
@@ -281,18 +301,32 @@ func (f *serveFlags) serve(
 
 	backend := serve.NewBackend(f.speed, serving.Stepper)
 	server := serve.NewServer(backend, serve.Options{
-		Model: f.model, Tokenizer: tokenizer, Vocabulary: f.vocabulary, ContextTokens: serving.ContextTokens(), OutputTokens: f.outputTokens,
-		Seed: uint64(cfg.Seed), Version: currentBuild().String(), ImageTokens: imageTokens,
-		Checkpoint: checkpoint.NamedBy(firstPool.Latency.ModelName, firstPool.Checkpoint()), MemoryShare: memoryUtilization,
-		BlockSize: engineCfg.BlockSize, Blocks: engineCfg.NumGPUBlocks, Caching: engineCfg.EnablePrefixCaching,
-		Tiered: cfg.Cluster.Cache.Host() || cfg.Cluster.Cache.Store.On(), Events: events,
-		CacheTokens: engineCfg.Layout.Tokens(engineCfg.NumGPUBlocks, engineCfg.BlockSize),
-		Speculates:  speculates, LargestPriorityFirst: engineCfg.Backend == "sglang" && engineCfg.SGLang.Priorities && !engineCfg.SGLang.LowValuesFirst,
+		Model:         f.model,
+		Tokenizer:     tokenizer,
+		Vocabulary:    f.vocabulary,
+		ContextTokens: serving.ContextTokens(),
+		OutputTokens:  f.outputTokens,
+		Seed:          uint64(cfg.Seed),
+		Version:       currentBuild().String(),
+		ImageTokens:   imageTokens,
+		Checkpoint:    checkpoint.NamedBy(firstPool.Latency.ModelName, firstPool.Checkpoint()),
+		MemoryShare:   memoryUtilization,
+		BlockSize:     engineCfg.BlockSize,
+		Blocks:        engineCfg.NumGPUBlocks,
+		Caching:       engineCfg.EnablePrefixCaching,
+		Tiered:        cfg.Cluster.Cache.Host() || cfg.Cluster.Cache.Store.On(),
+		Events:        events,
+		CacheTokens:   engineCfg.Layout.Tokens(engineCfg.NumGPUBlocks, engineCfg.BlockSize),
+		Speculates:    speculates,
+		LargestPriorityFirst: engineCfg.Backend == "sglang" &&
+			engineCfg.SGLang.Priorities &&
+			!engineCfg.SGLang.LowValuesFirst,
 	})
 
 	defer context.AfterFunc(closing, func() {
 		if n := backend.Open(); n > 0 && !f.quiet {
-			printRemark(cmd.ErrOrStderr(), fmt.Sprintf("waiting for %s to finish; a second Ctrl-C ends the server now", human.Plural(n, "open request")))
+			printRemark(cmd.ErrOrStderr(), fmt.Sprintf("waiting for %s to finish; a second Ctrl-C ends the server now",
+				human.Plural(n, "open request")))
 		}
 	})()
 	return serve.Listen(listener, server, backend, closing, abort)

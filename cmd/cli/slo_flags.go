@@ -27,20 +27,22 @@ func addSLO(cmd *cobra.Command, sla **metrics.SLA) {
 	defer beginGroup(cmd, resultGroup)()
 
 	targetsByClass := map[string][]string{}
-	cmd.Flags().Func("slo", "latency `SLO` for goodput, such as \"ttft<=800ms,tpot<=40ms\", \"batch:e2e<=10m\" for one class, or \"makespan<=20m\" and \"slowdown<=1.5\" for the time of whole tasks", func(list string) (err error) {
-		class := ""
-		for target := range strings.SplitSeq(list, ",") {
-			namedClass, rest := gate.CutClass(target)
-			class = cmp.Or(namedClass, class)
-			targetsByClass[class] = append(targetsByClass[class], rest)
-			if gate.NamesITL(rest) {
-				_ = cmd.Flags().SetAnnotation("slo", itlAnnotation, []string{strings.TrimSpace(target)}) // the flag exists
+	cmd.Flags().Func("slo",
+		"latency `SLO` for goodput, such as \"ttft<=800ms,tpot<=40ms\", \"batch:e2e<=10m\" for one class, or \"makespan<=20m\" and \"slowdown<=1.5\" for the time of whole tasks",
+		func(list string) (err error) {
+			class := ""
+			for target := range strings.SplitSeq(list, ",") {
+				namedClass, rest := gate.CutClass(target)
+				class = cmp.Or(namedClass, class)
+				targetsByClass[class] = append(targetsByClass[class], rest)
+				if gate.NamesITL(rest) {
+					_ = cmd.Flags().SetAnnotation("slo", itlAnnotation, []string{strings.TrimSpace(target)}) // the flag exists
+				}
 			}
-		}
 
-		*sla, err = parseSLOTargets(targetsByClass)
-		return err
-	})
+			*sla, err = parseSLOTargets(targetsByClass)
+			return err
+		})
 }
 
 // itlAnnotation holds a target of --slo that was written with the name itl.
@@ -49,7 +51,9 @@ const itlAnnotation = "itl"
 // sloFindings returns the warning that a target on ITL is really one on TPOT.
 func sloFindings(flags *pflag.FlagSet) (findings metrics.Findings) {
 	for _, target := range flags.Lookup("slo").Annotations[itlAnnotation] {
-		findings.Add("itl_is_mean", "The SLO %s limits each request's mean gap between tokens, which is its TPOT, so single gaps may be far longer: write tpot for that, and check the gaps of a simulation or a replay with --fail-on 'p99_itl>…'.", target)
+		findings.Add("itl_is_mean",
+			"The SLO %s limits each request's mean gap between tokens, which is its TPOT, so single gaps may be far longer: write tpot for that, and check the gaps of a simulation or a replay with --fail-on 'p99_itl>…'.",
+			target)
 	}
 	return findings
 }
@@ -73,10 +77,16 @@ func parseSLOTargets(targetsByClass map[string][]string) (*metrics.SLA, error) {
 		case class == "":
 			*sla = metrics.SLA{TTFTMs: ttft, ITLMs: tpot, E2EMs: e2e, MakespanMs: makespan, Slowdown: slowdown}
 		case makespan != nil || slowdown != nil:
-			return nil, usererr.New("makespan and slowdown apply to all tasks, so they cannot follow the class %q", class).
+			return nil, usererr.New("makespan and slowdown apply to all tasks, so they cannot follow the class %q",
+				class).
 				Remedy("Put them before any class, or in an --slo of their own.")
 		default:
-			sla.Classes = new(append(sla.OwnTargets(), metrics.ClassSLA{Name: class, TTFTMs: ttft, TPOTMs: tpot, E2EMs: e2e}))
+			sla.Classes = new(append(sla.OwnTargets(), metrics.ClassSLA{
+				Name:   class,
+				TTFTMs: ttft,
+				TPOTMs: tpot,
+				E2EMs:  e2e,
+			}))
 		}
 	}
 
@@ -88,17 +98,20 @@ type failOn []gate.Condition
 
 func (f *failOn) add(cmd *cobra.Command) {
 	defer beginGroup(cmd, resultGroup)()
-	cmd.Flags().Func("fail-on", "exit with 3 if one of the `CONDITIONS` holds, such as \"slo,p99_ttft>800ms,overload\": slo holds unless the SLO is met, and any other word is the code of a finding", func(list string) error {
-		conditions, err := gate.ParseConditions(list)
-		for _, c := range conditions {
-			if _, known := metrics.WeightOf(c.Code()); c.Code() != "" && !known {
-				return usererr.Unknown(usererr.This, "condition", c.Code(), nil).
-					Remedy("Use slo, a comparison such as 'p99_ttft>800ms', or the code of a finding, such as overload.")
+	cmd.Flags().Func("fail-on",
+		"exit with 3 if one of the `CONDITIONS` holds, such as \"slo,p99_ttft>800ms,overload\": slo holds unless the SLO is met, and any other word is the code of a finding",
+		func(list string) error {
+			conditions, err := gate.ParseConditions(list)
+			for _, c := range conditions {
+				if _, known := metrics.WeightOf(c.Code()); c.Code() != "" && !known {
+					return usererr.Unknown(usererr.This, "condition", c.Code(), nil).
+						Remedy(
+							"Use slo, a comparison such as 'p99_ttft>800ms', or the code of a finding, such as overload.")
+				}
 			}
-		}
-		*f = append(*f, conditions...)
-		return err
-	})
+			*f = append(*f, conditions...)
+			return err
+		})
 }
 
 // validate rejects conditions that need latency targets if none are set.

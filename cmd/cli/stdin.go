@@ -20,7 +20,8 @@ func readServerCommand(cmd *cobra.Command, args []string) error {
 		return nil
 	}
 	if readsStandardInput(cmd.Flags(), args) {
-		return usererr.Conflict("--server-command -", "another input named -").Because("standard input can be read only once").
+		return usererr.Conflict("--server-command -", "another input named -").
+			Because("standard input can be read only once").
 			Remedy("Give the other input as a file.")
 	}
 
@@ -30,7 +31,8 @@ func readServerCommand(cmd *cobra.Command, args []string) error {
 	case err != nil:
 		return usererr.New("--server-command cannot read standard input: %w", err).OfFlag("--" + name)
 	case len(text) > maxBytes:
-		return usererr.New("--server-command got over 1 MiB on standard input, which is too long for a command").OfFlag("--" + name).
+		return usererr.New("--server-command got over 1 MiB on standard input, which is too long for a command").
+			OfFlag("--" + name).
 			Remedy("Pass only the server's command.")
 	case line == "":
 		return usererr.New("--server-command - reads standard input, which is empty").OfFlag("--" + name).

@@ -48,7 +48,9 @@ func explainStrayArgument(cmd *cobra.Command, commandLine []string, err error) e
 	if surplus, ok := errors.AsType[surplusArgumentError](err); ok {
 		return explainSurplusArgument(cmd, commandLine, string(surplus), err)
 	}
-	if missing, ok := errors.AsType[*fs.PathError](err); ok && os.IsNotExist(missing) && slices.Contains(args, missing.Path) {
+	if missing, ok := errors.AsType[*fs.PathError](err); ok &&
+		os.IsNotExist(missing) &&
+		slices.Contains(args, missing.Path) {
 		return explainMissingArgument(cmd, commandLine, missing.Path, err)
 	}
 
@@ -61,7 +63,8 @@ func explainStrayArgument(cmd *cobra.Command, commandLine []string, err error) e
 	// A URL among the arguments is read as a Prometheus.
 	hasURLAndMore := len(args) > 1 && slices.ContainsFunc(args, serverAddress.MatchString)
 	if hasURLAndMore && lacksFlag(cmd, "target") && soleProblem(err).Key == "trace.path" {
-		return withRemedy(err, "If the URL is that of the server to measure, put --target before it. Otherwise give no other trace.")
+		return withRemedy(err,
+			"If the URL is that of the server to measure, put --target before it. Otherwise give no other trace.")
 	}
 	return err
 }
@@ -134,7 +137,8 @@ func explainMissingArgument(cmd *cobra.Command, commandLine []string, arg string
 	}
 
 	if followsValue && !mayBeFile {
-		message = message.Remedy("If it belongs to --%s, give that flag one value, in quotes if it has spaces.", flag.Name)
+		message = message.Remedy("If it belongs to --%s, give that flag one value, in quotes if it has spaces.",
+			flag.Name)
 	}
 	return withMessage(err, message)
 }
@@ -211,7 +215,8 @@ func guessRestOfValue(cmd *cobra.Command, commandLine []string, arg string) stri
 	isSecondLimit := flag.Name == "slo" && strings.ContainsAny(arg, "<>")
 	isSecondPair := slices.Contains([]string{"set", "vary", "column"}, flag.Name) && strings.Contains(arg, "=")
 	switch {
-	case flag.Value.Type() == "bool" && slices.Contains([]string{"true", "false", "yes", "no", "on", "off"}, strings.ToLower(arg)):
+	case flag.Value.Type() == "bool" &&
+		slices.Contains([]string{"true", "false", "yes", "no", "on", "off"}, strings.ToLower(arg)):
 		return fmt.Sprintf("Write --%s alone to turn it on, or --%s=false to turn it off.", flag.Name, flag.Name)
 	case flag.Name == "json" && filepath.Ext(arg) == ".json" && statErr != nil:
 		return "To save what --json prints, redirect it: --json > " + shell.Quote(arg)
@@ -221,7 +226,8 @@ func guessRestOfValue(cmd *cobra.Command, commandLine []string, arg string) stri
 		list := strings.TrimSuffix(value, ",") + "," + strings.TrimSuffix(arg, ",")
 		return fmt.Sprintf("Join all the values with commas and no spaces, as in --%s %s", flag.Name, shell.Quote(list))
 	case isSecondValue(flag.Name, value, arg) && cmd.Flags().Lookup("vary") != nil:
-		return fmt.Sprintf("To try several values, replace --%s by a list, as in --vary %s=%s,%s", flag.Name, flag.Name, value, arg)
+		return fmt.Sprintf("To try several values, replace --%s by a list, as in --vary %s=%s,%s",
+			flag.Name, flag.Name, value, arg)
 	case isSecondValue(flag.Name, value, arg):
 		return fmt.Sprintf("Give --%s only one value. To simulate several, use reprise sweep with --vary.", flag.Name)
 	}
@@ -264,7 +270,10 @@ func asFlag(cmd *cobra.Command, arg string) string {
 		return "--listen 127.0.0.1:" + arg
 	case isPair && lacksFlag(cmd, key):
 		return "--" + key + "=" + shell.Quote(value)
-	case isPair && strings.Contains(value, ",") && cmd.Flags().Lookup("vary") != nil && !strings.Contains(key, "<"):
+	case isPair &&
+		strings.Contains(value, ",") &&
+		cmd.Flags().Lookup("vary") != nil &&
+		!strings.Contains(key, "<"):
 		return "--vary " + shell.Quote(arg)
 	case strings.Contains(arg, "<") && lacksFlag(cmd, "slo"):
 		return "--slo " + shell.Quote(arg)

@@ -50,10 +50,13 @@ type studyFlags struct {
 
 func (f *studyFlags) add(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.StringArrayVar(&f.vary, "vary", nil, "a setting and the values to try: `KEY=A,B,1..8`; a flag's name, such as tp or rate, stands for its key; repeatable")
-	flags.StringVar(&f.spaceFile, "space", "", "YAML `FILE` that maps the settings to vary to lists of values, or to named variants")
+	flags.StringArrayVar(&f.vary, "vary", nil,
+		"a setting and the values to try: `KEY=A,B,1..8`; a flag's name, such as tp or rate, stands for its key; repeatable")
+	flags.StringVar(&f.spaceFile, "space", "",
+		"YAML `FILE` that maps the settings to vary to lists of values, or to named variants")
 	addAttain(cmd, &f.attain, "the requests, and of the tasks, that must meet --slo")
-	flags.DurationVar(&f.window, "window", 0, "also require --attain in each time window of this length that has at least 100 arrivals")
+	flags.DurationVar(&f.window, "window", 0,
+		"also require --attain in each time window of this length that has at least 100 arrivals")
 	flags.StringSliceVar(&f.prices, "price", nil, "US$ per GPU-hour: `GPU=PRICE,...`")
 	flags.StringVar(&f.outDir, "out", "", "write the results to `DIR`, and reuse the trials that it holds")
 	addJobs(cmd, &f.jobs)
@@ -78,10 +81,11 @@ func addJobs(cmd *cobra.Command, jobs *int) {
 // addAttain adds --attain, which sets *fraction.
 func addAttain(cmd *cobra.Command, fraction *float64, subject string) {
 	defer beginGroup(cmd, resultGroup)()
-	cmd.Flags().Func("attain", "`share` of "+subject+": 95% or 0.95 (default: sla.attain, or else 99%)", func(text string) (err error) {
-		*fraction, err = parseFraction("--attain", text, "99% or 0.99")
-		return err
-	})
+	cmd.Flags().Func("attain", "`share` of "+subject+": 95% or 0.95 (default: sla.attain, or else 99%)",
+		func(text string) (err error) {
+			*fraction, err = parseFraction("--attain", text, "99% or 0.99")
+			return err
+		})
 }
 
 // parseModelError reads the value of --model-error.
@@ -134,8 +138,11 @@ func (f *studyFlags) parseGrid(cmd *cobra.Command) (g sweep.Grid, err error) {
 
 // latencyFlags pairs the further flags of latency show with their keys, where vLLM has no flag of that name.
 var latencyFlags = []keyFlag{
-	{name: "pp", key: tunable.PipelineParallel}, {name: "dcp", key: deploy.DCPKey}, {name: "routing", key: "latency.routing"},
-	{name: "calibration", key: "latency.calibration"}, {name: "two-batch-overlap", key: "latency.two_batch_overlap"},
+	{name: "pp", key: tunable.PipelineParallel},
+	{name: "dcp", key: deploy.DCPKey},
+	{name: "routing", key: "latency.routing"},
+	{name: "calibration", key: "latency.calibration"},
+	{name: "two-batch-overlap", key: "latency.two_batch_overlap"},
 }
 
 // parseAxis reads the argument of a flag that names an axis. The name of a flag of any command, or of an
@@ -163,7 +170,10 @@ func (f *studyFlags) loadBase(cmd *cobra.Command, args []string, initial ...conf
 
 	sources.Short = append(initial, sources.Short...)
 	if len(f.prices) == 1 && !strings.Contains(f.prices[0], "=") {
-		sources.Short, f.prices = append(sources.Short, config.Short{Flag: "--price", Set: "cluster.usd_per_gpu_hour=" + f.prices[0]}), nil
+		sources.Short, f.prices = append(sources.Short, config.Short{
+			Flag: "--price",
+			Set:  "cluster.usd_per_gpu_hour=" + f.prices[0],
+		}), nil
 	}
 
 	base, err := config.LoadBase(sources)
@@ -180,14 +190,16 @@ func (f *studyFlags) loadBase(cmd *cobra.Command, args []string, initial ...conf
 	}
 
 	// The attainment moves out of the configuration, because complete trials do not depend on it.
-	f.attainIsExplicit = f.attain > 0 || sla != nil && sla.Attain != nil
+	f.attainIsExplicit = f.attain > 0 || (sla != nil && sla.Attain != nil)
 	f.attain = cmp.Or(f.attain, sla.Share())
 	f.unusedKeyFindings = studyConfigUsage.unusedKeyFindings(base)
 	return base.Without("output", sweep.Attain), f.failOn.validate(sla)
 }
 
 // newTrialBuilder returns the trial builder of a command and its folder, which is not created yet.
-func (f *studyFlags) newTrialBuilder(cmd *cobra.Command, files, gpus []string) (*sweep.TrialBuilder, *sweep.Folder, error) {
+func (f *studyFlags) newTrialBuilder(
+	cmd *cobra.Command, files, gpus []string,
+) (*sweep.TrialBuilder, *sweep.Folder, error) {
 	target, err := f.parseTarget(cmd)
 	if err != nil {
 		return nil, nil, err
@@ -266,7 +278,9 @@ func commitCoversBuild(info *debug.BuildInfo) bool {
 }
 
 // beginTrials creates the folder, and from then on lets a stop signal end the trials instead of the process.
-func (f *studyFlags) beginTrials(cmd *cobra.Command, builder *sweep.TrialBuilder, folder *sweep.Folder, abort *aborter) error {
+func (f *studyFlags) beginTrials(
+	cmd *cobra.Command, builder *sweep.TrialBuilder, folder *sweep.Folder, abort *aborter,
+) error {
 	if folder != nil {
 		abort.runningMessage = "interrupted: " + f.resumeHint()
 	}
@@ -297,7 +311,8 @@ func classifyStartError(err error) error {
 // remarkOnReuse says how many trials came from the folder, if any did.
 func (f *studyFlags) remarkOnReuse(stderr io.Writer, r *trial.Runner) {
 	if reused, total := r.Reused(); reused > 0 && !f.quiet {
-		printRemark(stderr, fmt.Sprintf("reused %d of %s from %s; --overwrite runs them again", reused, human.Plural(total, "trial"), f.outDir))
+		printRemark(stderr, fmt.Sprintf("reused %d of %s from %s; --overwrite runs them again",
+			reused, human.Plural(total, "trial"), f.outDir))
 	}
 }
 

@@ -139,9 +139,11 @@ func plainListenError(e *net.OpError) *usererr.Error {
 	}
 	switch {
 	case errors.Is(e, syscall.EADDRINUSE):
-		return usererr.New("%s is already in use", address).Remedy("Choose another port, or stop the program that uses this one.")
+		return usererr.New("%s is already in use", address).
+			Remedy("Choose another port, or stop the program that uses this one.")
 	case errors.Is(e, syscall.EADDRNOTAVAIL):
-		return usererr.New("%s does not belong to this machine", address).Remedy("Use one that does, such as 127.0.0.1.")
+		return usererr.New("%s does not belong to this machine", address).
+			Remedy("Use one that does, such as 127.0.0.1.")
 	case errors.Is(e, fs.ErrPermission):
 		return usererr.New("you have no permission to listen on %s", address).Remedy("Choose a port above 1023.")
 	}

@@ -39,7 +39,8 @@ recording by replaying the trace through reprise record with every token forced.
 	}
 
 	f.add(cmd)
-	cmd.Flags().StringVar(&expertsFrom, "experts-from", "", "give each call the experts of the call with the same tokens in this `RECORDING`")
+	cmd.Flags().StringVar(&expertsFrom, "experts-from", "",
+		"give each call the experts of the call with the same tokens in this `RECORDING`")
 	cmd.Flags().BoolVar(&redact, "redact", false, "omit messages, tool arguments and tool results")
 	return cmd
 }

@@ -49,7 +49,9 @@ the first node and field that differ in each other task. The exit status is 0 ei
 }
 
 func printDifference(w io.Writer, d *transform.Difference, a, b string) {
-	printFirstItems(w, d.Header, func(c transform.Change) string { return fmt.Sprintf("header: %s: %s -> %s", c.Field, c.A, c.B) })
+	printFirstItems(w, d.Header, func(c transform.Change) string {
+		return fmt.Sprintf("header: %s: %s -> %s", c.Field, c.A, c.B)
+	})
 	printFirstItems(w, d.OnlyA, func(id string) string { return fmt.Sprintf("only in %s: task %s", a, id) })
 	printFirstItems(w, d.OnlyB, func(id string) string { return fmt.Sprintf("only in %s: task %s", b, id) })
 	printFirstItems(w, d.Changed, func(c transform.Change) string {
@@ -60,7 +62,8 @@ func printDifference(w io.Writer, d *transform.Difference, a, b string) {
 		fmt.Fprintf(w, "no difference in %s\n", human.Plural(d.Same, "task"))
 		return
 	}
-	fmt.Fprintf(w, "tasks: %d same, %d changed, %d only in %s, %d only in %s\n", d.Same, len(d.Changed), len(d.OnlyA), a, len(d.OnlyB), b)
+	fmt.Fprintf(w, "tasks: %d same, %d changed, %d only in %s, %d only in %s\n",
+		d.Same, len(d.Changed), len(d.OnlyA), a, len(d.OnlyB), b)
 }
 
 // printFirstItems prints a line for each of the first 20 items.

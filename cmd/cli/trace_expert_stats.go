@@ -62,7 +62,8 @@ func (f *expertsFlags) run(cmd *cobra.Command, args []string) error {
 		return err
 	}
 	if recording == nil && input.Exists(experts.Find(args[0])) {
-		return usererr.New("%s has no expert ids, because it marks every position in %s as unknown", args[0], experts.Find(args[0])).
+		return usererr.New("%s has no expert ids, because it marks every position in %s as unknown",
+			args[0], experts.Find(args[0])).
 			Remedy("Make a new recording with reprise record.")
 	}
 	if recording == nil {
@@ -72,11 +73,16 @@ func (f *expertsFlags) run(cmd *cobra.Command, args []string) error {
 	defer recording.Close()
 
 	if f.numExperts != 0 && (f.numExperts < recording.Experts || f.numExperts >= experts.Hole) {
-		return usererr.Invalid("--experts", f.numExperts, fmt.Sprintf("from %d to %s", recording.Experts, human.Count(float64(experts.Hole-1))))
+		return usererr.Invalid("--experts", f.numExperts, fmt.Sprintf("from %d to %s",
+			recording.Experts, human.Count(float64(experts.Hole-1))))
 	}
 	recording.Experts = max(recording.Experts, f.numExperts)
 	if f.numRanks < 1 || f.numRanks > recording.Experts {
-		return usererr.Invalid("--ranks", f.numRanks, fmt.Sprintf("from 1 to %d, the number of experts", recording.Experts))
+		return usererr.Invalid(
+			"--ranks",
+			f.numRanks,
+			fmt.Sprintf("from 1 to %d, the number of experts", recording.Experts),
+		)
 	}
 
 	batches, err := recording.Batches(f.numRanks)

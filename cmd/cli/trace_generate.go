@@ -63,7 +63,8 @@ The same settings and seed give the same trace on every machine. More tasks exte
 				return cobra.NoArgs(cmd, args)
 			}
 			if len(args) == 0 {
-				return usererr.Needs("--servegen", "ServeGen's files").Remedy("Name the files after it, or remove --servegen.")
+				return usererr.Needs("--servegen", "ServeGen's files").
+					Remedy("Name the files after it, or remove --servegen.")
 			}
 			return nil
 		},
@@ -75,8 +76,10 @@ The same settings and seed give the same trace on every machine. More tasks exte
 	flags.StringVar(&f.spec, "spec", "", "YAML `FILE` that describes the trace")
 	flags.StringArrayVar(&f.set, "set", nil, "set a configuration `key=value`; repeatable")
 	flags.BoolVar(&f.serveGen, "servegen", false, "sample from the given ServeGen files; takes --seed and --tasks")
-	flags.StringVar(&f.cachedFraction, "cached", "", "generate the traffic that simulate uses without a trace: --input and --output are means, --rate counts requests, and a prefix cache could hit this `SHARE` of the prompt tokens")
-	flags.StringVar(&f.imageSize, "image-size", "", "`SIZE` of an image: tokens, or pixels such as 1280x720, which count as under Qwen3-VL")
+	flags.StringVar(&f.cachedFraction, "cached", "",
+		"generate the traffic that simulate uses without a trace: --input and --output are means, --rate counts requests, and a prefix cache could hit this `SHARE` of the prompt tokens")
+	flags.StringVar(&f.imageSize, "image-size", "",
+		"`SIZE` of an image: tokens, or pixels such as 1280x720, which count as under Qwen3-VL")
 	addCompletion(cmd, "set", keyCompletions(synth.Defaults()))
 
 	for _, short := range []struct{ flag, key, doc string }{
@@ -90,7 +93,10 @@ The same settings and seed give the same trace on every machine. More tasks exte
 		{"think-ms", "think={distribution: fixed, value: %s}", "think time between calls, in `ms`"},
 	} {
 		flags.Func(short.flag, short.doc, func(value string) error {
-			f.assignments = append(f.assignments, config.Short{Flag: "--" + short.flag, Set: fmt.Sprintf(short.key, value)})
+			f.assignments = append(f.assignments, config.Short{
+				Flag: "--" + short.flag,
+				Set:  fmt.Sprintf(short.key, value),
+			})
 			return nil
 		})
 	}
@@ -138,7 +144,9 @@ func (f *generateFlags) applyImageSize(cmd *cobra.Command) error {
 	}
 	tokens := size.In(arch.Vision{}.ImageTokens)
 	if size.Tokens == 0 {
-		printRemark(cmd.ErrOrStderr(), fmt.Sprintf("an image of %s has %d tokens, as under Qwen3-VL and Qwen3.5; for another model give its tokens, which simulate --image-size prints", f.imageSize, tokens))
+		printRemark(cmd.ErrOrStderr(), fmt.Sprintf(
+			"an image of %s has %d tokens, as under Qwen3-VL and Qwen3.5; for another model give its tokens, which simulate --image-size prints",
+			f.imageSize, tokens))
 	}
 
 	flag := "--image-size " + f.imageSize
@@ -162,14 +170,17 @@ func (f *generateFlags) generate(cmd *cobra.Command, spec synth.Spec) (trace.Tra
 	r := t.Report()
 	printRemark(cmd.ErrOrStderr(), r.Notes...)
 	if spec.Arrival == nil && r.Tasks > 1 {
-		printRemark(cmd.ErrOrStderr(), "by default, one task a second arrives at random; --rate changes that, and --set arrival.process=burst makes a batch job")
+		printRemark(cmd.ErrOrStderr(),
+			"by default, one task a second arrives at random; --rate changes that, and --set arrival.process=burst makes a batch job")
 	}
 
 	meanInputTokens := float64(r.InputTokens) / float64(r.Calls)
 	hasInput := cmd.Flags().Changed("input") && spec.Input.Value != nil
 	imageTokens := float64(spec.Images * spec.TokensPerImage)
 	if hasInput && math.Abs(meanInputTokens-*spec.Input.Value-imageTokens) >= 1 {
-		printRemark(cmd.ErrOrStderr(), fmt.Sprintf("prompts have %s tokens on average, because --input counts only what a call adds; with --cached it is the mean of the whole prompt", human.Count(math.Round(meanInputTokens))))
+		printRemark(cmd.ErrOrStderr(), fmt.Sprintf(
+			"prompts have %s tokens on average, because --input counts only what a call adds; with --cached it is the mean of the whole prompt",
+			human.Count(math.Round(meanInputTokens))))
 	}
 	return t, nil
 }
@@ -179,7 +190,8 @@ func (f *generateFlags) generateFromMeans(cmd *cobra.Command, spec synth.Spec) (
 	flags := cmd.Flags()
 	for _, name := range []string{"spec", "set", "turns"} {
 		if flags.Changed(name) {
-			return nil, usererr.Conflict("--"+name, "--cached").Because("the conversations follow from the cached share").
+			return nil, usererr.Conflict("--"+name, "--cached").
+				Because("the conversations follow from the cached share").
 				Remedy("Remove one of them.")
 		}
 	}
@@ -222,15 +234,20 @@ func (f *generateFlags) generateFromMeans(cmd *cobra.Command, spec synth.Spec) (
 
 	t, err := traffic.Load(&load, &window, spec.Seed, flags.Changed("tasks"))
 	if err == nil && !flags.Changed("tasks") {
-		printRemark(cmd.ErrOrStderr(), fmt.Sprintf("to measure the steady part of this trace: --set metrics.warm_up.seconds=%v --set metrics.window_s=%v", *window.WarmUp.Seconds, *window.Seconds))
+		printRemark(cmd.ErrOrStderr(), fmt.Sprintf(
+			"to measure the steady part of this trace: --set metrics.warm_up.seconds=%v --set metrics.window_s=%v",
+			*window.WarmUp.Seconds, *window.Seconds))
 	}
 	return t, withFlagNames(flags, err)
 }
 
 func (f *generateFlags) runServeGen(ctx context.Context, cmd *cobra.Command, clients []string, spec synth.Spec) error {
-	for _, name := range []string{"spec", "set", "rate", "input", "output", "turns", "think-ms", "cached", "images", "image-size"} {
+	for _, name := range []string{
+		"spec", "set", "rate", "input", "output", "turns", "think-ms", "cached", "images", "image-size",
+	} {
 		if cmd.Flags().Changed(name) {
-			return usererr.Conflict("--"+name, "--servegen").Because("ServeGen's files set the arrivals and the lengths").
+			return usererr.Conflict("--"+name, "--servegen").
+				Because("ServeGen's files set the arrivals and the lengths").
 				Remedy("Remove --%s.", name)
 		}
 	}

@@ -53,9 +53,11 @@ growth, tool times, the critical path and tasks in flight.`,
 
 	f.in.add(cmd)
 	f.cache.add(cmd)
-	cmd.Flags().IntSliceVar(&f.cacheBlocks, "cache-blocks", stats.DefaultCacheBlocks, "cache sizes to evaluate, in `blocks` of the trace")
+	cmd.Flags().IntSliceVar(&f.cacheBlocks, "cache-blocks", stats.DefaultCacheBlocks,
+		"cache sizes to evaluate, in `blocks` of the trace")
 	cmd.Flags().BoolVar(&f.json, "json", false, "print JSON")
-	cmd.Flags().BoolVarP(&f.verbose, "verbose", "v", false, "add histograms, hit rates by cache size, and the details of agents")
+	cmd.Flags().BoolVarP(&f.verbose, "verbose", "v", false,
+		"add histograms, hit rates by cache size, and the details of agents")
 	return cmd
 }
 
@@ -125,7 +127,9 @@ func (f *infoFlags) run(cmd *cobra.Command, args []string) error {
 	if traceStats.Sharing != nil && asksForSizes {
 		printSharing(w, traceStats.Sharing, tiers, human.Task(traceStats.Agents == nil))
 	} else if traceStats.Sharing != nil {
-		fmt.Fprintf(w, "\nwithout cached outputs, and starting empty, an unlimited prefix cache has a hit rate of %.1f %%\n", 100*traceStats.Sharing.HitRate)
+		fmt.Fprintf(w,
+			"\nwithout cached outputs, and starting empty, an unlimited prefix cache has a hit rate of %.1f %%\n",
+			100*traceStats.Sharing.HitRate)
 	}
 	if store != nil {
 		fmt.Fprintln(w, store)
@@ -156,21 +160,29 @@ func printStats(w screen.Writer, s *stats.Stats, verbose bool) {
 	}
 	for _, h := range []distributionRow{{"prompt tokens", s.Input}, {"output tokens", s.Output}} {
 		if h.distribution != nil && verbose {
-			fmt.Fprintf(w, "\n%s\n%s", h.name, h.distribution.Bars(max(1, screen.WidthUpTo(w, barLabelWidth+barWidth)-barLabelWidth)))
+			fmt.Fprintf(w, "\n%s\n%s",
+				h.name, h.distribution.Bars(max(1, screen.WidthUpTo(w, barLabelWidth+barWidth)-barLabelWidth)))
 		}
 	}
 
 	if r := s.Rate; r != nil && len(r.PerS) > 1 {
 		fmt.Fprintf(w, "\n%ss per second over the %d windows of %s: mean %.4g, peak %.4g at %s\n",
-			taskNoun, len(r.PerS), human.Bound(r.WindowMs), r.Mean, r.Peak, formatTraceTime(r.PeakAtMs))
+			taskNoun, len(r.PerS), human.Bound(r.WindowMs),
+			r.Mean, r.Peak, formatTraceTime(r.PeakAtMs))
 		printSparkline(w, r.Spark())
 	}
 
 	fmt.Fprintln(w)
 	printDistributions(w, []distributionRow{
-		{"prompt tokens", s.Input}, {"output tokens", s.Output}, {"calls of a task", turns}, {"ms between " + taskNoun + "s", s.Gaps},
-		{"images, if any", s.Images}, {"their tokens", s.ImageTokens},
-		{"ms of think time", s.Pauses}, {"ms of a tool", s.Tool}, {"ms of a wait", s.Wait},
+		{"prompt tokens", s.Input},
+		{"output tokens", s.Output},
+		{"calls of a task", turns},
+		{"ms between " + taskNoun + "s", s.Gaps},
+		{"images, if any", s.Images},
+		{"their tokens", s.ImageTokens},
+		{"ms of think time", s.Pauses},
+		{"ms of a tool", s.Tool},
+		{"ms of a wait", s.Wait},
 	})
 	if s.Agents != nil && verbose {
 		printAgents(w, s)
@@ -234,7 +246,8 @@ func printDistributions(w io.Writer, rows []distributionRow) {
 	for _, row := range rows {
 		if d := row.distribution; d != nil {
 			t.Addf("%s\t%.1f\t%s\t%s\t%s\t%s\t%s\t%s\t%d", row.name, d.Mean,
-				formatNumber(d.Min), formatNumber(d.Median), formatNumber(d.P90), formatNumber(d.P95), formatNumber(d.P99), formatNumber(d.Max), d.Count)
+				formatNumber(d.Min), formatNumber(d.Median), formatNumber(d.P90),
+				formatNumber(d.P95), formatNumber(d.P99), formatNumber(d.Max), d.Count)
 		}
 	}
 	t.Write(w)
@@ -247,7 +260,9 @@ var tierNames = strings.NewReplacer("L0", "GPU memory", "L1", "CPU offload cache
 func printSharing(w io.Writer, s *stats.Sharing, tiers []tierHits, taskNoun string) {
 	order := map[string]string{stats.ByTask: taskNoun + " by " + taskNoun, stats.ByTime: "in order of time"}[s.Order]
 	fmt.Fprintf(w, "\n%d blocks of %d tokens in all prompts, %d distinct\n", s.Blocks, s.BlockSize, s.Distinct)
-	fmt.Fprintf(w, "%d distinct blocks are shared between sessions; the hit rates below take the prompts %s (--order)\n", s.Shared, order)
+	fmt.Fprintf(w,
+		"%d distinct blocks are shared between sessions; the hit rates below take the prompts %s (--order)\n",
+		s.Shared, order)
 
 	t := screen.NewTable("LRU cache of", "hits", "of all blocks")
 	for _, c := range s.Caches {

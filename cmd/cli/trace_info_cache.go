@@ -31,7 +31,8 @@ type cacheFlags struct {
 func (f *cacheFlags) add(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringVar(&f.curveFile, "cache-curve", "", "write hit rates by cache size to a CSV `FILE`")
-	flags.StringVar(&f.order, "order", "", "prompt order (default: time for bailian and dynamo, else task): `task|time`")
+	flags.StringVar(&f.order, "order", "",
+		"prompt order (default: time for bailian and dynamo, else task): `task|time`")
 	flags.StringVar(&f.sources.File, "config", "", "mark the cache tiers of this configuration `FILE`")
 	flags.StringArrayVar(&f.sources.Set, "set", nil, "set a configuration `key=value`; repeatable")
 }
@@ -102,7 +103,9 @@ func (f *cacheFlags) storeSize(t trace.Trace, s *stats.Stats) (*storeSize, error
 	}
 
 	sharing := s.Sharing
-	if hasSeveralTurns := s.Turns != nil && s.Turns.Max > 1; hasSeveralTurns && f.order == "" && sharing.Order != stats.ByTime {
+	if hasSeveralTurns := s.Turns != nil && s.Turns.Max > 1; hasSeveralTurns &&
+		f.order == "" &&
+		sharing.Order != stats.ByTime {
 		inTimeOrder, err := stats.Of(t, stats.Options{Order: stats.ByTime})
 		if err != nil {
 			return nil, err
@@ -125,7 +128,9 @@ func (s *storeSize) String() string {
 	if s.GiB > 0 {
 		size = fmt.Sprintf("%s GiB (%s)", formatNumber(math.Ceil(100*s.GiB)/100), size)
 	}
-	return fmt.Sprintf("a shared KV store of %s is enough for these %s, with a hit rate of %.1f %%; more users need more", size, s.traffic, 100*s.HitRate)
+	return fmt.Sprintf(
+		"a shared KV store of %s is enough for these %s, with a hit rate of %.1f %%; more users need more",
+		size, s.traffic, 100*s.HitRate)
 }
 
 // writeCurve writes the curve's breakpoints and a point for each tier. It overwrites an earlier

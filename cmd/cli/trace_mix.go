@@ -46,7 +46,10 @@ tokenizer; --ids file keeps them apart.`,
 			for i, path := range args {
 				labels[i], _, _ = strings.Cut(filepath.Base(traffic.RedactURL(path)), ".")
 			}
-			mixed, err := transform.Mix(traces, labels, transform.MixOptions{Aligned: origin == "first", Apart: ids == trace.IDsFile})
+			mixed, err := transform.Mix(traces, labels, transform.MixOptions{
+				Aligned: origin == "first",
+				Apart:   ids == trace.IDsFile,
+			})
 			if err != nil {
 				return err
 			}

@@ -13,7 +13,9 @@ import (
 )
 
 // withExperts wraps dst, which writes to path, so that the input's expert ids are copied along with its tasks.
-func (f *traceOutputFlags) withExperts(cmd *cobra.Command, dst trace.Sink, path string, inputFiles []trace.File) (trace.Sink, error) {
+func (f *traceOutputFlags) withExperts(
+	cmd *cobra.Command, dst trace.Sink, path string, inputFiles []trace.File,
+) (trace.Sink, error) {
 	if f.expertRoutes != nil {
 		return f.expertRoutes.Along(dst, experts.Path(path))
 	}
@@ -27,7 +29,8 @@ func (f *traceOutputFlags) withExperts(cmd *cobra.Command, dst trace.Sink, path 
 	}
 
 	if f.path == "-" || f.format != trace.Native {
-		printRemark(cmd.ErrOrStderr(), "the experts beside the trace stay behind: only a native trace file can keep expert ids")
+		printRemark(cmd.ErrOrStderr(),
+			"the experts beside the trace stay behind: only a native trace file can keep expert ids")
 		return dst, file.Close()
 	}
 	sink, err := experts.Along(dst, experts.Path(path), file)

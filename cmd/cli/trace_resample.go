@@ -25,10 +25,12 @@ Run several seeds to see how much a result depends on the particular recording.`
 
 				src, sampling := pool.Resample(f.seed, blockMs)
 				if sampling.Local {
-					printRemark(cmd.ErrOrStderr(), "the load follows a curve, so each block is sampled from its neighbours in time")
+					printRemark(cmd.ErrOrStderr(),
+						"the load follows a curve, so each block is sampled from its neighbours in time")
 				}
 				if sampling.Blocks == 1 {
-					printRemark(cmd.ErrOrStderr(), "the trace is a single block of time, so every seed gives the same result: set a shorter --block")
+					printRemark(cmd.ErrOrStderr(),
+						"the trace is a single block of time, so every seed gives the same result: set a shorter --block")
 				}
 				return src, nil
 			})

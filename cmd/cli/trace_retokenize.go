@@ -45,7 +45,8 @@ and target tokens of each task; it goes to standard error if the trace goes to s
 	flags.StringVar(&f.model, "model", "", "model name for the trace's header")
 	flags.IntVar(&f.contextTokens, "context", 0, "context length; 0: no limit (default: from config.json)")
 	flags.StringVar(&f.date, "date", "", "date for the template (default: the recording's, else today): `YYYY-MM-DD`")
-	flags.StringVar(&f.onRefused, "on-refused", live.Refuse, "if a call cannot be converted, refuse the trace or drop its task: `refuse|reject`")
+	flags.StringVar(&f.onRefused, "on-refused", live.Refuse,
+		"if a call cannot be converted, refuse the trace or drop its task: `refuse|reject`")
 	flags.BoolVar(&f.json, "json", false, "print the report as JSON; needs --out")
 	addCompletion(cmd, "on-refused", oneOf(live.Refuse, live.Reject))
 	return cmd
@@ -55,7 +56,8 @@ func (f *retokenizeFlags) validate() error {
 	_, dateErr := time.Parse(time.DateOnly, f.date)
 	switch {
 	case f.in.settings.Tokenizer == "":
-		return usererr.Missing("tokenizer").Remedy("Add --tokenizer DIR, the folder with the target model's tokenizer.json.").
+		return usererr.Missing("tokenizer").
+			Remedy("Add --tokenizer DIR, the folder with the target model's tokenizer.json.").
 			Remedy("The trace must have text too: use a chat log, a trajectory or a recording without --redact.")
 	case f.onRefused != live.Refuse && f.onRefused != live.Reject:
 		return usererr.Invalid("--on-refused", f.onRefused, "refuse or reject")
@@ -64,7 +66,8 @@ func (f *retokenizeFlags) validate() error {
 	case f.date != "" && dateErr != nil:
 		return usererr.Invalid("--date", f.date, "a day such as 2026-03-31")
 	case f.json && f.out.path == "-":
-		return usererr.Needs("--json", "a file for the trace").Because("both would go to standard output").Remedy("Add --out FILE.")
+		return usererr.Needs("--json", "a file for the trace").Because("both would go to standard output").
+			Remedy("Add --out FILE.")
 	}
 	return nil
 }
@@ -79,7 +82,8 @@ func (f *retokenizeFlags) convert(cmd *cobra.Command, paths []string) (*retokeni
 		return nil, err
 	}
 
-	day := retokenize.TemplateDate(f.date, source.Header().Date, time.Now().Format(time.DateOnly))
+	day := retokenize.TemplateDate(
+		f.date, source.Header().Date, time.Now().Format(time.DateOnly))
 	target, err := retokenize.Open(f.in.settings.Tokenizer, f.template, day)
 	if err != nil {
 		return nil, err
@@ -89,7 +93,8 @@ func (f *retokenizeFlags) convert(cmd *cobra.Command, paths []string) (*retokeni
 	if cmd.Flags().Changed("context") {
 		target.Context = f.contextTokens
 	} else if target.Context == 0 {
-		printRemark(cmd.ErrOrStderr(), "the model's folder gives no context length, so none is checked; --context sets one")
+		printRemark(cmd.ErrOrStderr(),
+			"the model's folder gives no context length, so none is checked; --context sets one")
 	}
 	return retokenize.Trace(source, target)
 }

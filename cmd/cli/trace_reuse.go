@@ -15,7 +15,9 @@ import (
 
 // writeWithReuse is [traceOutputFlags.writeTrace], and then prints the reusable fraction of the prompts in each input
 // and in the result.
-func (f *traceOutputFlags) writeWithReuse(ctx context.Context, cmd *cobra.Command, t trace.Trace, src trace.Source, inputs ...trace.Trace) error {
+func (f *traceOutputFlags) writeWithReuse(
+	ctx context.Context, cmd *cobra.Command, t trace.Trace, src trace.Source, inputs ...trace.Trace,
+) error {
 	if !hasContent(t) {
 		return f.writeTrace(ctx, cmd, t, src)
 	}
@@ -35,11 +37,14 @@ func (f *traceOutputFlags) writeWithReuse(ctx context.Context, cmd *cobra.Comman
 	if err := f.writeTrace(ctx, cmd, t, tasks.Map(src, func(task *trace.Task) bool { after.Add(task); return true })); err != nil {
 		return err
 	}
-	printRemark(cmd.ErrOrStderr(), fmt.Sprintf("reusable share of the prompts: %s before, %s after", strings.Join(before, " and "), formatReuse(after)))
+	printRemark(cmd.ErrOrStderr(), fmt.Sprintf("reusable share of the prompts: %s before, %s after",
+		strings.Join(before, " and "), formatReuse(after)))
 	return nil
 }
 
-func hasContent(t trace.Trace) bool { return t.Header().Depth != trace.Lengths || t.Header().Extended }
+func hasContent(t trace.Trace) bool {
+	return t.Header().Depth != trace.Lengths || t.Header().Extended
+}
 
 func formatReuse(r *transform.Reuse) string {
 	fraction, known := r.Share()

@@ -25,7 +25,8 @@ func (f *samplingFlags) add(cmd *cobra.Command) {
 	f.transformFlags.add(cmd)
 	f.printsReuse = true
 	cmd.Flags().Uint64Var(&f.seed, "seed", 42, "random `seed`")
-	cmd.Flags().DurationVar(&f.block, "block", 0, "length of a time block (default: 1/20 of the span, at least 10 tasks on average)")
+	cmd.Flags().DurationVar(&f.block, "block", 0,
+		"length of a time block (default: 1/20 of the span, at least 10 tasks on average)")
 }
 
 func (f *samplingFlags) loadPool(t trace.Trace) (pool *transform.Pool, blockMs float64, err error) {

@@ -81,9 +81,19 @@ func newTraceCheck(t trace.Trace) traceCheck {
 	header, report := t.Header(), t.Report()
 	check := traceCheck{
 		traceReading: traceReading{
-			Format: header.Format, Depth: header.Depth.String(), BlockSize: header.BlockSize, IDs: header.IDs, IDsCover: header.IDsCover,
-			Unit: header.Reading.Unit, Origin: header.Reading.Origin, Prompts: header.Reading.Prompts,
-			FirstMs: report.FirstMs, LastMs: report.LastMs, Rows: report.Rows, Notes: report.Notes, NotRead: report.NotRead,
+			Format:    header.Format,
+			Depth:     header.Depth.String(),
+			BlockSize: header.BlockSize,
+			IDs:       header.IDs,
+			IDsCover:  header.IDsCover,
+			Unit:      header.Reading.Unit,
+			Origin:    header.Reading.Origin,
+			Prompts:   header.Reading.Prompts,
+			FirstMs:   report.FirstMs,
+			LastMs:    report.LastMs,
+			Rows:      report.Rows,
+			Notes:     report.Notes,
+			NotRead:   report.NotRead,
 		},
 		Tasks: report.Tasks, Calls: report.Calls, Untimed: report.Untimed, OutOfOrder: report.OutOfOrder,
 		InputTokens: report.InputTokens, Output: report.OutputTokens,
@@ -115,7 +125,11 @@ func printCheck(w io.Writer, check traceCheck) {
 		return f + ": ok"
 	})
 
-	content := map[string]string{"lengths": "only the lengths of the prompts", "tokens": "token ids", depthText: "text"}[check.Depth]
+	content := map[string]string{
+		"lengths": "only the lengths of the prompts",
+		"tokens":  "token ids",
+		depthText: "text",
+	}[check.Depth]
 	if content == "" {
 		content = fmt.Sprintf("ids for blocks of %d tokens", check.BlockSize)
 	}

@@ -21,7 +21,9 @@ type configUsage struct {
 }
 
 var (
-	trialSections = []string{"trace", "arrival", "engine", "latency", "cluster", "sla", "limits", "seed", "metrics", "policy"}
+	trialSections = []string{
+		"trace", "arrival", "engine", "latency", "cluster", "sla", "limits", "seed", "metrics", "policy",
+	}
 
 	studyConfigUsage    = configUsage{sections: trialSections, reason: "trials write no files of their own"}
 	frontierConfigUsage = configUsage{
@@ -30,8 +32,11 @@ var (
 		reason:   "--frontier alone measures single instances in a steady state",
 	}
 	traceInfoConfigUsage = configUsage{
-		sections: []string{"trace", "engine", "latency", "cluster.num_instances", "cluster.buckets", "cluster.prefill", "cluster.decode", "cluster.cache"},
-		reason:   "trace info uses only the settings for reading the trace and the cache sizes",
+		sections: []string{
+			"trace", "engine", "latency", "cluster.num_instances", "cluster.buckets",
+			"cluster.prefill", "cluster.decode", "cluster.cache",
+		},
+		reason: "trace info uses only the settings for reading the trace and the cache sizes",
 	}
 )
 
@@ -44,7 +49,11 @@ func (u *configUsage) unusedKeyFindings(base *config.Base) (findings metrics.Fin
 	}
 
 	inArguments, inFile := base.Given()
-	findings.Join(noEffectFinding(namesAsTyped(base, slices.DeleteFunc(inArguments, isUsed)), u.reason, metrics.Caution)...)
+	findings.Join(noEffectFinding(
+		namesAsTyped(base, slices.DeleteFunc(inArguments, isUsed)),
+		u.reason,
+		metrics.Caution,
+	)...)
 	findings.Join(noEffectFinding(slices.DeleteFunc(inFile, isUsed), u.reason, metrics.Note)...)
 	return findings
 }
@@ -62,7 +71,8 @@ func noEffectFinding(names []string, reason string, weight metrics.Weight) (find
 	if len(names) == 1 {
 		findings.Join(metrics.NoEffect(names[0], reason).AtMost(weight))
 	} else if len(names) > 1 {
-		findings.AddAtMost(weight, "no_effect", "%s have no effect, because %s: leave them out.", strings.Join(names, ", "), reason)
+		findings.AddAtMost(weight, "no_effect", "%s have no effect, because %s: leave them out.",
+			strings.Join(names, ", "), reason)
 	}
 	return findings
 }
@@ -98,5 +108,7 @@ func variedKeyFindings(base *config.Base, axes []keys.Axis) metrics.Findings {
 	isFixed := func(key string) bool {
 		return !slices.ContainsFunc(axes, func(a keys.Axis) bool { return a.Name == key })
 	}
-	return noEffectFinding(namesAsTyped(base, slices.DeleteFunc(inArguments, isFixed)), "that setting is varied, so every trial has its own value", metrics.Caution)
+	return noEffectFinding(namesAsTyped(base, slices.DeleteFunc(inArguments, isFixed)),
+		"that setting is varied, so every trial has its own value",
+		metrics.Caution)
 }

@@ -88,7 +88,8 @@ func suggestCommand(message *usererr.Error, arg string) *usererr.Error {
 		return message.Remedy("To find how much load a fleet serves within an SLO, use %s or %s.",
 			sweepForMax(sweep.Rate), sweepForMax(sweep.Users))
 	case "bench", "benchmark", "profile", "perf", "loadtest", "load-test":
-		return message.Remedy(`To measure a running server, use "reprise replay --target URL". Without one, use "reprise simulate".`)
+		return message.Remedy(
+			`To measure a running server, use "reprise replay --target URL". Without one, use "reprise simulate".`)
 	}
 	return message
 }

@@ -39,16 +39,19 @@ func explainValues(cmd *cobra.Command, err error) error {
 
 		switch {
 		case hasMiswrittenList(cmd, problem):
-			err = usererr.Of(err).Remedy("List the values with commas, such as 2,4,8, or write 1..8 for each whole number in a range.").
+			err = usererr.Of(err).
+				Remedy("List the values with commas, such as 2,4,8, or write 1..8 for each whole number in a range.").
 				Remedy("Give each setting its own --vary.")
 		case isInfiniteRate(cmd, problem.Key, value):
 			err = withBurstRemedies(usererr.Of(err))
 		case isRejectedList && isLengthRange(problem.Key, value):
-			err = usererr.Of(err).Remedy("Give the mean of the lengths. They vary around it, as far as trace.spread says.")
+			err = usererr.Of(err).
+				Remedy("Give the mean of the lengths. They vary around it, as far as trace.spread says.")
 		case isRejectedList && canVary(cmd, problem.Key):
 			err = usererr.Of(err).Remedy("To try several values, use --vary %s=%s instead.", problem.Key, list)
 		case isRejectedList:
-			err = usererr.Of(err).Remedy("To try several values, use reprise sweep with --vary %s=%s.", problem.Key, list)
+			err = usererr.Of(err).
+				Remedy("To try several values, use reprise sweep with --vary %s=%s.", problem.Key, list)
 		}
 	}
 	return err
@@ -96,7 +99,10 @@ func hasMiswrittenList(cmd *cobra.Command, problem study.Problem) bool {
 
 // isInfiniteRate reports whether a value asks for a burst, in a command that can send one.
 func isInfiniteRate(cmd *cobra.Command, key, value string) bool {
-	return key == sweep.Rate && infiniteValue.MatchString(value) && cmd.Flags().Lookup("arrival") != nil && cmd.Name() != "fleet"
+	return key == sweep.Rate &&
+		infiniteValue.MatchString(value) &&
+		cmd.Flags().Lookup("arrival") != nil &&
+		cmd.Name() != "fleet"
 }
 
 func withBurstRemedies(message *usererr.Error) *usererr.Error {
@@ -122,7 +128,8 @@ func withValueRemedies(message *usererr.Error, cmd *cobra.Command, args []string
 		if isInfiniteRate(cmd, key, value) {
 			message = withBurstRemedies(message.Remedy("But --rate does not take inf."))
 		} else if cmd.Name() == "sweep" && variedValues(value) != "" {
-			message = message.Remedy("To try several values of %s, use --vary %s=A,B instead.", typedFlag, cmp.Or(key, "KEY"))
+			message = message.Remedy("To try several values of %s, use --vary %s=A,B instead.",
+				typedFlag, cmp.Or(key, "KEY"))
 		}
 	}
 	return message

@@ -23,7 +23,11 @@ type Assignment struct {
 
 // Assign returns the assignment of a YAML text to a key. from names its origin in messages.
 func Assign(from, key, text string) Assignment {
-	return Assignment{Key: withoutBrackets(key), source: valueSource{name: from, isArgument: true, kind: Argument}, text: text}
+	return Assignment{
+		Key:    withoutBrackets(key),
+		source: valueSource{name: from, isArgument: true, kind: Argument},
+		text:   text,
+	}
 }
 
 // As returns the assignment of a text with another kind of origin than [Argument].
@@ -139,13 +143,17 @@ func (a *Axis) add(location, label string, assignment Assignment) error {
 	from, err1 := strconv.ParseInt(m[1], 10, 32)
 	to, err2 := strconv.ParseInt(m[2], 10, 32)
 	if err1 != nil || err2 != nil || to < from || int64(len(a.Values))+to-from >= MaxValues {
-		return newProblem(location, a.Name, usererr.New("%s is not a rising range of at most %s whole numbers", excerpt(label), human.Count(MaxValues)).
-			Remedy("Write a range such as 1..8, or list the values of %s with commas.", a.Name))
+		return newProblem(location, a.Name,
+			usererr.New("%s is not a rising range of at most %s whole numbers", excerpt(label), human.Count(MaxValues)).
+				Remedy("Write a range such as 1..8, or list the values of %s with commas.", a.Name))
 	}
 
 	for n := from; n <= to; n++ {
 		text := strconv.FormatInt(n, 10)
-		a.Values = append(a.Values, Value{text, []Assignment{Assign(location, a.Name, text).As(Varied)}})
+		a.Values = append(a.Values, Value{
+			text,
+			[]Assignment{Assign(location, a.Name, text).As(Varied)},
+		})
 	}
 	return nil
 }
@@ -210,12 +218,17 @@ func (a *Axis) addVariants(s *valueSource, variants ast.Node) error {
 			if slices.Contains(gridWords, v.Label) && !strings.HasSuffix(a.Name, "scaling") { // which has the keys min and max
 				variedKey = a.Name
 			}
-			return newProblem(s.nodeLocation(e.Key), key, typeMismatch(n, "a variant with keys and values").ForSetting(key).
-				Remedy("To vary a key, write its path and its values on one line, as in %s: [A, B]", variedKey))
+			return newProblem(s.nodeLocation(e.Key), key,
+				typeMismatch(n, "a variant with keys and values").ForSetting(key).
+					Remedy("To vary a key, write its path and its values on one line, as in %s: [A, B]", variedKey))
 		}
 
 		for _, entry := range mappingEntries(n) {
-			v.Set = append(v.Set, Assignment{Key: withoutBrackets(keyText(entry)), source: *s, node: entry.Value})
+			v.Set = append(v.Set, Assignment{
+				Key:    withoutBrackets(keyText(entry)),
+				source: *s,
+				node:   entry.Value,
+			})
 		}
 		a.Values = append(a.Values, v)
 	}

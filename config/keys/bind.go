@@ -150,7 +150,11 @@ func (r *Reading) bindSection(s valueSource, n ast.Node, v reflect.Value, path s
 		key, location := keyText(e), s.nodeLocation(e.Key)
 		canonicalPath := r.resolveTyped(joinPath(path, key), s.nodeLocation(e.Value))
 		if first, twice := s.seenKeys[canonicalPath]; twice {
-			r.addProblem(s.origin(e.Key), joinPath(path, key), duplicateKeyError(joinPath(path, key), first))
+			r.addProblem(
+				s.origin(e.Key),
+				joinPath(path, key),
+				duplicateKeyError(joinPath(path, key), first),
+			)
 			continue
 		}
 		s.seenKeys[canonicalPath] = keyLocation{joinPath(path, key), location}
@@ -177,7 +181,8 @@ func duplicateKeyError(typedKey string, first keyLocation) *usererr.Error {
 	if !strings.HasPrefix(first.location, "--") {
 		otherName += " (" + first.location + ")"
 	}
-	return usererr.New("%s is given twice, because %s is another name for it", usererr.This, otherName).Remedy("Remove one of them.")
+	return usererr.New("%s is given twice, because %s is another name for it", usererr.This, otherName).
+		Remedy("Remove one of them.")
 }
 
 // sectionMismatch is [typeMismatch] for a section, or for the whole document if path is "".
@@ -290,7 +295,8 @@ func (s *valueSource) followAliases(n ast.Node) (ast.Node, *usererr.Error) {
 			}
 			n = named
 		case *ast.TagNode:
-			return nil, usererr.New("the YAML tag %s is not supported", excerpt(t.Start.Value)).Remedy("Remove the tag.")
+			return nil, usererr.New("the YAML tag %s is not supported", excerpt(t.Start.Value)).
+				Remedy("Remove the tag.")
 		default:
 			return n, nil
 		}

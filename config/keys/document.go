@@ -33,7 +33,8 @@ func Parse(name string, text []byte) (*Document, error) {
 	d := &Document{source: valueSource{name: name, dir: input.Dir(name), kind: File}}
 	text = bytes.TrimPrefix(text, byteOrderMark)
 	if !utf8.Valid(text) {
-		return nil, newProblem(name, "", usererr.New("the configuration is not UTF-8 text").Remedy("Save the file as UTF-8."))
+		return nil, newProblem(name, "",
+			usererr.New("the configuration is not UTF-8 text").Remedy("Save the file as UTF-8."))
 	}
 
 	text = textfile.RepairYAML(text)
@@ -42,8 +43,9 @@ func Parse(name string, text []byte) (*Document, error) {
 		return nil, d.source.fileSyntaxProblem(text, err)
 	}
 	if begin := secondDocument(file.Docs); begin != nil {
-		return nil, newProblem(d.source.tokenLocation(begin), "", usererr.New("a second YAML document begins here, but a configuration has only one").
-			Remedy("Remove the line with ---, or move the second document to a file of its own."))
+		return nil, newProblem(d.source.tokenLocation(begin), "",
+			usererr.New("a second YAML document begins here, but a configuration has only one").
+				Remedy("Remove the line with ---, or move the second document to a file of its own."))
 	}
 
 	if len(file.Docs) > 0 && file.Docs[0].Body != nil {
@@ -91,7 +93,8 @@ const maxDepth = 256
 // parseYAML calls the YAML parser with guards against panics and runaway memory use.
 func parseYAML(text []byte) (file *ast.File, err error) {
 	if nestingDepth(text) > maxDepth {
-		return nil, usererr.New("more than %d brackets or lists are open, which is too deep for a configuration", maxDepth)
+		return nil, usererr.New("more than %d brackets or lists are open, which is too deep for a configuration",
+			maxDepth)
 	}
 
 	defer func() {
@@ -191,7 +194,8 @@ func (s *valueSource) tokenLocation(t *token.Token) string {
 // fileSyntaxProblem is [valueSource.syntaxProblem], but speaks of JSON if the file is JSON, as a run.json is.
 func (s *valueSource) fileSyntaxProblem(text []byte, err error) *Problem {
 	problem := s.syntaxProblem(err)
-	isJSON := strings.HasSuffix(s.name, ".json") && bytes.HasPrefix(bytes.TrimSpace(text), []byte("{"))
+	isJSON := strings.HasSuffix(s.name, ".json") &&
+		bytes.HasPrefix(bytes.TrimSpace(text), []byte("{"))
 	if _, isSyntax := err.(yaml.Error); !isSyntax || !isJSON {
 		return problem
 	}
@@ -200,7 +204,8 @@ func (s *valueSource) fileSyntaxProblem(text []byte, err error) *Problem {
 	if jsonErr == nil {
 		return problem
 	}
-	broken := usererr.Of(jsonErr).Remedy("Check that the file was copied completely, and that its brackets and quotes match.")
+	broken := usererr.Of(jsonErr).
+		Remedy("Check that the file was copied completely, and that its brackets and quotes match.")
 	return newProblem(problem.At, "", broken)
 }
 
@@ -218,7 +223,8 @@ func (s *valueSource) syntaxProblem(err error) *Problem {
 	case s.isArgument:
 		message = message.Remedy(`Close each bracket and quote, and write text with special characters as '"TEXT"'.`)
 	default:
-		message = message.Remedy("Indent the keys of a section alike, write each as KEY: VALUE, and close each bracket and quote.")
+		message = message.Remedy(
+			"Indent the keys of a section alike, write each as KEY: VALUE, and close each bracket and quote.")
 	}
 	return newProblem(s.tokenLocation(e.GetToken()), "", message)
 }

@@ -38,7 +38,13 @@ func fieldsOf(t reflect.Type) (fields []structField) {
 				fields = append(fields, f)
 			}
 		case key != "" && key != "-":
-			f := structField{key: key, tag: sf.Tag, likePath: sf.Tag.Get("like"), typ: sf.Type, index: []int{i}}
+			f := structField{
+				key:      key,
+				tag:      sf.Tag,
+				likePath: sf.Tag.Get("like"),
+				typ:      sf.Type,
+				index:    []int{i},
+			}
 			if enum, ok := sf.Tag.Lookup("enum"); ok {
 				f.enum = strings.Split(enum, ",")
 			}
@@ -163,7 +169,15 @@ func walk(v reflect.Value, path string) []Key {
 			return
 		}
 
-		k := Key{Path: joinPath(path, f.key), Doc: f.doc(), Tag: f.tag, Enum: slices.Clone(f.enum), Type: f.typ, Default: v, Like: f.likePath}
+		k := Key{
+			Path:    joinPath(path, f.key),
+			Doc:     f.doc(),
+			Tag:     f.tag,
+			Enum:    slices.Clone(f.enum),
+			Type:    f.typ,
+			Default: v,
+			Like:    f.likePath,
+		}
 		switch {
 		case f.likePath != "":
 		case isList(f.typ):
@@ -184,7 +198,9 @@ func walk(v reflect.Value, path string) []Key {
 func (k *Key) List() bool { return isList(k.Type) }
 
 // Name returns the last element of the key's path.
-func (k *Key) Name() string { return k.Path[strings.LastIndexByte(k.Path, '.')+1:] }
+func (k *Key) Name() string {
+	return k.Path[strings.LastIndexByte(k.Path, '.')+1:]
+}
 
 // Optional reports whether the key may be null.
 func (k *Key) Optional() bool { return k.Type.Kind() == reflect.Pointer }

@@ -34,11 +34,14 @@ func (r *Reading) addProblem(origin Origin, key string, message *usererr.Error) 
 		r.problems = append(r.problems, newProblem(origin.At, key, message))
 		return
 	}
-	r.problems = append(r.problems, r.problemOf(origin, key, r.nameAt(origin, key), true, message.ForSetting(key)))
+	r.problems = append(r.problems,
+		r.problemOf(origin, key, r.nameAt(origin, key), true, message.ForSetting(key)))
 }
 
 // problemOf names the settings in the message about a key. It looks the names up at once, since the reading may go on.
-func (r *Reading) problemOf(origin Origin, key string, name usererr.Name, isGiven bool, message *usererr.Error) *Problem {
+func (r *Reading) problemOf(
+	origin Origin, key string, name usererr.Name, isGiven bool, message *usererr.Error,
+) *Problem {
 	namesByKey := map[string]usererr.Name{}
 	message = message.Named(func(mentioned string) usererr.Name {
 		mentionedName, isKnown := namesByKey[mentioned]

@@ -82,8 +82,13 @@ func (r *Reading) Blame(missing, requiredBy string) {
 // Fork returns a copy of r that decodes into another struct of the same type.
 func (r *Reading) Fork(into any) *Reading {
 	return &Reading{
-		Help: r.Help, Flags: r.Flags, settings: reflect.ValueOf(into).Elem(), isReserved: r.isReserved,
-		problems: slices.Clip(r.problems), originsByKey: maps.Clone(r.originsByKey), typedAliases: maps.Clone(r.typedAliases),
+		Help:         r.Help,
+		Flags:        r.Flags,
+		settings:     reflect.ValueOf(into).Elem(),
+		isReserved:   r.isReserved,
+		problems:     slices.Clip(r.problems),
+		originsByKey: maps.Clone(r.originsByKey),
+		typedAliases: maps.Clone(r.typedAliases),
 	}
 }
 

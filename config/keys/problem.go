@@ -25,7 +25,12 @@ func (p *Problem) Unwrap() error { return p.cause }
 
 // newProblem returns the problem whose message stands after a place, which may be "".
 func newProblem(at, key string, message *usererr.Error) *Problem {
-	return &Problem{At: at, Key: key, Text: message.Error(), message: usererr.New("%w", message).At(at)}
+	return &Problem{
+		At:      at,
+		Key:     key,
+		Text:    message.Error(),
+		message: usererr.New("%w", message).At(at),
+	}
 }
 
 // Message returns the problem as a statement and its remedies.

@@ -59,7 +59,11 @@ func Read(into any, planned func(path string) bool) *Reading {
 	if planned == nil {
 		planned = func(string) bool { return false }
 	}
-	return &Reading{settings: reflect.ValueOf(into).Elem(), isReserved: planned, originsByKey: map[string]Origin{}}
+	return &Reading{
+		settings:     reflect.ValueOf(into).Elem(),
+		isReserved:   planned,
+		originsByKey: map[string]Origin{},
+	}
 }
 
 // Document applies a document.
@@ -143,7 +147,8 @@ func (r *Reading) setFromText(src valueSource, path, text string) {
 	case len(file.Docs) == 0 || file.Docs[0].Body == nil:
 		r.bind(src, nil, target, path)
 	case len(file.Docs) > 1:
-		r.addProblem(src.origin(nil), path, usererr.Invalid(usererr.This, usererr.Words("several YAML documents"), "one value"))
+		r.addProblem(src.origin(nil), path,
+			usererr.Invalid(usererr.This, usererr.Words("several YAML documents"), "one value"))
 	default:
 		src.anchors = collectAnchors(file.Docs[0].Body)
 		r.bind(src, file.Docs[0].Body, target, path)
@@ -219,7 +224,8 @@ func (r *Reading) itemToSet(src valueSource, list reflect.Value, path, number st
 		return v, false
 	}
 
-	grown := reflect.MakeSlice(list.Type(), max(n+1, list.Len()), max(n+1, list.Len()))
+	grown := reflect.MakeSlice(list.Type(),
+		max(n+1, list.Len()), max(n+1, list.Len()))
 	reflect.Copy(grown, list)
 	list.Set(grown)
 	return list.Index(n), true
@@ -328,7 +334,9 @@ func (r *Reading) keysRemedy(section reflect.Value, path string, hasGuess bool) 
 	switch {
 	case len(names) == 0:
 		return fmt.Sprintf("Remove it, since there are no keys %s.", where)
-	case r.Help == nil || len(names) <= maxListedKeys || (!hasGuess && len(usererr.Or(names)) <= maxListLength):
+	case r.Help == nil ||
+		len(names) <= maxListedKeys ||
+		(!hasGuess && len(usererr.Or(names)) <= maxListLength):
 		return fmt.Sprintf("Use one of the keys %s: %s.", where, usererr.Or(names))
 	}
 	return fmt.Sprintf("To list the keys %s, run: %s", where, r.Help(path))
@@ -350,7 +358,8 @@ func (r *Reading) suggestKey(section reflect.Value, path, key string) string {
 		return flagKey
 	}
 	for _, name := range append(synonyms.Keys.Of(key), key+"_ms", key+"_s", "enable_"+key, "num_"+key) {
-		if fullPath := joinPath(path, name); slices.Contains(keyNames(section), name) || r.canonicalKey(fullPath) != fullPath {
+		if fullPath := joinPath(path, name); slices.Contains(keyNames(section), name) ||
+			r.canonicalKey(fullPath) != fullPath {
 			return withBrackets(r.canonicalKey(fullPath))
 		}
 	}
@@ -368,7 +377,9 @@ func (r *Reading) suggestKey(section reflect.Value, path, key string) string {
 	}
 
 	// Names such as max and mode mean something else in each section.
-	otherNames := slices.DeleteFunc(synonyms.Keys.Of(key), func(name string) bool { return !strings.Contains(name, "_") })
+	otherNames := slices.DeleteFunc(synonyms.Keys.Of(key), func(name string) bool {
+		return !strings.Contains(name, "_")
+	})
 	otherNames = append(otherNames, synonyms.Flags.Of(key)...)
 	if other := firstKeyNamed(allKeys, func(name string) bool { return slices.Contains(otherNames, name) }); other != "" {
 		return other

@@ -93,7 +93,9 @@ func Diff(before, after any) (paths []string) {
 
 		index := len(paths)
 		paths = append(paths, path)
-		nested := eachChild(b, func(name string, v reflect.Value) { walk(joinPath(path, name), child(a, name), v) })
+		nested := eachChild(b, func(name string, v reflect.Value) {
+			walk(joinPath(path, name), child(a, name), v)
+		})
 
 		// A section or list that both sides have is represented by its differing keys alone.
 		if nested && eachChild(a, func(string, reflect.Value) {}) {

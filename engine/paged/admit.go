@@ -95,7 +95,8 @@ func (r *Rank) admitHead(st *stepState, fx *engine.Effects) bool {
 	// Look up the prefix in the pool, and then ask the lower tiers for the blocks that follow.
 	hit, maxHitBlocks := r.kv.lookUp(req)
 	if poolBlocks := hit.tokens / r.blockSize; r.tierLoads.lower != nil && maxHitBlocks > poolBlocks {
-		tierBlocks := r.tierLoads.lower.Find(req.row, req.lease.Words, poolBlocks, min(maxHitBlocks, int32(len(req.lease.Words))))
+		tierBlocks := r.tierLoads.lower.Find(
+			req.row, req.lease.Words, poolBlocks, min(maxHitBlocks, int32(len(req.lease.Words))))
 		r.kv.markJunction(req, r.tierLoads.lower) // matters only with sliding windows or Mamba states
 		if r.kv.usableTokens(poolBlocks+tierBlocks) > hit.tokens {
 			return r.beginLoad(slot, hit, poolBlocks+tierBlocks, st, fx)
@@ -139,7 +140,9 @@ func (r *Rank) admitWithHistory(slot int32, st *stepState, fx *engine.Effects) b
 	cached := r.kv.usableTokens(min(req.historyLen, req.promptLen-1) / r.blockSize)
 	hit := r.kv.lookUpFull(req, cached/r.blockSize, r.nextPass)
 	chunkLen, ok := r.firstChunkLen(req, cached, st)
-	if !ok || hit.tokens >= cached || r.blockShortfall(req, hit, r.tierLoads.blocksNeeded(req)-hit.Blocks, true) > 0 {
+	if !ok ||
+		hit.tokens >= cached ||
+		r.blockShortfall(req, hit, r.tierLoads.blocksNeeded(req)-hit.Blocks, true) > 0 {
 		return false
 	}
 
@@ -167,7 +170,8 @@ func (r *Rank) sameChunkNextPass(st *stepState) bool {
 // req fits. The hit's evictable (Idle) blocks count as demand, because availableBlocks includes them until req takes
 // them. The blocks that are promised to loading requests are off limits. fullSequence is as in [Rank.requiredBlocks].
 func (r *Rank) blockShortfall(req *request, hit cacheHit, newBlocks int32, fullSequence bool) int32 {
-	return r.requiredBlocks(req, hit.tokens, hit.Blocks, newBlocks, fullSequence) + hit.Idle + r.kv.owedToLoads - r.kv.availableBlocks()
+	return r.requiredBlocks(req, hit.tokens, hit.Blocks, newBlocks, fullSequence) +
+		hit.Idle + r.kv.owedToLoads - r.kv.availableBlocks()
 }
 
 // staysShort reports whether the head of the queue, which does not fit, cannot fit before a running
@@ -320,7 +324,8 @@ func (r *Rank) admitLoaded(st *stepState, fx *engine.Effects) bool {
 	}
 
 	newBlocks := r.kv.blocksToAllocate(req, req.numComputed, n)
-	if r.requiredBlocks(req, req.numComputed, req.reservedBlocks, newBlocks, r.reserveFullISL) > r.kv.availableBlocks() {
+	if r.requiredBlocks(req, req.numComputed, req.reservedBlocks, newBlocks, r.reserveFullISL) >
+		r.kv.availableBlocks() {
 		// The shortage lasts if the demand is for all known tokens, and running requests return no blocks.
 		r.waiting.headBlocked = r.reserveFullISL && r.kv.onlyGrows()
 		return false

@@ -64,7 +64,9 @@ func (b *batch) leaveDecodeSet(slot int32, p int) {
 
 	b.decodeSet.count--
 	b.decodeSet.contextTokens -= int64(req.numTokens())
-	b.decodeSet.belowWindow = slices.DeleteFunc(b.decodeSet.belowWindow, func(e passEntry) bool { return e.slot == slot })
+	b.decodeSet.belowWindow = slices.DeleteFunc(b.decodeSet.belowWindow, func(e passEntry) bool {
+		return e.slot == slot
+	})
 
 	for _, otherSlot := range b.partials {
 		if other := b.requests[otherSlot]; other.runningOrder > req.runningOrder {
@@ -157,7 +159,8 @@ func (b *batch) scheduleChunk(slot int32, n int32, st *stepState) {
 	req.lastWasDecoded = false
 	if b.tokensOnCompletion { // under speculation or in a pipeline
 		// Any tokens beyond the known ones and those in flight are drafts.
-		st.chunks[len(st.chunks)-1].numDrafts = max(0, req.numComputed-req.numTokens()-b.spec.bySlot[slot].tokensInFlight)
+		st.chunks[len(st.chunks)-1].numDrafts = max(
+			0, req.numComputed-req.numTokens()-b.spec.bySlot[slot].tokensInFlight)
 	}
 	b.kv.registerScheduled(req, n)
 }

@@ -31,7 +31,7 @@ type passEntry struct {
 }
 
 func (e passEntry) before(b passEntry) bool {
-	return e.pass < b.pass || e.pass == b.pass && e.runningOrder < b.runningOrder
+	return e.pass < b.pass || (e.pass == b.pass && e.runningOrder < b.runningOrder)
 }
 
 // refersTo reports whether req, the request in the entry's slot, still decodes in the admission for which the entry was
@@ -55,7 +55,11 @@ func (d *decodeSet) pushOrigin(slot int32) {
 		}
 	}
 
-	d.byOrigin.push(passEntry{d.table.requests[slot].originPass(), d.table.requests[slot].runningOrder, slot})
+	d.byOrigin.push(passEntry{
+		d.table.requests[slot].originPass(),
+		d.table.requests[slot].runningOrder,
+		slot,
+	})
 }
 
 // isValidOrigin reports whether an entry of byOrigin is still valid.

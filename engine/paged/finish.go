@@ -26,7 +26,12 @@ func (r *Rank) applyOutcome(outcome *passOutcome, fx *engine.Effects) {
 
 	req := r.requests[outcome.slot]
 	if outcome.isRejected {
-		fx.Add(engine.Event{Kind: engine.Rejected, Row: req.row, Pass: outcome.pass, Reason: r.frontEnd.unservableReason(req.promptLen, req.maxOutputs)})
+		fx.Add(engine.Event{
+			Kind:   engine.Rejected,
+			Row:    req.row,
+			Pass:   outcome.pass,
+			Reason: r.frontEnd.unservableReason(req.promptLen, req.maxOutputs),
+		})
 		r.freeSlot(outcome.slot)
 		return
 	}
@@ -40,7 +45,14 @@ func (r *Rank) applyOutcome(outcome *passOutcome, fx *engine.Effects) {
 		fx.Add(engine.Event{Kind: engine.First, Row: req.row, Pass: outcome.pass})
 	}
 	if outcome.burstTokens > 0 {
-		fx.Add(engine.Event{Kind: engine.Burst, Row: req.row, Pass: outcome.pass, N: outcome.burstTokens, Drafted: outcome.numDrafts, Accepted: outcome.acceptedDrafts})
+		fx.Add(engine.Event{
+			Kind:     engine.Burst,
+			Row:      req.row,
+			Pass:     outcome.pass,
+			N:        outcome.burstTokens,
+			Drafted:  outcome.numDrafts,
+			Accepted: outcome.acceptedDrafts,
+		})
 	}
 	if outcome.hasLastToken {
 		r.finish(outcome.slot, outcome.pass, fx)
@@ -144,7 +156,9 @@ func (r *Rank) Cancel(row int32, fx *engine.Effects) bool {
 	r.waiting.headBlocked = false
 	req.flushTokens(fx)
 	r.inFlight.discardOutcomes(slot)
-	r.inFlight.promptChunks = slices.DeleteFunc(r.inFlight.promptChunks, func(c promptChunk) bool { return c.slot == slot })
+	r.inFlight.promptChunks = slices.DeleteFunc(r.inFlight.promptChunks, func(c promptChunk) bool {
+		return c.slot == slot
+	})
 	r.freeSlot(slot)
 	r.handoffs.reserveBetweenPasses(fx)
 	return true

@@ -31,7 +31,9 @@ type handoffs struct {
 }
 
 // numIncoming counts the requests that the rank will decode and has not admitted.
-func (h *handoffs) numIncoming() int { return len(h.pending) + len(h.receiving) + len(h.received) }
+func (h *handoffs) numIncoming() int {
+	return len(h.pending) + len(h.receiving) + len(h.received)
+}
 
 // enqueue queues a new request for the blocks of its prompt.
 func (h *handoffs) enqueue(slot int32, fx *engine.Effects) {
@@ -104,7 +106,11 @@ func (h *handoffs) reserve(slot int32, fx *engine.Effects) bool {
 
 	h.kv.reserve(req, hit, req.promptLen-1, kvSlots)
 	h.kv.events.emitUsed(req, hit.tokens/h.blockSize, hit.tokens/h.blockSize, fx)
-	fx.Add(engine.Event{Kind: engine.Reserved, Row: req.row, N: h.kv.blocksFor(req.promptLen)*h.blockSize - hit.tokens})
+	fx.Add(engine.Event{
+		Kind: engine.Reserved,
+		Row:  req.row,
+		N:    h.kv.blocksFor(req.promptLen)*h.blockSize - hit.tokens,
+	})
 	return true
 }
 
@@ -174,7 +180,8 @@ func (h *handoffs) cancel(req *request) {
 // outputs. guaranteed_no_evict keeps that many free.
 func (h *handoffs) promisedBlocks(p int) (n int32) {
 	add := func(req *request) {
-		n += h.kv.blocksFor(req.promptLen+req.maxOutputs) - h.kv.heldBlocks(req, req.computedAt(p))
+		n += h.kv.blocksFor(req.promptLen+req.maxOutputs) -
+			h.kv.heldBlocks(req, req.computedAt(p))
 	}
 	for slot := h.running.head; slot != noSlot; slot = h.requests[slot].next {
 		add(h.requests[slot])

@@ -19,9 +19,15 @@ func (b *batch) Shares(dst []engine.Share) []engine.Share {
 		switch {
 		case i >= 0: // it got a chunk
 			dst = append(dst, b.chunkShare(b.step.chunks[i]))
-		case req.state == stateDecoding && req.joinPass <= lastPass, req.state == stateFinishing && req.lastTokenPass == lastPass:
+		case req.state == stateDecoding && req.joinPass <= lastPass,
+			req.state == stateFinishing && req.lastTokenPass == lastPass:
 			// It decoded in the last pass as part of the decode set, perhaps for the last time.
-			dst = append(dst, engine.Share{Row: req.row, New: 1, Before: req.computedAt(lastPass+1) - 1, Yields: true})
+			dst = append(dst, engine.Share{
+				Row:    req.row,
+				New:    1,
+				Before: req.computedAt(lastPass+1) - 1,
+				Yields: true,
+			})
 		}
 	}
 	return dst
@@ -37,5 +43,11 @@ func (b *batch) Chunks(dst []engine.Share) []engine.Share {
 
 func (b *batch) chunkShare(ch chunk) engine.Share {
 	req := b.requests[ch.slot]
-	return engine.Share{Row: req.row, New: ch.tokens, Before: ch.offset, Yields: req.lastTokenPass == b.nextPass-1, Drafts: ch.numDrafts}
+	return engine.Share{
+		Row:    req.row,
+		New:    ch.tokens,
+		Before: ch.offset,
+		Yields: req.lastTokenPass == b.nextPass-1,
+		Drafts: ch.numDrafts,
+	}
 }

@@ -34,12 +34,19 @@ type blockCache struct {
 
 func newKVManager(s *engine.Settings, r rules, requests *requestTable) *kvManager {
 	m := &kvManager{}
-	m.blockCache = blockCache{rules: r, requestTable: requests, pool: kvcache.NewPool(s.NumGPUBlocks-int(r.nullBlocks), s.EnablePrefixCaching)}
+	m.blockCache = blockCache{
+		rules:        r,
+		requestTable: requests,
+		pool:         kvcache.NewPool(s.NumGPUBlocks-int(r.nullBlocks), s.EnablePrefixCaching),
+	}
 	m.hasher = blockHasher{blockSize: r.blockSize, hashesNextToken: r.hashesNextToken}
 	m.events = blockEventLog{pool: m.pool, passes: requests, blockSize: r.blockSize, caching: r.prefixCaching}
 
 	if s.Layout.Grouped() {
-		m.kvCoordinator = &hybridCoordinator{blockCache: &m.blockCache, groups: kvcache.NewGroups(m.pool, groupRules(s, &r))}
+		m.kvCoordinator = &hybridCoordinator{
+			blockCache: &m.blockCache,
+			groups:     kvcache.NewGroups(m.pool, groupRules(s, &r)),
+		}
 	} else {
 		m.kvCoordinator = &unitaryCoordinator{blockCache: &m.blockCache, demandByPass: make([]int32, s.BlockSize)}
 		m.registerStep = r.blockSize
@@ -50,7 +57,9 @@ func newKVManager(s *engine.Settings, r rules, requests *requestTable) *kvManage
 // Longest returns the tokens of the longest request for which one rank has the blocks.
 func Longest(s *engine.Settings) int {
 	m := newKVManager(s, rulesOf(s), nil)
-	return sort.Search(math.MaxInt32, func(tokens int) bool { return m.peakBlocks(int32(tokens+1)) > m.totalBlocks() })
+	return sort.Search(math.MaxInt32, func(tokens int) bool {
+		return m.peakBlocks(int32(tokens+1)) > m.totalBlocks()
+	})
 }
 
 // Holds returns how many decoding requests with a prompt fit into the KV cache of a rank, if each has computed

@@ -23,7 +23,13 @@ type blockEventLog struct {
 // recordEviction notes that the last copy of blocks [lo, hi) of a sequence has left the pool.
 func (l *blockEventLog) recordEviction(hashes []uint64, lo, hi int32, pass int) {
 	l.dropEvicted(hashes, lo, hi)
-	l.evictions = append(l.evictions, engine.BlockEvent{Kind: engine.Evicted, Words: hashes, From: lo, To: hi, Pass: pass})
+	l.evictions = append(l.evictions, engine.BlockEvent{
+		Kind:  engine.Evicted,
+		Words: hashes,
+		From:  lo,
+		To:    hi,
+		Pass:  pass,
+	})
 }
 
 // enableEvents switches block events on or off. Evictions are noted either way.
@@ -49,7 +55,12 @@ func (m *kvManager) flushEvents(fx *engine.Effects) {
 func (l *blockEventLog) queueEvent(kind engine.BlockKind, req *request, from, to int32, pass int) {
 	if l.enabled && l.caching && from < to {
 		l.pendingStores = append(l.pendingStores, engine.BlockEvent{
-			Kind: kind, Words: req.lease.Words, From: from, To: to, Prompt: req.promptLen / l.blockSize, Pass: pass,
+			Kind:   kind,
+			Words:  req.lease.Words,
+			From:   from,
+			To:     to,
+			Prompt: req.promptLen / l.blockSize,
+			Pass:   pass,
 		})
 	}
 }

@@ -42,7 +42,8 @@ func (h *blockHasher) hashBlocks(req *request, minBlocks int32) {
 	}
 
 	if numHashed := int32(len(req.lease.Words)); numHashed < minBlocks {
-		uniqueHashes := token.Stream(uint64(req.row)*2+1, int(minBlocks*h.blockSize)).Words(nil, int(h.blockSize))
+		uniqueHashes := token.Stream(uint64(req.row)*2+1, int(minBlocks*h.blockSize)).
+			Words(nil, int(h.blockSize))
 		req.lease.Words = append(req.lease.Words, uniqueHashes[numHashed:minBlocks]...)
 	}
 }

@@ -40,11 +40,20 @@ type chunkInFlight struct {
 // groupRules describes the KV cache groups of resolved settings.
 func groupRules(s *engine.Settings, r *rules) kvcache.GroupRules {
 	g := kvcache.GroupRules{
-		WordSize: s.BlockSize, Retention: s.VLLM.RetentionInterval, Drafts: int(r.numDrafts), Lookahead: int(r.lookahead),
-		MaxLen: int(r.maxModelLen), InFlight: r.depth * s.MaxNumBatchedTokens, DetachedCheckpoints: r.detachedCheckpoints,
+		WordSize:            s.BlockSize,
+		Retention:           s.VLLM.RetentionInterval,
+		Drafts:              int(r.numDrafts),
+		Lookahead:           int(r.lookahead),
+		MaxLen:              int(r.maxModelLen),
+		InFlight:            r.depth * s.MaxNumBatchedTokens,
+		DetachedCheckpoints: r.detachedCheckpoints,
 	}
 	for _, group := range s.Layout.Groups {
-		g.Groups = append(g.Groups, kvcache.Group{BlockSize: group.BlockSize, Window: group.Window, State: group.Kind == capacity.State})
+		g.Groups = append(g.Groups, kvcache.Group{
+			BlockSize: group.BlockSize,
+			Window:    group.Window,
+			State:     group.Kind == capacity.State,
+		})
 	}
 	return g
 }
@@ -79,7 +88,8 @@ func (h *hybridCoordinator) tablesOf(req *request) *kvcache.Table {
 	if h.prefixCaching {
 		numPublic = h.hasher.hashAllBlocks(req, h.groups.Retains())
 	}
-	h.groups.Open(&req.tables.Table, req.lease.Words, numPublic, int(req.promptLen), req.outputSeq != nil)
+	h.groups.Open(&req.tables.Table, req.lease.Words, numPublic,
+		int(req.promptLen), req.outputSeq != nil)
 	return &req.tables.Table
 }
 
@@ -120,7 +130,11 @@ func (h *hybridCoordinator) residentTokens(hashes []uint64, limit int) int {
 
 // kvChunk describes n tokens of a request after the computed ones.
 func (q *request) kvChunk(computed, n int32) kvcache.Chunk {
-	return kvcache.Chunk{Start: int(computed), End: int(computed) + int(n), Last: int(max(q.promptLen, q.numTokens()-1))}
+	return kvcache.Chunk{
+		Start: int(computed),
+		End:   int(computed) + int(n),
+		Last:  int(max(q.promptLen, q.numTokens()-1)),
+	}
 }
 
 func (h *hybridCoordinator) blocksToAllocate(req *request, computed, n int32) int32 {
@@ -128,7 +142,10 @@ func (h *hybridCoordinator) blocksToAllocate(req *request, computed, n int32) in
 }
 
 func (h *hybridCoordinator) fullSequenceDemand(req *request, computed, _ int32) int32 {
-	return int32(h.groups.WholeDemand(&req.tables.Table, req.kvChunk(computed, req.numTokens()-computed)))
+	return int32(h.groups.WholeDemand(
+		&req.tables.Table,
+		req.kvChunk(computed, req.numTokens()-computed),
+	))
 }
 
 func (h *hybridCoordinator) peakBlocks(tokens int32) int32 {
@@ -166,7 +183,8 @@ func (h *hybridCoordinator) alignChunk(req *request, computed, n int32) int32 {
 	if h.chunkCap > 0 {
 		maxChunk = min(maxChunk, h.chunkCap)
 	}
-	return int32(h.groups.Cut(&req.tables.Table, req.kvChunk(computed, n), int(req.numTokens()), int(maxChunk))) - computed
+	return int32(h.groups.Cut(&req.tables.Table, req.kvChunk(computed, n),
+		int(req.numTokens()), int(maxChunk))) - computed
 }
 
 // completedTokens returns how many tokens of a request are computed at the start of pass p and not in flight. Passes
@@ -211,7 +229,9 @@ func (h *hybridCoordinator) reserve(req *request, _ cacheHit, from, to int32) {
 	h.groups.Receive(&req.tables.Table, int(from), int(to))
 }
 
-func (h *hybridCoordinator) unreserve(req *request) { h.groups.Release(&req.tables.Table, 0, 0, false) }
+func (h *hybridCoordinator) unreserve(req *request) {
+	h.groups.Release(&req.tables.Table, 0, 0, false)
+}
 
 func (h *hybridCoordinator) removeSkippedBlocks(req *request) {
 	h.groups.Trim(&req.tables.Table, req.completedTokens(h.nextPass, h.passesDone))

@@ -101,7 +101,8 @@ func (h *hybridCoordinator) allocateForAll(_ int32, partials, wants []int32, com
 }
 
 func (h *hybridCoordinator) allocateStretch(n, _ int) {
-	for req := h.nextDue(); req != nil && req.tables.duePass < h.nextPass+n; req = h.nextDue() {
+	for req := h.nextDue(); req != nil &&
+		req.tables.duePass < h.nextPass+n; req = h.nextDue() {
 		h.pool.At(req.tables.duePass)
 		h.decode(req, req.tables.duePass)
 	}
@@ -116,7 +117,10 @@ func (h *hybridCoordinator) passesBeforeShortage(limit, members int) int {
 		return 0
 	}
 	tokens, groups := h.groups.Steady() // a member takes at most groups blocks in that many tokens
-	return min(limit, max(int(h.availableBlocks())/(members*groups)*tokens, h.nextDue().tables.duePass-h.nextPass))
+	return min(limit, max(
+		int(h.availableBlocks())/(members*groups)*tokens,
+		h.nextDue().tables.duePass-h.nextPass,
+	))
 }
 
 func (*hybridCoordinator) passesBeforeGrowth(int) int { return 0 }

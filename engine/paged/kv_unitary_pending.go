@@ -37,7 +37,10 @@ func (u *unitaryCoordinator) registerPending(pass, order int) {
 		}
 	}
 	slices.SortFunc(pending, func(a, b pendingBlock) int {
-		return cmp.Or(cmp.Compare(a.pass, b.pass), cmp.Compare(a.runningOrder, b.runningOrder))
+		return cmp.Or(
+			cmp.Compare(a.pass, b.pass),
+			cmp.Compare(a.runningOrder, b.runningOrder),
+		)
 	})
 
 	// Register each block as of the pass that cached it, and then return the pool to the current pass.

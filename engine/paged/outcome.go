@@ -77,7 +77,12 @@ func (b *batch) endDecodes(p int) (ended bool) {
 		e := b.decodeSet.byLastPass.pop()
 		b.leaveDecodeSet(e.slot, p+1)
 		b.requests[e.slot].state = stateFinishing
-		b.inFlight.outcomes = append(b.inFlight.outcomes, passOutcome{pass: p, slot: e.slot, runningOrder: e.runningOrder, hasLastToken: true})
+		b.inFlight.outcomes = append(b.inFlight.outcomes, passOutcome{
+			pass:         p,
+			slot:         e.slot,
+			runningOrder: e.runningOrder,
+			hasLastToken: true,
+		})
 	}
 }
 
@@ -99,7 +104,12 @@ func (b *batch) advanceChunk(ch *chunk, p int) {
 		if req.state == statePartial {
 			req.state = stateFinishing
 		}
-		b.inFlight.outcomes = append(b.inFlight.outcomes, passOutcome{pass: p, slot: ch.slot, runningOrder: req.runningOrder, hasLastToken: true})
+		b.inFlight.outcomes = append(b.inFlight.outcomes, passOutcome{
+			pass:         p,
+			slot:         ch.slot,
+			runningOrder: req.runningOrder,
+			hasLastToken: true,
+		})
 	case b.tokensOnSchedule: // its tokens are sampled now
 		b.scheduleBurst(ch, p)
 	default:
@@ -117,7 +127,13 @@ func (b *batch) beginTokenRun(slot int32, p int) {
 	req.numOutputs++
 	req.lastTokenPass = p
 
-	outcome := passOutcome{pass: p, slot: slot, runningOrder: req.runningOrder, hasFirstToken: req.numOutputs == 1, hasLastToken: req.numOutputs == req.maxOutputs}
+	outcome := passOutcome{
+		pass:          p,
+		slot:          slot,
+		runningOrder:  req.runningOrder,
+		hasFirstToken: req.numOutputs == 1,
+		hasLastToken:  req.numOutputs == req.maxOutputs,
+	}
 	if outcome.hasLastToken {
 		req.state = stateFinishing
 	} else {
@@ -133,7 +149,7 @@ func (b *batch) NextEffect(first bool) (pass int, ok bool) {
 	for i := range b.inFlight.outcomes {
 		outcome := &b.inFlight.outcomes[i]
 		mayEnd := outcome.hasLastToken || outcome.isRejected || outcome.plannedTokens > 0 // a pass whose tokens are not sampled yet may be the last
-		if mayEnd || first && outcome.hasFirstToken {
+		if mayEnd || (first && outcome.hasFirstToken) {
 			return outcome.pass, true
 		}
 	}

@@ -37,7 +37,7 @@ func (b *batch) describePass(st *stepState, p *engine.Pass) {
 		}
 
 		// AISimulate's speculation verifies drafts even in the pass that ends a prefill.
-		if isDecode || yields && b.tokensOnSchedule {
+		if isDecode || (yields && b.tokensOnSchedule) {
 			cost.AddVerify(int64(1+ch.numDrafts), int64(ch.offset+ch.tokens))
 		}
 	}

@@ -59,7 +59,10 @@ func (b *batch) limitToOneStage(st *stepState, promptTokens int64) {
 
 	// Under pp_microbatch_min_tokens, the budget covers only the decodes and one stage's chunk of the prompt tokens.
 	if b.minChunkTokens > 0 && promptTokens > 0 {
-		chunk := max(int64(b.minChunkTokens), (promptTokens+int64(b.numStages)-1)/int64(b.numStages))
+		chunk := max(
+			int64(b.minChunkTokens),
+			(promptTokens+int64(b.numStages)-1)/int64(b.numStages),
+		)
 		decodeTokens := int64(numDecoding) * int64(1+b.numDrafts)
 		st.budgetLeft = int32(min(int64(st.budgetLeft), chunk+decodeTokens))
 	}

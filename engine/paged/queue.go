@@ -28,7 +28,9 @@ func (a *fcfsQueue) len() int { return a.count }
 func (a *fcfsQueue) head() int32 { return a.ring[a.headIndex] }
 
 // entryAt returns a pointer to the i-th entry.
-func (a *fcfsQueue) entryAt(i int) *int32 { return &a.ring[(a.headIndex+i)&(len(a.ring)-1)] }
+func (a *fcfsQueue) entryAt(i int) *int32 {
+	return &a.ring[(a.headIndex+i)&(len(a.ring)-1)]
+}
 
 func (a *fcfsQueue) push(slot int32) {
 	a.grow()

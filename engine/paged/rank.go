@@ -52,10 +52,25 @@ func New(s *engine.Settings) *Rank {
 	}
 
 	r.frontEnd = frontEnd{&r.rules, r.kv}
-	r.batch = batch{rules: &r.rules, requestTable: &r.requestTable, kv: r.kv, decodeSet: decodeSet{table: &r.requestTable}}
+	r.batch = batch{
+		rules:        &r.rules,
+		requestTable: &r.requestTable,
+		kv:           r.kv,
+		decodeSet:    decodeSet{table: &r.requestTable},
+	}
 	r.computeInStep = func(slot, n int32) { r.batch.scheduleChunk(slot, n, &r.step) }
-	r.tierLoads = tierLoads{rules: &r.rules, requestTable: &r.requestTable, kv: r.kv, waiting: &r.waiting}
-	r.handoffs = handoffs{rules: &r.rules, requestTable: &r.requestTable, kv: r.kv, waiting: &r.waiting}
+	r.tierLoads = tierLoads{
+		rules:        &r.rules,
+		requestTable: &r.requestTable,
+		kv:           r.kv,
+		waiting:      &r.waiting,
+	}
+	r.handoffs = handoffs{
+		rules:        &r.rules,
+		requestTable: &r.requestTable,
+		kv:           r.kv,
+		waiting:      &r.waiting,
+	}
 
 	if s.Speculative != nil {
 		r.Speculate(s.Speculative.NewAcceptance(0))
@@ -190,7 +205,8 @@ func (r *Rank) Secure() bool {
 	for slot := r.running.head; slot != noSlot && blocksLeft >= 0; slot = r.requests[slot].next {
 		req := r.requests[slot]
 		// Its full length includes the drafts of all passes in flight, and the KV slots of the draft model.
-		blocksLeft -= r.kv.peakBlocks(req.promptLen + req.maxOutputs + int32(r.depth)*r.numDrafts + r.lookahead)
+		blocksLeft -= r.kv.peakBlocks(req.promptLen + req.maxOutputs +
+			int32(r.depth)*r.numDrafts + r.lookahead)
 	}
 	return blocksLeft >= 0
 }

@@ -76,7 +76,9 @@ func (b *batch) passesPerRequest() int {
 func (b *batch) canRepeatPasses(tokensPerPass int32) bool {
 	numRunning := b.running.count
 	depthReached := b.numStages > 1 || b.nextPass-b.passesDone == b.depth
-	allInFlight := len(b.partials) == numRunning && len(b.inFlight.outcomes) == numRunning*b.passesPerRequest() && depthReached
+	allInFlight := len(b.partials) == numRunning &&
+		len(b.inFlight.outcomes) == numRunning*b.passesPerRequest() &&
+		depthReached
 	overBudget := int64(numRunning)*int64(tokensPerPass) > int64(b.tokenBudget)
 	overCap := b.chunkCap > 0 && b.chunkCap < tokensPerPass
 	if !allInFlight || overBudget || overCap || b.spec.drafter != nil { // a drafter varies the number of drafts
@@ -318,7 +320,12 @@ func (r *Rank) EndRounds(n int, dst []engine.Yield) []engine.Yield {
 	for _, slot := range r.partials {
 		if u := &r.spec.bySlot[slot].unreported; u.passes > 0 {
 			dst = append(dst, engine.Yield{
-				Row: r.requests[slot].row, Pass: u.firstPass, Passes: u.passes, Stride: stride, Tokens: u.tokens, Drafts: r.numDrafts,
+				Row:    r.requests[slot].row,
+				Pass:   u.firstPass,
+				Passes: u.passes,
+				Stride: stride,
+				Tokens: u.tokens,
+				Drafts: r.numDrafts,
 			})
 			*u = unreportedTokens{}
 		}

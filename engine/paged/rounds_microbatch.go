@@ -28,7 +28,12 @@ func (b *batch) sumMicroBatch(outcomes []passOutcome, cost *latency.Pass) microB
 		untilFull := kv.registerStep - (req.numTokens() - req.registeredTokens)
 		maxLag = min(maxLag, freeSlots, int64(untilFull-1))
 	}
-	return microBatch{outcomes: outcomes, contextTokens: cost.DecodeContext, maxContext: cost.DecodeLongest, maxLag: int32(maxLag)}
+	return microBatch{
+		outcomes:      outcomes,
+		contextTokens: cost.DecodeContext,
+		maxContext:    cost.DecodeLongest,
+		maxLag:        int32(maxLag),
+	}
 }
 
 // sumsMicroBatches reports whether rounds may advance by [microBatch]: in a pipeline without drafts, for a model with

@@ -131,8 +131,14 @@ func rulesOf(s *engine.Settings) rules {
 // aisimulateRules is the vLLM model of AISimulate 0.13 (engine/scheduler/vllm/core.rs).
 func aisimulateRules(s *engine.Settings) rules {
 	r := rules{
-		maxRunning: s.MaxNumSeqs, tokenBudget: int32(s.MaxNumBatchedTokens), depth: 1,
-		rejectsInPass: true, allowsEmptyOutput: true, admitsAtZeroBudget: true, reserveFullISL: true, reservesSingly: true,
+		maxRunning:         s.MaxNumSeqs,
+		tokenBudget:        int32(s.MaxNumBatchedTokens),
+		depth:              1,
+		rejectsInPass:      true,
+		allowsEmptyOutput:  true,
+		admitsAtZeroBudget: true,
+		reserveFullISL:     true,
+		reservesSingly:     true,
 	}
 
 	if s.AISimulate.PreemptionMode == "fifo" {

@@ -93,7 +93,8 @@ func (r *Rank) beginStep(throttled bool) *stepState {
 	if r.chunkCap > 0 && r.running.count+r.waiting.len() > 1 {
 		st.chunkCap = r.chunkCap
 		if r.adaptiveChunkCap {
-			st.chunkCap = max(st.chunkCap, r.fairShareBudget/int32(r.running.count+r.waiting.len()))
+			st.chunkCap = max(st.chunkCap,
+				r.fairShareBudget/int32(r.running.count+r.waiting.len()))
 		}
 	}
 	if r.numStages > 1 {
@@ -136,7 +137,8 @@ func (r *Rank) serveAtOnce(st *stepState) bool {
 	for _, slot := range r.partials {
 		req := r.requests[slot]
 		budgetAtTurn := st.budgetLeft - req.decodesAhead - partialTokens // the decodes and chunks ahead of it are served first
-		chunkLen := r.kv.alignChunk(req, req.numComputed, max(0, min(r.batch.tokensWanted(slot, st), budgetAtTurn)))
+		chunkLen := r.kv.alignChunk(
+			req, req.numComputed, max(0, min(r.batch.tokensWanted(slot, st), budgetAtTurn)))
 		st.chunkLens = append(st.chunkLens, chunkLen)
 		partialTokens += chunkLen
 		neededBlocks += r.kv.blocksToAllocate(req, req.numComputed, chunkLen)

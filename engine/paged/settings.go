@@ -25,9 +25,12 @@ type schedulerVersion struct {
 // versionsByBackend lists the rule sets of each backend, the default first.
 var versionsByBackend = map[string][]schedulerVersion{
 	"vllm": {
-		{engine.RuleSet{Name: "vllm-0.36", Checked: "the scheduler of vLLM 0.36.0, step by step", Pads: true}, vllm036Rules, checkVLLM036},
-		{engine.RuleSet{Name: "vllm-0.35", Checked: "the scheduler of vLLM 0.35.0, step by step", Pads: true}, vllm035Rules, checkVLLM035},
-		{engine.RuleSet{Name: "vllm-0.32", Checked: "the scheduler of vLLM 0.32.0, step by step", Pads: true}, vllm032Rules, checkVLLM032},
+		{engine.RuleSet{Name: "vllm-0.36", Checked: "the scheduler of vLLM 0.36.0, step by step", Pads: true},
+			vllm036Rules, checkVLLM036},
+		{engine.RuleSet{Name: "vllm-0.35", Checked: "the scheduler of vLLM 0.35.0, step by step", Pads: true},
+			vllm035Rules, checkVLLM035},
+		{engine.RuleSet{Name: "vllm-0.32", Checked: "the scheduler of vLLM 0.32.0, step by step", Pads: true},
+			vllm032Rules, checkVLLM032},
 		{engine.Reference, aisimulateRules, checkAISimulate},
 	},
 	"trtllm": {{trtllmReference(), trtllmRules, checkTRTLLM}},
@@ -89,7 +92,9 @@ func trtllmReference() engine.RuleSet {
 func checkTRTLLM(problems *setting.Problems, s *engine.Settings) {
 	problems.Check(s.BlockSize != 1, "block_size", s.BlockSize, "at least 2 for TensorRT-LLM")
 	policy := s.TRTLLM.CapacityPolicy
-	problems.Check(policy == "guaranteed_no_evict" || policy == maxUtilization, "trtllm.capacity_scheduler_policy", policy, "guaranteed_no_evict or max_utilization")
+	problems.Check(policy == "guaranteed_no_evict" || policy == maxUtilization,
+		"trtllm.capacity_scheduler_policy", policy,
+		"guaranteed_no_evict or max_utilization")
 
 	timeout := optional.Or(s.TRTLLM.AttentionDP.TimeoutIters, 0)
 	batching := optional.Or(s.TRTLLM.AttentionDP.BatchingWaitIters, 0)
@@ -144,7 +149,12 @@ func checkVLLM035(problems *setting.Problems, s *engine.Settings) {
 	depth := optional.Or(vllm.AsyncDepth, 2)
 	usage := optional.Or(vllm.CacheAwareThreshold, 0)
 	invalid.CheckRange(problems, "vllm.async_scheduling_depth", depth, 2, maxDepth)
-	problems.Check(vllm.CacheAwareWindow >= 0, "vllm.cache_aware_admission_window", vllm.CacheAwareWindow, "at least 0 requests")
+	problems.Check(
+		vllm.CacheAwareWindow >= 0,
+		"vllm.cache_aware_admission_window",
+		vllm.CacheAwareWindow,
+		"at least 0 requests",
+	)
 	if vllm.CacheAwareWindow > 0 && !s.EnablePrefixCaching {
 		needs := usererr.Needs(usererr.This, "prefix caching").Because("the window is sorted by cached prefix").
 			Remedy("Add %s, or remove the setting.", usererr.Sibling("enable_prefix_caching").To(true))
@@ -153,13 +163,15 @@ func checkVLLM035(problems *setting.Problems, s *engine.Settings) {
 
 	minTokens := optional.Or(vllm.MicrobatchMinTokens, 0)
 	invalid.CheckRange(problems, "vllm.pp_microbatch_min_tokens", minTokens, 0, math.MaxInt32)
-	problems.Check(vllm.RetentionInterval >= -1, "vllm.prefix_cache_retention_interval", vllm.RetentionInterval, "-1, 0 or a positive number of tokens")
+	problems.Check(vllm.RetentionInterval >= -1, "vllm.prefix_cache_retention_interval", vllm.RetentionInterval,
+		"-1, 0 or a positive number of tokens")
 	if s.Layout.Grouped() && vllm.RetentionInterval > 0 {
 		unit := kvcache.NewGroups(kvcache.NewPool(0, true), groupRules(s, &rules{})).Unit()
 		problems.Check(vllm.RetentionInterval%unit == 0, "vllm.prefix_cache_retention_interval", vllm.RetentionInterval,
 			fmt.Sprintf("a multiple of this model's block of %d tokens", unit))
 	}
-	invalid.CheckFraction(problems, usage >= 0 && usage <= 1, "vllm.cache_aware_admission_threshold", usage, "from 0 to 1")
+	invalid.CheckFraction(problems, usage >= 0 && usage <= 1,
+		"vllm.cache_aware_admission_threshold", usage, "from 0 to 1")
 }
 
 // checkVLLM036 adds vLLM's _validate_prefix_cache_retention_interval.
@@ -178,15 +190,18 @@ func checkVLLM(problems *setting.Problems, s *engine.Settings) {
 	vllm := &s.VLLM
 	problems.Check(s.NumGPUBlocks != 1, "num_gpu_blocks", s.NumGPUBlocks, "at least 2 (vLLM leaves one block unused)")
 	problems.Check(vllm.Policy == "fcfs" || vllm.Policy == "priority", "vllm.policy", vllm.Policy, "fcfs or priority")
-	invalid.CheckFraction(problems, vllm.Watermark >= 0 && vllm.Watermark < 1, "vllm.watermark", vllm.Watermark, "from 0 to below 1")
-	problems.Check(vllm.LongPrefillTokenThreshold >= 0 && vllm.LongPrefillTokenThreshold <= math.MaxInt32, "vllm.long_prefill_token_threshold",
+	invalid.CheckFraction(problems, vllm.Watermark >= 0 && vllm.Watermark < 1,
+		"vllm.watermark", vllm.Watermark, "from 0 to below 1")
+	problems.Check(vllm.LongPrefillTokenThreshold >= 0 && vllm.LongPrefillTokenThreshold <= math.MaxInt32,
+		"vllm.long_prefill_token_threshold",
 		vllm.LongPrefillTokenThreshold, "from 0 (off) to 2,147,483,647")
 
 	if n := vllm.MaxNumActiveSeqs; n != nil && (*n < 1 || *n > s.MaxNumSeqs) {
 		problems.Add(outsideLimitError("vllm.max_num_active_seqs", *n, "max_num_seqs", s.MaxNumSeqs))
 	}
 	if n := vllm.MaxNumScheduledTokens; n != nil && (*n < 1 || *n > s.MaxNumBatchedTokens) {
-		problems.Add(outsideLimitError("vllm.max_num_scheduled_tokens", *n, "max_num_batched_tokens", s.MaxNumBatchedTokens))
+		problems.Add(outsideLimitError(
+			"vllm.max_num_scheduled_tokens", *n, "max_num_batched_tokens", s.MaxNumBatchedTokens))
 	}
 	if budget := optional.Or(vllm.MaxNumScheduledTokens, s.MaxNumBatchedTokens); s.Speculative != nil {
 		problems.Check(s.Speculative.NumTokens < budget, "speculative.num_speculative_tokens", s.Speculative.NumTokens,
@@ -203,10 +218,13 @@ func checkVLLM(problems *setting.Problems, s *engine.Settings) {
 		problems.Add(invalid.Setting("vllm.long_prefill_token_threshold", vllm.LongPrefillTokenThreshold, tooLarge))
 	}
 	if !s.EnableChunkedPrefill && s.MaxNumBatchedTokens < *s.MaxModelLen {
-		valid := fmt.Sprintf("at least the context length of %s tokens without chunked prefill", human.Count(float64(*s.MaxModelLen)))
+		valid := fmt.Sprintf("at least the context length of %s tokens without chunked prefill",
+			human.Count(float64(*s.MaxModelLen)))
 		tooSmall := usererr.Invalid(usererr.This, s.MaxNumBatchedTokens, valid).
 			Remedy("Add %s, lower %s, or turn on %s.",
-				usererr.This.To(*s.MaxModelLen), usererr.Sibling("max_model_len"), usererr.Sibling("enable_chunked_prefill"))
+				usererr.This.To(*s.MaxModelLen),
+				usererr.Sibling("max_model_len"),
+				usererr.Sibling("enable_chunked_prefill"))
 		problems.Add(invalid.Setting("max_num_batched_tokens", s.MaxNumBatchedTokens, tooSmall))
 	}
 }

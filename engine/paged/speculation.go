@@ -48,7 +48,8 @@ func (sp *speculationState) initSlot(slot int32, call *engine.Request) {
 func (sp *speculationState) sampleTokens(req *request, outcome *passOutcome) {
 	outcome.acceptedDrafts = 0
 	if outcome.numDrafts > 0 {
-		outcome.acceptedDrafts = sp.acceptance.Tokens(&sp.bySlot[outcome.slot].call, req.numOutputs, outcome.numDrafts) - 1
+		outcome.acceptedDrafts = sp.acceptance.Tokens(
+			&sp.bySlot[outcome.slot].call, req.numOutputs, outcome.numDrafts) - 1
 	}
 
 	outcome.burstTokens = min(1+outcome.acceptedDrafts, req.maxOutputs-req.numOutputs)

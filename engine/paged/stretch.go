@@ -7,7 +7,9 @@ import (
 // Stretch implements [engine.Rank]. If all running requests decode and none can be admitted, passes
 // only decode until a request ends or blocks run out (docs/design/schedulers.md 10).
 func (r *Rank) Stretch(limit int, s *engine.Stretch) bool {
-	allDecode := r.decodeSet.count > 0 && len(r.partials) == 0 && r.decodeSet.count <= int(r.tokenBudget)
+	allDecode := r.decodeSet.count > 0 &&
+		len(r.partials) == 0 &&
+		r.decodeSet.count <= int(r.tokenBudget)
 	if !allDecode || r.queueMayChange() {
 		return false
 	}

@@ -48,7 +48,9 @@ func (l *tierLoads) blocksNeeded(req *request) int32 {
 
 // loadingSlot returns the slot of a request that is loading.
 func (l *tierLoads) loadingSlot(row int32) int {
-	return slices.IndexFunc(l.requests, func(req *request) bool { return req.state == stateLoading && req.row == row })
+	return slices.IndexFunc(l.requests, func(req *request) bool {
+		return req.state == stateLoading && req.row == row
+	})
 }
 
 // Share makes a loading request swap its own copies of its first blocks for any that have been cached meanwhile, as by

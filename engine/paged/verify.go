@@ -61,7 +61,12 @@ func (b *batch) recordVerification(ch *chunk, p int) {
 	draft.tokensInFlight += 1 + ch.numDrafts
 	draft.passesInFlight++
 	draft.offeredDrafts = b.numDrafts
-	b.inFlight.outcomes = append(b.inFlight.outcomes, passOutcome{pass: p, slot: ch.slot, plannedTokens: 1 + ch.numDrafts, numDrafts: verified})
+	b.inFlight.outcomes = append(b.inFlight.outcomes, passOutcome{
+		pass:          p,
+		slot:          ch.slot,
+		plannedTokens: 1 + ch.numDrafts,
+		numDrafts:     verified,
+	})
 }
 
 // completeVerification fills in the outcome of a pass that is complete. A request that was preempted

@@ -30,7 +30,9 @@ func (w *waitlist) requeue(slot int32) {
 }
 
 // removeHead removes the head.
-func (w *waitlist) removeHead() { w.promptTokens -= int64(w.table.requests[w.pop()].promptLen) }
+func (w *waitlist) removeHead() {
+	w.promptTokens -= int64(w.table.requests[w.pop()].promptLen)
+}
 
 // withdraw removes a request wherever it is.
 func (w *waitlist) withdraw(slot int32) {

@@ -14,7 +14,8 @@ func (r *Rank) walkRunning(st *stepState, fx *engine.Effects) {
 	for slot != noSlot && st.budgetLeft > 0 {
 		req := r.requests[slot]
 		// alignChunk shortens a chunk only for a model with Mamba layers.
-		want := r.kv.alignChunk(req, req.computedAt(r.nextPass), min(r.batch.tokensWanted(slot, st), st.budgetLeft))
+		want := r.kv.alignChunk(req, req.computedAt(r.nextPass),
+			min(r.batch.tokensWanted(slot, st), st.budgetLeft))
 		if want == 0 {
 			slot = req.next
 			continue
@@ -103,7 +104,8 @@ func (r *Rank) pickVictim() int32 {
 	for slot := r.requests[worst].next; slot != noSlot; slot = r.requests[slot].next {
 		worstReq := r.requests[worst]
 		req := r.requests[slot]
-		lessUrgent := req.priority > worstReq.priority || req.priority == worstReq.priority && req.arrival > worstReq.arrival
+		lessUrgent := req.priority > worstReq.priority ||
+			(req.priority == worstReq.priority && req.arrival > worstReq.arrival)
 		if lessUrgent {
 			worst = slot
 		}

@@ -184,7 +184,10 @@ func (p *aisimulatePlanner) planDecode(b *batch, fx *engine.Effects) (retracted 
 // burstDemand returns the KV slots that the running requests need if all drafts are accepted.
 func (p *aisimulatePlanner) burstDemand() (tokens int) {
 	for _, req := range p.running {
-		tokens += p.pool.Missing(&req.claim, req.kvLen+min(1+p.sampler.numDrafts, req.outputsLeft()))
+		tokens += p.pool.Missing(
+			&req.claim,
+			req.kvLen+min(1+p.sampler.numDrafts, req.outputsLeft()),
+		)
 	}
 	return tokens
 }
@@ -225,7 +228,9 @@ func (p *aisimulatePlanner) afterPasses(n int) {
 	p.numEmptyPlans = 0
 
 	// fullPagesEnd returns the end of a request's full pages. Its last output token never enters the tree.
-	fullPagesEnd := func(req *request) int { return p.pool.Down(min(req.kvLen, req.promptLen+req.outputLen-1)) }
+	fullPagesEnd := func(req *request) int {
+		return p.pool.Down(min(req.kvLen, req.promptLen+req.outputLen-1))
+	}
 	p.toInsert = p.toInsert[:0]
 	for _, req := range p.running {
 		if req.state == stateRunning && !p.pool.Disabled && fullPagesEnd(req) > req.claim.Shared() {
@@ -234,7 +239,9 @@ func (p *aisimulatePlanner) afterPasses(n int) {
 	}
 
 	// The more tokens a request has beyond its last full page, the earlier it filled that page.
-	slices.SortStableFunc(p.toInsert, func(a, b *request) int { return b.kvLen - fullPagesEnd(b) - (a.kvLen - fullPagesEnd(a)) })
+	slices.SortStableFunc(p.toInsert, func(a, b *request) int {
+		return b.kvLen - fullPagesEnd(b) - (a.kvLen - fullPagesEnd(a))
+	})
 	for _, req := range p.toInsert {
 		p.cache.insert(req, fullPagesEnd(req), p.passes.numScheduled-1)
 	}

@@ -21,7 +21,9 @@ func (p *aisimulatePlanner) sortQueue() {
 		req.hitLen = p.pool.Peek(req.claim.Content, req.seqLen())
 		req.deprioritized = p.inBatch.checkAndAdd(req, p.pool.Up(inBatchThreshold)) // an earlier request has the same start
 	}
-	slices.SortStableFunc(p.waiting, func(a, b *request) int { return cmp.Or(deprioritizedLast(a, b), b.hitLen-a.hitLen) })
+	slices.SortStableFunc(p.waiting, func(a, b *request) int {
+		return cmp.Or(deprioritizedLast(a, b), b.hitLen-a.hitLen)
+	})
 }
 
 // planPrefill admits waiting requests in order until one does not fit. A request needs room for its chunk and, if that
@@ -39,7 +41,9 @@ func (p *aisimulatePlanner) planPrefill(b *batch, fx *engine.Effects) {
 
 	budgetSpent := 0 // of the chunk budget
 	numSeen := 0     // requests at the front of the queue that have been handled
-	for ; numSeen < len(p.waiting) && len(p.running)+len(b.entries) < p.maxRunning && budgetSpent < p.chunkSize; numSeen++ {
+	for ; numSeen < len(p.waiting) &&
+		len(p.running)+len(b.entries) < p.maxRunning &&
+		budgetSpent < p.chunkSize; numSeen++ {
 		req := p.waiting[numSeen]
 		start := p.chunkStart(req)
 		chunkLen := req.seqLen() - start
@@ -69,7 +73,9 @@ func (p *aisimulatePlanner) planPrefill(b *batch, fx *engine.Effects) {
 	}
 
 	// Of the requests that were seen, only the partly prefilled ones stay in the queue.
-	p.waiting = dequeue(p.waiting, numSeen, func(req *request) bool { return req.state == stateRunning && req.kvLen < req.seqLen() })
+	p.waiting = dequeue(p.waiting, numSeen, func(req *request) bool {
+		return req.state == stateRunning && req.kvLen < req.seqLen()
+	})
 }
 
 // chunkStart returns where the next chunk of req begins. The last token is always computed, unless

@@ -29,7 +29,12 @@ type batchEntry struct {
 // addChunk adds the next n tokens of a sequence to the batch.
 func (b *batch) addChunk(req *request, n int) {
 	moreFollow := req.kvLen+n < req.seqLen()
-	b.entries = append(b.entries, batchEntry{request: req, offset: int32(req.kvLen), tokens: int32(n), isPartial: moreFollow})
+	b.entries = append(b.entries, batchEntry{
+		request:   req,
+		offset:    int32(req.kvLen),
+		tokens:    int32(n),
+		isPartial: moreFollow,
+	})
 	b.numPrefills++
 
 	b.cost.AddPrefill(int64(n), int64(req.kvLen))
@@ -129,7 +134,11 @@ func (s *tokenSampler) lookahead() int { return 2 * (s.numDrafts + 1) }
 // number of output tokens.
 func (s *tokenSampler) addDecode(b *batch, req *request, drafts int, fx *engine.Effects) int {
 	length := req.promptLen + req.outputsPlanned
-	b.entries = append(b.entries, batchEntry{request: req, offset: int32(length - 1), tokens: int32(1 + drafts)})
+	b.entries = append(b.entries, batchEntry{
+		request: req,
+		offset:  int32(length - 1),
+		tokens:  int32(1 + drafts),
+	})
 	b.cost.AddDecode(int64(length))
 	b.cost.DecodeNew += int64(drafts)
 	req.lastPass = b.startPass

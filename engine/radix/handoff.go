@@ -53,7 +53,8 @@ func (h *handoffQueues) dropGone() {
 // heldPrefixLen returns the longest prefix of c, at most limit tokens, that some outgoing request still holds.
 func (h *handoffQueues) heldPrefixLen(c *kvcache.Content, limit int) (tokens int) {
 	for _, req := range h.outgoing {
-		tokens = max(tokens, c.Mismatch(&req.claim.Content.Runs, 0, min(limit, req.promptLen)))
+		tokens = max(tokens,
+			c.Mismatch(&req.claim.Content.Runs, 0, min(limit, req.promptLen)))
 	}
 	return tokens
 }
@@ -113,7 +114,8 @@ func (r *Rank) reserveHead(headroom int, fx *engine.Effects) {
 	req := h.reserving[0]
 	r.pool.Lock(&req.claim, r.pool.Match(req.claim.Content, req.promptLen))
 	missing := r.pool.Missing(&req.claim, req.promptLen)
-	fits := missing+headroom <= r.pool.Available() && r.allocateReceived(req, req.promptLen, r.recurrentStates.statesPerRequest)
+	fits := missing+headroom <= r.pool.Available() &&
+		r.allocateReceived(req, req.promptLen, r.recurrentStates.statesPerRequest)
 	h.headMayFit = fits // the next request is worth trying only after a success
 	if !fits {
 		r.pool.Release(&req.claim)

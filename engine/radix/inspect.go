@@ -11,7 +11,12 @@ var (
 func (r *Rank) Shares(dst []engine.Share) []engine.Share {
 	if n := len(r.passes.batches); n > 0 && r.passes.batches[n-1].endPass == r.passes.numScheduled {
 		for _, entry := range r.passes.batches[n-1].entries {
-			dst = append(dst, engine.Share{Row: entry.Row, New: entry.tokens, Before: entry.offset, Yields: entry.numOutputs > 0})
+			dst = append(dst, engine.Share{
+				Row:    entry.Row,
+				New:    entry.tokens,
+				Before: entry.offset,
+				Yields: entry.numOutputs > 0,
+			})
 		}
 	}
 	return dst

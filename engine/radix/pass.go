@@ -185,7 +185,7 @@ func (r *Rank) NextEffect(first bool) (pass int, ok bool) {
 			// outputsPlanned covers all batches in flight, so the last token may belong to a later batch. Returning too
 			// early a pass is safe, and only costs an extra call.
 			ends := entry.outputsPlanned >= entry.outputLen || entry.cancelled
-			if ends || first && entry.outputsDone == 0 {
+			if ends || (first && entry.outputsDone == 0) {
 				return b.endPass - 1, true
 			}
 		}

@@ -43,7 +43,11 @@ func (c *prefixCache) blockHashes(req *request) []uint64 {
 		c.hashes = req.Prompt.Pack(&c.hasher, c.hashes, c.pageSize)
 		content.Words = append([]uint64{}, c.hashes...)
 	default:
-		content.Words = req.Prompt.WordsWith(&c.hasher, make([]uint64, 0, req.Prompt.Len()/c.pageSize), c.pageSize)
+		content.Words = req.Prompt.WordsWith(
+			&c.hasher,
+			make([]uint64, 0, req.Prompt.Len()/c.pageSize),
+			c.pageSize,
+		)
 	}
 	return content.Words
 }
@@ -65,7 +69,13 @@ type pendingStore struct {
 // blockEvent describes the pages among tokens [from, to) that have a hash.
 func (c *prefixCache) blockEvent(kind engine.BlockKind, hashes []uint64, from, to, pass int) engine.BlockEvent {
 	end := min(to/c.pageSize, c.hashCount(hashes))
-	return engine.BlockEvent{Kind: kind, Words: hashes, From: int32(from / c.pageSize), To: int32(end), Pass: pass}
+	return engine.BlockEvent{
+		Kind:  kind,
+		Words: hashes,
+		From:  int32(from / c.pageSize),
+		To:    int32(end),
+		Pass:  pass,
+	}
 }
 
 // insert adds the first tokens of req, computed in pass, to the tree.

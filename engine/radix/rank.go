@@ -148,7 +148,8 @@ func tooLongReason(promptLen, maxLen int) string {
 }
 
 func (r *Rank) pageShortageReason(tokens int) string {
-	return fmt.Sprintf("needs_blocks: %d of %d", r.pool.Up(tokens)/r.pageSize, r.pool.Size()/r.pageSize)
+	return fmt.Sprintf("needs_blocks: %d of %d",
+		r.pool.Up(tokens)/r.pageSize, r.pool.Size()/r.pageSize)
 }
 
 // Submit implements [engine.Rank].
@@ -166,7 +167,9 @@ func (r *Rank) Cancel(row int32, fx *engine.Effects) bool {
 	// The request may have been rejected, with its event still to come.
 	if req == nil {
 		n := len(r.rejections.Events)
-		r.rejections.Events = slices.DeleteFunc(r.rejections.Events, func(e engine.Event) bool { return e.Row == row })
+		r.rejections.Events = slices.DeleteFunc(r.rejections.Events, func(e engine.Event) bool {
+			return e.Row == row
+		})
 		return len(r.rejections.Events) < n
 	}
 	if req.state == stateHeld {
@@ -230,7 +233,8 @@ func (r *Rank) Stuck() (row int32, reason string, ok bool) {
 
 // stuckRequest returns the request to give up after an empty plan, or nil if a pass or a transfer may still free pages.
 func (r *Rank) stuckRequest() *request {
-	transfers := r.requests.countByState[stateLoading] + r.requests.countByState[stateReserved] + r.requests.countByState[stateHeld]
+	transfers := r.requests.countByState[stateLoading] +
+		r.requests.countByState[stateReserved] + r.requests.countByState[stateHeld]
 	if r.passes.inFlight() > 0 || transfers > 0 {
 		return nil
 	}
@@ -245,7 +249,8 @@ func (r *Rank) stuckRequest() *request {
 // Load implements [engine.Rank]: the gauges of the queue and the pool.
 func (r *Rank) Load() engine.Load {
 	return engine.Load{
-		Waiting:       len(r.requests.live) - r.requests.countByState[stateRunning] - r.requests.countByState[stateHeld] + len(r.rejections.Events),
+		Waiting: len(r.requests.live) - r.requests.countByState[stateRunning] -
+			r.requests.countByState[stateHeld] + len(r.rejections.Events),
 		Running:       r.requests.countByState[stateRunning],
 		BlocksUsed:    (r.pool.Size() - r.pool.Available()) / r.pageSize,
 		BlocksCached:  r.pool.Evictable() / r.pageSize,

@@ -71,7 +71,13 @@ func isGone(req *request) bool { return req.state == stateGone }
 
 // newRequest registers a call. Tokens that the trace does not identify are unique to it.
 func (r *Rank) newRequest(call *engine.Request, s requestState) *request {
-	req := &request{Request: *call, promptLen: int(call.InputTokens), priority: int(call.Priority), state: s, lastPass: -1}
+	req := &request{
+		Request:   *call,
+		promptLen: int(call.InputTokens),
+		priority:  int(call.Priority),
+		state:     s,
+		lastPass:  -1,
+	}
 	if call.NoPriority {
 		req.priority = r.missingPriority
 	}
@@ -158,7 +164,11 @@ func (q *request) emit(fx *engine.Effects, e engine.Event) {
 // flushTokens reports the open run of tokens as one event, and leaves an empty run.
 func (q *request) flushTokens(fx *engine.Effects) {
 	if q.runEndPass > q.runStartPass {
-		q.emit(fx, engine.Event{Kind: engine.Tokens, Pass: q.runStartPass, N: int32(q.runEndPass - q.runStartPass)})
+		q.emit(fx, engine.Event{
+			Kind: engine.Tokens,
+			Pass: q.runStartPass,
+			N:    int32(q.runEndPass - q.runStartPass),
+		})
 	}
 	q.runStartPass = q.runEndPass
 }

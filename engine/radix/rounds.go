@@ -199,7 +199,11 @@ func (p *sglangPlanner) decodeAgain(b *batch, grows bool, cost *latency.Pass, fx
 		entry.offset = int32(length - 1)
 		switch {
 		case p.sampler.numDrafts > 0:
-			entry.numOutputs = p.sampler.acceptance.Tokens(&req.Request, int32(req.outputsPlanned), int32(p.sampler.numDrafts))
+			entry.numOutputs = p.sampler.acceptance.Tokens(
+				&req.Request,
+				int32(req.outputsPlanned),
+				int32(p.sampler.numDrafts),
+			)
 			entry.acceptedDrafts = entry.numOutputs - 1
 		case req.unreported.passes == 1 || len(p.passes.batches) == 1: // its first round, or it decodes in every pass
 			b.extendRun(req, fx)
@@ -251,11 +255,20 @@ func (r *Rank) EndRounds(n int, dst []engine.Yield) []engine.Yield {
 	for _, req := range r.running {
 		unreported := req.unreported
 		if r.sampler.numDrafts == 0 { // decodeAgain has dealt with the first round's token, as part of a run
-			unreported = unreportedTokens{firstPass: unreported.firstPass + int(stride), passes: unreported.passes - 1, tokens: unreported.tokens - 1}
+			unreported = unreportedTokens{
+				firstPass: unreported.firstPass + int(stride),
+				passes:    unreported.passes - 1,
+				tokens:    unreported.tokens - 1,
+			}
 		}
 		if yields && unreported.passes > 0 {
 			dst = append(dst, engine.Yield{
-				Row: req.Row, Pass: unreported.firstPass, Passes: unreported.passes, Stride: stride, Tokens: unreported.tokens, Drafts: int32(r.sampler.numDrafts),
+				Row:    req.Row,
+				Pass:   unreported.firstPass,
+				Passes: unreported.passes,
+				Stride: stride,
+				Tokens: unreported.tokens,
+				Drafts: int32(r.sampler.numDrafts),
 			})
 		}
 		req.unreported = unreportedTokens{}

@@ -21,8 +21,18 @@ func init() {
 		Backend: "sglang",
 		Doc:     "radix cache, prefill before decode, retraction",
 		RuleSets: []engine.RuleSet{
-			{Name: "sglang-1.0", Checked: "the scheduler of SGLang 1.0.1, step by step", Unchecked: uncheckedSettings, Pads: true},
-			{Name: "sglang-0.5", Checked: "the scheduler of SGLang 0.5.23, step by step", Unchecked: uncheckedPools, Pads: true},
+			{
+				Name:      "sglang-1.0",
+				Checked:   "the scheduler of SGLang 1.0.1, step by step",
+				Unchecked: uncheckedSettings,
+				Pads:      true,
+			},
+			{
+				Name:      "sglang-0.5",
+				Checked:   "the scheduler of SGLang 0.5.23, step by step",
+				Unchecked: uncheckedPools,
+				Pads:      true,
+			},
 			engine.Reference,
 		},
 		BlockSize:        1,
@@ -32,11 +42,17 @@ func init() {
 	})
 }
 
-var evictionByName = map[string]kvcache.Eviction{"lru": kvcache.LRU, "lfu": kvcache.LFU, "slru": kvcache.SLRU, "priority": kvcache.ByPriority}
+var evictionByName = map[string]kvcache.Eviction{
+	"lru":      kvcache.LRU,
+	"lfu":      kvcache.LFU,
+	"slru":     kvcache.SLRU,
+	"priority": kvcache.ByPriority,
+}
 
 // aisimulateKeys are the settings that AISimulate 0.13 supports.
 var aisimulateKeys = []string{
-	"schedule_policy", "chunked_prefill_size", "max_prefill_tokens", "schedule_conservativeness", "clip_max_new_tokens", "prefill_decode_interval",
+	"schedule_policy", "chunked_prefill_size", "max_prefill_tokens",
+	"schedule_conservativeness", "clip_max_new_tokens", "prefill_decode_interval",
 }
 
 // These limits catch typos.
@@ -59,7 +75,8 @@ func Resolve(s *engine.Settings) error {
 	// Combinations of settings are checked only if each value is valid by itself.
 	if commonErr == nil && sglangProblems.Err() == nil {
 		if name := s.SGLang.SchedulePolicy; policyByName[name].needsCache && !s.EnablePrefixCaching {
-			needs := usererr.Needs(usererr.Words("%s %s", usererr.This, name), "prefix caching").Because("that policy looks at the cache").
+			needs := usererr.Needs(usererr.Words("%s %s", usererr.This, name), "prefix caching").
+				Because("that policy looks at the cache").
 				Remedy("Turn on %s, or use the policy fcfs.", usererr.Key("engine.enable_prefix_caching"))
 			sglangProblems.Add(invalid.Setting("schedule_policy", name, needs))
 		}
@@ -69,7 +86,8 @@ func Resolve(s *engine.Settings) error {
 			checkSGLang(&sglangProblems, s, v)
 			checkSecondPool(&engineProblems, &sglangProblems, s)
 		} else {
-			engineProblems.Check(s.EnableChunkedPrefill, "enable_chunked_prefill", false, "true for SGLang under the aisimulate rules")
+			engineProblems.Check(s.EnableChunkedPrefill, "enable_chunked_prefill", false,
+				"true for SGLang under the aisimulate rules")
 			checkAISimulate(&sglangProblems, s)
 		}
 	}
@@ -80,13 +98,32 @@ func Resolve(s *engine.Settings) error {
 
 // checkValues validates each setting in isolation.
 func checkValues(problems *setting.Problems, sglang *engine.SGLang) {
-	invalid.CheckName(problems, "schedule_policy", "policy", sglang.SchedulePolicy, slices.Sorted(maps.Keys(policyByName))...)
-	invalid.CheckName(problems, "radix_eviction_policy", "policy", sglang.EvictionPolicy, slices.Sorted(maps.Keys(evictionByName))...)
-	problems.Check(sglang.RetractionPolicy == "length" || sglang.RetractionPolicy == "priority", "retraction_policy", sglang.RetractionPolicy, "length or priority")
+	invalid.CheckName(problems, "schedule_policy", "policy",
+		sglang.SchedulePolicy, slices.Sorted(maps.Keys(policyByName))...)
+	invalid.CheckName(
+		problems,
+		"radix_eviction_policy",
+		"policy",
+		sglang.EvictionPolicy,
+		slices.Sorted(maps.Keys(evictionByName))...,
+	)
+	problems.Check(
+		sglang.RetractionPolicy == "length" || sglang.RetractionPolicy == "priority",
+		"retraction_policy",
+		sglang.RetractionPolicy,
+		"length or priority",
+	)
 	invalid.CheckRange(problems, "schedule_conservativeness", sglang.Conservativeness, 0, maxFactor)
 	invalid.CheckRange(problems, "shortest_prefill_aging_factor", sglang.AgingFactor, 0, maxFactor)
-	invalid.CheckFraction(problems, sglang.WindowRatio > 0 && sglang.WindowRatio <= 1, "swa_full_tokens_ratio", sglang.WindowRatio, "above 0 and at most 1")
-	problems.Check(sglang.StateRatio > 0 && sglang.StateRatio <= maxFactor, "mamba_full_memory_ratio", sglang.StateRatio,
+	invalid.CheckFraction(
+		problems,
+		sglang.WindowRatio > 0 && sglang.WindowRatio <= 1,
+		"swa_full_tokens_ratio",
+		sglang.WindowRatio,
+		"above 0 and at most 1",
+	)
+	problems.Check(sglang.StateRatio > 0 && sglang.StateRatio <= maxFactor,
+		"mamba_full_memory_ratio", sglang.StateRatio,
 		"above 0 and at most "+human.Count(maxFactor))
 
 	for _, c := range []struct {
@@ -108,7 +145,8 @@ func checkValues(problems *setting.Problems, sglang *engine.SGLang) {
 		{"max_mamba_cache_size", sglang.MaxStates, 1, math.MaxInt32},
 		{"mamba_track_interval", &sglang.TrackInterval, 1, math.MaxInt32},
 	} {
-		invalid.CheckRange(problems, c.key, optional.Or(c.value, c.minValue), c.minValue, c.maxValue)
+		invalid.CheckRange(problems, c.key,
+			optional.Or(c.value, c.minValue), c.minValue, c.maxValue)
 	}
 }
 
@@ -116,8 +154,9 @@ func checkChunk(problems *setting.Problems, s *engine.Settings) {
 	const key = "chunked_prefill_size"
 	switch n := s.SGLang.ChunkedPrefillSize; {
 	case n == -1:
-	case n <= 0 || n%s.BlockSize != 0 && s.EnableChunkedPrefill:
-		valid := usererr.Words("-1 (off) or a positive multiple of %d, the value of %s", s.BlockSize, usererr.Key("engine.block_size"))
+	case n <= 0 || (n%s.BlockSize != 0 && s.EnableChunkedPrefill):
+		valid := usererr.Words("-1 (off) or a positive multiple of %d, the value of %s",
+			s.BlockSize, usererr.Key("engine.block_size"))
 		problems.Add(invalid.Setting(key, n, usererr.Invalid(usererr.This, n, valid)))
 	case s.EnableChunkedPrefill && n/s.DPSize < s.BlockSize:
 		valid := usererr.Words("at least %d, a block for each of the %d ranks of %s",
@@ -136,7 +175,10 @@ func checkSGLang(problems *setting.Problems, s *engine.Settings, v versionRules)
 
 	priorities := usererr.Sibling("enable_priority_scheduling")
 	if sglang.Priorities && !slices.Contains(v.priorityPolicies, sglang.SchedulePolicy) {
-		conflict := usererr.Conflict(usererr.Words("%s %s", usererr.This, sglang.SchedulePolicy), usererr.Words("%s in %s", priorities, s.Rules)).
+		conflict := usererr.Conflict(
+			usererr.Words("%s %s", usererr.This, sglang.SchedulePolicy),
+			usererr.Words("%s in %s", priorities, s.Rules),
+		).
 			Remedy("Use the policy %s, or turn off priority scheduling.", usererr.Or(v.priorityPolicies))
 		problems.Add(invalid.Setting("schedule_policy", sglang.SchedulePolicy, conflict))
 	}
@@ -147,7 +189,8 @@ func checkSGLang(problems *setting.Problems, s *engine.Settings, v versionRules)
 	}
 
 	if sglang.AgingFactor != 0 && !policyByName[sglang.SchedulePolicy].favorsShortPrefills {
-		unused := usererr.New("%s applies only to the policy shortest-prefill-first, but the policy is %s", usererr.This, sglang.SchedulePolicy).
+		unused := usererr.New("%s applies only to the policy shortest-prefill-first, but the policy is %s",
+			usererr.This, sglang.SchedulePolicy).
 			Remedy("Add %s, or remove the setting.", usererr.Sibling("schedule_policy").To("shortest-prefill-first"))
 		problems.Add(invalid.Setting("shortest_prefill_aging_factor", sglang.AgingFactor, unused))
 	}
@@ -168,7 +211,8 @@ func checkSGLang(problems *setting.Problems, s *engine.Settings, v versionRules)
 func checkAISimulate(problems *setting.Problems, s *engine.Settings) {
 	sglang := &s.SGLang
 	checkUnsupported(problems, s, func(key string) bool { return !slices.Contains(aisimulateKeys, key) })
-	problems.Check(slices.Contains([]string{"fcfs", "fifo", "lpm"}, sglang.SchedulePolicy), "schedule_policy", sglang.SchedulePolicy,
+	problems.Check(slices.Contains([]string{"fcfs", "fifo", "lpm"}, sglang.SchedulePolicy),
+		"schedule_policy", sglang.SchedulePolicy,
 		"fifo or lpm under the aisimulate rules")
 	problems.Check(sglang.ChunkedPrefillSize != -1, "chunked_prefill_size", -1, "above 0 under the aisimulate rules")
 }
@@ -178,7 +222,8 @@ func checkUnsupported(problems *setting.Problems, s *engine.Settings, isUnknown 
 	configured := reflect.ValueOf(s.SGLang)
 	defaults := reflect.ValueOf(engine.Defaults().SGLang)
 	for i := range configured.NumField() {
-		if key := configured.Type().Field(i).Tag.Get("yaml"); isUnknown(key) && !configured.Field(i).Equal(defaults.Field(i)) {
+		if key := configured.Type().Field(i).Tag.Get("yaml"); isUnknown(key) &&
+			!configured.Field(i).Equal(defaults.Field(i)) {
 			unsupported := usererr.New("%s does not exist under the %s rules", usererr.This, s.Rules).
 				Remedy("Remove the setting, or change %s.", usererr.Key("engine.rules"))
 			problems.Add(invalid.Setting(key, reflect.Indirect(configured.Field(i)).Interface(), unsupported))

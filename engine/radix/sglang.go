@@ -44,7 +44,11 @@ func newSGLangPlanner(r *Rank, s *engine.Settings, v versionRules) *sglangPlanne
 		Disabled: !s.EnablePrefixCaching, Eviction: evictionByName[sglang.EvictionPolicy],
 	})
 	r.newTokenRatio = newRatio(s, 1)
-	r.maxRunning = max(1, min(r.maxRunning, r.pool.Size()/2, optional.Or(sglang.MaxRunningCap, unlimited)/s.DPSize))
+	r.maxRunning = max(1, min(
+		r.maxRunning,
+		r.pool.Size()/2,
+		optional.Or(sglang.MaxRunningCap, unlimited)/s.DPSize,
+	))
 	addSecondPool(r, s)
 
 	if !sglang.DisableOverlap {
@@ -64,9 +68,14 @@ func newSGLangPlanner(r *Rank, s *engine.Settings, v versionRules) *sglangPlanne
 
 	r.missingPriority = missingPriority(&sglang)
 	p := &sglangPlanner{
-		Rank: r, versionRules: v, settings: sglang,
-		mixedChunk: sglang.MixedChunk && chunksPrefill(s), priorityPreemption: sglang.Priorities && !sglang.DisablePreemption,
-		minFreeSlots: minFree, lastPrefillPass: -1, microBatches: microBatches{numStages: s.Stages},
+		Rank:               r,
+		versionRules:       v,
+		settings:           sglang,
+		mixedChunk:         sglang.MixedChunk && chunksPrefill(s),
+		priorityPreemption: sglang.Priorities && !sglang.DisablePreemption,
+		minFreeSlots:       minFree,
+		lastPrefillPass:    -1,
+		microBatches:       microBatches{numStages: s.Stages},
 	}
 	p.sorter = queueSorter{
 		policy: policyByName[sglang.SchedulePolicy], settings: &p.settings, version: &p.versionRules,
@@ -110,7 +119,8 @@ func (p *sglangPlanner) plan(b *batch, fx *engine.Effects) (retry bool) {
 // Most ranks of a large group are empty in most steps.
 func (p *sglangPlanner) isEmpty() bool {
 	inHandoff := p.requests.countByState[stateReserved] + p.requests.countByState[stateHeld]
-	numListed := len(p.requests.live) - inHandoff + len(p.running) + len(p.lastBatch) + len(p.rejections.Events)
+	numListed := len(p.requests.live) - inHandoff + len(p.running) +
+		len(p.lastBatch) + len(p.rejections.Events)
 	return numListed == 0 && !p.awaitsResult && !p.awaitsPrefill()
 }
 
@@ -245,7 +255,7 @@ func (p *sglangPlanner) afterPrefill(req *request, tokens, pass int) {
 
 func (p *sglangPlanner) stretchLimit(limit int) int {
 	prefillUnderWay := len(p.lastBatch) > 0 || p.awaitsPrefill()
-	mayAdmit := !p.admissionClosed() || p.priorityPreemption && p.batchIsFull // priority preemption is tried in every pass
+	mayAdmit := !p.admissionClosed() || (p.priorityPreemption && p.batchIsFull) // priority preemption is tried in every pass
 	switch {
 	case p.microBatches.numStages > 1 || prefillUnderWay || mayAdmit:
 		return 0

@@ -101,7 +101,9 @@ func (p *sglangPlanner) retractUntilFit(fx *engine.Effects) {
 		return cmp.Or(b.outputsDone-a.outputsDone, a.promptLen-b.promptLen)
 	})
 	if p.settings.RetractionPolicy == "priority" {
-		slices.SortStableFunc(p.running, func(a, b *request) int { return p.sorter.priority(a) - p.sorter.priority(b) })
+		slices.SortStableFunc(p.running, func(a, b *request) int {
+			return p.sorter.priority(a) - p.sorter.priority(b)
+		})
 	}
 
 	for fits := false; !fits; fits = p.decodesFit() {

@@ -69,7 +69,8 @@ func checkSecondPool(engineProblems, sglangProblems *setting.Problems, s *engine
 	switch window, states := secondPool(s); {
 	case window > 0:
 		if neededTokens := window + s.BlockSize; windowPoolTokens(s) <= neededTokens {
-			tooSmall := usererr.New("%s is %v, which leaves %d tokens for the sliding-window pool, but one request needs more than %d",
+			tooSmall := usererr.New(
+				"%s is %v, which leaves %d tokens for the sliding-window pool, but one request needs more than %d",
 				usererr.This, s.SGLang.WindowRatio, windowPoolTokens(s), neededTokens).
 				Remedy("Raise it, or raise %s.", usererr.Key("engine.num_gpu_blocks"))
 			sglangProblems.Add(invalid.Setting("swa_full_tokens_ratio", s.SGLang.WindowRatio, tooSmall))
@@ -79,12 +80,14 @@ func checkSecondPool(engineProblems, sglangProblems *setting.Problems, s *engine
 			minStates := statesPerRequest(s) * s.DPSize
 			valid := fmt.Sprintf("at least %d, the Mamba states of one request per DP rank", minStates)
 			tooSmall := usererr.Invalid(usererr.This, states*s.DPSize, valid).
-				Remedy("Add %s, or leave it unset and raise %s.", usererr.This.To(minStates), usererr.Sibling("mamba_full_memory_ratio"))
+				Remedy("Add %s, or leave it unset and raise %s.",
+					usererr.This.To(minStates), usererr.Sibling("mamba_full_memory_ratio"))
 			sglangProblems.Add(invalid.Setting("max_mamba_cache_size", states*s.DPSize, tooSmall))
 		}
 
 		chunk := s.Layout.StateChunk
-		fitsGrid := !newStateRules(s).hasBuffer() || max(chunk, s.BlockSize)%min(chunk, s.BlockSize) == 0
+		fitsGrid := !newStateRules(s).hasBuffer() ||
+			max(chunk, s.BlockSize)%min(chunk, s.BlockSize) == 0
 		engineProblems.Check(fitsGrid, "block_size", s.BlockSize,
 			fmt.Sprintf("a divisor or a multiple of %d, the grid on which SGLang saves Mamba states", chunk))
 	}

@@ -41,7 +41,9 @@ func (s *queueSorter) lpmWindow(queue []*request) (n int) {
 func (s *queueSorter) tokensAtRisk(list []*request) (tokens int) {
 	for i, req := range list {
 		behind := list[i+1:]
-		nextUse := slices.IndexFunc(behind, func(other *request) bool { return commonPrefixLen(req, other) >= longPrefix })
+		nextUse := slices.IndexFunc(behind, func(other *request) bool {
+			return commonPrefixLen(req, other) >= longPrefix
+		})
 		if nextUse < 0 {
 			continue
 		}
@@ -62,7 +64,8 @@ func (s *queueSorter) tokensAtRisk(list []*request) (tokens int) {
 
 // commonPrefixLen returns the length of the common prefix of two requests.
 func commonPrefixLen(a, b *request) int {
-	return a.claim.Content.Mismatch(&b.claim.Content.Runs, 0, min(a.seqLen(), b.seqLen()))
+	return a.claim.Content.Mismatch(
+		&b.claim.Content.Runs, 0, min(a.seqLen(), b.seqLen()))
 }
 
 func longestCommonPrefix(req *request, others []*request) (tokens int) {

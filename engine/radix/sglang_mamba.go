@@ -85,7 +85,8 @@ func (a *prefillAdder) statesFit(req *request) bool {
 	for _, entry := range a.batch.entries {
 		need += a.recurrentStates.statesPerRequest - a.pool.Side().Owned(&entry.claim)
 	}
-	return need <= a.pool.Side().Available() && a.pool.HoldStates(&req.claim, min(req.hitLen, 1))
+	return need <= a.pool.Side().Available() &&
+		a.pool.HoldStates(&req.claim, min(req.hitLen, 1))
 }
 
 // branchCut returns the length of a chunk from position from to the branching point, or 0 if no cut is needed

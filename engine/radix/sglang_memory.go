@@ -58,7 +58,8 @@ func (a *prefillAdder) fitsProjected(req *request) bool {
 
 // activeRequests returns the requests of the decode batch and the prefill batch.
 func (a *prefillAdder) activeRequests() []*request {
-	requests := append(make([]*request, 0, len(a.running)+len(a.batch.entries)+1), a.running...)
+	requests := append(make([]*request, 0, len(a.running)+len(a.batch.entries)+1),
+		a.running...)
 	for _, entry := range a.batch.entries {
 		requests = append(requests, entry.request)
 	}
@@ -144,7 +145,9 @@ func (a *prefillAdder) addCompletion(req *request) {
 			a.completions = append(a.completions, a.expectedCompletion(other))
 		}
 		a.completions = slices.DeleteFunc(a.completions, func(e completion) bool { return e.steps <= 0 })
-		slices.SortStableFunc(a.completions, func(x, y completion) int { return cmp.Compare(x.steps, y.steps) })
+		slices.SortStableFunc(a.completions, func(x, y completion) int {
+			return cmp.Compare(x.steps, y.steps)
+		})
 	} else if e.steps > 0 {
 		index := 0
 		for index < len(a.completions)-1 && a.completions[index].steps < e.steps {

@@ -92,7 +92,9 @@ func (s *queueSorter) sortFirstCome(queue []*request) int {
 }
 
 func (s *queueSorter) sortLongestOutput(queue []*request) int {
-	s.sortOnce(queue, func(a, b *request) int { return cmp.Or(s.priority(a)-s.priority(b), b.maxNewTokens-a.maxNewTokens) })
+	s.sortOnce(queue, func(a, b *request) int {
+		return cmp.Or(s.priority(a)-s.priority(b), b.maxNewTokens-a.maxNewTokens)
+	})
 	return s.refreshPrefixes(queue)
 }
 
@@ -204,7 +206,9 @@ func (s *queueSorter) sortResponseRatio(queue []*request) int {
 		return float64(s.tokenClock-req.enqueueClock) / float64(uncached)
 	}
 
-	slices.SortStableFunc(queue, func(a, b *request) int { return cmp.Or(cmp.Compare(ratio(b), ratio(a)), cmp.Compare(a.ID, b.ID)) })
+	slices.SortStableFunc(queue, func(a, b *request) int {
+		return cmp.Or(cmp.Compare(ratio(b), ratio(a)), cmp.Compare(a.ID, b.ID))
+	})
 	return len(queue)
 }
 
@@ -219,8 +223,12 @@ func (s *queueSorter) sortShortestPrefill(queue []*request) int {
 
 	s.deprioritizeDuplicates(queue)
 	slices.SortFunc(queue, func(a, b *request) int {
-		byWork := cmp.Compare(s.agedWork(a, a.uncachedLen()), s.agedWork(b, b.uncachedLen()))
-		return cmp.Or(s.priority(a)-s.priority(b), deprioritizedLast(a, b), byWork, a.enqueueSeq-b.enqueueSeq)
+		byWork := cmp.Compare(
+			s.agedWork(a, a.uncachedLen()),
+			s.agedWork(b, b.uncachedLen()),
+		)
+		return cmp.Or(s.priority(a)-s.priority(b), deprioritizedLast(a, b),
+			byWork, a.enqueueSeq-b.enqueueSeq)
 	})
 	return len(queue)
 }

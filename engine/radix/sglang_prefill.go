@@ -140,7 +140,8 @@ func (a *prefillAdder) addChunked() bool {
 	a.chunkedReq = nil
 	cut := a.recurrentStates.branchCut(req, req.kvLen, limit) // above 0: end there, to save a Mamba state for others
 	overtaken := forShorter > 0 && a.reservesRest             // SGLang 1.0 then reserves the rest of the prompt
-	a.addChunk(req, cmp.Or(cut, min(limit, req.seqLen()-req.kvLen)), cut > 0 || overtaken)
+	a.addChunk(req, cmp.Or(cut, min(limit, req.seqLen()-req.kvLen)),
+		cut > 0 || overtaken)
 	return true
 }
 
@@ -155,7 +156,7 @@ func (a *prefillAdder) budgetForShorter() (tokens int) {
 	chunkedWork := a.sorter.agedWork(chunked, chunked.seqLen()-chunked.kvLen)
 	for _, req := range a.waiting {
 		order := cmp.Compare(a.sorter.priority(req), a.sorter.priority(chunked))
-		goesFirst := order < 0 || order == 0 && a.sorter.agedWork(req, req.uncachedLen()) < chunkedWork
+		goesFirst := order < 0 || (order == 0 && a.sorter.agedWork(req, req.uncachedLen()) < chunkedWork)
 		n := a.pool.Up(req.uncachedLen())
 		if !goesFirst || tokens+n > a.chunkLeft-a.pageSize {
 			break
@@ -245,7 +246,9 @@ func (a *prefillAdder) firstChunkLen(req *request, limit int) (n int, cut bool) 
 	uncached := req.seqLen() - req.hitLen
 	toBranch := a.recurrentStates.branchCut(req, req.hitLen, limit)
 	// Without chunking, max_prefill_tokens closes the batch, but never excludes its first request.
-	exceedsMaxPrefill := a.chunkSize == unlimited && len(a.batch.entries) > 0 && a.pool.Up(uncached) >= a.inputLeft
+	exceedsMaxPrefill := a.chunkSize == unlimited &&
+		len(a.batch.entries) > 0 &&
+		a.pool.Up(uncached) >= a.inputLeft
 	switch {
 	case a.ignoresEOSUncached(req): // SGLang 0.5 does not round such a chunk to pages
 		return min(uncached, limit), false
@@ -311,8 +314,9 @@ func (p *sglangPlanner) allocatePrefill(b *batch, fx *engine.Effects) {
 	for i := range b.entries {
 		entry := &b.entries[i]
 		if !p.pool.Allocate(&entry.claim, entry.kvLen) {
-			p.crashReason = fmt.Sprintf("SGLang runs out of memory, because a prefill chunk of %d tokens finds room for %d. "+
-				"Raise engine.num_gpu_blocks, lower engine.sglang.chunked_prefill_size, or set engine.rules to sglang-1.0.",
+			p.crashReason = fmt.Sprintf(
+				"SGLang runs out of memory, because a prefill chunk of %d tokens finds room for %d. "+
+					"Raise engine.num_gpu_blocks, lower engine.sglang.chunked_prefill_size, or set engine.rules to sglang-1.0.",
 				entry.tokens, p.pool.Free())
 			return
 		}

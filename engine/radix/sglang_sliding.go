@@ -124,7 +124,8 @@ func (w *slidingWindows) retireThrough(req *request, first, last int) {
 
 // shortageReason returns the reason for rejecting a request that needs so many window tokens.
 func (w *slidingWindows) shortageReason(tokens int) string {
-	return fmt.Sprintf("needs_blocks: %d of %d for sliding windows", w.pool.Up(tokens)/w.pageSize, w.pool.Side().Size()/w.pageSize)
+	return fmt.Sprintf("needs_blocks: %d of %d for sliding windows",
+		w.pool.Up(tokens)/w.pageSize, w.pool.Side().Size()/w.pageSize)
 }
 
 // windowTokensLeft returns the window tokens that the batch has not reserved.
@@ -145,5 +146,6 @@ func (a *prefillAdder) windowLimit(req *request) int {
 	case need < a.pool.Side().Size() || a.chunkSize == unlimited:
 		return 0
 	}
-	return min(a.chunkLeft, a.pool.Down(max(0, a.windowTokensLeft()-a.slidingWindows.tokensNeeded(0, output, 0))))
+	return min(a.chunkLeft, a.pool.Down(max(
+		0, a.windowTokensLeft()-a.slidingWindows.tokensNeeded(0, output, 0))))
 }

@@ -144,5 +144,8 @@ func (p *sglangPlanner) passesWithoutEviction(done, limit int) int {
 	freePerRequest := free / len(p.running)
 	maxPasses := min(limit, freePerRequest)
 	minPasses := max(0, min(maxPasses, freePerRequest-2*(p.pageSize-1)))
-	return minPasses + sort.Search(maxPasses-minPasses, func(i int) bool { return p.decodeDemand(done+minPasses+i+1) > free })
+	return minPasses +
+		sort.Search(maxPasses-minPasses, func(i int) bool {
+			return p.decodeDemand(done+minPasses+i+1) > free
+		})
 }

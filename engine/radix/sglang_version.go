@@ -33,6 +33,8 @@ var versionByName = map[string]versionRules{
 	"sglang-0.5": {
 		inputMargin: promptMargin + 1, outputMargin: 2, decodesAgeQueue: true,
 		priorityPolicies: []string{"fcfs", "lof"},
-		unknownKeys:      []string{"disable_overlap_after_prefill", "shortest_prefill_aging_factor", "max_running_requests_cap"},
+		unknownKeys: []string{
+			"disable_overlap_after_prefill", "shortest_prefill_aging_factor", "max_running_requests_cap",
+		},
 	},
 }

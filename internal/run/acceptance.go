@@ -23,9 +23,12 @@ func assumedAcceptanceFindings(p *Plan, findings *metrics.Findings) {
 
 		spec := pool.Engine.Speculative
 		if pool.MayLackDrafts() {
-			findings.Add(code, "%s is not known to have MTP layers, so a server may not load a draft model, and the acceptance rate is a guess: check your checkpoint, and %s", pool.ModelName(), remedy)
+			findings.Add(code, "%s is not known to have MTP layers, so a server may not load a draft model, and the acceptance rate is a guess: check your checkpoint, and %s",
+				pool.ModelName(), remedy)
 		} else if measured {
-			findings.AddAtMost(metrics.Note, code, "The acceptance rate of draft tokens is assumed to be %.0f %%, as was measured for DeepSeek-R1's MTP: %s", 100*rates[0], remedy)
+			findings.AddAtMost(metrics.Note, code,
+				"The acceptance rate of draft tokens is assumed to be %.0f %%, as was measured for DeepSeek-R1's MTP: %s",
+				100*rates[0], remedy)
 		} else {
 			findings.Add(code, "The acceptance rate of %.0f %% for draft tokens is a guess, because Reprise has no measurements of %s with %s: %s",
 				100*rates[0], spec.Method, human.Plural(spec.NumTokens, "draft token"), remedy)

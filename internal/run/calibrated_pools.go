@@ -53,7 +53,7 @@ func (c *calibratedPool) measuredByUser() bool { return c.hasCorrection && !c.is
 
 // rangeOf returns the error range of a metric.
 func (c *calibratedPool) rangeOf(metric string) calibration.Range {
-	correctionHolds := c.measuredByUser() || c.hasCorrection && c.Unmeasured() == ""
+	correctionHolds := c.measuredByUser() || (c.hasCorrection && c.Unmeasured() == "")
 	if metric == calibration.TPOT && correctionHolds {
 		return calibration.CorrectedRange(c.isCarriedOver)
 	}
@@ -83,22 +83,26 @@ func isDisaggregated(pools []calibratedPool) bool {
 func unmeasuredFindings(pools []calibratedPool) (findings metrics.Findings) {
 	var modelWarning string
 	if slices.ContainsFunc(pools, func(c calibratedPool) bool { return c.IsThinlyMeasured() && !c.hasCorrection }) {
-		modelWarning = "Few measurements cover " + calibration.ThinlyMeasuredModels + ", and their speed depends strongly on the engine's version"
+		modelWarning = "Few measurements cover " + calibration.ThinlyMeasuredModels +
+			", and their speed depends strongly on the engine's version"
 	}
 	remedy := advice.On("", "benchmark your server, and give the result to reprise fit")
 
 	switch gaps := measurementGaps(pools); {
 	case gaps != nil:
-		gapWarning := "This run has " + strings.Join(gaps, ", and ") + ". No measurement of that kind has checked the predictions, so its times are less certain"
+		gapWarning := "This run has " + strings.Join(gaps, ", and ") +
+			". No measurement of that kind has checked the predictions, so its times are less certain"
 		warning := human.Join(". ", gapWarning, modelWarning)
 		if i := slices.IndexFunc(pools, func(c calibratedPool) bool { return c.linkAssumption != "" }); i >= 0 {
-			findings.Add("unmeasured", "%s. %s %s", warning, pools[i].linkAssumption, advice.On("", "%s Or %s.", pools[i].linkRemedy, remedy))
+			findings.Add("unmeasured", "%s. %s %s",
+				warning, pools[i].linkAssumption, advice.On("", "%s Or %s.", pools[i].linkRemedy, remedy))
 		} else {
 			findings.Add("unmeasured", "%s: %s.", warning, remedy)
 		}
 	case isDisaggregated(pools):
 		warning := human.Join(". ", modelWarning, "Few real deployments with P/D disaggregation have been measured")
-		findings.Add("unmeasured", "%s: replay the trace on one prefill and one decode instance before you rely on it.", warning)
+		findings.Add("unmeasured", "%s: replay the trace on one prefill and one decode instance before you rely on it.",
+			warning)
 	case modelWarning != "":
 		findings.Add("unmeasured", "%s: %s.", modelWarning, remedy)
 	}
@@ -125,7 +129,8 @@ func calibratedPools(plan *Plan, p90Prompt int64) (pools []calibratedPool) {
 		if c := p.Correction(); c != nil && c.Applies && !c.Assumed && c.MeasuresDecodes() {
 			calibrated.hasCorrection = true
 			calibrated.isCarriedOver = c.Carried || p.Role != metrics.Aggregated
-			calibrated.measuredWithImages = c.Card.Requests != nil && slices.ContainsFunc(c.Card.Requests.Points, func(p fit.PointCard) bool { return p.Images })
+			calibrated.measuredWithImages = c.Card.Requests != nil &&
+				slices.ContainsFunc(c.Card.Requests.Points, func(p fit.PointCard) bool { return p.Images })
 		}
 		pools = append(pools, calibrated)
 	}

@@ -98,8 +98,13 @@ func (c *callStats) coldBucketFindings(s *routing.GlobalSettings, findings *metr
 
 	for i, b := range c.buckets {
 		if b.numInRange >= minRequests && 10*b.numRoutedHere < b.numInRange {
-			findings.Add("cold_bucket", "Bucket %s got %d of the %d requests in its range, because bucket_score prefers the other buckets, which have cached their prefixes: %s.",
-				c.ranges[i].Name, b.numRoutedHere, b.numInRange, advice.On("cluster.global_router.cache_weight", "lower cluster.global_router.cache_weight, or raise length_penalty_weight"))
+			findings.Add("cold_bucket",
+				"Bucket %s got %d of the %d requests in its range, because bucket_score prefers the other buckets, which have cached their prefixes: %s.",
+				c.ranges[i].Name,
+				b.numRoutedHere,
+				b.numInRange,
+				advice.On("cluster.global_router.cache_weight",
+					"lower cluster.global_router.cache_weight, or raise length_penalty_weight"))
 		}
 	}
 }

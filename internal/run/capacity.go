@@ -51,7 +51,7 @@ func (s *Simulation) hasLastingRate() bool {
 	case s.options.CapacityCheck == Never, !isIndependent, !(s.ArrivalSpanMs() > 0):
 		return false
 	case s.options.CapacityCheck == IfBusy:
-		return p.Arrival.Rate != nil || p.Arrival.Mode == workload.ModeTrace && s.options.Variation.Copies > 1
+		return p.Arrival.Rate != nil || (p.Arrival.Mode == workload.ModeTrace && s.options.Variation.Copies > 1)
 	}
 	return p.Arrival.Rate != nil && !work.EndedByLimit(s.driver)
 }
@@ -78,7 +78,8 @@ func (s *Simulation) checkCapacity(ctx context.Context, r *Result) error {
 		return err
 	}
 
-	reason := fmt.Sprintf("the load is %.1f %% of the fleet's maximum throughput, and at most %.0f %% is sustainable", 100/capacity, 100*maxUtilization)
+	reason := fmt.Sprintf("the load is %.1f %% of the fleet's maximum throughput, and at most %.0f %% is sustainable",
+		100/capacity, 100*maxUtilization)
 	summary.SetSaturated(reason, max(0, 1-capacity))
 	r.FullPool = fullPool(calls)
 	return nil
@@ -114,7 +115,8 @@ func (s *Simulation) measureCapacity(ctx context.Context, summary *metrics.Summa
 
 	// A trace is repeated until it has enough calls, and the first third of the copies warms the fleet up.
 	if p.Assumed == nil {
-		variation.Copies = max(3, int(math.Ceil(wantedCalls*float64(max(1, variation.Copies))/float64(s.Calls()))))
+		variation.Copies = max(3,
+			int(math.Ceil(wantedCalls*float64(max(1, variation.Copies))/float64(s.Calls()))))
 		calls, err := s.requestSpans(ctx, &p, variation)
 		if err != nil {
 			return 0, nil, err
@@ -155,10 +157,23 @@ type requestSpan struct {
 
 // requestSpans runs a plan, and returns its calls in the order of their arrival.
 func (s *Simulation) requestSpans(ctx context.Context, p *Plan, v Variation) (calls []requestSpan, err error) {
-	_, err = Rows(ctx, p, s.original.trace, Options{Workers: s.options.Workers, Variation: v, Draws: s.options.Draws, Row: func(r *metrics.Row) {
-		prefillMs, decodeMs := poolWaitsMs(r)
-		calls = append(calls, requestSpan{r.ArrivalMs, r.EndMs, r.Bucket, r.InputTokens, r.OutputTokens, float32(prefillMs), float32(decodeMs)})
-	}})
+	_, err = Rows(ctx, p, s.original.trace, Options{
+		Workers:   s.options.Workers,
+		Variation: v,
+		Draws:     s.options.Draws,
+		Row: func(r *metrics.Row) {
+			prefillMs, decodeMs := poolWaitsMs(r)
+			calls = append(calls, requestSpan{
+				r.ArrivalMs,
+				r.EndMs,
+				r.Bucket,
+				r.InputTokens,
+				r.OutputTokens,
+				float32(prefillMs),
+				float32(decodeMs),
+			})
+		},
+	})
 	return calls, cmp.Or(ctx.Err(), err)
 }
 

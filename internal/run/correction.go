@@ -17,7 +17,9 @@ import (
 )
 
 // fitWarningCodes are the findings of a fit that bear on every run with its correction.
-var fitWarningCodes = []string{"description_in_doubt", "times_in_doubt", "reuse_differs", "ttft_unexplained", "thin_evidence", "rows_left_out"}
+var fitWarningCodes = []string{
+	"description_in_doubt", "times_in_doubt", "reuse_differs", "ttft_unexplained", "thin_evidence", "rows_left_out",
+}
 
 // CorrectionFindings says where a pool's correction does not apply or is only assumed, and repeats the
 // warnings of its fit.
@@ -28,13 +30,16 @@ func (p *Pool) CorrectionFindings() (findings metrics.Findings) {
 	}
 
 	if !c.Applies {
-		findings.Add("fit_not_applied", "%s corrects only %s, so the times of %s on %s under %s are not corrected: measure that too, or allow for the wider error.",
-			c.File, c.For, p.ModelName(), p.GPUName(), cmp.Or(p.Latency.Engine, p.Engine.Backend))
+		findings.Add("fit_not_applied",
+			"%s corrects only %s, so the times of %s on %s under %s are not corrected: measure that too, or allow for the wider error.",
+			c.File, c.For, p.ModelName(), p.GPUName(),
+			cmp.Or(p.Latency.Engine, p.Engine.Backend))
 		return findings
 	}
 
 	if c.Assumed {
-		findings.Add("fit_assumed", "%s measured %s. Other GPUs and engines are assumed to be as much %s than predicted, and keep their wider error range: measure the one that you choose.",
+		findings.Add("fit_assumed",
+			"%s measured %s. Other GPUs and engines are assumed to be as much %s than predicted, and keep their wider error range: measure the one that you choose.",
 			c.File, c.For, fasterOrSlower(c))
 	}
 	return append(findings, fitWarnings(c)...)
@@ -55,7 +60,11 @@ func fitWarnings(c *predict.Correction) (findings metrics.Findings) {
 		}
 
 		if texts != nil {
-			findings.Join(metrics.Finding{Code: code, Text: opening + " " + strings.Join(texts, " "), Advice: firstAdvice})
+			findings.Join(metrics.Finding{
+				Code:   code,
+				Text:   opening + " " + strings.Join(texts, " "),
+				Advice: firstAdvice,
+			})
 			opening = "Also for " + c.File + ":"
 		}
 	}
@@ -67,7 +76,8 @@ func (p *Pool) Hardware() string {
 	if p.GPU == nil || p.Sharded == nil {
 		return ""
 	}
-	return fmt.Sprintf("%s on %s %s with %s weights", p.Sharded.Model.Name, p.GPU.Name, p.Sharded.Layout, p.Sharded.Weights)
+	return fmt.Sprintf("%s on %s %s with %s weights",
+		p.Sharded.Model.Name, p.GPU.Name, p.Sharded.Layout, p.Sharded.Weights)
 }
 
 // fixedTimesFindings says if a model that was fitted to forward passes lends its times to hardware that it may not
@@ -80,8 +90,12 @@ func (p *Pool) fixedTimesFindings() (findings metrics.Findings) {
 	text, _ := textfile.ReadFile(p.Latency.Path) // building the model reports a bad file
 	card, err := fit.ReadCard(p.Latency.Path, text)
 	if err == nil && card.Settings == nil && card.Hardware != p.Hardware() {
-		findings.Add("fit_assumed", "%s holds the times of %s, and %s gets the same times: fit the forward passes of that setup, %s.",
-			filepath.Base(p.Latency.Path), cmp.Or(card.Hardware, "a server that it does not name"), p.Hardware(), advice.On("", "with its --gpu and --model"))
+		findings.Add("fit_assumed",
+			"%s holds the times of %s, and %s gets the same times: fit the forward passes of that setup, %s.",
+			filepath.Base(p.Latency.Path),
+			cmp.Or(card.Hardware, "a server that it does not name"),
+			p.Hardware(),
+			advice.On("", "with its --gpu and --model"))
 	}
 	return findings
 }
@@ -136,7 +150,9 @@ func (p *Pool) AssumesText() bool {
 func (p *Pool) DescribeRouting() string {
 	switch {
 	case p.AssumesText():
-		return fmt.Sprintf("expert routing of text (%s against the measured random tokens, which latency.routing=random keeps)", TextEffect(p.Correction().Card))
+		return fmt.Sprintf(
+			"expert routing of text (%s against the measured random tokens, which latency.routing=random keeps)",
+			TextEffect(p.Correction().Card))
 	case p.Corrected() && p.Latency.Routing == "random" && p.Sharded.Model.MoE():
 		return "expert routing of random tokens"
 	}

@@ -17,13 +17,29 @@ func (p *Plan) Deployments() (list []metrics.Deployment) {
 		pool := &p.Pools[i]
 		layout := pool.Layout()
 		list = append(list, metrics.Deployment{
-			Name: pool.Name, Instances: pool.Instances, Model: pool.ModelName(), GPU: pool.GPUName(),
-			TensorParallel: layout.TP, DataParallel: layout.DP, PipelineParallel: layout.PP, ExpertParallel: layout.ExpertEP,
-			DecodeContextParallel: pool.Server().DecodeContextParallel, Layout: layout.String(),
-			Rules: pool.Engine.Rules, Blocks: pool.Engine.NumGPUBlocks, BlockSize: pool.Engine.BlockSize, Router: pool.Router.Mode,
-			Correction: pool.correctionFactor(), CorrectionAssumed: pool.Corrected() && pool.Correction().Assumed,
-			CacheTokens: pool.cacheTokens(), CalibratedAs: pool.calibratedAs(), LinkStated: pool.StatesLink(),
-			Engine: pool.Engine.Backend, Weights: pool.WeightFormats(), Memory: pool.MemoryUse(), ContextThatFits: pool.ContextThatFits(),
+			Name:                  pool.Name,
+			Instances:             pool.Instances,
+			Model:                 pool.ModelName(),
+			GPU:                   pool.GPUName(),
+			TensorParallel:        layout.TP,
+			DataParallel:          layout.DP,
+			PipelineParallel:      layout.PP,
+			ExpertParallel:        layout.ExpertEP,
+			DecodeContextParallel: pool.Server().DecodeContextParallel,
+			Layout:                layout.String(),
+			Rules:                 pool.Engine.Rules,
+			Blocks:                pool.Engine.NumGPUBlocks,
+			BlockSize:             pool.Engine.BlockSize,
+			Router:                pool.Router.Mode,
+			Correction:            pool.correctionFactor(),
+			CorrectionAssumed:     pool.Corrected() && pool.Correction().Assumed,
+			CacheTokens:           pool.cacheTokens(),
+			CalibratedAs:          pool.calibratedAs(),
+			LinkStated:            pool.StatesLink(),
+			Engine:                pool.Engine.Backend,
+			Weights:               pool.WeightFormats(),
+			Memory:                pool.MemoryUse(),
+			ContextThatFits:       pool.ContextThatFits(),
 		})
 
 		pool.DescribeLimits(&list[i])
@@ -55,7 +71,9 @@ func DescribeSystem(plan *Plan) string {
 	hasScaling := false
 	for i := range plan.Pools {
 		p := &plan.Pools[i]
-		instanceKinds, sizes = append(instanceKinds, p.Describe()), append(sizes, fmt.Sprint(p.Name, " ", p.Instances))
+		instanceKinds, sizes =
+			append(instanceKinds, p.Describe()),
+			append(sizes, fmt.Sprint(p.Name, " ", p.Instances))
 		poolTexts = append(poolTexts, p.Name+": "+describeInstances(p.Instances, instanceKinds[i]))
 		instances, gpus = instances+p.Instances, gpus+int64(p.Instances)*p.GPUs()
 		hasScaling = hasScaling || p.Scaling.Policy != fleet.None
@@ -93,7 +111,12 @@ func DescribeSystem(plan *Plan) string {
 	if links := describePools(plan, func(p *Pool) string { return p.DescribeLink(&plan.Transfer) }); links != "" {
 		text += "; KV transfers: " + links
 	}
-	return human.Join("; ", text, describePools(plan, (*Pool).describeCorrection), describePools(plan, (*Pool).DescribeRouting))
+	return human.Join(
+		"; ",
+		text,
+		describePools(plan, (*Pool).describeCorrection),
+		describePools(plan, (*Pool).DescribeRouting),
+	)
 }
 
 // DescribeDrafts names the pool's speculative decoding, or returns "".

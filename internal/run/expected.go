@@ -28,7 +28,9 @@ func (s *Simulation) addExpectedRanges(ctx context.Context, result *Result) {
 		result.Info.Expected = append(result.Info.Expected, "throughput: expect "+line+", by the range of TPOT")
 		result.Info.ExpectedInBrief += "; " + line
 	}
-	if end := study.EndRange(summary.DurationMs, summary.Expected); end != "" && summary.Load.IsJob() && !result.Info.Interrupted {
+	if end := study.EndRange(summary.DurationMs, summary.Expected); end != "" &&
+		summary.Load.IsJob() &&
+		!result.Info.Interrupted {
 		result.Info.Expected = append(result.Info.Expected, "end of the job: expect "+end+", by the range of TPOT")
 		result.Info.ExpectedInBrief += "; the job may take " + end
 	}
@@ -64,9 +66,11 @@ func describeOutput(rate *metrics.Interval, perMillion *metrics.Cost) string {
 	case c == nil:
 		return text
 	case c.USD != nil:
-		return text + ", at $" + human.Number(*c.USD*minFactor) + " to $" + human.Number(*c.USD*maxFactor) + " per million"
+		return text + ", at $" + human.Number(*c.USD*minFactor) + " to $" +
+			human.Number(*c.USD*maxFactor) + " per million"
 	default:
-		return text + ", at " + formatRangeEnd(c.GPUHours*minFactor) + " to " + formatRangeEnd(c.GPUHours*maxFactor) + " GPU-hours per million"
+		return text + ", at " + formatRangeEnd(c.GPUHours*minFactor) + " to " +
+			formatRangeEnd(c.GPUHours*maxFactor) + " GPU-hours per million"
 	}
 }
 
@@ -111,6 +115,10 @@ func describeCaches(p *Plan, s *metrics.Summary) {
 		}
 
 		perRank := pool.Holds(prompt, output)
-		s.Deployments[i].Holds = &metrics.Holds{Tokens: prompt + output, PerRank: perRank, Requests: perRank * pool.Engine.DPSize * pool.Instances}
+		s.Deployments[i].Holds = &metrics.Holds{
+			Tokens:   prompt + output,
+			PerRank:  perRank,
+			Requests: perRank * pool.Engine.DPSize * pool.Instances,
+		}
 	}
 }

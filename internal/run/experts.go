@@ -53,12 +53,13 @@ func (p *Pool) countExperts(open func() (*moe.Recording, error), findings *metri
 
 	// Missing or unusable ids are an error only if the user has asked for ids.
 	recording, err := open()
-	if err != nil || recording == nil && experts.IDs == nil {
+	if err != nil || (recording == nil && experts.IDs == nil) {
 		return nil, err
 	}
 	ids, err := p.usableRecording(recording)
 	if err != nil && experts.IDs == nil {
-		findings.Add("expert_ids", "The expert ids beside the trace are not used (%v): %s.", usererr.Of(err).Statement(),
+		findings.Add("expert_ids", "The expert ids beside the trace are not used (%v): %s.",
+			usererr.Of(err).Statement(),
 			advice.On("latency.experts.ids", "set latency.experts.ids to false to accept typical routing"))
 		return nil, nil
 	} else if err != nil {
@@ -68,7 +69,9 @@ func (p *Pool) countExperts(open func() (*moe.Recording, error), findings *metri
 	}
 
 	if 10*recording.Holes > recording.Known+recording.Holes {
-		findings.Add("expert_ids", "%d of %d token positions have no expert ids and follow the profile of the others: record again to get them all.", recording.Holes, recording.Known+recording.Holes)
+		findings.Add("expert_ids",
+			"%d of %d token positions have no expert ids and follow the profile of the others: record again to get them all.",
+			recording.Holes, recording.Known+recording.Holes)
 	}
 
 	deployment := p.Deployment

@@ -27,7 +27,9 @@ func planFindings(plan *Plan) (findings metrics.Findings) {
 	for i := range plan.Pools {
 		pool := &plan.Pools[i]
 		if latency.Predicts(pool.Model) == "" {
-			findings.Add("no_hardware", "Not a hardware prediction: the times come from the latency model %s, which stands for no GPU; %s.", cmp.Or(pool.Latency.Model, pool.Model.Name()),
+			findings.Add("no_hardware",
+				"Not a hardware prediction: the times come from the latency model %s, which stands for no GPU; %s.",
+				cmp.Or(pool.Latency.Model, pool.Model.Name()),
 				advice.On("latency.gpu", "set --gpu and --model to get one"))
 		}
 		findings.Join(pool.CorrectionFindings()...)
@@ -39,16 +41,23 @@ func planFindings(plan *Plan) (findings metrics.Findings) {
 			continue
 		}
 		if pool.Latency.HostUs == 0 && pool.Server().Serial {
-			findings.Add("no_host_time", "Without async or overlap scheduling, the scheduler's CPU time adds to each forward pass, and your server's is not known (the roofline estimates it; other latency models add nothing): %s.",
+			findings.Add("no_host_time",
+				"Without async or overlap scheduling, the scheduler's CPU time adds to each forward pass, and your server's is not known (the roofline estimates it; other latency models add nothing): %s.",
 				advice.On("latency.host_us", "set latency.host_us to what your server needs"))
 		}
 		if predict.Undescribed(pool.Latency) {
-			findings.Add("undescribed_tables", "The operator tables do not say for what they were measured, and are right only if that is %s on %s %s with weights %s and cache %s: say so in %s beside them.",
-				sharded.Model.Name, pool.Latency.GPU, sharded.Layout, sharded.Weights, sharded.Cache.Name, predict.DescriptionFile)
+			findings.Add("undescribed_tables",
+				"The operator tables do not say for what they were measured, and are right only if that is %s on %s %s with weights %s and cache %s: say so in %s beside them.",
+				sharded.Model.Name, pool.Latency.GPU, sharded.Layout, sharded.Weights,
+				sharded.Cache.Name, predict.DescriptionFile)
 		}
 		if pool.AssumesDeepEP() {
-			findings.Add("assumed_all2all", "Tokens reach the experts on %d GPUs by DeepEP, as is usual at that size, but %s needs a flag for it: %s.",
-				sharded.Layout.ExpertEP, pool.Engine.Backend, advice.On("latency.all2all_backend", "set latency.all2all_backend to deepep, or to auto for a server without the flag"))
+			findings.Add("assumed_all2all",
+				"Tokens reach the experts on %d GPUs by DeepEP, as is usual at that size, but %s needs a flag for it: %s.",
+				sharded.Layout.ExpertEP,
+				pool.Engine.Backend,
+				advice.On("latency.all2all_backend",
+					"set latency.all2all_backend to deepep, or to auto for a server without the flag"))
 		}
 
 		missingPeakFindings(pool, &findings)
@@ -64,7 +73,9 @@ func planFindings(plan *Plan) (findings metrics.Findings) {
 
 // SeeksHits reports whether the pool's router may read prompts or sessions.
 func (p *Pool) SeeksHits() bool {
-	return p.Router.Mode == "session_affinity" || p.Router.Mode == routing.Program || p.Router.Without(routing.Content) != nil
+	return p.Router.Mode == "session_affinity" ||
+		p.Router.Mode == routing.Program ||
+		p.Router.Without(routing.Content) != nil
 }
 
 // routesByPrefix reports whether any router or policy program reads the prompts.
@@ -77,7 +88,9 @@ func (p *Plan) routesByPrefix() bool {
 
 // MayFindMoreHits reports whether a router that seeks cache hits gets traffic with the hits of one that did not.
 func (p *Plan) MayFindMoreHits(t trace.Trace) bool {
-	isLowerBound := slices.ContainsFunc(t.Report().Assumptions, func(a trace.Assumption) bool { return a.Name == tasks.TodaysHits })
+	isLowerBound := slices.ContainsFunc(t.Report().Assumptions, func(a trace.Assumption) bool {
+		return a.Name == tasks.TodaysHits
+	})
 	return isLowerBound && slices.ContainsFunc(p.Pools, func(pool Pool) bool { return pool.SeeksHits() })
 }
 
@@ -87,10 +100,12 @@ func traceFindings(p *Plan, t trace.Trace, findings *metrics.Findings) error {
 	a := &p.Arrival
 	usesTraceTimes := a.Mode == workload.ModeTrace && a.DrawnArrivals() == nil
 	if p.MayFindMoreHits(t) {
-		findings.Add("trace_reading", "This router may gain far more than is shown, because the rebuilt traffic shares only the prefixes that were cache hits under your current router: reprise record shows which prefixes the prompts really share.")
+		findings.Add("trace_reading",
+			"This router may gain far more than is shown, because the rebuilt traffic shares only the prefixes that were cache hits under your current router: reprise record shows which prefixes the prompts really share.")
 	}
 	if LengthsOnly(t) && p.routesByPrefix() {
-		findings.Add("trace_reading", "No prompts share a prefix, because this trace has only lengths. If your real prompts do, this router finds cache hits that the run does not show.")
+		findings.Add("trace_reading",
+			"No prompts share a prefix, because this trace has only lengths. If your real prompts do, this router finds cache hits that the run does not show.")
 	}
 
 	findings.Join(rundir.TraceFindings(t, usesTraceTimes)...)
@@ -106,7 +121,8 @@ func traceFindings(p *Plan, t trace.Trace, findings *metrics.Findings) error {
 	}
 
 	if LengthsOnly(t) && p.Cache.Remote() {
-		findings.Join(metrics.NoEffect("cluster.cache.remote_gbps", "this trace has lengths only, so no prompts share a prefix"))
+		findings.Join(metrics.NoEffect("cluster.cache.remote_gbps",
+			"this trace has lengths only, so no prompts share a prefix"))
 	}
 
 	// Report the KV router's policy classes that no request of the trace has.
@@ -126,7 +142,8 @@ func traceFindings(p *Plan, t trace.Trace, findings *metrics.Findings) error {
 		unusedClasses = slices.DeleteFunc(unusedClasses, func(name string) bool { return name == d.Class })
 	})
 	for _, name := range unusedClasses {
-		findings.Join(metrics.NoEffect(fmt.Sprintf("The class %q in cluster.router.policy_classes", name), "no request of the trace has it"))
+		findings.Join(metrics.NoEffect(fmt.Sprintf("The class %q in cluster.router.policy_classes", name),
+			"no request of the trace has it"))
 	}
 	return err
 }
@@ -145,7 +162,9 @@ func (s *service) runFindings(summary *metrics.Summary, t trace.Trace) {
 		started := summary.Scaling.Pools[i].Started
 		scalesInstantly := pool.Scaling.Policy != fleet.None && pool.Scaling.StartupMs == 0
 		if started > 0 && scalesInstantly && latency.Predicts(pool.Model) != "" {
-			findings.Add("instant_startup", "Scaling started %s in no time, while real ones load for a minute or more: %s.", human.Plural(started, "instance"),
+			findings.Add("instant_startup",
+				"Scaling started %s in no time, while real ones load for a minute or more: %s.",
+				human.Plural(started, "instance"),
 				advice.On("cluster.scaling.startup_ms", "set cluster.scaling.startup_ms"))
 		}
 
@@ -155,10 +174,14 @@ func (s *service) runFindings(summary *metrics.Summary, t trace.Trace) {
 			if clamped < 0.2 {
 				weight = metrics.Note
 			}
-			findings.AddAtMost(weight, "outside_measurements", "About %.0f %% of the forward-pass time lies outside what the latency model has measured: measure such batches too, or name the GPU and the model.", 10*math.Ceil(10*clamped))
+			findings.AddAtMost(weight, "outside_measurements",
+				"About %.0f %% of the forward-pass time lies outside what the latency model has measured: measure such batches too, or name the GPU and the model.",
+				10*math.Ceil(10*clamped))
 		}
 		if names := operatorsWithoutTable(pool.Model, s.sourceCounters); names != nil {
-			findings.Add("without_table", "The operator tables do not cover %s in some forward passes, so an uncalibrated formula estimated that time: measure it too, or set latency.outside=error to stop at the first of them.", strings.Join(names, ", "))
+			findings.Add("without_table",
+				"The operator tables do not cover %s in some forward passes, so an uncalibrated formula estimated that time: measure it too, or set latency.outside=error to stop at the first of them.",
+				strings.Join(names, ", "))
 		}
 
 		s.separatePoolFindings(pool, summary)
@@ -168,13 +191,20 @@ func (s *service) runFindings(summary *metrics.Summary, t trace.Trace) {
 	}
 
 	if t != nil && LengthsOnly(t) && plan.Cache.Host() && summary.Preemptions == 0 {
-		findings.Join(metrics.NoEffect("The CPU offload cache in cluster.cache", "this trace has lengths only and no request was preempted, so nothing is loaded again"))
+		findings.Join(metrics.NoEffect("The CPU offload cache in cluster.cache",
+			"this trace has lengths only and no request was preempted, so nothing is loaded again"))
 	}
-	if t != nil && LengthsOnly(t) && plan.Cache.Store.On() && summary.Preemptions == 0 && summary.Faults == nil {
-		findings.Join(metrics.NoEffect("cluster.cache.storage", "this trace has lengths only and no request was preempted, so nothing is read again"))
+	if t != nil &&
+		LengthsOnly(t) &&
+		plan.Cache.Store.On() &&
+		summary.Preemptions == 0 &&
+		summary.Faults == nil {
+		findings.Join(metrics.NoEffect("cluster.cache.storage",
+			"this trace has lengths only and no request was preempted, so nothing is read again"))
 	}
 	if f := summary.Faults; f != nil && f.Missed > 0 {
-		findings.Join(metrics.NoEffect(human.Plural(f.Missed, "item")+" of cluster.faults", "the run had ended, or the instance did not exist"))
+		findings.Join(metrics.NoEffect(human.Plural(f.Missed, "item")+" of cluster.faults",
+			"the run had ended, or the instance did not exist"))
 	}
 }
 
@@ -185,11 +215,16 @@ func contextFindings(c *callStats, findings *metrics.Findings) {
 			continue
 		}
 
-		remedy := advice.On("engine.max_model_len", "set engine.max_model_len=%d to refuse them as a real server does", b.contextTokens).To(b.contextTokens)
+		remedy := advice.On("engine.max_model_len", "set engine.max_model_len=%d to refuse them as a real server does",
+			b.contextTokens).
+			To(b.contextTokens)
 		if n := b.pool.Engine.MaxModelLen; n != nil {
-			remedy = advice.On("latency.max_position_embeddings", "a real server takes engine.max_model_len=%d only with RoPE scaling, so give --model that config.json, or set latency.max_position_embeddings", *n)
+			remedy = advice.On("latency.max_position_embeddings",
+				"a real server takes engine.max_model_len=%d only with RoPE scaling, so give --model that config.json, or set latency.max_position_embeddings",
+				*n)
 		}
-		findings.Add("beyond_context", "The run served %d of %s (up to %d tokens) beyond the context of %s, %d tokens: %s.",
+		findings.Add("beyond_context",
+			"The run served %d of %s (up to %d tokens) beyond the context of %s, %d tokens: %s.",
 			b.numBeyondContext, human.Plural(c.numCalls, "request"), b.longestTokens, b.model, b.contextTokens, remedy)
 	}
 }

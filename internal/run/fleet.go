@@ -37,7 +37,12 @@ func newFleet(plan *Plan, newPolicy func(string, fleet.Setup) (fleet.Policy, err
 			continue
 		}
 
-		setup := fleet.Setup{Settings: scaling.Settings, Pool: f.pools[i], All: f.pools, SLA: plan.SLA}
+		setup := fleet.Setup{
+			Settings: scaling.Settings,
+			Pool:     f.pools[i],
+			All:      f.pools,
+			SLA:      plan.SLA,
+		}
 		if router := &plan.Pools[i].Router; router.Mode == "llm_d" { // one detector serves its filter and its gauge, and sees each DP rank
 			setup.SaturatedQueue = float64(router.QueueDepthThreshold) * float64(plan.Pools[i].Engine.DPSize)
 			setup.SaturatedKVUsage = router.KVCacheUtilThreshold
@@ -49,7 +54,11 @@ func newFleet(plan *Plan, newPolicy func(string, fleet.Setup) (fleet.Policy, err
 		}
 		if policy != nil {
 			policy = withVisibleHits(policy, &plan.Pools[i])
-			f.scalers = append(f.scalers, cluster.Scaler{Name: scaling.Policy, Policy: withBounds(policy, &plan.Pools[i]), Pools: []int{i}})
+			f.scalers = append(f.scalers, cluster.Scaler{
+				Name:   scaling.Policy,
+				Policy: withBounds(policy, &plan.Pools[i]),
+				Pools:  []int{i},
+			})
 		}
 	}
 	if err := f.checkSchedules(); err != nil {
@@ -90,8 +99,12 @@ func (f *fleetRun) checkSchedules() error {
 		p := &f.plan.Pools[s.Pools[0]]
 		ranks += int64(max(0, schedule.Peak()-p.Instances)) * int64(p.Engine.DPSize)
 		if ranks > cluster.MaxRanks {
-			tooMany := usererr.New("the target of %d instances in %s gives the fleet %s data-parallel ranks, but only %s fit in memory",
-				schedule.Peak(), p.Scaling.Path, human.Count(float64(ranks)), human.Count(cluster.MaxRanks)).
+			tooMany := usererr.New(
+				"the target of %d instances in %s gives the fleet %s data-parallel ranks, but only %s fit in memory",
+				schedule.Peak(),
+				p.Scaling.Path,
+				human.Count(float64(ranks)),
+				human.Count(cluster.MaxRanks)).
 				Remedy("Lower that target, or %s, which is %d.", usererr.Key("engine.dp_size"), p.Engine.DPSize)
 			return inPool(s.Pools[0], "cluster.scaling", invalid.Setting("path", p.Scaling.Path, tooMany))
 		}
@@ -113,8 +126,11 @@ func (f *fleetRun) attachController(s *service) (err error) {
 	for i := range f.plan.Pools {
 		p := &f.plan.Pools[i]
 		pool := cluster.FleetPool{
-			PoolInfo: f.pools[i], StartupMs: p.Scaling.StartupMs, New: func(id int32) *cluster.Instance { return s.newInstance(p, id) },
-			BatchTokens: max(p.TokenBudget(), 0), Stages: p.Latency.Pipeline,
+			PoolInfo:    f.pools[i],
+			StartupMs:   p.Scaling.StartupMs,
+			New:         func(id int32) *cluster.Instance { return s.newInstance(p, id) },
+			BatchTokens: max(p.TokenBudget(), 0),
+			Stages:      p.Latency.Pipeline,
 		}
 		if p.Engine.Backend == "sglang" { // its budget is for all ranks
 			pool.BatchTokens /= p.Engine.DPSize
@@ -169,7 +185,11 @@ func (f *fleetRun) addGPUTime(run *metrics.Run, clockMs float64) {
 		}
 
 		u.GPUSeconds = float64(gpus) * (clockMs - absentMs) / 1000
-		*usage = roleUsage{usage.workers + 1, usage.gpus + gpus, usage.absentGPUMs + float64(float64(gpus)*absentMs)}
+		*usage = roleUsage{
+			usage.workers + 1,
+			usage.gpus + gpus,
+			usage.absentGPUMs + float64(float64(gpus)*absentMs),
+		}
 	}
 
 	run.DecodeFleet, run.PrefillFleet = decode.fleet(clockMs), prefill.fleet(clockMs)
@@ -192,7 +212,10 @@ func (r roleUsage) fleet(clockMs float64) metrics.Fleet {
 		r.workers = r.gpus
 	}
 	gpusPerWorker := r.gpus / r.workers
-	return metrics.Fleet{WorkerSeconds: (float64(float64(r.workers)*clockMs) - r.absentGPUMs/float64(gpusPerWorker)) / 1000, GPUs: gpusPerWorker}
+	return metrics.Fleet{
+		WorkerSeconds: (float64(float64(r.workers)*clockMs) - r.absentGPUMs/float64(gpusPerWorker)) / 1000,
+		GPUs:          gpusPerWorker,
+	}
 }
 
 // priceSteadyLoad takes the cost of tokens from the measured rates, if Reprise added a start and an end

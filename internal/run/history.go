@@ -105,7 +105,9 @@ func historyHitRule(reuses []historyReuse) func(*trace.Node) bool {
 	owedHits := 0.0
 	return func(n *trace.Node) bool {
 		h := n.Details.History
-		i := sort.Search(len(reuses), func(i int) bool { return reuses[i].ageMs >= h.AgeMs })
+		i := sort.Search(len(reuses), func(i int) bool {
+			return reuses[i].ageMs >= h.AgeMs
+		})
 		if !h.BeforeLog || i == len(reuses) {
 			return false
 		}

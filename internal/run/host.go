@@ -21,7 +21,8 @@ func HostBlocks(d *deploy.Deployment, cache *cluster.CacheSettings, ranks int) i
 	case cache.L1Ratio > 0:
 		blocks = cache.L1Ratio * float64(deviceBlocks(e))
 	case cache.L1GiB > 0:
-		blocks = cache.L1GiB * (1 << 30) / float64(ranks) / (tokenBytes * d.HostCopies(cache.L1PerGPU) * float64(e.BlockSize))
+		blocks = cache.L1GiB * (1 << 30) / float64(ranks) /
+			(tokenBytes * d.HostCopies(cache.L1PerGPU) * float64(e.BlockSize))
 	case resumeBytes > 0: // the configured blocks have all attention layers
 		blocks *= d.TokenBytes() / tokenBytes
 	}
@@ -78,7 +79,9 @@ func (p *Pool) tierSettings(plan *Plan) *cluster.TierSettings {
 		t.HostBlocks = min(t.HostBlocks+t.DeviceBlocks, math.MaxInt32)
 	}
 	if resumeBytes > 0 {
-		t.Wires.ResumeBlocks, t.Split = int32(min(math.Ceil(resumeBytes/t.Wires.BlockBytes), 1<<30)), p.TokenBytes()/tokenBytes
+		t.Wires.ResumeBlocks, t.Split =
+			int32(min(math.Ceil(resumeBytes/t.Wires.BlockBytes), 1<<30)),
+			p.TokenBytes()/tokenBytes
 	}
 	return t
 }

@@ -73,39 +73,53 @@ func (c *ImageCalls) Findings(p *Pool, totalCalls int64, clockMs float64, findin
 	model := p.imageModel()
 	if model == nil {
 		reason, remedy := p.whyNoImages()
-		findings.AddAtMost(metrics.WeightOfShare(c.calls, totalCalls), "images", "The images in %s of the requests count as text, which can double the throughput, because %s: %s.",
+		findings.AddAtMost(metrics.WeightOfShare(c.calls, totalCalls), "images",
+			"The images in %s of the requests count as text, which can double the throughput, because %s: %s.",
 			human.Percent(float64(c.calls)/float64(totalCalls)), reason, remedy)
 		return
 	}
 
 	if c.unsizedCalls > 0 {
-		findings.AddAtMost(metrics.WeightOfShare(c.unsizedCalls, totalCalls), "images", "The images in %s of the requests count as text, which can double the throughput, because their tokens are not known: %s.",
-			human.Percent(float64(c.unsizedCalls)/float64(totalCalls)), advice.On("trace.image_size", "give --image-size"))
+		findings.AddAtMost(metrics.WeightOfShare(c.unsizedCalls, totalCalls), "images",
+			"The images in %s of the requests count as text, which can double the throughput, because their tokens are not known: %s.",
+			human.Percent(float64(c.unsizedCalls)/float64(totalCalls)),
+			advice.On("trace.image_size", "give --image-size"))
 	}
 	if c.tokens == 0 {
 		return
 	}
 
 	if p.Vision().Family == "" {
-		findings.Add("images", "It is not known how %s cuts images into patches, so Qwen3-VL's way is assumed: %s.", p.ModelName(),
+		findings.Add("images", "It is not known how %s cuts images into patches, so Qwen3-VL's way is assumed: %s.",
+			p.ModelName(),
 			advice.On("trace.image_size", "give --image-size in tokens, and check the TTFT of one request"))
 	}
 
 	tokensPerImage := float64(c.tokens) / float64(c.images)
-	utilization := min(1, slices.Max(slices.AppendSeq([]float64{0}, maps.Values(c.hostMsByInstance)))/clockMs/float64(model.Queues))
-	cost := fmt.Sprintf("An image of %s tokens takes %s of host time%s", human.Short(tokensPerImage), human.Duration(tokensPerImage*(model.QueueMs+model.UnpackMs)), p.imageBasis())
+	utilization := min(1, slices.Max(slices.AppendSeq(
+		[]float64{0},
+		maps.Values(c.hostMsByInstance),
+	))/clockMs/float64(model.Queues))
+	cost := fmt.Sprintf("An image of %s tokens takes %s of host time%s",
+		human.Short(tokensPerImage), human.Duration(tokensPerImage*(model.QueueMs+model.UnpackMs)), p.imageBasis())
 	if utilization > hostBoundUtilization {
-		findings.Add("images", "The CPU limits the instances: one preprocessed images for %.0f %% of the run, so more and smaller instances help, and more GPUs in each do not. %s.", 100*utilization, cost)
+		findings.Add("images",
+			"The CPU limits the instances: one preprocessed images for %.0f %% of the run, so more and smaller instances help, and more GPUs in each do not. %s.",
+			100*utilization, cost)
 	} else {
-		findings.AddAtMost(metrics.Note, "images", "%s. The busiest instance preprocessed images for %.0f %% of the run.", cost, 100*utilization)
+		findings.AddAtMost(metrics.Note, "images",
+			"%s. The busiest instance preprocessed images for %.0f %% of the run.",
+			cost, 100*utilization)
 	}
 }
 
 // imageSettingFindings names the settings for images that a run does not model, or that it gives nothing to act on.
 func imageSettingFindings(plan *Plan, r *trace.Report, findings *metrics.Findings) {
 	if c := plan.Info.ServerCommand; c != nil && c.OfImages != nil && r.ImageCalls > 0 {
-		findings.Add("unmodelled_flag", "This run does not model %s of the server command: %s.", strings.Join(c.OfImages, ", "),
-			advice.On("trace.image_size", "give --image-size in tokens if the pixels are limited, and divide latency.image_ms by the added processes"))
+		findings.Add("unmodelled_flag", "This run does not model %s of the server command: %s.",
+			strings.Join(c.OfImages, ", "),
+			advice.On("trace.image_size",
+				"give --image-size in tokens if the pixels are limited, and divide latency.image_ms by the added processes"))
 	}
 
 	for i := range plan.Pools {
@@ -141,7 +155,8 @@ func (p *Pool) whyNoImages() (reason string, remedy advice.Advice) {
 	case p.Sharded == nil || p.GPU == nil:
 		return "the run names no hardware", advice.On("latency.gpu", "set --gpu and --model")
 	case p.Latency.TextOnly:
-		return "latency.language_model_only turns the encoder off", advice.On("latency.language_model_only", "leave it out")
+		return "latency.language_model_only turns the encoder off",
+			advice.On("latency.language_model_only", "leave it out")
 	}
 
 	reason = "no image encoder of " + p.ModelName() + " is known"

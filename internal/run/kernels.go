@@ -24,12 +24,23 @@ func missingPeakFindings(p *Pool, findings *metrics.Findings) {
 		return
 	}
 
-	peaks := map[precision.Unit]float64{precision.FP8Unit: p.GPU.FP8, precision.FP4Unit: p.GPU.FP4, precision.INT8Unit: p.GPU.INT8}
-	columns := map[precision.Unit]string{precision.FP8Unit: "fp8_tflops", precision.FP4Unit: "fp4_tflops", precision.INT8Unit: "int8_tops"}
+	peaks := map[precision.Unit]float64{
+		precision.FP8Unit:  p.GPU.FP8,
+		precision.FP4Unit:  p.GPU.FP4,
+		precision.INT8Unit: p.GPU.INT8,
+	}
+	columns := map[precision.Unit]string{
+		precision.FP8Unit:  "fp8_tflops",
+		precision.FP4Unit:  "fp4_tflops",
+		precision.INT8Unit: "int8_tops",
+	}
 	for _, format := range p.Sharded.Weights {
 		siblingHasIt := func(g hardware.GPU) bool { return g.Generation == p.GPU.Generation && g.Multiplies(format) }
-		if peak, optional := peaks[format.Unit]; optional && peak == 0 && slices.ContainsFunc(hardware.All(), siblingHasIt) {
-			findings.Add("missing_peak", "%s has no %s, so such weights are simulated at its bf16 peak FLOPS, although other %s GPUs are faster: add that column, as in reprise catalog gpus --csv.",
+		if peak, optional := peaks[format.Unit]; optional &&
+			peak == 0 &&
+			slices.ContainsFunc(hardware.All(), siblingHasIt) {
+			findings.Add("missing_peak",
+				"%s has no %s, so such weights are simulated at its bf16 peak FLOPS, although other %s GPUs are faster: add that column, as in reprise catalog gpus --csv.",
 				p.Latency.GPU, columns[format.Unit], p.GPU.Generation)
 		}
 	}
@@ -42,10 +53,15 @@ func awqFindings(p *Pool, findings *metrics.Findings) {
 	}
 
 	const remedy = "leave the flag out, or write awq_marlin"
-	if preset := (calibration.Scope{Engine: cmp.Or(p.Latency.Engine, p.Engine.Backend)}); preset.Family() == "vllm" && preset.Version() == 0 {
-		findings.Add("slow_kernel", "These times are those of Marlin, but older versions of vLLM answer --quantization awq with a kernel that is several times slower on large batches: %s, %s.", remedy,
+	if preset := (calibration.Scope{Engine: cmp.Or(p.Latency.Engine, p.Engine.Backend)}); preset.Family() == "vllm" &&
+		preset.Version() == 0 {
+		findings.Add("slow_kernel",
+			"These times are those of Marlin, but older versions of vLLM answer --quantization awq with a kernel that is several times slower on large batches: %s, %s.",
+			remedy,
 			advice.On("latency.engine", "or name such a version in latency.engine"))
 	} else {
-		findings.Add("slow_kernel", "--quantization awq selects a kernel that is several times slower than Marlin, and these times include that: %s.", remedy)
+		findings.Add("slow_kernel",
+			"--quantization awq selects a kernel that is several times slower than Marlin, and these times include that: %s.",
+			remedy)
 	}
 }

@@ -15,7 +15,8 @@ func (p *Pool) uncheckedCache(plan *Plan) string {
 	switch {
 	case p.Approximated():
 		return "this model's sliding-window or Mamba layers"
-	case p.Engine.Layout != nil && (plan.Cache.Tiered() || plan.anyPool((*Pool).isPrefillPool)):
+	case p.Engine.Layout != nil &&
+		(plan.Cache.Tiered() || plan.anyPool((*Pool).isPrefillPool)):
 		return "sliding-window and Mamba layers in KV transfers and cache tiers"
 	}
 	return p.uncheckedTiers(&plan.Cache)
@@ -25,7 +26,8 @@ func (p *Pool) uncheckedCache(plan *Plan) string {
 // engines' own host memory and a store behind it, and only their hits were compared (conformance/reference).
 func (p *Pool) uncheckedTiers(cache *cluster.CacheSettings) string {
 	compared := p.Engine.Rules == "vllm-0.36" || p.Engine.Rules == "vllm-0.35" || p.Engine.Rules == "sglang-1.0"
-	nativeOffload := cache.Host() && (!cache.WritesBack() || p.underSGLang() && !cache.Store.On())
+	nativeOffload := cache.Host() &&
+		(!cache.WritesBack() || (p.underSGLang() && !cache.Store.On()))
 	switch {
 	case !cache.Tiered() || p.Role == metrics.DecodePool:
 		return ""
@@ -45,9 +47,13 @@ func layoutFindings(plan *Plan, p *Pool, findings *metrics.Findings) {
 	case p.Approximated():
 		reservedFinding(p, findings)
 	case grouped && !e.Layout.Has(capacity.Full) && (plan.Cache.Tiered() || readsPrefixes()):
-		findings.Add("approximate_cache", "%s has no full attention, so cache tiers and the meta store follow its sliding-window or Mamba layers, and miss a prefix whose beginning is not cached: the prefix cache hit rate may be too low.", d.Model.Name)
+		findings.Add("approximate_cache",
+			"%s has no full attention, so cache tiers and the meta store follow its sliding-window or Mamba layers, and miss a prefix whose beginning is not cached: the prefix cache hit rate may be too low.",
+			d.Model.Name)
 	case grouped && plan.Cache.Remote():
-		findings.Add("approximate_cache", "An instance is assumed to keep the sliding-window or Mamba caches of %s for other instances as long as the blocks before them: the remote hit rate may be too high.", d.Model.Name)
+		findings.Add("approximate_cache",
+			"An instance is assumed to keep the sliding-window or Mamba caches of %s for other instances as long as the blocks before them: the remote hit rate may be too high.",
+			d.Model.Name)
 	}
 }
 
@@ -56,7 +62,8 @@ func reservedFinding(p *Pool, findings *metrics.Findings) {
 	e, d := &p.Engine, p.Sharded
 	how := "all layers keep every token"
 	if memory := p.Memory; memory != nil && memory.States > 0 {
-		how = fmt.Sprintf("%.1f GB are set aside for %d requests (engine.max_num_seqs)", memory.States/1e9, e.MaxNumSeqs)
+		how = fmt.Sprintf("%.1f GB are set aside for %d requests (engine.max_num_seqs)",
+			memory.States/1e9, e.MaxNumSeqs)
 	}
 	if n := capacity.HybridBlock(d, p.Stated().BlockSize) * e.DCP(); n > e.BlockSize && p.UnderVLLM() {
 		how += fmt.Sprintf(", blocks have %d tokens instead of vLLM's %d", e.BlockSize, n)

@@ -59,14 +59,18 @@ func checkMemory(p *Plan, t trace.Trace, limit memory.Limit) error {
 	if neededBytes <= limit.Bytes {
 		return nil
 	}
-	return usererr.New("the load does not fit in memory: %s, which takes more than %.1f GiB, but %v", cause, neededBytes/(1<<30), limit).
+	return usererr.New("the load does not fit in memory: %s, which takes more than %.1f GiB, but %v",
+		cause, neededBytes/(1<<30), limit).
 		Remedy("Lower the load. A part of the traffic on a part of the fleet gives the same answer.")
 }
 
 // minBacklog returns the least number of tasks that are open when the last one arrives, or 0 if that is not
 // known. It lets every batch be full and every pass be the fastest.
 func minBacklog(p *Plan, r *trace.Report) float64 {
-	if p.Arrival.Mode != workload.ModeTrace || p.Arrival.Capped() || p.Arrival.Speedup != 1 || r.Untimed > 0 {
+	if p.Arrival.Mode != workload.ModeTrace ||
+		p.Arrival.Capped() ||
+		p.Arrival.Speedup != 1 ||
+		r.Untimed > 0 {
 		return 0
 	}
 
@@ -89,7 +93,7 @@ func minBacklog(p *Plan, r *trace.Report) float64 {
 func (p *Plan) LikelyBytes(t trace.Trace, v Variation) float64 {
 	calls := float64(t.Report().Calls*max(1, v.Copies)) * *cmp.Or(p.Arrival.Scale, new(1.0))
 	isJob := frommeans.IsJob(&p.Arrival)
-	if limit := p.Limits.Requests; limit != nil && (float64(*limit) < calls || isJob && p.Assumed != nil) {
+	if limit := p.Limits.Requests; limit != nil && (float64(*limit) < calls || (isJob && p.Assumed != nil)) {
 		calls = float64(*limit)
 	}
 

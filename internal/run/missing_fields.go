@@ -34,7 +34,8 @@ func missingFieldFindings(p *Plan, t trace.Trace, findings *metrics.Findings) er
 		order := e.SGLang.SchedulePolicy
 		ordersByPrefix := sglang && (order == "lpm" || order == "dfs-weight")
 		if ordersByPrefix && LengthsOnly(t) {
-			findings.Join(metrics.NoEffect("engine.sglang.schedule_policy="+order, "this trace has lengths only, so no prompts share a prefix"))
+			findings.Join(metrics.NoEffect("engine.sglang.schedule_policy="+order,
+				"this trace has lengths only, so no prompts share a prefix"))
 		}
 	}
 	if priorityKeys == nil {
@@ -54,7 +55,9 @@ func missingFieldFindings(p *Plan, t trace.Trace, findings *metrics.Findings) er
 
 	for _, key := range priorityKeys {
 		if len(levels) < 2 {
-			findings.Add("no_effect", "%s has no effect, because all requests of the trace have the same priority: a log needs a column of whole numbers, %s.", key,
+			findings.Add("no_effect",
+				"%s has no effect, because all requests of the trace have the same priority: a log needs a column of whole numbers, %s.",
+				key,
 				advice.On("trace.column.priority", "which --column priority=FIELD names"))
 		}
 	}

@@ -25,8 +25,9 @@ const (
 // flipTexts says how real servers may differ from a run with each strain, in full and in brief. A batch has no capacity
 // to be near.
 var flipTexts = map[metrics.Strain]struct{ outcome, brief string }{
-	metrics.KeptUp:     {"would be overloaded", "may be overloaded at the busiest times, if slower than predicted"},
-	metrics.Peaked:     {"would avoid the queue at its peak", "may avoid the queue at the peak, if faster than predicted"},
+	metrics.KeptUp: {"would be overloaded", "may be overloaded at the busiest times, if slower than predicted"},
+	metrics.Peaked: {"would avoid the queue at its peak",
+		"may avoid the queue at the peak, if faster than predicted"},
 	metrics.FellBehind: {"would keep up", "may keep up, but only if they are faster than predicted"},
 }
 
@@ -46,7 +47,9 @@ func (s *Simulation) verdictMayFlip(summary *metrics.Summary, passError calibrat
 }
 
 // nearCapacityLine returns the line that replaces the ranges if the verdict flips within passError, and otherwise "".
-func (s *Simulation) nearCapacityLine(ctx context.Context, summary *metrics.Summary, passError calibration.Range) string {
+func (s *Simulation) nearCapacityLine(
+	ctx context.Context, summary *metrics.Summary, passError calibration.Range,
+) string {
 	if repeatable := s.plan.Program == nil && s.observer.pressure.numCalls <= maxCallsToRerun; !repeatable {
 		return ""
 	}
@@ -67,7 +70,8 @@ func (s *Simulation) nearCapacityLine(ctx context.Context, summary *metrics.Summ
 	if err != nil || (outcome != keepsUp) == queued { // without a second result, the first stands
 		return ""
 	}
-	return fmt.Sprintf("mean TPOT and TTFT: no range, because the load is near the capacity: the fleet %s if forward passes took %.2f times as long, which is within the model's error", flipTexts[strain].outcome, factor)
+	return fmt.Sprintf("mean TPOT and TTFT: no range, because the load is near the capacity: the fleet %s if forward passes took %.2f times as long, which is within the model's error",
+		flipTexts[strain].outcome, factor)
 }
 
 // peaksKeepUp reports whether the busiest periods show that the whole run would keep up with passes that take factor
@@ -94,7 +98,12 @@ func (s *Simulation) busiestPeriods() (periods []Variation) {
 	scales := func(pool Pool) bool { return pool.Scaling.Policy != fleet.None }
 	isFixed := p.Faults == nil && !slices.ContainsFunc(p.Pools, scales)
 	length := len(utilizations) / parts
-	if length < minWindows || len(utilizations) > maxWindows || !isFixed || !s.trace.Report().Independent || p.Arrival.Profile != nil || p.Window != (metrics.Window{}) {
+	if length < minWindows ||
+		len(utilizations) > maxWindows ||
+		!isFixed ||
+		!s.trace.Report().Independent ||
+		p.Arrival.Profile != nil ||
+		p.Window != (metrics.Window{}) {
 		return nil
 	}
 
@@ -103,7 +112,10 @@ func (s *Simulation) busiestPeriods() (periods []Variation) {
 	for range 2 {
 		first := busiestStart(remaining, length)
 		clear(remaining[first : first+length])
-		periods = append(periods, Variation{FromMs: float64(first) * pressureWindowMs, SpanMs: float64(first+length) * pressureWindowMs})
+		periods = append(periods, Variation{
+			FromMs: float64(first) * pressureWindowMs,
+			SpanMs: float64(first+length) * pressureWindowMs,
+		})
 	}
 	return periods
 }
@@ -135,7 +147,9 @@ const (
 
 // rerun simulates the run or a part of it again, with passes that take factor times as long. It stops once it
 // has delayed enough requests, which nothing later can undo.
-func (s *Simulation) rerun(ctx context.Context, fullRun *metrics.Summary, factor float64, part Variation) (rerunOutcome, error) {
+func (s *Simulation) rerun(
+	ctx context.Context, fullRun *metrics.Summary, factor float64, part Variation,
+) (rerunOutcome, error) {
 	p := *s.original.plan
 	p.Pools = slices.Clone(p.Pools)
 	for i := range p.Pools {
@@ -146,7 +160,14 @@ func (s *Simulation) rerun(ctx context.Context, fullRun *metrics.Summary, factor
 		pool.Latency.Speedup = cmp.Or(pool.Latency.Speedup, 1) / factor
 	}
 
-	sim, err := New(&p, s.original.trace, Options{Workers: s.options.Workers, Variation: part, NoSources: true, NoGaps: true, NoPartialSummary: true, CapacityCheck: Never})
+	sim, err := New(&p, s.original.trace, Options{
+		Workers:          s.options.Workers,
+		Variation:        part,
+		NoSources:        true,
+		NoGaps:           true,
+		NoPartialSummary: true,
+		CapacityCheck:    Never,
+	})
 	if err != nil {
 		return 0, err
 	}
@@ -268,7 +289,8 @@ func (p *loadPressure) add(r *metrics.Row) {
 
 	p.serviceMs += r.EndMs - r.AdmitMs
 	window := int(min((r.ArrivalMs-p.firstArrivalMs)/pressureWindowMs, maxWindows))
-	p.utilizationByWindow = append(p.utilizationByWindow, make([]float64, max(0, window+1-len(p.utilizationByWindow)))...)
+	p.utilizationByWindow = append(p.utilizationByWindow,
+		make([]float64, max(0, window+1-len(p.utilizationByWindow)))...)
 	p.utilizationByWindow[window] += busyMs / pressureWindowMs
 }
 

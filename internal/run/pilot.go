@@ -35,7 +35,8 @@ func (s *Simulation) measureTurn(ctx context.Context) (turnS, rejected float64) 
 	hasDuration := p.Arrival.Profile != nil && p.Arrival.Profile.DurationS != nil
 	hasWindow := p.Window.WarmUp != nil && p.Window.Seconds != nil
 	// A later window could lie beyond a limit, or beyond the faults that it is meant to show.
-	endsEarly := p.Limits.Requests != nil && (p.Arrival.Users == nil || *p.Limits.Requests < frommeans.MinClosedLoopCalls(slots))
+	endsEarly := p.Limits.Requests != nil &&
+		(p.Arrival.Users == nil || *p.Limits.Requests < frommeans.MinClosedLoopCalls(slots))
 	hasFixedTimes := p.Limits.MaxSimTimeMs != nil || endsEarly || len(p.Faults) > 0
 	if slots == 0 || hasDuration || hasWindow || hasFixedTimes {
 		return 0, 0
@@ -52,7 +53,12 @@ func (s *Simulation) measureTurn(ctx context.Context) (turnS, rejected float64) 
 	}
 
 	var arrivalsMs []float64
-	options := Options{Workers: s.options.Workers, Memory: s.options.Memory, Variation: s.options.Variation, Draws: s.options.Draws}
+	options := Options{
+		Workers:   s.options.Workers,
+		Memory:    s.options.Memory,
+		Variation: s.options.Variation,
+		Draws:     s.options.Draws,
+	}
 	options.Row = func(r *metrics.Row) {
 		arrivalsMs = append(arrivalsMs, r.ArrivalMs)
 		if r.Status == metrics.Rejected {
@@ -64,7 +70,8 @@ func (s *Simulation) measureTurn(ctx context.Context) (turnS, rejected float64) 
 	}
 
 	secondHalf := arrivalsMs[len(arrivalsMs)/2:]
-	return slots * (secondHalf[len(secondHalf)-1] - secondHalf[0]) / 1000 / float64(len(secondHalf)), rejected / float64(len(arrivalsMs)) // Little's law
+	return slots * (secondHalf[len(secondHalf)-1] - secondHalf[0]) / 1000 /
+		float64(len(secondHalf)), rejected / float64(len(arrivalsMs)) // Little's law
 }
 
 // applyPilot gives the run's own copy of a plan the results of [Simulation.measureTurn].
@@ -125,10 +132,13 @@ func (s *Simulation) measureInStep(ctx context.Context, summary *metrics.Summary
 	p.Faults = nil
 
 	var tokens, endMs float64
-	_, err := Rows(ctx, &p, s.original.trace, Options{Workers: s.options.Workers, Row: func(r *metrics.Row) {
-		tokens += float64(r.OutputTokens)
-		endMs = max(endMs, r.EndMs)
-	}})
+	_, err := Rows(ctx, &p, s.original.trace, Options{
+		Workers: s.options.Workers,
+		Row: func(r *metrics.Row) {
+			tokens += float64(r.OutputTokens)
+			endMs = max(endMs, r.EndMs)
+		},
+	})
 	if cmp.Or(err, ctx.Err()) == nil && endMs > 0 { // the run's own result stands without it
 		summary.RankWait.InStepRate = 1000 * tokens / endMs
 	}

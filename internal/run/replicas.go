@@ -55,7 +55,9 @@ func (p *Pool) splitRanks() (err error) {
 	if p.modelFromSettings {
 		p.Model = nil
 	}
-	p.Deployment, err = p.With(func(e *engine.Settings, _ *latency.Settings) { e.DPSize = 1 })
+	p.Deployment, err = p.With(func(e *engine.Settings, _ *latency.Settings) {
+		e.DPSize = 1
+	})
 	return err
 }
 
@@ -84,11 +86,14 @@ const smallChunkTokens = 1024
 func rankFindings(p *Pool, findings *metrics.Findings) {
 	e := &p.Engine
 	if p.IndependentRanks() {
-		findings.Add("lock_step", "Under vLLM the data-parallel ranks of a dense model are independent, but here they step together, because requests, a schedule or clients rely on their numbers: times are too long, %s.",
+		findings.Add("lock_step",
+			"Under vLLM the data-parallel ranks of a dense model are independent, but here they step together, because requests, a schedule or clients rely on their numbers: times are too long, %s.",
 			advice.On("engine.dp_size", "so use %d times the instances with engine.dp_size=1", e.DPSize))
 	}
 	if p.Latency.Pipeline > 1 && e.Backend == "sglang" && e.Rules == engine.Reference.Name {
-		findings.Add("lock_step", "This version of the scheduler runs one batch at a time, so all but one of the %d pipeline stages idle: %s.", p.Latency.Pipeline, advice.On("engine.rules", "use engine.rules=sglang"))
+		findings.Add("lock_step",
+			"This version of the scheduler runs one batch at a time, so all but one of the %d pipeline stages idle: %s.",
+			p.Latency.Pipeline, advice.On("engine.rules", "use engine.rules=sglang"))
 	}
 
 	if e.DPSize <= 1 || p.Latency.GPU == "" || p.Role == metrics.DecodePool {
@@ -96,11 +101,17 @@ func rankFindings(p *Pool, findings *metrics.Findings) {
 	}
 	chunk := p.TokenBudget() / e.DPSize
 	if e.Backend == "sglang" && e.EnableChunkedPrefill && chunk > 0 && chunk < smallChunkTokens {
-		findings.Add("small_chunks", "SGLang divides its prefill chunk among %d data-parallel ranks, so each computes only %d prompt tokens in a forward pass, which is slow: %s.", e.DPSize, chunk,
-			advice.On("engine.sglang.chunked_prefill_size", "raise engine.sglang.chunked_prefill_size if your server does"))
+		findings.Add("small_chunks",
+			"SGLang divides its prefill chunk among %d data-parallel ranks, so each computes only %d prompt tokens in a forward pass, which is slow: %s.",
+			e.DPSize, chunk,
+			advice.On("engine.sglang.chunked_prefill_size",
+				"raise engine.sglang.chunked_prefill_size if your server does"))
 	}
 	if e.Backend == "trtllm" && p.Role == metrics.Aggregated && !e.TRTLLM.AttentionDP.EnableBalance {
-		findings.Add("unbalanced_ranks", "All %d data-parallel ranks wait whenever one computes a prompt, as by TensorRT-LLM's default: %s.", e.DPSize,
-			advice.On("engine.trtllm.attention_dp_config.enable_balance", "if your server balances its ranks, set engine.trtllm.attention_dp_config.enable_balance=true"))
+		findings.Add("unbalanced_ranks",
+			"All %d data-parallel ranks wait whenever one computes a prompt, as by TensorRT-LLM's default: %s.",
+			e.DPSize,
+			advice.On("engine.trtllm.attention_dp_config.enable_balance",
+				"if your server balances its ranks, set engine.trtllm.attention_dp_config.enable_balance=true"))
 	}
 }

@@ -34,7 +34,9 @@ func (r *Result) Save() error {
 		return nil
 	}
 	r.Info.Wall = r.wall
-	r.Info.Wall.Started, r.Info.Wall.TotalMs = r.wall.Started.UTC(), milliseconds(time.Since(r.wall.Started))
+	r.Info.Wall.Started, r.Info.Wall.TotalMs =
+		r.wall.Started.UTC(),
+		milliseconds(time.Since(r.wall.Started))
 	return r.draft.Close(r.Info, r.Summary)
 }
 
@@ -61,10 +63,14 @@ func formatTimeRange(r calibration.Range, ms float64) string {
 func formatRangeEnd(v float64) string { return human.Fixed(v, max(0, human.Decimals(v)-1)) }
 
 // buildResult summarizes a run that has released numTasks tasks of t, which is nil for a server.
-func (s *service) buildResult(end simulate.End, t trace.Trace, numTasks int, facts metrics.Run, wall rundir.Wall) (*Result, error) {
+func (s *service) buildResult(
+	end simulate.End, t trace.Trace, numTasks int, facts metrics.Run, wall rundir.Wall,
+) (*Result, error) {
 	plan, obs := s.plan, s.observer
 	facts.LatencyModel = describePools(plan, func(p *Pool) string { return p.Model.Name() })
-	facts.Engine, facts.Uses = describePools(plan, func(pool *Pool) string { return pool.describeEngine(plan) }), cluster.Uses(s.buckets)
+	facts.Engine, facts.Uses = describePools(plan, func(pool *Pool) string {
+		return pool.describeEngine(plan)
+	}), cluster.Uses(s.buckets)
 	s.fleet.addGPUTime(&facts, end.ClockMs)
 	summary, err := obs.tally.Summary(facts)
 	if err != nil {
@@ -88,7 +94,8 @@ func (s *service) buildResult(end simulate.End, t trace.Trace, numTasks int, fac
 	s.runFindings(summary, t)
 	for i := range plan.Pools {
 		s.linkFindings(&plan.Pools[i], end.ClockMs, &summary.Findings)
-		obs.callStats.buckets[plan.Pools[i].Bucket].images.Findings(&plan.Pools[i], obs.callStats.numCalls, end.ClockMs, &summary.Findings)
+		obs.callStats.buckets[plan.Pools[i].Bucket].images.Findings(
+			&plan.Pools[i], obs.callStats.numCalls, end.ClockMs, &summary.Findings)
 		s.summarizeStores(i, end.ClockMs, summary)
 		summary.Deployments[i].Tiered = plan.Cache.Tiered()
 	}
@@ -104,7 +111,9 @@ func (s *service) buildResult(end simulate.End, t trace.Trace, numTasks int, fac
 	info.Seed = plan.Seed
 	info.LatencyModel = facts.LatencyModel
 	info.Rules = describePools(plan, func(p *Pool) string { return p.Engine.Rules })
-	info.LatencySource = describePools(plan, func(p *Pool) string { return describeSource(p.Model, sourceFractions(p.Model, s.sourceCounters)) })
+	info.LatencySource = describePools(plan, func(p *Pool) string {
+		return describeSource(p.Model, sourceFractions(p.Model, s.sourceCounters))
+	})
 	info.Traces = []rundir.Trace{}
 	if t != nil {
 		info.Traces = append(info.Traces, rundir.TraceOf(t))
@@ -121,7 +130,8 @@ func (s *service) buildResult(end simulate.End, t trace.Trace, numTasks int, fac
 		ttftError = widestRange(calibrated, calibration.TTFT)
 		ttftMs, tpotMs := summary.Latencies.TTFT.Mean, summary.Latencies.TPOT.Mean
 		info.Expected = []string{passError.Expect(tpotMs), ttftError.Expect(ttftMs)}
-		info.ExpectedInBrief = "may have a mean TTFT of " + formatTimeRange(ttftError, ttftMs) + ", and TPOT of " + formatTimeRange(passError, tpotMs)
+		info.ExpectedInBrief = "may have a mean TTFT of " + formatTimeRange(ttftError, ttftMs) +
+			", and TPOT of " + formatTimeRange(passError, tpotMs)
 	}
 
 	wall.Started = s.options.Started

@@ -23,10 +23,15 @@ type boundedPolicy struct {
 // withBounds returns the policy of a pool within that pool's bounds. A schedule has none, because it refuses
 // targets outside them before the run, and the Planner has its own floors and budget.
 func withBounds(policy fleet.Policy, p *Pool) fleet.Policy {
-	if _, ok := policy.(*fleet.Schedule); ok && p.Scaling.Policy == "schedule" || p.Scaling.Policy == plannerPolicy {
+	if _, ok := policy.(*fleet.Schedule); (ok && p.Scaling.Policy == "schedule") || p.Scaling.Policy == plannerPolicy {
 		return policy
 	}
-	return &boundedPolicy{Policy: policy, name: p.Scaling.Policy, minInstances: p.Scaling.Min, maxInstances: p.Scaling.MostUnder(p.Scaling.Policy, p.Instances)}
+	return &boundedPolicy{
+		Policy:       policy,
+		name:         p.Scaling.Policy,
+		minInstances: p.Scaling.Min,
+		maxInstances: p.Scaling.MostUnder(p.Scaling.Policy, p.Instances),
+	}
 }
 
 // Tick implements [fleet.Policy]. It passes on a negative target, which the cluster refuses.
@@ -58,8 +63,13 @@ func (b *boundedPolicy) Findings() (findings metrics.Findings) {
 		findings.Join(r.Findings()...)
 	}
 	if b.cappedTicks > 0 {
-		findings.Add("policy_bounded", "The policy %s wanted more than %d instances in %d of %d decisions and did not get them: %s.",
-			b.name, b.maxInstances, b.cappedTicks, b.ticks, advice.On("cluster.scaling.max", "raise cluster.scaling.max"))
+		findings.Add("policy_bounded",
+			"The policy %s wanted more than %d instances in %d of %d decisions and did not get them: %s.",
+			b.name,
+			b.maxInstances,
+			b.cappedTicks,
+			b.ticks,
+			advice.On("cluster.scaling.max", "raise cluster.scaling.max"))
 	}
 	return findings
 }

@@ -84,7 +84,13 @@ func (s *Server) Changes() bool { return s.fleet.hasScalingOrFaults() }
 
 // Finish returns the result of a run that has ended.
 func (s *Server) Finish(end simulate.End) (*Result, error) {
-	r, err := s.buildResult(end, nil, s.ledger.Len(), metrics.Run{InTrace: int64(s.ledger.Len())}, rundir.Wall{LoopMs: milliseconds(time.Since(s.startTime))})
+	r, err := s.buildResult(
+		end,
+		nil,
+		s.ledger.Len(),
+		metrics.Run{InTrace: int64(s.ledger.Len())},
+		rundir.Wall{LoopMs: milliseconds(time.Since(s.startTime))},
+	)
 	return r, errors.Join(err, s.close())
 }
 

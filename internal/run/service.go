@@ -86,7 +86,12 @@ type service struct {
 
 // newService checks a plan. Its instances are made by [service.start].
 func newService(p *Plan, o Options) (s *service, err error) {
-	s = &service{plan: new(*p), options: o, expertIDsByPool: map[*Pool]*moe.Recording{}, pairs: map[*Pool]*cluster.Pair{}}
+	s = &service{
+		plan:            new(*p),
+		options:         o,
+		expertIDsByPool: map[*Pool]*moe.Recording{},
+		pairs:           map[*Pool]*cluster.Pair{},
+	}
 	s.plan.Pools = slices.Clone(p.Pools)
 	if err := s.plan.BuildModels(); err != nil {
 		return nil, err
@@ -124,7 +129,12 @@ func (s *service) start(files output.Setup, tasks *metrics.Tasks, classes map[st
 		Images: withImages,
 	}
 
-	s.observer = &observer{options: &s.options, fleet: s.fleet, tasks: tasks, callStats: newCallStats(plan)}
+	s.observer = &observer{
+		options:   &s.options,
+		fleet:     s.fleet,
+		tasks:     tasks,
+		callStats: newCallStats(plan),
+	}
 	s.observer.files, err = output.Open(s.options.Draft, files)
 	if err != nil {
 		return err
@@ -164,8 +174,12 @@ func (s *service) close() (err error) {
 func (s *service) newBuckets() error {
 	plan := s.plan
 	setup := cluster.ServiceSetup{
-		Router: s.newGlobalRouter(), Ledger: s.ledger, ViewDelayMs: plan.GlobalRouter.ViewDelayMs,
-		Modes: [2]string{plan.GlobalRouter.Mode, plan.LocalRouter.Mode}, LoadAlpha: plan.LocalRouter.LoadAlpha, Log: s.observer.files.RoutingLog(),
+		Router:      s.newGlobalRouter(),
+		Ledger:      s.ledger,
+		ViewDelayMs: plan.GlobalRouter.ViewDelayMs,
+		Modes:       [2]string{plan.GlobalRouter.Mode, plan.LocalRouter.Mode},
+		LoadAlpha:   plan.LocalRouter.LoadAlpha,
+		Log:         s.observer.files.RoutingLog(),
 	}
 	if s.options.Decision != nil {
 		setup.Log = s.options.Decision
@@ -195,10 +209,16 @@ func (s *service) newBuckets() error {
 func (s *service) newCluster(p *Pool, shared *cluster.ServiceSetup) (*cluster.Cluster, error) {
 	router := p.routerSettings()
 	setup := cluster.Setup{
-		Placement: s.newPlacement(p), Router: &router,
-		BlockSize: p.Engine.BlockSize, Ledger: s.ledger, Price: p.prefillPredictor(),
-		Environment: cluster.Environment(&p.Engine, p.Model, uint64(s.plan.Seed)),
-		Transfers:   s.options.Transfers, Blocks: s.options.Blocks, Images: p.imageModel(), DefaultPriority: p.Facts.DefaultPriority,
+		Placement:       s.newPlacement(p),
+		Router:          &router,
+		BlockSize:       p.Engine.BlockSize,
+		Ledger:          s.ledger,
+		Price:           p.prefillPredictor(),
+		Environment:     cluster.Environment(&p.Engine, p.Model, uint64(s.plan.Seed)),
+		Transfers:       s.options.Transfers,
+		Blocks:          s.options.Blocks,
+		Images:          p.imageModel(),
+		DefaultPriority: p.Facts.DefaultPriority,
 	}
 	if _, ok := setup.Placement.(routing.Scheduler); ok {
 		s.hasScheduler = true
@@ -209,7 +229,10 @@ func (s *service) newCluster(p *Pool, shared *cluster.ServiceSetup) (*cluster.Cl
 
 	// Routers and observers of cached prefixes need the meta store, even if the cache has no lower tier.
 	prefixNeeds := (setup.Placement.Needs() | shared.Router.Needs()) & routing.Prefixes
-	if cache := p.cacheSettings(s.plan); cache.Tiered() || prefixNeeds != 0 || shared.Log != nil || s.options.Blocks != nil {
+	if cache := p.cacheSettings(s.plan); cache.Tiered() ||
+		prefixNeeds != 0 ||
+		shared.Log != nil ||
+		s.options.Blocks != nil {
 		setup.Tiers = p.tierSettings(s.plan)
 	}
 
@@ -226,10 +249,19 @@ func (s *service) newInstance(p *Pool, id int32) *cluster.Instance {
 	settings := p.Engine
 	settings.Stages, settings.PricedWindow = p.Latency.Pipeline, latency.Window(p.Model)
 	e := cluster.Equipment{
-		Rank: engine.NewInstance(&settings, int(id)), BlockSize: p.Engine.BlockSize, Model: p.Model, HostMs: p.Latency.HostUs / 1000,
-		Ledger: s.ledger, Pool: p.Role, PricesOwnPhase: rules.PricesOwnPhase,
-		ChainsFreePasses: rules.ChainsFreePasses, Stages: settings.Stages,
-		StoreMs: p.storeMs(s.plan), FreesInStretch: p.Engine.Layout != nil, Images: p.imageModel(), MaxImages: p.Facts.MaxImages,
+		Rank:             engine.NewInstance(&settings, int(id)),
+		BlockSize:        p.Engine.BlockSize,
+		Model:            p.Model,
+		HostMs:           p.Latency.HostUs / 1000,
+		Ledger:           s.ledger,
+		Pool:             p.Role,
+		PricesOwnPhase:   rules.PricesOwnPhase,
+		ChainsFreePasses: rules.ChainsFreePasses,
+		Stages:           settings.Stages,
+		StoreMs:          p.storeMs(s.plan),
+		FreesInStretch:   p.Engine.Layout != nil,
+		Images:           p.imageModel(),
+		MaxImages:        p.Facts.MaxImages,
 	}
 	if s.options.Engine != nil {
 		s.options.Engine(e.Rank)
@@ -248,7 +280,7 @@ func (s *service) newPassObserver(p *Pool) cluster.PassObserver {
 	observers := s.observer.files.Watch()
 
 	// No finding depends on the roofline's sources, because it has no measurements that a pass could lie outside.
-	skipSources := s.options.rowsOnly || s.options.NoSources && p.UsesRoofline()
+	skipSources := s.options.rowsOnly || (s.options.NoSources && p.UsesRoofline())
 	if sourced, ok := latency.AsSourced(p.Model); ok && !skipSources {
 		counter := &sourceCounter{modelName: p.Model.Name(), model: sourced}
 		s.sourceCounters, observers = append(s.sourceCounters, counter), append(observers, counter)

@@ -16,23 +16,36 @@ func (s *service) separatePoolFindings(p *Pool, summary *metrics.Summary) {
 	}
 
 	inFlight := summary.Latencies.E2E.Mean * summary.RequestRate / 1000 / float64(p.Instances*e.DPSize) // Little's law
-	if maxRequests := radix.StateCap(e); maxRequests > 0 && maxRequests < e.MaxNumSeqs && inFlight > float64(maxRequests)/2 {
+	if maxRequests := radix.StateCap(e); maxRequests > 0 &&
+		maxRequests < e.MaxNumSeqs &&
+		inFlight > float64(maxRequests)/2 {
 		findings.Add("state_cap", "SGLang runs at most %s per DP rank, because its pool holds %d Mamba states: %s.",
-			human.Plural(maxRequests, "request"), e.Layout.States, advice.On("engine.sglang.mamba_full_memory_ratio", "raise engine.sglang.mamba_full_memory_ratio or max_mamba_cache_size to run more"))
+			human.Plural(maxRequests, "request"),
+			e.Layout.States,
+			advice.On("engine.sglang.mamba_full_memory_ratio",
+				"raise engine.sglang.mamba_full_memory_ratio or max_mamba_cache_size to run more"))
 	}
-	if ratio := e.SGLang.WindowRatio; e.Layout.Layers[0].Kind == capacity.Window && ratio > 0.5 && shortOfMemory(summary) {
-		findings.Add("window_pool", "SGLang gives the sliding-window layers %.0f %% of the tokens of full attention, far more than long requests need: %s.", 100*ratio,
-			advice.On("engine.sglang.swa_full_tokens_ratio", "if the KV cache is too small, lower engine.sglang.swa_full_tokens_ratio"))
+	if ratio := e.SGLang.WindowRatio; e.Layout.Layers[0].Kind == capacity.Window &&
+		ratio > 0.5 &&
+		shortOfMemory(summary) {
+		findings.Add("window_pool",
+			"SGLang gives the sliding-window layers %.0f %% of the tokens of full attention, far more than long requests need: %s.",
+			100*ratio,
+			advice.On("engine.sglang.swa_full_tokens_ratio",
+				"if the KV cache is too small, lower engine.sglang.swa_full_tokens_ratio"))
 	}
 
 	if !e.EnablePrefixCaching {
-		findings.Add("approximate_cache", "The pool for sliding-window or Mamba layers is sized by its ratio, whereas SGLang without a prefix cache sizes it for --max-running-requests if that is given.")
+		findings.Add("approximate_cache",
+			"The pool for sliding-window or Mamba layers is sized by its ratio, whereas SGLang without a prefix cache sizes it for --max-running-requests if that is given.")
 	}
 	if e.Speculative != nil && e.Layout.States > 0 {
-		findings.Add("approximate_cache", "SGLang sets Mamba states aside for draft tokens, which the simulation leaves out, so the real server runs fewer requests at once.")
+		findings.Add("approximate_cache",
+			"SGLang sets Mamba states aside for draft tokens, which the simulation leaves out, so the real server runs fewer requests at once.")
 	}
 	if s.plan.Cache.Tiered() {
-		findings.Add("approximate_cache", "Under SGLang, a prefix in a lower cache tier counts as a hit at any length, as if its window or state were stored with it, so the prefix cache hit rate may be too high.")
+		findings.Add("approximate_cache",
+			"Under SGLang, a prefix in a lower cache tier counts as a hit at any length, as if its window or state were stored with it, so the prefix cache hit rate may be too high.")
 	}
 }
 

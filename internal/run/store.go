@@ -35,8 +35,11 @@ func (p *Pool) storeSetup(cache *cluster.CacheSettings) *cluster.StoreSetup {
 
 	unlimited := math.Inf(1)
 	setup := &cluster.StoreSetup{
-		SharedBy:  *cmp.Or(s.SharedBy, new(0)) * max(1, p.replicasPerInstance),
-		GBps:      float64(*cmp.Or(s.GBps, new(setting.Rate(cmp.Or(p.NetworkGBps(), unlimited))))),
+		SharedBy: *cmp.Or(s.SharedBy, new(0)) * max(1, p.replicasPerInstance),
+		GBps: float64(*cmp.Or(
+			s.GBps,
+			new(setting.Rate(cmp.Or(p.NetworkGBps(), unlimited))),
+		)),
 		TotalGBps: float64(*cmp.Or(s.TotalGBps, new(setting.Rate(unlimited)))),
 		LatencyMs: *cmp.Or(s.LatencyMs, new(1.0)),
 	}
@@ -81,42 +84,55 @@ func (s *service) summarizeStores(pool int, clockMs float64, summary *metrics.Su
 	}
 
 	if total.RewrittenBlocks > 0 {
-		findings.Add("store_evicts", "The shared store evicted at least %s that were requested again, and real stores lose more hits than this LRU once they overflow: %s.",
+		findings.Add("store_evicts",
+			"The shared store evicted at least %s that were requested again, and real stores lose more hits than this LRU once they overflow: %s.",
 			human.Plural(total.RewrittenBlocks*int64(p.Engine.BlockSize), "token"),
-			advice.On("cluster.cache.storage.gib", "to see what a larger one gains under this load, run reprise sweep with --vary cluster.cache.storage.gib=A,B"))
+			advice.On("cluster.cache.storage.gib",
+				"to see what a larger one gains under this load, run reprise sweep with --vary cluster.cache.storage.gib=A,B"))
 	}
 	if n := busiest.SlowPrefetches; n > 0 && p.underSGLang() {
-		findings.Add("store_timeout", "%s of the shared store outlasted SGLang's timeout of 1 s plus 0.25 s per 1,024 tokens, after which it computes the rest: the run holds only for --hicache-storage-prefetch-policy wait_complete.",
+		findings.Add("store_timeout",
+			"%s of the shared store outlasted SGLang's timeout of 1 s plus 0.25 s per 1,024 tokens, after which it computes the rest: the run holds only for --hicache-storage-prefetch-policy wait_complete.",
 			human.Plural(n, "read"))
 	}
 	p.approximateStoreFindings(&cache, summary.Scaling.Pools[pool].Stopped > 0 || summary.Faults != nil, findings)
 }
 
 // storeBandwidthFindings says where the bandwidth of the busiest store or reader decides a run.
-func storeBandwidthFindings(s *cluster.StoreSetup, busiest *cluster.StoreUse, clockMs float64, findings *metrics.Findings) {
+func storeBandwidthFindings(
+	s *cluster.StoreSetup, busiest *cluster.StoreUse, clockMs float64, findings *metrics.Findings,
+) {
 	const busyThreshold = 0.5
 	if utilization := busiest.LinkBusyMs / clockMs; utilization > busyThreshold {
-		findings.Add("store_bound", "The link of a shared store was busy for %.0f %% of the run, so reads queue: %s.", 100*min(utilization, 1),
+		findings.Add("store_bound", "The link of a shared store was busy for %.0f %% of the run, so reads queue: %s.",
+			100*min(utilization, 1),
 			advice.On("cluster.cache.storage.total_gbps", "check cluster.cache.storage.total_gbps"))
 	} else if utilization := busiest.ReaderBusyMs / clockMs; utilization > busyThreshold {
-		findings.Add("store_bound", "A data-parallel rank read from the shared store for %.0f %% of the run, so reads queue: %s.", 100*min(utilization, 1),
+		findings.Add("store_bound",
+			"A data-parallel rank read from the shared store for %.0f %% of the run, so reads queue: %s.",
+			100*min(utilization, 1),
 			advice.On("cluster.cache.storage.gbps", "check cluster.cache.storage.gbps"))
 	}
 	if gbps := busiest.Written / clockMs / 1e6; gbps > s.TotalGBps {
-		findings.Add("store_writes", "A shared store was written at %.3g GB/s, above its total_gbps of %g, and writes take no time here: a real one would fall behind and give fewer hits.", gbps, s.TotalGBps)
+		findings.Add("store_writes",
+			"A shared store was written at %.3g GB/s, above its total_gbps of %g, and writes take no time here: a real one would fall behind and give fewer hits.",
+			gbps, s.TotalGBps)
 	}
 }
 
 // approximateStoreFindings names the combinations with a shared store that the simulation only approximates.
 func (p *Pool) approximateStoreFindings(cache *cluster.CacheSettings, stopped bool, findings *metrics.Findings) {
 	if cache.Host() && cache.WritesBack() {
-		findings.Add("approximate_store", "The shared store gets each block when it is computed, whereas under write-back a real one gets it only when the GPU evicts it: the hit rate across instances may be too high.")
+		findings.Add("approximate_store",
+			"The shared store gets each block when it is computed, whereas under write-back a real one gets it only when the GPU evicts it: the hit rate across instances may be too high.")
 	}
 	if !cache.Host() && p.underSGLang() {
-		findings.Add("approximate_store", "SGLang reaches a store only through its CPU offload cache, which this run lacks: %s.",
+		findings.Add("approximate_store",
+			"SGLang reaches a store only through its CPU offload cache, which this run lacks: %s.",
 			advice.On("cluster.cache.l1_ratio", "set cluster.cache.l1_ratio or l1_gib"))
 	}
 	if _, perGPU := cache.Store.Sizes(); perGPU > 0 && stopped {
-		findings.Add("approximate_store", "The shared store keeps its size and its blocks when instances leave, whereas one that pools their memory loses their share: the hit rate may be too high.")
+		findings.Add("approximate_store",
+			"The shared store keeps its size and its blocks when instances leave, whereas one that pools their memory loses their share: the hit rate may be too high.")
 	}
 }

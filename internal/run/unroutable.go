@@ -61,7 +61,8 @@ func (u *unroutableReport) toError() error {
 	if u.numRequests == 1 {
 		fits = "request fits"
 	}
-	fmt.Fprintf(&b, "%s: %d %s no bucket:", cmp.Or(strings.Join(u.files, ", "), "trace"), u.numRequests, fits)
+	fmt.Fprintf(&b, "%s: %d %s no bucket:",
+		cmp.Or(strings.Join(u.files, ", "), "trace"), u.numRequests, fits)
 
 	for _, m := range u.examples {
 		place := fmt.Sprintf("line %d", m.line)
@@ -75,7 +76,8 @@ func (u *unroutableReport) toError() error {
 	}
 
 	return usererr.New("%s", b.String()).
-		Remedy("Cover every length with a bucket, as %s needs, or set cluster.global_router.mode to bucket_score.", u.routerMode).
+		Remedy("Cover every length with a bucket, as %s needs, or set cluster.global_router.mode to bucket_score.",
+			u.routerMode).
 		Advise("", "To reject such requests instead, add --on-unroutable reject.")
 }
 
@@ -108,7 +110,9 @@ func gapsBetween(ranges []routing.Bucket) []routing.Bucket {
 
 // findUnroutable counts the requests within the limit whose length is in a gap, and lists
 // the first ones in the file.
-func findUnroutable(p *Plan, t trace.Trace, gaps []routing.Bucket) (count int, examples []unroutableRequest, err error) {
+func findUnroutable(
+	p *Plan, t trace.Trace, gaps []routing.Bucket,
+) (count int, examples []unroutableRequest, err error) {
 	certain, err := workload.Certain(t, p.Arrival, p.Limits)
 	if err != nil {
 		return 0, nil, err
@@ -130,7 +134,9 @@ func findUnroutable(p *Plan, t trace.Trace, gaps []routing.Bucket) (count int, e
 
 // keepFirst adds m to first and keeps only the earliest in the file.
 func keepFirst(first []unroutableRequest, m unroutableRequest) []unroutableRequest {
-	index, _ := slices.BinarySearchFunc(first, m, func(a, b unroutableRequest) int { return cmp.Compare(a.line, b.line) })
+	index, _ := slices.BinarySearchFunc(first, m, func(a, b unroutableRequest) int {
+		return cmp.Compare(a.line, b.line)
+	})
 	first = slices.Insert(first, index, m)
 	return first[:min(len(first), maxListed)]
 }

@@ -45,13 +45,23 @@ func newMissBudget(spec *Spec, abort func()) *missBudget {
 		return nil
 	}
 
-	b := &missBudget{sla: plan.SLA, target: spec.Target, abort: abort, minDeadlineMs: deadlineMs(plan.SLA, "")}
+	b := &missBudget{
+		sla:           plan.SLA,
+		target:        spec.Target,
+		abort:         abort,
+		minDeadlineMs: deadlineMs(plan.SLA, ""),
+	}
 	for _, class := range plan.SLA.OwnTargets() {
 		b.minDeadlineMs = min(b.minDeadlineMs, deadlineMs(plan.SLA, class.Name))
 	}
 
 	arrival := &plan.Arrival
-	b.smoothArrivals = plan.Assumed != nil && arrival.Rate != nil && !arrival.Capped() && arrival.CV == nil && arrival.Smoothness == nil && plan.Window.WarmUp == nil
+	b.smoothArrivals = plan.Assumed != nil &&
+		arrival.Rate != nil &&
+		!arrival.Capped() &&
+		arrival.CV == nil &&
+		arrival.Smoothness == nil &&
+		plan.Window.WarmUp == nil
 	return b
 }
 
@@ -150,7 +160,9 @@ func (b *missBudget) abortIfExhausted(nowMs float64, ledger *metrics.Ledger) {
 	if b.callRate != nil {
 		maxCalls = float64(ledger.Len()) + b.callRate.maxCallsIn(b.windowEndMs-nowMs)
 	}
-	reaches := func(calls float64, missed int) bool { return b.target.Reaches(1 - float64(missed)/max(1, calls)) }
+	reaches := func(calls float64, missed int) bool {
+		return b.target.Reaches(1 - float64(missed)/max(1, calls))
+	}
 	overloaded := b.smoothArrivals && !reaches(maxCalls*(1-b.windowStartMs/b.windowEndMs), counts.warmUpMisses)
 	if overloaded || !reaches(maxCalls-float64(counts.warmUpCompletions), counts.windowMisses) {
 		b.mostlyTPOT = counts.tpotMisses > counts.ttftMisses

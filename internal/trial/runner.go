@@ -115,7 +115,9 @@ func (r *Runner) Count() {
 
 // Rows runs a plan only to pass its requests to row and its scored tasks to task, and returns the time of its last
 // event.
-func (r *Runner) Rows(ctx context.Context, p *run.Plan, t trace.Trace, row func(*metrics.Row), task func(startMs float64, good bool)) (float64, error) {
+func (r *Runner) Rows(
+	ctx context.Context, p *run.Plan, t trace.Trace, row func(*metrics.Row), task func(startMs float64, good bool),
+) (float64, error) {
 	release, err := r.admit(ctx, &Spec{Plan: p, Trace: t})
 	if err != nil {
 		return 0, err
@@ -123,7 +125,12 @@ func (r *Runner) Rows(ctx context.Context, p *run.Plan, t trace.Trace, row func(
 	defer release()
 	defer r.Count()
 
-	end, err := run.Rows(ctx, p, t, run.Options{Workers: 1, Row: row, Task: task, Draws: r.sharedTraffic})
+	end, err := run.Rows(ctx, p, t, run.Options{
+		Workers: 1,
+		Row:     row,
+		Task:    task,
+		Draws:   r.sharedTraffic,
+	})
 	return end.ClockMs, cmp.Or(ctx.Err(), input.CheckUnchanged(), err)
 }
 
@@ -270,7 +277,8 @@ func (r *Runner) simulate(ctx context.Context, spec *Spec) (*study.Trial, error)
 	case err != nil:
 		return nil, err
 	case result.Info.Interrupted:
-		t.Status, t.Reason = study.Aborted, fmt.Sprintf("more than %.4g %% of the requests missed the SLO", 100*(1-spec.Target.Attain))
+		t.Status, t.Reason = study.Aborted, fmt.Sprintf("more than %.4g %% of the requests missed the SLO",
+			100*(1-spec.Target.Attain))
 		t.Calls = len(scorer.calls)
 		t.MostlyTPOT = budget != nil && budget.mostlyTPOT
 	default:

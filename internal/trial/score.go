@@ -69,7 +69,8 @@ func NewScorer(sla *metrics.SLA, target *study.Target) *Scorer {
 
 // Add counts a request that has ended.
 func (s *Scorer) Add(r *metrics.Row) {
-	s.calls = append(s.calls, scoredCall{r.ArrivalMs, r.EndMs, r.InputTokens, missesOf(s.sla, r)})
+	s.calls = append(s.calls,
+		scoredCall{r.ArrivalMs, r.EndMs, r.InputTokens, missesOf(s.sla, r)})
 	if s.loggedSample != nil {
 		s.loggedSample.Add(r)
 	}
@@ -89,7 +90,12 @@ func (s *Scorer) Task(startMs float64, good bool) {
 
 // Trial returns the trial of a run that has ended with a summary.
 func (s *Scorer) Trial(digest string, summary *metrics.Summary) (t *study.Trial, err error) {
-	t = &study.Trial{Digest: digest, Status: study.OK, Calls: len(s.calls), Drained: queueDrains(s.calls) || loadSubsides(s.calls)}
+	t = &study.Trial{
+		Digest:  digest,
+		Status:  study.OK,
+		Calls:   len(s.calls),
+		Drained: queueDrains(s.calls) || loadSubsides(s.calls),
+	}
 	if s.loggedSample != nil {
 		s.loggedSample.Describe(summary, true)
 		t.Logged = summary.Logged
@@ -137,7 +143,11 @@ func (s *Scorer) Trial(digest string, summary *metrics.Summary) (t *study.Trial,
 	const hourMs = 3_600_000
 	switch windowMs, worstQuarter := s.target.WindowMs, summary.WorstQuarter; {
 	case windowMs == nil && worstQuarter != nil && t.SpanMs > hourMs:
-		t.WorstWindow = &study.Window{StartMs: worstQuarter.StartMs, LengthMs: worstQuarter.LengthMs, Attainment: worstQuarter.Attainment}
+		t.WorstWindow = &study.Window{
+			StartMs:    worstQuarter.StartMs,
+			LengthMs:   worstQuarter.LengthMs,
+			Attainment: worstQuarter.Attainment,
+		}
 	case windowMs == nil:
 		t.WorstWindow = worstWindow(calls, firstMs, t.SpanMs/4, 3, 1)
 	default:
@@ -237,7 +247,11 @@ func worstWindow(calls []scoredCall, fromMs, lengthMs, lastIndex float64, minCal
 
 	for _, index := range slices.Sorted(maps.Keys(windows)) {
 		if w := windows[index]; w.numCalls >= minCalls && (worst == nil || w.attainment() < worst.Attainment) {
-			worst = &study.Window{StartMs: fromMs + float64(index*lengthMs), LengthMs: lengthMs, Attainment: w.attainment()}
+			worst = &study.Window{
+				StartMs:    fromMs + float64(index*lengthMs),
+				LengthMs:   lengthMs,
+				Attainment: w.attainment(),
+			}
 		}
 	}
 	return worst

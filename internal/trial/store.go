@@ -93,7 +93,9 @@ func (s *Store) DropPrograms() error {
 
 func decodeTrial(text []byte) (t *study.Trial) {
 	var file trialFile
-	if json.Unmarshal(text, &file) != nil || crc32.ChecksumIEEE(file.Trial) != file.CRC32 || json.Unmarshal(file.Trial, &t) != nil {
+	if json.Unmarshal(text, &file) != nil ||
+		crc32.ChecksumIEEE(file.Trial) != file.CRC32 ||
+		json.Unmarshal(file.Trial, &t) != nil {
 		return nil
 	}
 	return t

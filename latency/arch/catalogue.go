@@ -41,7 +41,12 @@ var builtInRows = table.Embedded("models.csv", builtIn, func(file string, text [
 		return nil, err
 	}
 
-	index := &catalogueIndex{table: t, rowsByName: map[string][]*table.Row{}, nameByAlias: map[string]string{}, positionsByAlias: map[string]int{}}
+	index := &catalogueIndex{
+		table:            t,
+		rowsByName:       map[string][]*table.Row{},
+		nameByAlias:      map[string]string{},
+		positionsByAlias: map[string]int{},
+	}
 	for r := range t.Rows() {
 		name := strings.ToLower(r.Word("name"))
 		index.rowsByName[name] = append(index.rowsByName[name], r)
@@ -115,8 +120,13 @@ func readModels(file string, t *table.Table, rows iter.Seq[*table.Row]) ([]*Mode
 
 // appendLayers appends the layers of a continuation row, which repeats the model's name.
 func (m *Model) appendLayers(r *table.Row, continuation *Model) {
-	repeated := slices.ContainsFunc(m.Layers, func(l Layer) bool { return reflect.DeepEqual(l, continuation.Layers[0]) })
-	if repeated || continuation.Hidden != m.Hidden || continuation.Vocab != m.Vocab || continuation.Weights != m.Weights {
+	repeated := slices.ContainsFunc(m.Layers, func(l Layer) bool {
+		return reflect.DeepEqual(l, continuation.Layers[0])
+	})
+	if repeated ||
+		continuation.Hidden != m.Hidden ||
+		continuation.Vocab != m.Vocab ||
+		continuation.Weights != m.Weights {
 		r.Fail("name", m.Name+" again", "new, unless the row adds other layers with the same hidden, vocab and weights")
 	}
 	m.Layers = append(m.Layers, continuation.Layers...)

@@ -32,21 +32,33 @@ type columnBinding struct {
 
 func (r *catalogueRow) columns() []columnBinding {
 	return []columnBinding{
-		{"model_type", &r.family}, {"layers", &r.numLayers}, {"hidden", &r.hiddenSize}, {"heads", &r.numHeads}, {"kv_heads", &r.numKVHeads},
-		{"head_dim", &r.headDim}, {"mlp", &r.mlpWidth}, {"vocab", &r.vocabSize}, {"positions", &r.maxPositions}, {"tied", &r.hasTiedHead},
-		{"gated", &r.hasAttentionGate}, {"matrices", &r.mlpMatrices}, {"experts", &r.numExperts}, {"top_k", &r.topK}, {"expert_width", &r.expertWidth},
-		{"shared_width", &r.sharedWidth}, {"expert_hidden", &r.expertHidden}, {"dense_layers", &r.denseLayers}, {"bare_layers", &r.layersWithoutFFN},
+		{"model_type", &r.family}, {"layers", &r.numLayers}, {"hidden", &r.hiddenSize},
+		{"heads", &r.numHeads}, {"kv_heads", &r.numKVHeads},
+		{"head_dim", &r.headDim}, {"mlp", &r.mlpWidth}, {"vocab", &r.vocabSize},
+		{"positions", &r.maxPositions}, {"tied", &r.hasTiedHead},
+		{"gated", &r.hasAttentionGate}, {"matrices", &r.mlpMatrices}, {"experts", &r.numExperts},
+		{"top_k", &r.topK}, {"expert_width", &r.expertWidth},
+		{"shared_width", &r.sharedWidth}, {"expert_hidden", &r.expertHidden},
+		{"dense_layers", &r.denseLayers}, {"bare_layers", &r.layersWithoutFFN},
 		{"beside", &r.hasParallelMLP}, {"window", &r.window}, {"window_layers", &r.windowLayers},
 		{"global_kv_heads", &r.globalKVHeads}, {"global_head_dim", &r.globalHeadDim},
-		{"q_rank", &r.latentSizes.QueryRank}, {"kv_rank", &r.latentSizes.KVRank}, {"rope", &r.latentSizes.Rope}, {"nope", &r.latentSizes.Nope}, {"value", &r.latentSizes.Value},
-		{"index_heads", &r.indexerSizes.Heads}, {"index_dim", &r.indexerSizes.Dim}, {"index_top_k", &r.indexerSizes.TopK}, {"index_shared_layers", &r.indexSharedLayers},
-		{"linear_layers", &r.linearLayers}, {"linear_key_heads", &r.linearSizes.KeyHeads}, {"linear_value_heads", &r.linearSizes.ValueHeads},
-		{"linear_key_dim", &r.linearSizes.KeyDim}, {"linear_value_dim", &r.linearSizes.ValueDim}, {"linear_conv", &r.linearSizes.Conv}, {"linear_bf16", &r.linearSizes.BF16},
-		{"shared_kv", &r.sharedKV}, {"compress_ratio", &r.compression.Ratio}, {"compress_recent", &r.compression.Recent},
-		{"index_pool", &r.indexerSizes.Pool}, {"out_groups", &r.latentSizes.OutGroups}, {"out_rank", &r.latentSizes.OutRank},
-		{"compress_replay", &r.compression.Replay}, {"linear_full_decay", &r.linearSizes.FullDecay}, {"looped", &r.looped}, {"tied_experts", &r.tiedExperts},
+		{"q_rank", &r.latentSizes.QueryRank}, {"kv_rank", &r.latentSizes.KVRank}, {"rope", &r.latentSizes.Rope},
+		{"nope", &r.latentSizes.Nope}, {"value", &r.latentSizes.Value},
+		{"index_heads", &r.indexerSizes.Heads}, {"index_dim", &r.indexerSizes.Dim},
+		{"index_top_k", &r.indexerSizes.TopK}, {"index_shared_layers", &r.indexSharedLayers},
+		{"linear_layers", &r.linearLayers}, {"linear_key_heads", &r.linearSizes.KeyHeads},
+		{"linear_value_heads", &r.linearSizes.ValueHeads},
+		{"linear_key_dim", &r.linearSizes.KeyDim}, {"linear_value_dim", &r.linearSizes.ValueDim},
+		{"linear_conv", &r.linearSizes.Conv}, {"linear_bf16", &r.linearSizes.BF16},
+		{"shared_kv", &r.sharedKV}, {"compress_ratio", &r.compression.Ratio},
+		{"compress_recent", &r.compression.Recent},
+		{"index_pool", &r.indexerSizes.Pool}, {"out_groups", &r.latentSizes.OutGroups},
+		{"out_rank", &r.latentSizes.OutRank},
+		{"compress_replay", &r.compression.Replay}, {"linear_full_decay", &r.linearSizes.FullDecay},
+		{"looped", &r.looped}, {"tied_experts", &r.tiedExperts},
 		{"value_experts", &r.valueExperts}, {"value_top_k", &r.valueTopK},
-		{"vision_layers", &r.vision.Layers}, {"vision_hidden", &r.vision.Hidden}, {"vision_mlp", &r.vision.MLP}, {"vision_family", &r.vision.Family},
+		{"vision_layers", &r.vision.Layers}, {"vision_hidden", &r.vision.Hidden},
+		{"vision_mlp", &r.vision.MLP}, {"vision_family", &r.vision.Family},
 		{"checkpoint_bytes", &r.checkpointBytes},
 	}
 }
@@ -67,7 +79,10 @@ func readRow(cells *table.Row) (*Model, error) {
 
 	row.name = cells.Text("name")
 	row.source = cells.Text("source")
-	row.otherParams = cmp.Or(int64(math.Round(cells.Optional("others_b")*1e9)), row.vision.Params())
+	row.otherParams = cmp.Or(
+		int64(math.Round(cells.Optional("others_b")*1e9)),
+		row.vision.Params(),
+	)
 	row.mlpMatrices = cmp.Or(row.mlpMatrices, 3)
 
 	var err error
@@ -95,7 +110,8 @@ func readRow(cells *table.Row) (*Model, error) {
 // expandLayers expands the counts into layers. Their order does not affect cost.
 func (r *catalogueRow) expandLayers() error {
 	fullLayers := r.numLayers - r.windowLayers - r.linearLayers
-	if min(fullLayers, r.windowLayers, r.linearLayers, r.indexSharedLayers, r.numLayers-r.indexSharedLayers) < 0 || r.numLayers > maxLayers {
+	if min(fullLayers, r.windowLayers, r.linearLayers, r.indexSharedLayers, r.numLayers-r.indexSharedLayers) < 0 ||
+		r.numLayers > maxLayers {
 		valid := fmt.Sprintf("at most %d, and no fewer than the layers of each kind", maxLayers)
 		return usererr.Invalid("the column layers", r.numLayers, valid)
 	}
@@ -147,7 +163,8 @@ func (m *Model) Rows() (header []string, rows [][]string) {
 		for _, c := range r.columns() {
 			cells = append(cells, c.text())
 		}
-		rows = append(rows, append(cells, others, m.Weights.String(), formatBits(m.Bits), m.Cache.Name, m.Source))
+		rows = append(rows, append(cells,
+			others, m.Weights.String(), formatBits(m.Bits), m.Cache.Name, m.Source))
 	}
 
 	return append(header, "others_b", "weights", "weight_bits", "kv_cache", "source"), rows

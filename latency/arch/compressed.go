@@ -16,8 +16,13 @@ func readCompressedAttention(cfg *hfConfig, s *modelShape) {
 	cfg.decode("partial_rotary_factor", &rotaryFraction, "a number")
 	rope := cfg.intOr(int(math.Round(rotaryFraction*float64(s.headDim))), "qk_rope_head_dim")
 	s.latent = &Latent{
-		QueryRank: cfg.requiredInt("q_lora_rank"), KVRank: s.headDim - rope, Rope: rope, Nope: s.headDim - rope, Value: s.headDim,
-		OutGroups: cfg.requiredInt("o_groups"), OutRank: cfg.requiredInt("o_lora_rank"),
+		QueryRank: cfg.requiredInt("q_lora_rank"),
+		KVRank:    s.headDim - rope,
+		Rope:      rope,
+		Nope:      s.headDim - rope,
+		Value:     s.headDim,
+		OutGroups: cfg.requiredInt("o_groups"),
+		OutRank:   cfg.requiredInt("o_lora_rank"),
 	}
 	s.window, s.cacheFormat = cfg.requiredInt("sliding_window"), precision.FP8
 
@@ -78,7 +83,9 @@ func readDeepSeekV41(cfg *hfConfig, s *modelShape) {
 	cfg.ignoreEngram()
 	cfg.ignore("candidate_source_layer_id")
 
-	cacheWriters, indexerLayers := cfg.sourceLayers(s, "kv_source_layer_ids"), cfg.sourceLayers(s, "index_source_layer_ids")
+	cacheWriters, indexerLayers :=
+		cfg.sourceLayers(s, "kv_source_layer_ids"),
+		cfg.sourceLayers(s, "index_source_layer_ids")
 	index := cfg.readIndexer()
 	reused := &Index{TopK: index.TopK}
 	s.addOverride(func(i int, l *Layer) {
@@ -110,7 +117,11 @@ func (c *hfConfig) sourceLayers(s *modelShape, field string) []int {
 func readErnie55(cfg *hfConfig, s *modelShape) {
 	readDenseThenExperts(cfg, s)
 	readCompressedAttention(cfg, s)
-	mla := Attention{Heads: cfg.requiredInt("hybrid_mla_num_attention_heads"), Latent: cfg.readLatent("hybrid_mla_"), Index: cfg.readIndexer()}
+	mla := Attention{
+		Heads:  cfg.requiredInt("hybrid_mla_num_attention_heads"),
+		Latent: cfg.readLatent("hybrid_mla_"),
+		Index:  cfg.readIndexer(),
+	}
 	cfg.ignore("kv_lora_rank", "hybrid_mla_num_key_value_heads")
 	s.addOverride(func(_ int, l *Layer) {
 		if l.Attention.Compression.Ratio == -2 {

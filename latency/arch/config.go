@@ -33,7 +33,8 @@ func ReadConfigAs(file, name, family string, r io.Reader) (*Model, error) {
 		return nil, fmt.Errorf("%s: %w", file, err)
 	}
 	if len(text) > maxConfigBytes {
-		return nil, usererr.New("%s has more than %d MiB, which is too large for a model's configuration", file, maxConfigBytes>>20).
+		return nil, usererr.New("%s has more than %d MiB, which is too large for a model's configuration",
+			file, maxConfigBytes>>20).
 			Remedy("Give the config.json of the checkpoint.")
 	}
 
@@ -55,7 +56,8 @@ func readConfig(file, name, family string, text []byte) (*Model, error) {
 	if _, known := families[modelType]; !known && family != "" {
 		return nil, suggestFamilies(usererr.Unknown("", "family", family, nil), family)
 	} else if strings.Contains(modelType, "bert") {
-		return nil, usererr.New("model_type is %q, but embedding and reranking models are not covered", modelType).At(file).
+		return nil, usererr.New("model_type is %q, but embedding and reranking models are not covered", modelType).
+			At(file).
 			Remedy("Choose a model that generates text.")
 	} else if !known {
 		return nil, unknownModelTypeError(file, modelType, text)
@@ -103,7 +105,9 @@ func parseHFConfig(file string, text []byte) (*hfConfig, error) {
 	if i := slices.IndexFunc(decoderFields, cfg.has); i >= 0 {
 		var decoderValues map[string]json.RawMessage
 		if err := json.Unmarshal(cfg.values[decoderFields[i]], &decoderValues); err != nil {
-			return nil, usererr.New("%s must be an object, but is %s", decoderFields[i], excerpt(cfg.values[decoderFields[i]])).At(file).Wrap(err)
+			return nil, usererr.New("%s must be an object, but is %s",
+				decoderFields[i], excerpt(cfg.values[decoderFields[i]])).
+				At(file).Wrap(err)
 		}
 
 		// Marking the top-level fields as read exempts them from the check for unknown fields.
@@ -138,7 +142,8 @@ var synonyms = [][]string{
 	{"attention_output_gate", "gated_mla", "mla_use_output_gate"},
 	{"tie_word_embeddings", "tie_embedding"},
 	{"n_routed_experts", "moe_num_experts", "num_experts", "num_local_experts"},
-	{"num_experts_per_tok", "num_experts_per_token", "experts_per_token", "top_k_experts", "moe_top_k", "moe_topk", "moe_k"},
+	{"num_experts_per_tok", "num_experts_per_token", "experts_per_token",
+		"top_k_experts", "moe_top_k", "moe_topk", "moe_k"},
 	{"n_shared_experts", "num_shared_experts", "num_shared_expert", "moe_num_shared_experts"},
 	{"first_k_dense_replace", "num_dense_layers", "dense_mlp_idx", "moe_layer_start_index", "moe_layer_num_skipped"},
 }
@@ -185,7 +190,9 @@ func (c *hfConfig) has(field string) bool {
 	return ok && !isNull(raw)
 }
 
-func (c *hfConfig) isList(field string) bool { return c.has(field) && c.values[field][0] == '[' }
+func (c *hfConfig) isList(field string) bool {
+	return c.has(field) && c.values[field][0] == '['
+}
 
 func isNull(raw json.RawMessage) bool { return string(raw) == "null" }
 
@@ -198,10 +205,14 @@ func decodeJSON(text []byte, v any) error {
 	d := json.NewDecoder(bytes.NewReader(text))
 	if err := d.Decode(v); err != nil {
 		if syntaxErr := (*json.SyntaxError)(nil); errors.As(err, &syntaxErr) {
-			return invalid.OnLine(1+bytes.Count(text[:syntaxErr.Offset], []byte("\n")), jsonfield.Explain(err))
+			return invalid.OnLine(
+				1+bytes.Count(text[:syntaxErr.Offset], []byte("\n")),
+				jsonfield.Explain(err),
+			)
 		}
 		if typeErr, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-			return usererr.New("%s cannot be a JSON %s", cmp.Or(typeErr.Field, "a model's configuration"), typeErr.Value).Wrap(err)
+			return usererr.New("%s cannot be a JSON %s",
+				cmp.Or(typeErr.Field, "a model's configuration"), typeErr.Value).Wrap(err)
 		}
 		return usererr.New("the file holds no complete JSON object").Wrap(err)
 	}
@@ -223,7 +234,8 @@ func (c *hfConfig) addError(field, format string, args ...any) {
 }
 
 func (c *hfConfig) fieldError(field, format string, args ...any) *usererr.Error {
-	return usererr.New("%s %s", cmp.Or(c.originalNames[field], field), fmt.Sprintf(format, args...)).At(c.file)
+	return usererr.New("%s %s",
+		cmp.Or(c.originalNames[field], field), fmt.Sprintf(format, args...)).At(c.file)
 }
 
 // decode decodes a field into v. It returns false if the field is absent, null or invalid.

@@ -18,7 +18,8 @@ func readLocalExperts(cfg *hfConfig, s *modelShape) {
 	cfg.expectInt("shared_intermediate_size", 0, "this family has no shared expert")
 
 	var types []int
-	if cfg.decode("attn_type_list", &types, "a list of attention types") && slices.ContainsFunc(types, func(t int) bool { return t != 1 }) {
+	if cfg.decode("attn_type_list", &types, "a list of attention types") &&
+		slices.ContainsFunc(types, func(t int) bool { return t != 1 }) {
 		cfg.addInvalid("attn_type_list", fmt.Sprint(types), "1 (full attention) for each layer")
 	}
 }
@@ -46,14 +47,18 @@ func readDenseThenExperts(cfg *hfConfig, s *modelShape) {
 		cfg.readRoutedExperts(s, "moe_intermediate_size")
 	}
 
-	defaultSharedWidth := cfg.intOr(0, "n_shared_experts") * cfg.intOr(s.expertWidth, "moe_shared_expert_intermediate_size")
-	s.sharedWidth = cfg.intOr(defaultSharedWidth, "shared_expert_intermediate_size", "shared_experts_intermediate_size", "shared_intermediate_size",
+	defaultSharedWidth := cfg.intOr(0, "n_shared_experts") *
+		cfg.intOr(s.expertWidth, "moe_shared_expert_intermediate_size")
+	s.sharedWidth = cfg.intOr(defaultSharedWidth, "shared_expert_intermediate_size",
+		"shared_experts_intermediate_size", "shared_intermediate_size",
 		"share_expert_dim", "share_expert_dims")
 
 	// Families give the number of dense layers in different fields. A later field overrides an earlier one.
 	var denseLayers []int
 	cfg.decode("mlp_only_layers", &denseLayers, "a list of layers")
-	s.denseLayers, s.expertHidden = cfg.intOr(len(denseLayers), "first_k_dense_replace"), cfg.intOr(0, "moe_latent_size")
+	s.denseLayers, s.expertHidden =
+		cfg.intOr(len(denseLayers), "first_k_dense_replace"),
+		cfg.intOr(0, "moe_latent_size")
 	cfg.expectInt("decoder_sparse_step", 1, "experts in every layer after the dense ones")
 	countLeadingDense(cfg, s, "mlp_layer_types", "dense")
 	if cfg.isList("moe_layer_freq") {
@@ -74,7 +79,8 @@ func countLeadingDense[T comparable](cfg *hfConfig, s *modelShape, field string,
 		s.denseLayers++
 	}
 	if i := slices.Index(list, dense); i >= 0 {
-		cfg.addError(field, "must have only sparse layers after the first %d, but layer %d is dense", s.denseLayers, s.denseLayers+i)
+		cfg.addError(field, "must have only sparse layers after the first %d, but layer %d is dense",
+			s.denseLayers, s.denseLayers+i)
 	}
 }
 

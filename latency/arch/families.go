@@ -175,7 +175,9 @@ func unknownModelTypeError(file, modelType string, text []byte) error {
 		command = "reprise catalog add " + id + " --family %s"
 	}
 
-	for _, family := range []string{"llama", "nemotron", "mixtral", "qwen3_moe", "glm4_moe", "deepseek_v3", "qwen3_next"} {
+	for _, family := range []string{
+		"llama", "nemotron", "mixtral", "qwen3_moe", "glm4_moe", "deepseek_v3", "qwen3_next",
+	} {
 		if m, err := readConfig(file, "", family, text); err == nil {
 			return unknown.Remedy("Read as %s, it has %.1f B parameters. If its model card agrees, run: %s",
 				family, float64(m.Total())/1e9, fmt.Sprintf(command, family))
@@ -208,7 +210,11 @@ func (c *hfConfig) readShape(name, modelType string) *modelShape {
 	if s.headDim == 0 && s.numHeads > 0 && !c.has("kv_lora_rank") {
 		s.headDim = s.hiddenSize / s.numHeads
 		if s.hiddenSize%s.numHeads != 0 {
-			c.addInvalid("hidden_size", fmt.Sprint(s.hiddenSize), fmt.Sprintf("a multiple of the %d heads unless head_dim is given", s.numHeads))
+			c.addInvalid(
+				"hidden_size",
+				fmt.Sprint(s.hiddenSize),
+				fmt.Sprintf("a multiple of the %d heads unless head_dim is given", s.numHeads),
+			)
 		}
 	}
 

@@ -40,7 +40,9 @@ func readNemotronH(cfg *hfConfig, s *modelShape) {
 	experts := cfg.intOr(0, "n_routed_experts")
 	topK := cfg.intOr(0, "num_experts_per_tok")
 	width := cfg.intOr(0, "moe_intermediate_size")
-	sharedWidth, latentWidth := cfg.intOr(1, "n_shared_experts")*cfg.intOr(0, "moe_shared_expert_intermediate_size"), cfg.intOr(0, "moe_latent_size")
+	sharedWidth, latentWidth :=
+		cfg.intOr(1, "n_shared_experts")*cfg.intOr(0, "moe_shared_expert_intermediate_size"),
+		cfg.intOr(0, "moe_latent_size")
 	if numFFNs > s.denseLayers {
 		s.numExperts = experts
 		s.topK = topK
@@ -63,8 +65,12 @@ func (c *hfConfig) blockTypes() (list []string) {
 func readPlamo2(cfg *hfConfig, s *modelShape) {
 	readDense(cfg, s)
 	s.linear = &Linear{
-		KeyHeads: 1, KeyDim: cfg.requiredInt("mamba_d_state"), ValueHeads: cfg.requiredInt("mamba_num_heads"), ValueDim: s.headDim,
-		Conv: cfg.intOr(4, "mamba_d_conv"), BF16: true,
+		KeyHeads:   1,
+		KeyDim:     cfg.requiredInt("mamba_d_state"),
+		ValueHeads: cfg.requiredInt("mamba_num_heads"),
+		ValueDim:   s.headDim,
+		Conv:       cfg.intOr(4, "mamba_d_conv"),
+		BF16:       true,
 	}
 	cfg.readFullInterval(s, "mamba_step", 2, linearAttention)
 
@@ -80,7 +86,11 @@ func readPlamo2(cfg *hfConfig, s *modelShape) {
 func readKimiLinear(cfg *hfConfig, s *modelShape) {
 	readDeepSeek(cfg, s)
 	if dsa := cfg.nestedConfig("dsa_config"); dsa != nil { // Kimi K3.1
-		s.indexer = &Index{Heads: dsa.requiredInt("index_num_heads"), Dim: dsa.requiredInt("index_head_dim"), TopK: dsa.requiredInt("index_topk")}
+		s.indexer = &Index{
+			Heads: dsa.requiredInt("index_num_heads"),
+			Dim:   dsa.requiredInt("index_head_dim"),
+			TopK:  dsa.requiredInt("index_topk"),
+		}
 		dsa.expectInt("index_topk_freq", 1, "an indexer in every attention layer")
 		cfg.errs = append(cfg.errs, dsa.errs...)
 	}
@@ -91,9 +101,20 @@ func readKimiLinear(cfg *hfConfig, s *modelShape) {
 		Heads  int   `json:"num_heads"`
 		Dim    int   `json:"head_dim"`
 		Conv   int   `json:"short_conv_kernel_size"`
-	}{nil, cfg.intOr(0, "linear_num_heads"), cfg.intOr(0, "linear_head_dim"), cfg.intOr(4, "linear_conv_kernel_dim")}
+	}{
+		nil,
+		cfg.intOr(0, "linear_num_heads"),
+		cfg.intOr(0, "linear_head_dim"),
+		cfg.intOr(4, "linear_conv_kernel_dim"),
+	}
 	cfg.decode("linear_attn_config", &kda, "kda_layers, num_heads and head_dim")
-	s.linear = &Linear{KeyHeads: kda.Heads, ValueHeads: kda.Heads, KeyDim: kda.Dim, ValueDim: kda.Dim, Conv: kda.Conv}
+	s.linear = &Linear{
+		KeyHeads:   kda.Heads,
+		ValueHeads: kda.Heads,
+		KeyDim:     kda.Dim,
+		ValueDim:   kda.Dim,
+		Conv:       kda.Conv,
+	}
 
 	// GLM-5.3-Flash has 0-based kda_layers, so its layer kinds are left to readWindows, which reads layer_types.
 	if cfg.has("layer_types") {
@@ -128,9 +149,12 @@ func readQwenHybrid(cfg *hfConfig, s *modelShape) {
 // readDeltaNet reads the sizes of a gated delta net.
 func (c *hfConfig) readDeltaNet() *Linear {
 	return &Linear{
-		KeyHeads: c.requiredInt("linear_num_key_heads"), ValueHeads: c.requiredInt("linear_num_value_heads"),
-		KeyDim: c.requiredInt("linear_key_head_dim"), ValueDim: c.requiredInt("linear_value_head_dim"), Conv: c.intOr(4, "linear_conv_kernel_dim"),
-		BF16: c.lowerString("mamba_ssm_dtype") != "float32",
+		KeyHeads:   c.requiredInt("linear_num_key_heads"),
+		ValueHeads: c.requiredInt("linear_num_value_heads"),
+		KeyDim:     c.requiredInt("linear_key_head_dim"),
+		ValueDim:   c.requiredInt("linear_value_head_dim"),
+		Conv:       c.intOr(4, "linear_conv_kernel_dim"),
+		BF16:       c.lowerString("mamba_ssm_dtype") != "float32",
 	}
 }
 
@@ -156,7 +180,13 @@ func readGigaChat(cfg *hfConfig, s *modelShape) {
 func readLing(cfg *hfConfig, s *modelShape) {
 	readDeepSeek(cfg, s)
 	heads, dim := cfg.intOr(s.numHeads, "linear_num_heads"), cfg.intOr(s.headDim, "linear_head_dim")
-	s.linear = &Linear{KeyHeads: heads, ValueHeads: heads, KeyDim: dim, ValueDim: dim, Conv: cfg.intOr(0, "short_conv_kernel_size", "linear_conv_kernel_dim")}
+	s.linear = &Linear{
+		KeyHeads:   heads,
+		ValueHeads: heads,
+		KeyDim:     dim,
+		ValueDim:   dim,
+		Conv:       cfg.intOr(0, "short_conv_kernel_size", "linear_conv_kernel_dim"),
+	}
 	s.linear.FullDecay = s.linear.Conv > 0 && cfg.boolOr("no_kda_lora", true)
 	if cfg.intOr(0, "num_kv_heads_for_linear_attn") != 0 {
 		cfg.expectInt("num_kv_heads_for_linear_attn", s.numHeads, "as many as query heads")
@@ -177,7 +207,11 @@ func readLFM2(cfg *hfConfig, s *modelShape) {
 		s.mlpWidth = (int(factor*float64(2*s.mlpWidth/3)) + unit - 1) / unit * unit
 	}
 
-	s.linear = &Linear{ValueHeads: s.numHeads, ValueDim: s.hiddenSize / max(1, s.numHeads), Conv: cfg.intOr(3, "conv_L_cache")}
+	s.linear = &Linear{
+		ValueHeads: s.numHeads,
+		ValueDim:   s.hiddenSize / max(1, s.numHeads),
+		Conv:       cfg.intOr(3, "conv_L_cache"),
+	}
 	s.layerKinds = cfg.kindsFromIndices(s, "full_attn_idxs", fullAttention, linearAttention)
 	cfg.ignore("conv_dim_out")
 }

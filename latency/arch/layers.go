@@ -24,7 +24,8 @@ func perLayerList[T any](cfg *hfConfig, s *modelShape, field string) (list []T) 
 	if !cfg.decode(field, &list, "a list with an entry for each layer") {
 		return nil
 	}
-	if len(list) < s.numLayers || len(list) > s.numLayers && cfg.intOr(0, "num_nextn_predict_layers") == 0 {
+	if len(list) < s.numLayers ||
+		(len(list) > s.numLayers && cfg.intOr(0, "num_nextn_predict_layers") == 0) {
 		cfg.addError(field, "must have an entry for each of the %d layers, but has %d", s.numLayers, len(list))
 		return nil
 	}
@@ -62,7 +63,11 @@ func (c *hfConfig) layerIndices(s *modelShape, field string) (layers []int) {
 // readWindows reads the sliding-window layers, unless the family's reader already has.
 func (c *hfConfig) readWindows(s *modelShape) {
 	width, firstWindowed := c.intOr(0, "sliding_window"), c.intOr(0, "max_window_layers")
-	if c.boolOr("use_sliding_window", true) && s.linear == nil && s.latent == nil && s.window == 0 && width > 0 {
+	if c.boolOr("use_sliding_window", true) &&
+		s.linear == nil &&
+		s.latent == nil &&
+		s.window == 0 &&
+		width > 0 {
 		// The first max_window_layers layers keep full attention, which is the zero kind.
 		s.window, s.layerKinds = width, slices.Repeat([]attentionKind{windowedAttention}, s.numLayers)
 		clear(s.layerKinds[:min(max(firstWindowed, 0), s.numLayers)])
@@ -78,8 +83,13 @@ func (c *hfConfig) readWindows(s *modelShape) {
 
 // kindByLayerType maps the values of layer_types to attention kinds.
 var kindByLayerType = map[string]attentionKind{
-	"full_attention": fullAttention, "sliding_attention": windowedAttention, "chunked_attention": windowedAttention, "linear_attention": linearAttention,
-	"conv": linearAttention, "hybrid": fullAttention, "hybrid_sliding": windowedAttention,
+	"full_attention":    fullAttention,
+	"sliding_attention": windowedAttention,
+	"chunked_attention": windowedAttention,
+	"linear_attention":  linearAttention,
+	"conv":              linearAttention,
+	"hybrid":            fullAttention,
+	"hybrid_sliding":    windowedAttention,
 }
 
 // setKinds sets each layer's attention kind from its name, unless types is nil.
@@ -95,9 +105,11 @@ func (c *hfConfig) setKinds(s *modelShape, types []string) {
 			ok = s.indexer != nil
 		}
 
-		isUndescribed := k == windowedAttention && s.window == 0 || k == linearAttention && s.linear == nil
+		isUndescribed := (k == windowedAttention && s.window == 0) || (k == linearAttention && s.linear == nil)
 		if !ok || isUndescribed {
-			c.addError("layer_types", "lists %q, which is neither full_attention nor a kind of layer that the file describes", t)
+			c.addError("layer_types",
+				"lists %q, which is neither full_attention nor a kind of layer that the file describes",
+				t)
 			return
 		}
 		s.layerKinds[i] = k
@@ -117,7 +129,11 @@ func (c *hfConfig) readLayerConfigs(s *modelShape) {
 			return
 		}
 
-		layerCfg := hfConfig{file: c.file + ": " + field + "." + key, values: configs[key], wasRead: map[string]bool{}}
+		layerCfg := hfConfig{
+			file:    c.file + ": " + field + "." + key,
+			values:  configs[key],
+			wasRead: map[string]bool{},
+		}
 		heads := layerCfg.intOr(0, "num_attention_heads")
 		kvHeads := layerCfg.intOr(0, "num_key_value_heads")
 		dim := layerCfg.intOr(0, "head_dim")

@@ -226,7 +226,8 @@ func (l *Linear) StateBytes() int {
 	if l.BF16 {
 		elementBytes = 2
 	}
-	return elementBytes*l.State() + 2*max(0, l.Conv-1)*(2*l.KeyHeads*l.KeyDim+l.ValueHeads*l.ValueDim)
+	return elementBytes*l.State() +
+		2*max(0, l.Conv-1)*(2*l.KeyHeads*l.KeyDim+l.ValueHeads*l.ValueDim)
 }
 
 // KVBytesPerToken returns the KV cache bytes per token over all layers of one model replica,

@@ -45,7 +45,8 @@ func (list *dynamicRules) UnmarshalJSON(text []byte) error {
 
 // knownSelectors are the fields of a quantization config by which [quantConfig] selects modules.
 var knownSelectors = []string{
-	"modules_to_not_convert", "ignore", "ignored_layers", "exclude_modules", "llm_int8_skip_modules", "modules_in_block_to_quantize", "quantized_layers",
+	"modules_to_not_convert", "ignore", "ignored_layers", "exclude_modules",
+	"llm_int8_skip_modules", "modules_in_block_to_quantize", "quantized_layers",
 	"packed_modules_mapping", // it only says which matrices are fused
 }
 
@@ -54,7 +55,9 @@ func unknownSelectors(config json.RawMessage) (names []string) {
 	var values map[string]json.RawMessage
 	_ = json.Unmarshal(config, &values) // the caller has already decoded it
 	for _, name := range slices.Sorted(maps.Keys(values)) {
-		selects := slices.ContainsFunc([]string{"module", "layer", "ignore", "exclude", "include", "skip", "target", "extra_config"},
+		selects := slices.ContainsFunc([]string{
+			"module", "layer", "ignore", "exclude", "include", "skip", "target", "extra_config",
+		},
 			func(word string) bool { return strings.Contains(name, word) })
 		value := excerpt(values[name])
 		hasEntries := len(value) > 2 && (value[0] == '[' || value[0] == '{')
@@ -82,7 +85,8 @@ func (s *moduleSelector) assignEntries(field string, f precision.Format, entries
 		}
 
 		// Report only the first entry of each field that is not understood.
-		if !understood && !slices.ContainsFunc(s.unknownFields, func(e string) bool { return strings.HasPrefix(e, field+" ") }) {
+		if !understood &&
+			!slices.ContainsFunc(s.unknownFields, func(e string) bool { return strings.HasPrefix(e, field+" ") }) {
 			s.unknownFields = append(s.unknownFields, fmt.Sprintf("%s (%.60q)", field, entry))
 		}
 	}
@@ -116,7 +120,8 @@ func (q *quantConfig) applyTo(m *Model) {
 
 	m.Cache = cmp.Or(q.cacheFormat(), m.Cache)
 	if selector.unknownFields != nil {
-		m.Assumed = "its quantization config selects modules in a way that is not understood, and that is ignored: " + strings.Join(selector.unknownFields, ", ")
+		m.Assumed = "its quantization config selects modules in a way that is not understood, and that is ignored: " +
+			strings.Join(selector.unknownFields, ", ")
 	}
 }
 
@@ -160,7 +165,9 @@ func (q *quantConfig) applyInclusions(s *moduleSelector, mainFormat precision.Fo
 	// Go backwards, so that the first group by name wins. defaultFormat handles the target "Linear".
 	for _, name := range slices.Backward(slices.Sorted(maps.Keys(q.Groups))) {
 		f, _ := q.Groups[name].format()
-		named := slices.DeleteFunc(slices.Clone(q.Groups[name].Targets), func(target string) bool { return target == "Linear" })
+		named := slices.DeleteFunc(slices.Clone(q.Groups[name].Targets), func(target string) bool {
+			return target == "Linear"
+		})
 		s.assignEntries("config_groups", f, named...)
 	}
 }
@@ -170,7 +177,11 @@ func (q *quantConfig) applyExclusions(s *moduleSelector, mainFormat precision.Fo
 	// Go backwards, so that the first matching rule wins.
 	for _, rule := range slices.Backward(q.Dynamic) {
 		pattern, excluded := strings.CutPrefix(rule.pattern, "-:")
-		ruleConfig := quantConfig{Method: q.Method, Bits: cmp.Or(rule.Bits, q.Bits), Group: cmp.Or(rule.Group, q.Group)}
+		ruleConfig := quantConfig{
+			Method: q.Method,
+			Bits:   cmp.Or(rule.Bits, q.Bits),
+			Group:  cmp.Or(rule.Group, q.Group),
+		}
 		f, supported := ruleConfig.format()
 		if excluded {
 			f = precision.BF16

@@ -58,7 +58,13 @@ func newModuleFormats(m *Model, w Weights) *moduleFormats {
 		}
 		if i < 0 {
 			i = len(s.modules)
-			s.modules = append(s.modules, &weightModule{component: c, inLinearAttention: linear, projection: projection, format: w[c], byLayer: map[int]layerFormat{}})
+			s.modules = append(s.modules, &weightModule{
+				component:         c,
+				inLinearAttention: linear,
+				projection:        projection,
+				format:            w[c],
+				byLayer:           map[int]layerFormat{},
+			})
 		}
 		s.modules[i].params += params * int64(layers)
 		s.modules[i].numLayers += layers
@@ -82,10 +88,11 @@ func newModuleFormats(m *Model, w Weights) *moduleFormats {
 		if l.FFN.Experts == 0 {
 			s.denseLayers += l.Count
 		}
-		s.hasParallelMLP = s.hasParallelMLP || l.FFN.Experts > 0 && l.FFN.Width > 0
+		s.hasParallelMLP = s.hasParallelMLP || (l.FFN.Experts > 0 && l.FFN.Width > 0)
 	}
 
-	s.linearIsSelfAttn = m.Params()[LatentDown] > 0 && slices.ContainsFunc(s.modules, func(module *weightModule) bool { return module.inLinearAttention })
+	s.linearIsSelfAttn = m.Params()[LatentDown] > 0 &&
+		slices.ContainsFunc(s.modules, func(module *weightModule) bool { return module.inLinearAttention })
 	return s
 }
 
@@ -111,7 +118,12 @@ func (a *Attention) projections(hidden, total int64) []projection {
 
 	out := hidden * int64(a.Heads*a.HeadDim)
 	keys := hidden * int64(min(1, a.KVProjections())*a.KVHeads*a.HeadDim)
-	return []projection{{"q", total - out - 2*keys}, {"k", keys}, {"v", keys}, {"o", out}}
+	return []projection{
+		{"q", total - out - 2*keys},
+		{"k", keys},
+		{"v", keys},
+		{"o", out},
+	}
 }
 
 // projectionNames maps the last part of a module's name to the projections that it holds.
@@ -119,17 +131,22 @@ var projectionNames = map[string]string{
 	"q_proj": "q", "k_proj": "k", "v_proj": "v", "o_proj": "o", "qkv_proj": "q k v", "out_proj": "o",
 	"q_b_proj": "q", "kv_b_proj": "k", "q_a_proj": "latent", "kv_a_proj_with_mqa": "latent",
 	"in_proj": "q z", "in_proj_qkvz": "q z", "in_proj_qkv": "q", "in_proj_z": "z",
-	"gate_proj": "gate", "up_proj": "up", "down_proj": "down", "gate_up_proj": "gate up", "w1": "gate", "w3": "up", "w2": "down",
+	"gate_proj": "gate", "up_proj": "up", "down_proj": "down",
+	"gate_up_proj": "gate up", "w1": "gate", "w3": "up", "w2": "down",
 }
 
 // ignoredModules holds name fragments of modules that are small or outside the decoder.
 var ignoredModules = []string{
-	"norm", "bias", "indexer", "vision", "visual", "audio", "projector", "merger", "mtp", "conv1d", "in_proj_a", "in_proj_b", "shared_expert_gate",
-	"embed", "router", "a_log", "rotary", "g_proj", "f_a_proj", "f_b_proj", "g_a_proj", "g_b_proj", ".b_proj", "eh_proj", "latent_proj", "compressor", "sink",
+	"norm", "bias", "indexer", "vision", "visual", "audio", "projector", "merger",
+	"mtp", "conv1d", "in_proj_a", "in_proj_b", "shared_expert_gate",
+	"embed", "router", "a_log", "rotary", "g_proj", "f_a_proj", "f_b_proj", "g_a_proj",
+	"g_b_proj", ".b_proj", "eh_proj", "latent_proj", "compressor", "sink",
 }
 
 // layerIndexPattern matches the layer index in a module name.
-var layerIndexPattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`layers\\?\.(\d+)(?:\\?\.|\*|\$|$)`) })
+var layerIndexPattern = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`layers\\?\.(\d+)(?:\\?\.|\*|\$|$)`)
+})
 
 // cutLayerIndex returns the layer that a name states, or -1, and the rest of the name after it.
 func cutLayerIndex(name string) (layer int, rest string) {
@@ -213,7 +230,8 @@ func (m *moduleFormats) findByName(name string, inLayer bool) (matches []*weight
 		inBlock = func(module *weightModule) bool { return module.component == Experts }
 	case has("linear_attn", "in_proj", "mamba", "mixer.out_proj"):
 		inBlock = func(module *weightModule) bool { return module.inLinearAttention }
-	case has("self_attn"), projections != nil && slices.Contains([]string{"q", "k", "v", "o", "latent"}, projections[0]):
+	case has("self_attn"),
+		projections != nil && slices.Contains([]string{"q", "k", "v", "o", "latent"}, projections[0]):
 		inBlock = func(module *weightModule) bool {
 			return isAttention(module) && (!module.inLinearAttention || m.linearIsSelfAttn)
 		}
@@ -235,7 +253,8 @@ func (m *moduleFormats) findByName(name string, inLayer bool) (matches []*weight
 		if module.component == LatentDown {
 			projectionName = "latent"
 		}
-		if inBlock(module) && (projections == nil || projectionName == "" || slices.Contains(projections, projectionName)) {
+		if inBlock(module) &&
+			(projections == nil || projectionName == "" || slices.Contains(projections, projectionName)) {
 			matches = append(matches, module)
 		}
 	}
@@ -247,7 +266,8 @@ var commonMatrixNames = [][2]string{
 	{"self_attn", "q_proj k_proj v_proj o_proj q_a_proj q_b_proj kv_a_proj_with_mqa kv_b_proj"},
 	{"linear_attn", "in_proj_qkv in_proj_qkvz in_proj_z out_proj"},
 	{"mixer", "q_proj k_proj v_proj o_proj in_proj out_proj"},
-	{"mlp feed_forward mlp.shared_expert mlp.shared_experts mlp.experts.0 feed_forward.experts.0", "gate_proj up_proj down_proj"},
+	{"mlp feed_forward mlp.shared_expert mlp.shared_experts mlp.experts.0 feed_forward.experts.0",
+		"gate_proj up_proj down_proj"},
 	{"block_sparse_moe.experts.0", "w1 w2 w3"},
 }
 
@@ -261,7 +281,9 @@ func (m *moduleFormats) assignByRegexp(pattern string, f precision.Format) bool 
 
 	// A match of one of the small matrices assigns nothing, but shows that the pattern is understood.
 	matched := re.MatchString("lm_head") && m.assignByName("lm_head", f)
-	for _, small := range []string{"linear_attn.in_proj_a", "linear_attn.in_proj_b", "linear_attn.in_proj_ba", "mlp.gate"} {
+	for _, small := range []string{
+		"linear_attn.in_proj_a", "linear_attn.in_proj_b", "linear_attn.in_proj_ba", "mlp.gate",
+	} {
 		matched = matched || matchesInLayer(re, 0, small)
 	}
 
@@ -295,7 +317,9 @@ func (m *moduleFormats) assignByRegexp(pattern string, f precision.Format) bool 
 // matchesInLayer tries a name under the prefixes of text models and multimodal models.
 func matchesInLayer(re *regexp.Regexp, layer int, name string) bool {
 	name = fmt.Sprintf("layers.%d.%s", layer, name)
-	return re.MatchString("model."+name) || re.MatchString("model.language_model."+name) || re.MatchString("language_model.model."+name)
+	return re.MatchString("model."+name) ||
+		re.MatchString("model.language_model."+name) ||
+		re.MatchString("language_model.model."+name)
 }
 
 // componentFormats returns the format that most weights of each component have, and the mean bits of a weight

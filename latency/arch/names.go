@@ -60,7 +60,10 @@ func MayHold(checkpoint, name string) bool {
 // config.json can be downloaded, so nothing need be assumed.
 func looksLikeHubID(text string) bool {
 	owner := strings.TrimSuffix(path.Dir(text), "s")
-	isFolder := slices.Contains([]string{"model", "checkpoint", "ckpt", "output", "weight", "data"}, owner[strings.LastIndexByte(owner, '_')+1:])
+	isFolder := slices.Contains(
+		[]string{"model", "checkpoint", "ckpt", "output", "weight", "data"},
+		owner[strings.LastIndexByte(owner, '_')+1:],
+	)
 	return hub.IsID(text) && !isFolder
 }
 
@@ -84,7 +87,9 @@ func unknownModelError(name string) *usererr.Error {
 			Remedy("For text generation on vLLM, SGLang or TensorRT-LLM, give --model %s.", knownModel).
 			Remedy(listModels)
 	case looksLikeHubID(name):
-		return usererr.New("the model %q is not in the catalogue, in a folder of that name or in the Hugging Face cache", name).
+		return usererr.New(
+			"the model %q is not in the catalogue, in a folder of that name or in the Hugging Face cache",
+			name).
 			Remedy("To download its config.json, run: reprise catalog add %s", name).
 			Remedy("Or give --model the path of that file, or %s.", knownModel).
 			Remedy(listModels)
@@ -102,7 +107,8 @@ func unknownModelError(name string) *usererr.Error {
 		unknown = unknown.Remedy("The catalogue also has %s.", usererr.And(nearest[1:]))
 	}
 	return unknown.Remedy(listModels).
-		Remedy("For another model, give the path of its config.json, or download that with: reprise catalog add ORG/NAME")
+		Remedy(
+			"For another model, give the path of its config.json, or download that with: reprise catalog add ORG/NAME")
 }
 
 // suffixPattern matches a trailing fine-tuning suffix or number format. It captures only the format.
@@ -112,7 +118,9 @@ var suffixPattern = sync.OnceValue(func() *regexp.Regexp {
 
 // widthFirstPattern matches the width of a format before its method. Read as a suffix of its own, the method would mean
 // 4 bits.
-var widthFirstPattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(-int[48]|-w[48]a16)(-awq|-gptq)$`) })
+var widthFirstPattern = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`(-int[48]|-w[48]a16)(-awq|-gptq)$`)
+})
 
 // findWithSuffixes looks a name up, stripping suffixes until it matches. It returns a copy, or nil.
 func findWithSuffixes(name string) *Model {
@@ -190,6 +198,8 @@ func (m *Model) formatForSuffix(suffix string) precision.Format {
 // nearestNames returns the five names that share the longest prefix with name. It sorts the list.
 func nearestNames(names []string, name string) []string {
 	shared := func(other string) int { return lists.CommonPrefixLen([]byte(name), []byte(other)) }
-	slices.SortStableFunc(names, func(a, b string) int { return cmp.Compare(shared(b), shared(a)) })
+	slices.SortStableFunc(names, func(a, b string) int {
+		return cmp.Compare(shared(b), shared(a))
+	})
 	return names[:5]
 }

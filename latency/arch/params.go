@@ -22,7 +22,9 @@ const (
 	Components // number of components
 )
 
-var componentNames = [Components]string{"embedding", "head", "attention", "latent", "mlp", "router", "shared experts", "experts"}
+var componentNames = [Components]string{
+	"embedding", "head", "attention", "latent", "mlp", "router", "shared experts", "experts",
+}
 
 func (c Component) String() string { return componentNames[c] }
 

@@ -53,7 +53,7 @@ type quantConfig struct {
 func (q *quantConfig) cacheFormat() precision.Format {
 	var scheme quantArgs
 	if q.CacheAlgorithm == "FP8" || string(q.CacheScheme) == `"FP8"` ||
-		json.Unmarshal(q.CacheScheme, &scheme) == nil && scheme.Bits == 8 && scheme.Type == "float" {
+		(json.Unmarshal(q.CacheScheme, &scheme) == nil && scheme.Bits == 8 && scheme.Type == "float") {
 		return precision.FP8
 	}
 	return precision.Format{}
@@ -90,7 +90,8 @@ func (c *hfConfig) readQuantConfig() *quantConfig {
 	}
 
 	if _, ok := q.format(); !ok {
-		unsupported := usererr.New("quantization_config.quant_method is %s, which is not supported", q.quotedMethod()).At(c.file)
+		unsupported := usererr.New("quantization_config.quant_method is %s, which is not supported", q.quotedMethod()).
+			At(c.file)
 		c.errs = append(c.errs, unsupported.Remedy("Use a checkpoint in %s.", supportedMethods))
 	}
 	return q
@@ -121,7 +122,8 @@ func (m *Model) Quantize(file string, text []byte) error {
 
 	q := &outer.Quantization
 	if _, ok := q.format(); !ok {
-		return usererr.Invalid("quantization.quant_algo", usererr.Words("%s", q.quotedMethod()), "FP8 or NVFP4").At(file)
+		return usererr.Invalid("quantization.quant_algo", usererr.Words("%s", q.quotedMethod()), "FP8 or NVFP4").
+			At(file)
 	}
 	q.applyTo(m)
 	return nil

@@ -79,9 +79,19 @@ func fullEveryNth(layers, n int, others attentionKind) []attentionKind {
 // buildModel builds and validates the model.
 func (s *modelShape) buildModel() (*Model, error) {
 	m := &Model{
-		Name: s.name, Hidden: s.hiddenSize, Vocab: s.vocabSize, TiedHead: s.hasTiedHead,
-		Weights: s.weights, Others: s.otherParams, Positions: s.maxPositions, Source: s.source, Type: s.family, Cache: s.cacheFormat,
-		Vision: s.vision.withFamily(s.family), Bits: s.bits, CheckpointBytes: int64(s.checkpointBytes),
+		Name:            s.name,
+		Hidden:          s.hiddenSize,
+		Vocab:           s.vocabSize,
+		TiedHead:        s.hasTiedHead,
+		Weights:         s.weights,
+		Others:          s.otherParams,
+		Positions:       s.maxPositions,
+		Source:          s.source,
+		Type:            s.family,
+		Cache:           s.cacheFormat,
+		Vision:          s.vision.withFamily(s.family),
+		Bits:            s.bits,
+		CheckpointBytes: int64(s.checkpointBytes),
 	}
 
 	for i := range s.numLayers {

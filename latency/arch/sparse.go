@@ -25,22 +25,34 @@ func readDeepSeek(cfg *hfConfig, s *modelShape) {
 
 func (c *hfConfig) readLatent(prefix string) *Latent {
 	return &Latent{
-		QueryRank: c.intOr(0, prefix+"q_lora_rank"), KVRank: c.requiredInt(prefix + "kv_lora_rank"), Rope: c.requiredInt(prefix + "qk_rope_head_dim"),
-		Nope: c.requiredInt(prefix + "qk_nope_head_dim"), Value: c.requiredInt(prefix + "v_head_dim"),
+		QueryRank: c.intOr(0, prefix+"q_lora_rank"),
+		KVRank:    c.requiredInt(prefix + "kv_lora_rank"),
+		Rope:      c.requiredInt(prefix + "qk_rope_head_dim"),
+		Nope:      c.requiredInt(prefix + "qk_nope_head_dim"),
+		Value:     c.requiredInt(prefix + "v_head_dim"),
 	}
 }
 
 // latentOverrides returns l with the sizes that are present replaced.
 func (c *hfConfig) latentOverrides(prefix string, l Latent) *Latent {
-	l.QueryRank, l.KVRank = c.intOr(l.QueryRank, prefix+"q_lora_rank"), c.intOr(l.KVRank, prefix+"kv_lora_rank")
-	l.Nope, l.Rope = c.intOr(l.Nope, prefix+"qk_nope_head_dim"), c.intOr(l.Rope, prefix+"qk_rope_head_dim")
+	l.QueryRank, l.KVRank =
+		c.intOr(l.QueryRank, prefix+"q_lora_rank"),
+		c.intOr(l.KVRank, prefix+"kv_lora_rank")
+	l.Nope, l.Rope =
+		c.intOr(l.Nope, prefix+"qk_nope_head_dim"),
+		c.intOr(l.Rope, prefix+"qk_rope_head_dim")
 	l.Value = c.intOr(l.Value, prefix+"v_head_dim")
 	c.ignore(prefix + "qk_head_dim")
 	return &l
 }
 
 func (c *hfConfig) readIndexer() *Index {
-	return &Index{Heads: c.requiredInt("index_n_heads"), Dim: c.requiredInt("index_head_dim"), TopK: c.requiredInt("index_topk"), Pool: c.intOr(0, "index_kpool")}
+	return &Index{
+		Heads: c.requiredInt("index_n_heads"),
+		Dim:   c.requiredInt("index_head_dim"),
+		TopK:  c.requiredInt("index_topk"),
+		Pool:  c.intOr(0, "index_kpool"),
+	}
 }
 
 // readIndexerTypes reads which layers run an indexer. The rest reuse the previous layer's selection.
@@ -93,13 +105,23 @@ func readMiniMaxM3(cfg *hfConfig, s *modelShape) {
 		Blocks int   `json:"sparse_topk_blocks"`
 		Block  int   `json:"sparse_block_size"`
 		Layers []int `json:"sparse_attention_freq"`
-	}{cfg.intOr(0, "index_n_heads"), cfg.intOr(0, "index_head_dim"), cfg.intOr(0, "index_topk_blocks"), cfg.intOr(0, "index_block_size"), nil}
+	}{
+		cfg.intOr(0, "index_n_heads"),
+		cfg.intOr(0, "index_head_dim"),
+		cfg.intOr(0, "index_topk_blocks"),
+		cfg.intOr(0, "index_block_size"),
+		nil,
+	}
 	cfg.decode("sparse_attention_config", &sparse, "the sizes of the indexer")
 
-	index, types := &Index{Heads: sparse.Heads, Dim: sparse.Dim, TopK: sparse.Blocks * sparse.Block}, perLayerList[string](cfg, s, "layer_types")
+	index, types := &Index{
+		Heads: sparse.Heads,
+		Dim:   sparse.Dim,
+		TopK:  sparse.Blocks * sparse.Block,
+	}, perLayerList[string](cfg, s, "layer_types")
 	s.addOverride(func(i int, l *Layer) {
 		isListed := i < len(sparse.Layers) && sparse.Layers[i] != 0
-		if isListed || types != nil && types[i] != "full_attention" {
+		if isListed || (types != nil && types[i] != "full_attention") {
 			l.Attention.Index = index
 		}
 	})
@@ -110,10 +132,21 @@ func readMiniMaxM3(cfg *hfConfig, s *modelShape) {
 func readQwenSparse(cfg *hfConfig, s *modelShape) {
 	readQwenHybrid(cfg, s)
 	if budget := cfg.intOr(0, "indexer_budget"); budget > 0 {
-		s.indexer = &Index{Heads: cfg.requiredInt("indexer_n_heads"), Dim: cfg.requiredInt("indexer_head_dim"), TopK: budget, Pool: cfg.requiredInt("indexer_compress_ratio")}
+		s.indexer = &Index{
+			Heads: cfg.requiredInt("indexer_n_heads"),
+			Dim:   cfg.requiredInt("indexer_head_dim"),
+			TopK:  budget,
+			Pool:  cfg.requiredInt("indexer_compress_ratio"),
+		}
 		cfg.expectInt("indexer_kv_heads", 1, "one key for all heads")
 	}
-	cfg.ignore("heads_per_ngram", "ngram_vocab_size_base", "make_ngram_vocab_size_divisible_by", "ple_embed_dim", "ple_layer_ids")
+	cfg.ignore(
+		"heads_per_ngram",
+		"ngram_vocab_size_base",
+		"make_ngram_vocab_size_divisible_by",
+		"ple_embed_dim",
+		"ple_layer_ids",
+	)
 }
 
 // readMistralLarge4 reads sparse latent attention in which some layers share an earlier KV cache.
@@ -152,7 +185,12 @@ func readStep5(cfg *hfConfig, s *modelShape) {
 	readStep3(cfg, s)
 	if c := cfg.nestedConfig("sparse_config"); c != nil && c.boolOr("enabled", true) {
 		block := c.requiredInt("region_block_size")
-		s.indexer = &Index{Heads: c.requiredInt("sparse_indexer_num_heads"), Dim: c.requiredInt("proxy_dim"), TopK: block * c.requiredInt("topk"), Pool: block}
+		s.indexer = &Index{
+			Heads: c.requiredInt("sparse_indexer_num_heads"),
+			Dim:   c.requiredInt("proxy_dim"),
+			TopK:  block * c.requiredInt("topk"),
+			Pool:  block,
+		}
 		cfg.errs = append(cfg.errs, c.errs...)
 	}
 }

@@ -39,7 +39,8 @@ func (s *modelShape) validate(layers []Layer) error {
 	errs.requireAtLeast(0, "layers without an MLP", s.layersWithoutFFN)
 	errs.requireAtLeast(0, "size of the vision encoder", s.vision.Layers, s.vision.Hidden, s.vision.MLP)
 	_, known := visionFamilies[s.vision.Family]
-	errs.require(known || s.vision.Family == "", "vision_family %q, which is none of %s", s.vision.Family, strings.Join(visionFamilyNames(), " "))
+	errs.require(known || s.vision.Family == "", "vision_family %q, which is none of %s",
+		s.vision.Family, strings.Join(visionFamilyNames(), " "))
 	errs.require(s.otherParams >= 0, "other parameters %d", s.otherParams)
 	if slices.Contains(s.layerKinds, windowedAttention) {
 		errs.requireAtLeast(1, "window", s.window)

@@ -18,7 +18,9 @@ type Vision struct {
 }
 
 // Params estimates the encoder's parameters, as those of a transformer whose MLP is four times as wide.
-func (v Vision) Params() int64 { return 12 * int64(v.Layers) * int64(v.Hidden) * int64(v.Hidden) }
+func (v Vision) Params() int64 {
+	return 12 * int64(v.Layers) * int64(v.Hidden) * int64(v.Hidden)
+}
 
 // visionFamily holds what the encoders and image processors of a family have in common.
 type visionFamily struct {
@@ -94,15 +96,30 @@ func (v Vision) Work() ImageWork {
 
 // visionTypes pairs the prefix of a model type, of an encoder or else of its decoder, with its vision family.
 var visionTypes = [][2]string{
-	{"qwen2_vl", "qwen2_vl"}, {"qwen2_5_vl", "qwen2_5_vl"}, {"qwen3_vl", "qwen3_vl"}, {"qwen3_5", "qwen3_vl"}, {"glm4v", "glm4v"},
-	{"kimi_k25", "kimi_k25"}, {"kimi_k2", "kimi_k25"}, {"pixtral", "pixtral"}, {"ministral3", "pixtral"}, {"mistral4", "pixtral"},
-	{"gemma3", "gemma3"}, {"gemma4", "gemma4"}, {"intern_vit", "internvl"}, {"internvl", "internvl"}, {"llama4", "llama4"},
-	{"perception_encoder", "step3"}, {"step3", "step3"},
+	{"qwen2_vl", "qwen2_vl"},
+	{"qwen2_5_vl", "qwen2_5_vl"},
+	{"qwen3_vl", "qwen3_vl"},
+	{"qwen3_5", "qwen3_vl"},
+	{"glm4v", "glm4v"},
+	{"kimi_k25", "kimi_k25"},
+	{"kimi_k2", "kimi_k25"},
+	{"pixtral", "pixtral"},
+	{"ministral3", "pixtral"},
+	{"mistral4", "pixtral"},
+	{"gemma3", "gemma3"},
+	{"gemma4", "gemma4"},
+	{"intern_vit", "internvl"},
+	{"internvl", "internvl"},
+	{"llama4", "llama4"},
+	{"perception_encoder", "step3"},
+	{"step3", "step3"},
 }
 
 // withFamily returns the encoder with the family that a model type implies, unless it has one.
 func (v Vision) withFamily(modelType string) Vision {
-	i := slices.IndexFunc(visionTypes, func(t [2]string) bool { return strings.HasPrefix(modelType, t[0]) })
+	i := slices.IndexFunc(visionTypes, func(t [2]string) bool {
+		return strings.HasPrefix(modelType, t[0])
+	})
 	if v.Hidden > 0 && v.Family == "" && i >= 0 {
 		v.Family = visionTypes[i][1]
 	}

@@ -31,14 +31,18 @@ func kimiTokens(width, height float64) float64 {
 	const patch, maxPatches, maxSide = 14, 16384, 512 * 14
 	patches := max(1, math.Floor(width/patch)) * max(1, math.Floor(height/patch))
 	scale := min(1, math.Sqrt(maxPatches/patches), maxSide/width, maxSide/height)
-	tokensAlong := func(pixels float64) float64 { return math.Ceil(max(1, math.Floor(pixels*scale)) / (2 * patch)) }
+	tokensAlong := func(pixels float64) float64 {
+		return math.Ceil(max(1, math.Floor(pixels*scale)) / (2 * patch))
+	}
 	return float64(tokensAlong(width)*tokensAlong(height)) + 2*markerTokens
 }
 
 // pixtralTokens shrinks the longer side to 1,540 pixels. A marker ends each row.
 func pixtralTokens(width, height float64) float64 {
 	shrink := max(1, width/1540, height/1540)
-	tokensAlong := func(pixels float64) float64 { return math.Ceil(max(1, math.Floor(pixels/shrink)) / 28) }
+	tokensAlong := func(pixels float64) float64 {
+		return math.Ceil(max(1, math.Floor(pixels/shrink)) / 28)
+	}
 	return (tokensAlong(width) + 1) * tokensAlong(height)
 }
 
@@ -58,7 +62,7 @@ func internVLTokens(width, height float64) float64 {
 		for columns := 1; columns <= tiles; columns++ {
 			distance := math.Abs(width/height - float64(columns)/float64(tiles/columns))
 			fillsHalf := 2*width*height > float64(side*side*tiles)
-			isBetter := distance < minDistance || distance == minDistance && fillsHalf
+			isBetter := distance < minDistance || (distance == minDistance && fillsHalf)
 			if tiles%columns == 0 && isBetter {
 				bestTiles = tiles
 				minDistance = distance

@@ -74,7 +74,8 @@ func parseBits(text string) (bits [Components]float64, err error) {
 		c := slices.Index(componentNames[:], strings.ReplaceAll(name, "-", " "))
 		n, _ := strconv.ParseFloat(value, 64)
 		if c < 0 || !(n >= 1 && n <= 32) {
-			return bits, usererr.Invalid("each entry of weight_bits", word, "a component with 1 to 32 bits, such as experts=4.5")
+			return bits, usererr.Invalid("each entry of weight_bits", word,
+				"a component with 1 to 32 bits, such as experts=4.5")
 		}
 		bits[c] = n
 	}

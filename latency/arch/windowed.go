@@ -36,7 +36,9 @@ func readGemma4(cfg *hfConfig, s *modelShape) {
 	embedding := cfg.intOr(0, "hidden_size_per_layer_input")
 	s.otherParams = int64(s.numLayers) * int64(embedding) * int64(cfg.intOr(s.vocabSize, "vocab_size_per_layer_input"))
 
-	firstSharedLayer, hasDoubleWideMLP := s.numLayers-cfg.intOr(0, "num_kv_shared_layers"), cfg.boolOr("use_double_wide_mlp", false)
+	firstSharedLayer, hasDoubleWideMLP :=
+		s.numLayers-cfg.intOr(0, "num_kv_shared_layers"),
+		cfg.boolOr("use_double_wide_mlp", false)
 	s.addOverride(func(i int, l *Layer) {
 		l.Attention.SharedKV = i >= firstSharedLayer
 		if hasDoubleWideMLP && i >= firstSharedLayer {
@@ -76,7 +78,8 @@ func readStep3(cfg *hfConfig, s *modelShape) {
 	var moeLayers []int
 	if raw := cfg.values["moe_layers_enum"]; len(raw) > 0 && raw[0] == '"' {
 		s.denseLayers = s.numLayers - 1 - strings.Count(cfg.lowerString("moe_layers_enum"), ",")
-	} else if cfg.decode("moe_layers_enum", &moeLayers, "a list of layers") || cfg.decode("moe_layer_list", &moeLayers, "a list of layers") {
+	} else if cfg.decode("moe_layers_enum", &moeLayers, "a list of layers") ||
+		cfg.decode("moe_layer_list", &moeLayers, "a list of layers") {
 		s.denseLayers = s.numLayers - len(moeLayers)
 	}
 	cfg.ignore("moe_layer_list")
@@ -88,7 +91,11 @@ func readStep3(cfg *hfConfig, s *modelShape) {
 		Dim     looseInt `json:"head_dim"`
 	}
 	cfg.decode("attention_other_setting", &windowSizes, "the heads of sliding-window layers")
-	s.setWindowHeads(cfg.intOr(int(windowSizes.Heads), "num_sliding_attention_heads", "swa_num_attention_heads"), int(windowSizes.KVHeads), int(windowSizes.Dim))
+	s.setWindowHeads(
+		cfg.intOr(int(windowSizes.Heads), "num_sliding_attention_heads", "swa_num_attention_heads"),
+		int(windowSizes.KVHeads),
+		int(windowSizes.Dim),
+	)
 }
 
 // readLaguna reads per-layer query head counts. It omits a per-head scalar gate.
@@ -110,7 +117,11 @@ func readInkling(cfg *hfConfig, s *modelShape) {
 func readInklingAttention(cfg *hfConfig, s *modelShape) {
 	s.window, s.maxPositions = cfg.requiredInt("sliding_window_size"), 0
 	s.layerKinds = cfg.kindsFromIndices(s, "local_layer_ids", windowedAttention, fullAttention)
-	s.setWindowHeads(cfg.intOr(0, "swa_num_attention_heads"), cfg.intOr(0, "swa_num_key_value_heads"), cfg.intOr(0, "swa_head_dim"))
+	s.setWindowHeads(
+		cfg.intOr(0, "swa_num_attention_heads"),
+		cfg.intOr(0, "swa_num_key_value_heads"),
+		cfg.intOr(0, "swa_head_dim"),
+	)
 	cfg.ignore("unpadded_vocab_size")
 }
 
@@ -121,7 +132,11 @@ func readInkling2(cfg *hfConfig, s *modelShape) {
 	readInklingAttention(cfg, s)
 	s.hasAttentionGate = true
 
-	s.loop = layerLoop{cfg.intOr(0, "loop_layer_index_start"), cfg.intOr(0, "loop_layer_index_end"), cfg.intOr(1, "loop_num_passes")}
+	s.loop = layerLoop{
+		cfg.intOr(0, "loop_layer_index_start"),
+		cfg.intOr(0, "loop_layer_index_end"),
+		cfg.intOr(1, "loop_num_passes"),
+	}
 	cfg.decode("loop_config", &s.loop, "an object with core_start, core_end and num_passes")
 	if l := s.loop; l.Start < 0 || l.End < l.Start || l.End > s.numLayers || l.Passes < 1 || l.Passes > maxPasses {
 		cfg.addInvalid("loop_config", fmt.Sprintf("%d passes over layers %d to %d", l.Passes, l.Start, l.End),
@@ -139,7 +154,11 @@ func readIQuest(cfg *hfConfig, s *modelShape) {
 
 	n := cfg.requiredInt("num_hybrid_layers_block")
 	if n < 0 || n > s.numLayers || len(first)+n*len(block)+len(last) != s.numLayers {
-		cfg.addInvalid("num_hybrid_layers_block", fmt.Sprint(n), fmt.Sprintf("a number of blocks that gives %d layers in all", s.numLayers))
+		cfg.addInvalid(
+			"num_hybrid_layers_block",
+			fmt.Sprint(n),
+			fmt.Sprintf("a number of blocks that gives %d layers in all", s.numLayers),
+		)
 		return
 	}
 

@@ -126,7 +126,9 @@ func planByScheme(d *work.Deployment, gpu *hardware.GPU, s Settings) Breakdown {
 // every sequence, or treating all layers as full attention. The second wins with many sequences,
 // little memory or no full-attention layer.
 func planReserved(d *work.Deployment, gpu *hardware.GPU, s Settings) Breakdown {
-	windowsReserved, fullAttention := divideMemory(d, gpu, s, hasSmallWindow, s.MaxSeqs), divideMemory(d, gpu, s, reserveNoWindow, s.MaxSeqs)
+	windowsReserved, fullAttention :=
+		divideMemory(d, gpu, s, hasSmallWindow, s.MaxSeqs),
+		divideMemory(d, gpu, s, reserveNoWindow, s.MaxSeqs)
 	if windowsReserved.Blocks > fullAttention.Blocks {
 		return windowsReserved
 	}
@@ -135,10 +137,14 @@ func planReserved(d *work.Deployment, gpu *hardware.GPU, s Settings) Breakdown {
 
 // divideMemory computes the breakdown. It reserves the states of seqs sequences, and their windows in the
 // layers that reservesWindow selects.
-func divideMemory(d *work.Deployment, gpu *hardware.GPU, s Settings, reservesWindow func(*arch.Attention) bool, seqs int) Breakdown {
+func divideMemory(
+	d *work.Deployment, gpu *hardware.GPU, s Settings, reservesWindow func(*arch.Attention) bool, seqs int,
+) Breakdown {
 	memory := Breakdown{
-		Total: gpu.Memory, Usable: s.Utilization * (1 - s.Workspace) * gpu.Memory,
-		Weights: weightBytes(d, s.expertPadding(d, gpu)) + s.draftWeightBytes(d), States: reservedStateBytes(d, s.BlockSize, seqs, reservesWindow),
+		Total:      gpu.Memory,
+		Usable:     s.Utilization * (1 - s.Workspace) * gpu.Memory,
+		Weights:    weightBytes(d, s.expertPadding(d, gpu)) + s.draftWeightBytes(d),
+		States:     reservedStateBytes(d, s.BlockSize, seqs, reservesWindow),
 		TokenBytes: tokenBytes(d, reservesWindow),
 	}
 	memory.Weights += s.extraEncoderBytes(d)
@@ -162,7 +168,8 @@ func divideMemory(d *work.Deployment, gpu *hardware.GPU, s Settings, reservesWin
 	nonCache := memory.nonCacheBytes()
 	switch s.Rule {
 	case Measured: // vLLM 0.35 KV_CACHE_MARGIN_FLOOR_BYTES and KV_CACHE_MARGIN_FRACTION
-		memory.Usable = min(memory.Usable, memory.Total-startBytes-max(1<<30, s.MarginBytes, 0.75*memory.Activations))
+		memory.Usable = min(memory.Usable,
+			memory.Total-startBytes-max(1<<30, s.MarginBytes, 0.75*memory.Activations))
 	case OfFree:
 		memory.Usable = min(nonCache, memory.Total) + float64(s.Utilization*max(0, memory.Total-nonCache))
 	}
@@ -183,7 +190,12 @@ func (b *Breakdown) nonCacheBytes() float64 {
 // newShortage reports the shortfall, and the settings with which the model fits. Its text recommends none of them,
 // because a server needs more than the smallest cache to start.
 func newShortage(d *work.Deployment, gpu *hardware.GPU, s Settings, b Breakdown) *Shortage {
-	shortage := &Shortage{Model: d.Model.Name, GPU: gpu.Name, Memory: b, Needs: b.nonCacheBytes() + float64(minBlocks*b.BlockBytes)}
+	shortage := &Shortage{
+		Model:  d.Model.Name,
+		GPU:    gpu.Name,
+		Memory: b,
+		Needs:  b.nonCacheBytes() + float64(minBlocks*b.BlockBytes),
+	}
 	shortage.Text = shortage.describe(d.Layout.GPUs())
 
 	fuller := s
@@ -266,7 +278,8 @@ func weightBytes(d *work.Deployment, padding float64) float64 {
 	}
 
 	depth := d.Model.Depth()
-	return layers*float64((depth+l.PP-1)/l.PP)/float64(depth) + max(embedding, head) + others
+	return layers*float64((depth+l.PP-1)/l.PP)/float64(depth) +
+		max(embedding, head) + others
 }
 
 // componentBytes returns a function that gives the bytes per GPU of a component that is sharded over numGPUs.
@@ -287,7 +300,8 @@ func defaultExpertPadding(d *work.Deployment) float64 {
 	}
 
 	f := d.Model.Routed()
-	return paddingFactor(float64(f.ExpertWidth)/float64(d.Layout.ExpertTP), 128) * paddingFactor(float64(f.ExpertInput(d.Model.Hidden)), 256)
+	return paddingFactor(float64(f.ExpertWidth)/float64(d.Layout.ExpertTP), 128) *
+		paddingFactor(float64(f.ExpertInput(d.Model.Hidden)), 256)
 }
 
 // paddingFactor returns the factor that rounds a size up to a multiple of a unit.
@@ -296,7 +310,10 @@ func paddingFactor(size, unit float64) float64 { return math.Ceil(size/unit) * u
 // expertPadding is [defaultExpertPadding], except for gpt-oss under vLLM on Hopper. That runs in Triton's kernel, which
 // pads the inputs of each matrix to a multiple of 128, and its outputs to one of 256 (HopperMXValueLayout).
 func (s *Settings) expertPadding(d *work.Deployment, gpu *hardware.GPU) float64 {
-	if !s.isVLLM() || gpu.Generation != "hopper" || d.Model.Type != "gpt_oss" || d.Weights[arch.Experts] != precision.MXFP4 {
+	if !s.isVLLM() ||
+		gpu.Generation != "hopper" ||
+		d.Model.Type != "gpt_oss" ||
+		d.Weights[arch.Experts] != precision.MXFP4 {
 		return defaultExpertPadding(d)
 	}
 
@@ -310,7 +327,8 @@ func (s *Settings) expertPadding(d *work.Deployment, gpu *hardware.GPU) float64 
 // layerWeightBytes returns a GPU's bytes of all layers, without regard to stages.
 func layerWeightBytes(d *work.Deployment, padding float64) float64 {
 	l, bytes := d.Layout, componentBytes(d)
-	layers := bytes(arch.AttentionProj, l.TP) + bytes(arch.LatentDown, 1) + bytes(arch.MLP, l.TP) + bytes(arch.Router, 1) +
+	layers := bytes(arch.AttentionProj, l.TP) + bytes(arch.LatentDown, 1) +
+		bytes(arch.MLP, l.TP) + bytes(arch.Router, 1) +
 		bytes(arch.SharedExperts, l.TP)
 	if d.Model.MoE() {
 		layers += float64(bytes(arch.Experts, l.ExpertTP*l.ExpertEP) * d.Placement.Resident() * padding)
@@ -382,10 +400,12 @@ func layerTokenBytes(d *work.Deployment, a *arch.Attention) float64 {
 	case a.Linear != nil:
 		return 0
 	case a.Latent != nil:
-		return float64(float64(a.CachedPerToken())*a.Entries()*d.Cache.Bytes)/float64(shards) + indexBytes
+		return float64(float64(a.CachedPerToken())*a.Entries()*d.Cache.Bytes)/
+			float64(shards) + indexBytes
 	}
 	heads := max(1, float64(a.KVHeads)/float64(d.Layout.KVShards()/shards))
-	return float64(2*heads*float64(a.HeadDim)*a.Entries()*d.Cache.Bytes)/float64(shards) + indexBytes
+	return float64(2*heads*float64(a.HeadDim)*a.Entries()*d.Cache.Bytes)/
+		float64(shards) + indexBytes
 }
 
 // reservedStateBytes returns the memory that is independent of sequence length: linear-attention states, and

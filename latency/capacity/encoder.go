@@ -35,5 +35,6 @@ func (s *Settings) encoderProfile(d *work.Deployment) (peak, cache float64) {
 	if strings.HasPrefix(d.Model.Type, "qwen3_vl") { // with the features of three inner layers (deepstack_visual_indexes)
 		width *= 4
 	}
-	return float64(images*encoder.Largest) * (encoder.Held + encoder.Sharded/float64(shards)), float64(2 * budget * width)
+	return float64(images*encoder.Largest) *
+		(encoder.Held + encoder.Sharded/float64(shards)), float64(2 * budget * width)
 }

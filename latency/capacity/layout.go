@@ -118,7 +118,9 @@ func Kinds(d *work.Deployment) (kinds []Layers) {
 		}
 
 		// Merge layers that cache alike, and leave out layers that cache nothing.
-		same := slices.IndexFunc(kinds, func(o Layers) bool { return o.Kind == k.Kind && o.Window == k.Window && o.Bytes == k.Bytes })
+		same := slices.IndexFunc(kinds, func(o Layers) bool {
+			return o.Kind == k.Kind && o.Window == k.Window && o.Bytes == k.Bytes
+		})
 		if same >= 0 {
 			kinds[same].Count += k.Count
 		} else if k.Bytes > 0 {
@@ -152,7 +154,7 @@ func Packed(d *work.Deployment) bool {
 
 // For returns the scheme that applies to a model: s, or Reserved if s has no layout for it.
 func (s Scheme) For(d *work.Deployment) Scheme {
-	if !Hybrid(d) || Packed(d) || s == Separate && !fitsSeparatePools(d) {
+	if !Hybrid(d) || Packed(d) || (s == Separate && !fitsSeparatePools(d)) {
 		return Reserved
 	}
 	return s

@@ -55,7 +55,8 @@ func peakActivationBytes(d *work.Deployment, s Settings) float64 {
 
 	hidden, tokens := float64(d.Model.Hidden), float64(s.MaxTokens)
 	layerPeak := bf16Bytes * tokens * (float64(3*ffnWidth) + float64(4*hidden))
-	samplingPeak := float64(residualsPerToken*bf16Bytes*tokens*hidden) + float64(bytesPerLogit*float64(s.serverSeqs())*float64(d.Model.Vocab))
+	samplingPeak := float64(residualsPerToken*bf16Bytes*tokens*hidden) +
+		float64(bytesPerLogit*float64(s.serverSeqs())*float64(d.Model.Vocab))
 	encoderPeak, encoderOutputs := s.encoderProfile(d)
 	return max(s.compilePeakBytes(d), encoderPeak, encoderOutputs+max(layerPeak, samplingPeak))
 }
@@ -88,7 +89,8 @@ func (s *Settings) graphBytes(d *work.Deployment) float64 {
 	if !s.Graphs {
 		return 0
 	}
-	return graphLayerBytes * float64(d.Model.Depth()*min(s.serverSeqs(), graphSeqs)) / float64(graphSeqs*d.Layout.PP)
+	return graphLayerBytes * float64(d.Model.Depth()*min(s.serverSeqs(), graphSeqs)) /
+		float64(graphSeqs*d.Layout.PP)
 }
 
 // expertWorkspaceBytes returns the two buffers that vLLM keeps for the experts of its largest pass

@@ -20,7 +20,9 @@ type Pools struct {
 // fitsSeparatePools reports whether a model has full attention and either one size of window or states.
 func fitsSeparatePools(d *work.Deployment) bool {
 	kinds := Kinds(d)
-	isThirdKind := func(k Layers) bool { return k.Kind != Full && (k.Kind != kinds[0].Kind || k.Window != kinds[0].Window) }
+	isThirdKind := func(k Layers) bool {
+		return k.Kind != Full && (k.Kind != kinds[0].Kind || k.Window != kinds[0].Window)
+	}
 	return kinds[len(kinds)-1].Kind == Full && !slices.ContainsFunc(kinds, isThirdKind)
 }
 
@@ -44,7 +46,8 @@ func planSeparate(d *work.Deployment, gpu *hardware.GPU, s Settings) Breakdown {
 	if bytesByKind[State] > 0 {
 		layout.States, layout.StateChunk = s.Pools.States, stateChunk(d)
 		if layout.States == 0 {
-			layout.States = max(0, int(memory.Cache*s.Pools.StateRatio/(1+s.Pools.StateRatio)/bytesByKind[State])-1)
+			layout.States = max(0,
+				int(memory.Cache*s.Pools.StateRatio/(1+s.Pools.StateRatio)/bytesByKind[State])-1)
 		}
 		memory.States = float64(float64(layout.States+1) * bytesByKind[State])
 		memory.Cache = max(0, memory.Cache-memory.States)

@@ -30,7 +30,8 @@ func FrontEnd(measured []Request, simulate func(*latency.Front) ([]Request, erro
 		}
 		residuals = frontResiduals(measured, simulated, front)
 		if len(residuals) < minUnqueued {
-			return nil, usererr.New("only %d requests met no queue, but the fit needs at least %d", len(residuals), minUnqueued).
+			return nil, usererr.New("only %d requests met no queue, but the fit needs at least %d",
+				len(residuals), minUnqueued).
 				Remedy("Measure more requests at a low load.")
 		}
 		front = dropNoisySlope(fitFrontLine(residuals), residuals)
@@ -38,7 +39,8 @@ func FrontEnd(measured []Request, simulate func(*latency.Front) ([]Request, erro
 
 	var deviations []float64
 	for i := range residuals {
-		deviations = append(deviations, residuals[i].Value-residuals[i].Predict([]float64{front.Ms, front.TokenMs}))
+		deviations = append(deviations,
+			residuals[i].Value-residuals[i].Predict([]float64{front.Ms, front.TokenMs}))
 	}
 
 	// The deviations include the wait for a running pass, which the simulation already models. So try none, half and
@@ -47,14 +49,16 @@ func FrontEnd(measured []Request, simulate func(*latency.Front) ([]Request, erro
 	for _, spreadFactor := range []float64{0, 0.5, 1} {
 		candidate := *front
 		for i := 0; i < frontQuantiles && spreadFactor > 0; i++ {
-			candidate.Spread = append(candidate.Spread, spreadFactor*Quantile(deviations, (float64(i)+0.5)/frontQuantiles))
+			candidate.Spread = append(candidate.Spread,
+				spreadFactor*Quantile(deviations, (float64(i)+0.5)/frontQuantiles))
 		}
 
 		simulated, err := simulate(&candidate)
 		if err != nil {
 			return nil, err
 		}
-		if candidateError := ttftError(measured, simulated, 0.5) + ttftError(measured, simulated, 0.9); candidateError < bestError-minEffect {
+		if candidateError := ttftError(measured, simulated, 0.5) + ttftError(measured, simulated, 0.9); candidateError <
+			bestError-minEffect {
 			best, bestError = &candidate, candidateError
 		}
 	}
@@ -72,7 +76,10 @@ func frontResiduals(measured, simulated []Request, front *latency.Front) (residu
 	maxQueueMs := 2 * MediansOf(simulated).TPOTMs
 	for _, r := range simulated {
 		if ms := ttftByID[r.ID]; ms > 0 && r.QueueMs <= maxQueueMs {
-			residuals = append(residuals, Sample{Parts: []float64{1, float64(r.Prompt)}, Value: ms - r.TTFTMs + front.At(0, r.Prompt)})
+			residuals = append(residuals, Sample{
+				Parts: []float64{1, float64(r.Prompt)},
+				Value: ms - r.TTFTMs + front.At(0, r.Prompt),
+			})
 		}
 	}
 	return residuals
@@ -83,7 +90,11 @@ func frontResiduals(measured, simulated []Request, front *latency.Front) (residu
 func fitFrontLine(residuals []Sample) *latency.Front {
 	w := []float64{frontPrior.Ms, frontPrior.TokenMs}
 	const tokens = 1000
-	samples := append([]Sample{{[]float64{1, 0}, w[0], 0.01}, {[]float64{0, tokens}, tokens * w[1], 0.01}}, residuals...)
+	samples := append([]Sample{
+		{[]float64{1, 0}, w[0], 0.01},
+		{[]float64{0, tokens}, tokens * w[1], 0.01},
+	},
+		residuals...)
 
 	// Least squares approaches least absolute deviations if each sample is reweighted by the inverse of its last error.
 	for range 100 {
@@ -108,12 +119,14 @@ func dropNoisySlope(line *latency.Front, residuals []Sample) *latency.Front {
 	flat := &latency.Front{Ms: max(0, Median(measuredValues(residuals)))}
 	absError := func(f *latency.Front) (sum float64) {
 		for i := range residuals {
-			sum += math.Abs(residuals[i].Predict([]float64{f.Ms, f.TokenMs}) - residuals[i].Value)
+			sum += math.Abs(residuals[i].Predict([]float64{f.Ms, f.TokenMs}) -
+				residuals[i].Value)
 		}
 		return sum
 	}
 
-	if line.TokenMs < frontPrior.TokenMs/100 || line.TokenMs < frontPrior.TokenMs/4 && absError(line) > 0.9*absError(flat) {
+	if line.TokenMs < frontPrior.TokenMs/100 ||
+		(line.TokenMs < frontPrior.TokenMs/4 && absError(line) > 0.9*absError(flat)) {
 		return flat
 	}
 	return line

@@ -63,7 +63,11 @@ var errUnidentifiable = errors.New("the medians of these requests hardly depend 
 // bounded least-squares problem by coordinate descent. If the step does not reduce the simulated
 // loss, a golden-section search shortens it.
 func (l *Loop) Solve() (*Found, error) {
-	s := &knobSearch{Loop: l, knobValues: make([]float64, len(l.Knobs)), isIdentified: make([]bool, len(l.Knobs))}
+	s := &knobSearch{
+		Loop:         l,
+		knobValues:   make([]float64, len(l.Knobs)),
+		isIdentified: make([]bool, len(l.Knobs)),
+	}
 	for k := range l.Knobs {
 		s.knobValues[k] = l.Knobs[k].Prior
 		s.activeKnobs = append(s.activeKnobs, k)
@@ -144,7 +148,8 @@ func (s *knobSearch) selectKnobs() ([]float64, error) {
 	measured := s.measuredObservations()
 	for k, knob := range s.Knobs {
 		for i := range s.jacobian {
-			directions[k] = append(directions[k], s.jacobian[i][k]*(knob.High-knob.Low)/measured[i])
+			directions[k] = append(directions[k],
+				s.jacobian[i][k]*(knob.High-knob.Low)/measured[i])
 		}
 	}
 
@@ -191,7 +196,8 @@ func (s *knobSearch) step() (bool, error) {
 	target, noise := s.solveLinear(s.linearSamples())
 	stepSize := 0.0
 	for j, k := range s.activeKnobs {
-		stepSize = max(stepSize, math.Abs(target[j]-s.knobValues[k])/(s.Knobs[k].High-s.Knobs[k].Low))
+		stepSize = max(stepSize, math.Abs(target[j]-s.knobValues[k])/
+			(s.Knobs[k].High-s.Knobs[k].Low))
 	}
 	if stepSize < minStep {
 		return false, nil

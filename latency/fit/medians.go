@@ -71,8 +71,11 @@ func bandMeans(times []float64) (means [numBands]float64) {
 // MediansOf returns the medians of requests.
 func MediansOf(requests []Request) Medians {
 	return Medians{
-		TTFTMs: quantileOf(requests, ttft, 0.5), TPOTMs: quantileOf(requests, tpot, 0.5), E2EMs: quantileOf(requests, e2e, 0.5),
-		ttftBands: bandMeans(timesOf(requests, ttft)), tpotBands: bandMeans(timesOf(requests, tpot)),
+		TTFTMs:    quantileOf(requests, ttft, 0.5),
+		TPOTMs:    quantileOf(requests, tpot, 0.5),
+		E2EMs:     quantileOf(requests, e2e, 0.5),
+		ttftBands: bandMeans(timesOf(requests, ttft)),
+		tpotBands: bandMeans(timesOf(requests, tpot)),
 	}
 }
 
@@ -135,7 +138,11 @@ func (s *knobSearch) linearSamples() []Sample {
 		for j, k := range s.activeKnobs {
 			intercept -= float64(s.jacobian[i][j] * s.knobValues[k])
 		}
-		samples = append(samples, Sample{Parts: append(append([]float64(nil), s.jacobian[i]...), intercept), Value: measured[i], Weight: weights[i]})
+		samples = append(samples, Sample{
+			Parts:  append(append([]float64(nil), s.jacobian[i]...), intercept),
+			Value:  measured[i],
+			Weight: weights[i],
+		})
 	}
 	return samples
 }
@@ -161,7 +168,9 @@ func (s *knobSearch) solveLinear(samples []Sample) (weights []float64, noise flo
 		normal, rhs := normalEquations(samples, measuredValues(samples), sampleWeights, Prior{Weights: low})
 		for j, k := range s.activeKnobs {
 			pull := s.Knobs[k].priorWeight(noise)
-			normal[j][j], rhs[j] = normal[j][j]+pull, rhs[j]+float64(pull*s.Knobs[k].Prior)
+			normal[j][j], rhs[j] =
+				normal[j][j]+pull,
+				rhs[j]+float64(pull*s.Knobs[k].Prior)
 		}
 		weights = solveBounded(normal, rhs, low, high)
 		if round == noiseRounds {
@@ -194,7 +203,13 @@ func (s *knobSearch) loss(medians []Medians, values []float64, noise float64) (s
 }
 
 func (s *knobSearch) result(effects []float64) (*Found, error) {
-	f := &Found{Values: s.knobValues, Told: s.isIdentified, Effects: effects, Medians: s.currentMedians, Runs: s.numRuns}
+	f := &Found{
+		Values:  s.knobValues,
+		Told:    s.isIdentified,
+		Effects: effects,
+		Medians: s.currentMedians,
+		Runs:    s.numRuns,
+	}
 	measured := s.measuredObservations()
 	var inSample []float64
 	for i, v := range s.observationsOf(s.currentMedians) {

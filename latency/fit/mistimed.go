@@ -40,7 +40,9 @@ func withoutMistimed(log []Logged, predict func(*Logged) float64) (wellTimed, el
 		}
 
 		// An outlier's time really elapsed if the pass or a neighbour was slow, unless the pass stalled.
-		if isWellTimed || slices.Max(ratios[max(0, i-1):min(len(log), i+2)]) > 1.5 && ratios[i] < 10 {
+		if isWellTimed ||
+			(slices.Max(ratios[max(0, i-1):min(len(log), i+2)]) > 1.5 &&
+				ratios[i] < 10) {
 			elapsed = append(elapsed, log[i])
 		}
 	}

@@ -80,7 +80,10 @@ func ReadPassLog(file string, r io.Reader) ([]Logged, error) {
 		}
 
 		// A pause before a pass with decodes counts as scheduler time if it is under half as long as the pass.
-		if end, ok := lastEndMs[line.engineID]; ok && line.Decodes > 0 && logged.StartMs > end && logged.StartMs-end < logged.Ms()/2 {
+		if end, ok := lastEndMs[line.engineID]; ok &&
+			line.Decodes > 0 &&
+			logged.StartMs > end &&
+			logged.StartMs-end < logged.Ms()/2 {
 			logged.GapMs = logged.StartMs - end
 		}
 		lastEndMs[line.engineID] = logged.EndMs
@@ -100,7 +103,8 @@ func (l *passLogLine) parse(text []byte) error {
 	}
 	err := jsonfield.UnmarshalText(text, l)
 	if typeErr, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && typeErr.Type.Kind() == reflect.Int64 {
-		return usererr.New("%s must be a whole number without quotes or a point, but is a JSON %s", typeErr.Field, typeErr.Value)
+		return usererr.New("%s must be a whole number without quotes or a point, but is a JSON %s",
+			typeErr.Field, typeErr.Value)
 	}
 	return err
 }
@@ -126,7 +130,8 @@ func (l *passLogLine) toLogged() (Logged, error) {
 	p := latency.Pass{DecodeSeqs: l.Decodes, DecodeNew: l.Decodes, DecodeContext: l.Context, Sampled: l.Decodes}
 	for _, chunk := range l.Prefill {
 		if chunk[0] < 1 || chunk[1] < 0 || chunk[0] > 1<<24 || chunk[1] > 1<<30 {
-			return Logged{}, usererr.Invalid("each entry of prefill", chunk, "a pair of 1 to 2^24 new tokens and 0 to 2^30 tokens before them")
+			return Logged{}, usererr.Invalid("each entry of prefill", chunk,
+				"a pair of 1 to 2^24 new tokens and 0 to 2^30 tokens before them")
 		}
 		p.AddPrefill(chunk[0], chunk[1])
 		p.Sampled++
@@ -136,7 +141,11 @@ func (l *passLogLine) toLogged() (Logged, error) {
 	if l.Decodes > 0 && l.Tokens > p.PrefillNew+l.Decodes {
 		p.DecodeNew = min(l.Tokens-p.PrefillNew, l.Context)
 	}
-	return Logged{Pass: p, StartMs: float64(*l.Start) / 1e6, EndMs: float64(*l.End) / 1e6}, nil
+	return Logged{
+		Pass:    p,
+		StartMs: float64(*l.Start) / 1e6,
+		EndMs:   float64(*l.End) / 1e6,
+	}, nil
 }
 
 // Dropped counts the passes excluded from a fit, by reason.
@@ -163,7 +172,8 @@ func Clean(log []Logged, maxPerKind int) (kept []Logged, dropped Dropped) {
 		switch {
 		case l.Ms() <= 0 || l.Pass.PrefillNew+l.Pass.DecodeNew == 0:
 			dropped.Empty++
-		case l.Ms() > 10*neighbourMedian(log, i, (*Logged).Ms) && l.newTokens() <= 10*neighbourMedian(log, i, (*Logged).newTokens):
+		case l.Ms() > 10*neighbourMedian(log, i, (*Logged).Ms) &&
+			l.newTokens() <= 10*neighbourMedian(log, i, (*Logged).newTokens):
 			dropped.Stalled++
 		default:
 			usable = append(usable, *l)
@@ -200,7 +210,11 @@ type passKind struct {
 
 func (l *Logged) kind() passKind {
 	p := &l.Pass
-	return passKind{p.PrefillNew > 0, octave(p.PrefillNew + p.DecodeNew), octave(p.DecodeContext + p.PrefillBefore)}
+	return passKind{
+		p.PrefillNew > 0,
+		octave(p.PrefillNew + p.DecodeNew),
+		octave(p.DecodeContext + p.PrefillBefore),
+	}
 }
 
 // downsample keeps up to maxPerKind evenly spaced passes of each kind, in order.
@@ -215,7 +229,9 @@ func downsample(log []Logged, maxPerKind int) []Logged {
 		k := l.kind()
 		i := seen[k]
 		seen[k]++
-		return i*maxPerKind/count[k] == (i-1)*maxPerKind/count[k] && count[k] > maxPerKind && i > 0
+		return i*maxPerKind/count[k] == (i-1)*maxPerKind/count[k] &&
+			count[k] > maxPerKind &&
+			i > 0
 	})
 }
 

@@ -79,7 +79,9 @@ func measuredValues(samples []Sample) []float64 {
 func huberLimit(absErrors []float64) float64 { return max(3*Median(absErrors), 0.01) }
 
 // normalEquations builds the system for errors relative to scale, including the prior penalty.
-func normalEquations(samples []Sample, scale, sampleWeights []float64, prior Prior) (normal [][]float64, rhs []float64) {
+func normalEquations(
+	samples []Sample, scale, sampleWeights []float64, prior Prior,
+) (normal [][]float64, rhs []float64) {
 	n := len(prior.Weights)
 	normal, rhs = make([][]float64, n), make([]float64, n)
 	for j := range normal {
@@ -106,7 +108,8 @@ func normalEquations(samples []Sample, scale, sampleWeights []float64, prior Pri
 
 	for j := range n {
 		// Even a rare part is weakly regularised.
-		pull := float64(prior.Strength * totalWeight * max(timeFractions[j], minTimeFraction) * max(timeFractions[j], minTimeFraction))
+		pull := float64(prior.Strength * totalWeight * max(timeFractions[j], minTimeFraction) *
+			max(timeFractions[j], minTimeFraction))
 		normal[j][j] += pull
 		rhs[j] += float64(pull * prior.Weights[j])
 		for k := range j {

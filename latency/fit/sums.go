@@ -11,7 +11,13 @@ var SumParts = []string{"pass", "prompt-token", "prompt-pair", "decode", "contex
 
 // SumsOf returns the features of p in the order of SumParts.
 func SumsOf(p *latency.Pass) []float64 {
-	return []float64{1, float64(p.PrefillNew), float64(p.PrefillPairs), float64(p.DecodeNew), float64(p.DecodeContext)}
+	return []float64{
+		1,
+		float64(p.PrefillNew),
+		float64(p.PrefillPairs),
+		float64(p.DecodeNew),
+		float64(p.DecodeContext),
+	}
 }
 
 // Sums is a linear model for engines and devices that are known only from a pass log.
@@ -60,7 +66,8 @@ func (s *Sums) predictMs(p *latency.Pass) float64 {
 		return 0
 	}
 	w := s.Weights
-	return w[0] + float64(w[1]*float64(p.PrefillNew)) + float64(w[2]*float64(p.PrefillPairs)) +
+	return w[0] + float64(w[1]*float64(p.PrefillNew)) +
+		float64(w[2]*float64(p.PrefillPairs)) +
 		float64(w[3]*float64(p.DecodeNew)) + float64(w[4]*float64(p.DecodeContext))
 }
 

@@ -78,13 +78,22 @@ func readRows(file string, text []byte) ([]GPU, error) {
 	var gpus []GPU
 	for r := range t.Rows() {
 		gpus = append(gpus, GPU{
-			Name: strings.ToLower(r.Text("name")), Aliases: strings.Fields(strings.ToLower(r.Word("aliases"))),
+			Name:       strings.ToLower(r.Text("name")),
+			Aliases:    strings.Fields(strings.ToLower(r.Word("aliases"))),
 			Generation: strings.ToLower(r.Text("generation")),
-			BF16:       r.Number("bf16_tflops") * 1e12, FP8: r.Optional("fp8_tflops") * 1e12, FP4: r.Optional("fp4_tflops") * 1e12,
-			INT8:      r.Optional("int8_tops") * 1e12,
-			Bandwidth: r.Number("hbm_gbps") * 1e9, Memory: r.Number("memory_bytes"),
-			Link: r.Optional("link_gbps") * 1e9, Host: r.Optional("pcie_gbps") * 1e9, RDMA: r.Optional("rdma_gbps") * 1e9,
-			Domain: intOrDefault(r, "domain", 8), Node: intOrDefault(r, "node", 0), Devices: intOrDefault(r, "devices", 0), Source: r.Word("source"),
+			BF16:       r.Number("bf16_tflops") * 1e12,
+			FP8:        r.Optional("fp8_tflops") * 1e12,
+			FP4:        r.Optional("fp4_tflops") * 1e12,
+			INT8:       r.Optional("int8_tops") * 1e12,
+			Bandwidth:  r.Number("hbm_gbps") * 1e9,
+			Memory:     r.Number("memory_bytes"),
+			Link:       r.Optional("link_gbps") * 1e9,
+			Host:       r.Optional("pcie_gbps") * 1e9,
+			RDMA:       r.Optional("rdma_gbps") * 1e9,
+			Domain:     intOrDefault(r, "domain", 8),
+			Node:       intOrDefault(r, "node", 0),
+			Devices:    intOrDefault(r, "devices", 0),
+			Source:     r.Word("source"),
 		})
 	}
 	if err := t.Err(); err != nil {
@@ -108,7 +117,9 @@ func WriteCSV(w io.Writer, gpus []GPU) error {
 		return strconv.FormatFloat(v/unit, 'g', 12, 64)
 	}
 
-	rows := [][]string{strings.Fields("name generation bf16_tflops fp8_tflops fp4_tflops int8_tops hbm_gbps memory_bytes link_gbps pcie_gbps rdma_gbps domain source node devices")}
+	rows := [][]string{
+		strings.Fields("name generation bf16_tflops fp8_tflops fp4_tflops int8_tops hbm_gbps memory_bytes link_gbps pcie_gbps rdma_gbps domain source node devices"),
+	}
 	for _, g := range gpus {
 		rows = append(rows, []string{
 			g.Name, g.Generation, cell(g.BF16, 1e12), cell(g.FP8, 1e12), cell(g.FP4, 1e12), cell(g.INT8, 1e12),

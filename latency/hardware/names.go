@@ -23,7 +23,8 @@ import (
 func Find(name string) (GPU, error) {
 	want := normalizeName(name)
 	for _, g := range catalogue() {
-		if normalizeName(g.Name) == want || slices.ContainsFunc(g.Aliases, func(a string) bool { return normalizeName(a) == want }) {
+		if normalizeName(g.Name) == want ||
+			slices.ContainsFunc(g.Aliases, func(a string) bool { return normalizeName(a) == want }) {
 			return g, nil
 		}
 	}
@@ -57,15 +58,16 @@ type parsedName struct {
 }
 
 // namePatterns is compiled on first use, because most runs give a GPU's exact name.
-var namePatterns = sync.OnceValue(func() (p struct{ punctuation, brand, form, size, bareSize, memoryType *regexp.Regexp }) {
-	p.punctuation = regexp.MustCompile(`\((r|tm)\)|[\s\p{Z}\p{Pd}_,()\[\]（）®™]+`)
-	p.brand = regexp.MustCompile(`\b(nvidia|geforce|tesla|rtx|amd|instinct|intel)+|\b(tensor core|graphics|gpus?|cards?|vram|oam|ac|generation|edition|blackwell)\b`)
-	p.form = regexp.MustCompile(`(sxm)[2-6]?\b|(pci ?e|nvl)\b`)
-	p.size = regexp.MustCompile(`\b([1-9]\d*(?:\.\d+)?) ?(gi?b?|mi?b)\b`)
-	p.bareSize = regexp.MustCompile(`(\d.* [1-9]\d\d?) *$`)
-	p.memoryType = regexp.MustCompile(`\b(hbm(2|3e?)?|gddr\dx?)\b`) // HBM2e is missing, because it tells an H100's form
-	return p
-})
+var namePatterns = sync.OnceValue(
+	func() (p struct{ punctuation, brand, form, size, bareSize, memoryType *regexp.Regexp }) {
+		p.punctuation = regexp.MustCompile(`\((r|tm)\)|[\s\p{Z}\p{Pd}_,()\[\]（）®™]+`)
+		p.brand = regexp.MustCompile(`\b(nvidia|geforce|tesla|rtx|amd|instinct|intel)+|\b(tensor core|graphics|gpus?|cards?|vram|oam|ac|generation|edition|blackwell)\b`)
+		p.form = regexp.MustCompile(`(sxm)[2-6]?\b|(pci ?e|nvl)\b`)
+		p.size = regexp.MustCompile(`\b([1-9]\d*(?:\.\d+)?) ?(gi?b?|mi?b)\b`)
+		p.bareSize = regexp.MustCompile(`(\d.* [1-9]\d\d?) *$`)
+		p.memoryType = regexp.MustCompile(`\b(hbm(2|3e?)?|gddr\dx?)\b`) // HBM2e is missing, because it tells an H100's form
+		return p
+	})
 
 // parseName takes a name apart. A second form or size stays in the product, which then matches no GPU.
 func parseName(name string) (parsed parsedName) {
@@ -99,7 +101,9 @@ type catalogueEntry struct {
 	memoryGiB float64
 }
 
-var catalogueEntries = table.Embedded("gpus.csv", gpusCSV, func(file string, text []byte) (entries []catalogueEntry, err error) {
+var catalogueEntries = table.Embedded("gpus.csv", gpusCSV, func(
+	file string, text []byte,
+) (entries []catalogueEntry, err error) {
 	t, err := table.Read(file, bytes.NewReader(text))
 	if err != nil {
 		return nil, err
@@ -121,7 +125,7 @@ func (c *catalogueEntry) matches(parsed parsedName) bool {
 	productMatches := slices.ContainsFunc(c.names, func(entryName parsedName) bool {
 		return entryName.product == parsed.product && (parsed.memoryGiB > 0 || entryName.memoryGiB == 0)
 	})
-	sizeMatches := parsed.memoryGiB == 0 || parsed.memoryGiB <= c.memoryGiB && 10*parsed.memoryGiB >= 9*c.memoryGiB
+	sizeMatches := parsed.memoryGiB == 0 || (parsed.memoryGiB <= c.memoryGiB && 10*parsed.memoryGiB >= 9*c.memoryGiB)
 	return productMatches && sizeMatches && c.hasFormFactor(parsed.formFactor)
 }
 

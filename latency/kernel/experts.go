@@ -37,13 +37,14 @@ func (r *lawRow) portedLaw(gpu *hardware.GPU, format precision.Format, defaultLa
 	sourceGPU, gpuErr := hardware.Find(r.gpu)
 	sourceFormat, formatErr := precision.Find(r.format)
 	isUnknown := gpuErr != nil || formatErr != nil
-	if isUnknown || sourceGPU.Generation == gpu.Generation && sourceFormat == format {
+	if isUnknown || (sourceGPU.Generation == gpu.Generation && sourceFormat == format) {
 		return law
 	}
 
 	// Rescale the efficiencies so that the kernel keeps its absolute FLOP/s and bytes/s.
 	bandwidthRatio := sourceGPU.Bandwidth / gpu.Bandwidth
-	law.Compute = min(defaultLaw.Compute, law.Compute*sourceGPU.Peak(sourceFormat.Unit)/gpu.Peak(format.Unit))
+	law.Compute = min(defaultLaw.Compute,
+		law.Compute*sourceGPU.Peak(sourceFormat.Unit)/gpu.Peak(format.Unit))
 	law.Memory = min(defaultLaw.Memory, law.Memory*bandwidthRatio)
 	law.Side *= bandwidthRatio
 	law.Best = defaultLaw.Best

@@ -42,7 +42,9 @@ const unsplitNs, geForceUnsplitNs = 0.12, 0.34
 
 // unsplitMs returns [Law.UnsplitMs]. vLLM has other kernels for other generations and for an fp8 cache.
 func (t *Tables) unsplitMs(gpu *hardware.GPU, cache precision.Format) float64 {
-	runsFlashAttention2 := t.engine == "vllm" && cache == precision.BF16 && slices.Contains([]string{"ampere", "ada", "blackwell-consumer"}, gpu.Generation)
+	runsFlashAttention2 := t.engine == "vllm" &&
+		cache == precision.BF16 &&
+		slices.Contains([]string{"ampere", "ada", "blackwell-consumer"}, gpu.Generation)
 	switch {
 	case !runsFlashAttention2:
 		return 0

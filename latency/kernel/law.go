@@ -86,7 +86,11 @@ func (l *Law) Terms(o *work.Op, gpu *hardware.GPU) Terms {
 		computeMs *= l.Pairs(s.Pairs, s.Seqs*s.New, s.Deepest, s.Heads) / s.Pairs
 	}
 
-	t := Terms{Launch: l.LaunchMs, Compute: atEfficiency(computeMs, l.Compute), Memory: atEfficiency(memoryMs, l.Memory)}
+	t := Terms{
+		Launch:  l.LaunchMs,
+		Compute: atEfficiency(computeMs, l.Compute),
+		Memory:  atEfficiency(memoryMs, l.Memory),
+	}
 	t.Side = atEfficiency(o.Side/gpu.Bandwidth*1e3, l.Side)
 
 	// A kernel that verifies drafts without splitting the longest sequence can be bound by that sequence alone.

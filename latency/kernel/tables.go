@@ -77,11 +77,20 @@ func readLaws(file string, text []byte) ([]lawRow, error) {
 	var rows []lawRow
 	for r := range t.Rows() {
 		row := lawRow{
-			class: readClass(r), gpu: r.Text("gpu"), format: r.Text("format"), family: r.Text("family"), engine: r.Word("engine"),
+			class:  readClass(r),
+			gpu:    r.Text("gpu"),
+			format: r.Text("format"),
+			family: r.Text("family"),
+			engine: r.Word("engine"),
 			law: Law{
-				LaunchMs: r.Number("launch_us") / 1e3, Compute: readFraction(r, "compute"), Memory: readFraction(r, "memory"),
-				Side: r.Number("side"), Source: r.Text("source"),
-				Ramp: r.Optional("ramp"), Fill: r.Optional("fill"), Best: r.Optional("best"),
+				LaunchMs: r.Number("launch_us") / 1e3,
+				Compute:  readFraction(r, "compute"),
+				Memory:   readFraction(r, "memory"),
+				Side:     r.Number("side"),
+				Source:   r.Text("source"),
+				Ramp:     r.Optional("ramp"),
+				Fill:     r.Optional("fill"),
+				Best:     r.Optional("best"),
 			},
 		}
 
@@ -111,8 +120,16 @@ func readMessages(file string, text []byte) ([]messageRow, error) {
 
 		method, _ := work.FindExchange(r.Text("kernel"))
 		rows = append(rows, messageRow{
-			class: readClass(r), method: method, gpu: support.AtFullSlot(gpu), isCustom: r.Text("kernel") == "custom", ranks: r.Int("ranks"),
-			law: Message{LaunchMs: r.Number("launch_us") / 1e3, Efficiency: readFraction(r, "efficiency"), Source: r.Text("source")},
+			class:    readClass(r),
+			method:   method,
+			gpu:      support.AtFullSlot(gpu),
+			isCustom: r.Text("kernel") == "custom",
+			ranks:    r.Int("ranks"),
+			law: Message{
+				LaunchMs:   r.Number("launch_us") / 1e3,
+				Efficiency: readFraction(r, "efficiency"),
+				Source:     r.Text("source"),
+			},
 		})
 	}
 	return rows, t.Err()
@@ -199,7 +216,8 @@ func (t *Tables) Law(class work.Class, gpu *hardware.GPU, format precision.Forma
 			var best *lawRow
 			for _, name := range gpus {
 				row := t.findRow(class, name, f, family)
-				if row != nil && (best == nil || familyDistance(row.family, family) < familyDistance(best.family, family)) {
+				if row != nil &&
+					(best == nil || familyDistance(row.family, family) < familyDistance(best.family, family)) {
 					best = row
 				}
 			}
@@ -208,7 +226,8 @@ func (t *Tables) Law(class work.Class, gpu *hardware.GPU, format precision.Forma
 			}
 		}
 	}
-	return Law{}, usererr.New("no kernel times are known for %s in %s on %s, or on a similar GPU", class, format.Name, gpu.Name)
+	return Law{}, usererr.New("no kernel times are known for %s in %s on %s, or on a similar GPU",
+		class, format.Name, gpu.Name)
 }
 
 // adaptedLaw returns a row's law for a GPU and format.
@@ -284,9 +303,9 @@ func (t *Tables) findRow(class work.Class, gpu, format, family string) *lawRow {
 	for i := range t.laws {
 		r := &t.laws[i]
 		if r.class != class ||
-			r.gpu != gpu && r.gpu != "*" ||
-			r.format != format && r.format != "*" ||
-			r.engine != "" && r.engine != t.engine {
+			(r.gpu != gpu && r.gpu != "*") ||
+			(r.format != format && r.format != "*") ||
+			(r.engine != "" && r.engine != t.engine) {
 			continue
 		}
 
@@ -294,7 +313,8 @@ func (t *Tables) findRow(class work.Class, gpu, format, family string) *lawRow {
 		if r.family == family || r.family == general || r.gpu == "*" {
 			return r
 		}
-		if r.family == General(r.family) && (best == nil || familyDistance(r.family, family) < familyDistance(best.family, family)) {
+		if r.family == General(r.family) &&
+			(best == nil || familyDistance(r.family, family) < familyDistance(best.family, family)) {
 			best = r
 		}
 	}
@@ -334,12 +354,12 @@ func (t *Tables) Collective(o *work.Op, gpu *hardware.GPU, custom bool) (Message
 	var best *messageRow
 	for i := range t.messages {
 		r := &t.messages[i]
-		if r.class != class || r.method != o.Method || r.isCustom && !custom {
+		if r.class != class || r.method != o.Method || (r.isCustom && !custom) {
 			continue
 		}
 		// The most similar link wins. Among the rows of one GPU, isBetterMatch decides.
 		if best == nil || r.linkDistance(gpu) < best.linkDistance(gpu) ||
-			r.gpu.Name == best.gpu.Name && isBetterMatch(r, best, ranks, custom) {
+			(r.gpu.Name == best.gpu.Name && isBetterMatch(r, best, ranks, custom)) {
 			best = r
 		}
 	}
@@ -374,7 +394,7 @@ const gpusPerSocket, socketStepMs = 4, 0.0035
 // and for gpu's own row of another link.
 func (r *messageRow) linkDistance(gpu *hardware.GPU) float64 {
 	overPCIe := support.JoinedByPCIe(gpu)
-	if overPCIe && support.JoinedByPCIe(&r.gpu) || !overPCIe && r.gpu.Name == gpu.Name {
+	if (overPCIe && support.JoinedByPCIe(&r.gpu)) || (!overPCIe && r.gpu.Name == gpu.Name) {
 		return 0
 	}
 	return max(r.gpu.Link/gpu.Link, gpu.Link/r.gpu.Link)

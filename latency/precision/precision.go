@@ -42,7 +42,13 @@ var (
 	BF16     = Format{Name: "bf16", Bytes: 2, Input: 2, Unit: BF16Unit}
 	FP8      = Format{Name: "fp8", Bytes: 1, Input: 1, Unit: FP8Unit, Quantizes: true}
 	FP8Block = Format{Name: "fp8-block", Bytes: 1 + 4.0/16384, Input: 1, Unit: FP8Unit, Quantizes: true}
-	NVFP4    = Format{Name: "nvfp4", Bytes: 0.5 + 1.0/16, Input: 0.5 + 1.0/16, Unit: FP4Unit, Quantizes: true}
+	NVFP4    = Format{
+		Name:      "nvfp4",
+		Bytes:     0.5 + 1.0/16,
+		Input:     0.5 + 1.0/16,
+		Unit:      FP4Unit,
+		Quantizes: true,
+	}
 	MXFP4    = Format{Name: "mxfp4", Bytes: 0.5 + 1.0/32, Input: 2, Unit: BF16Unit}
 	MXFP4FP8 = Format{Name: "mxfp4-fp8", Bytes: 0.5 + 1.0/32, Input: 1, Unit: FP8Unit, Quantizes: true}
 	INT4     = Format{Name: "int4", Bytes: 0.5 + 3.0/128, Input: 2, Unit: BF16Unit}
@@ -58,7 +64,8 @@ var aliases = map[string]string{
 	"bfloat16": "bf16", "fp16": "bf16", "float16": "bf16", "half": "bf16", "auto": "bf16",
 	"float8": "fp8", "fp8_e4m3": "fp8", "fp8-tensor": "fp8", "fp8-channel": "fp8",
 	"fp8_block": "fp8-block", "fp4": "nvfp4",
-	"w4a16_mxfp4": "mxfp4", "w4a8_mxfp4_mxfp8": "mxfp4-fp8", "int4_wo": "int4", "awq": "int4", "gptq": "int4", "w4a16": "int4",
+	"w4a16_mxfp4": "mxfp4", "w4a8_mxfp4_mxfp8": "mxfp4-fp8", "int4_wo": "int4",
+	"awq": "int4", "gptq": "int4", "w4a16": "int4",
 	"float32": "fp32", "int8_wo": "int8", "w8a16": "int8", "fp8_e5m2": "fp8", "fp8_ds_mla": "fp8",
 }
 

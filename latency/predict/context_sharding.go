@@ -17,12 +17,16 @@ import (
 func chooseContextSharding(w *work.Deployment, d latency.Deployment, gpu *hardware.GPU) {
 	defaults, l := findServerDefaults(d), w.Layout
 	nvidia := gpu.Generation == "hopper" || strings.HasPrefix(gpu.Generation, "blackwell")
-	allowedWithDCP := l.DCP <= 1 || l.DCP == l.TP && gpu.Generation == "blackwell"
+	allowedWithDCP := l.DCP <= 1 || (l.DCP == l.TP && gpu.Generation == "blackwell")
 
 	w.ReplicatesDraft = d.Backend == "sglang"
 	w.Indexer = work.Indexer{
 		FP8:            gpu.Generation == "hopper",
 		ReplicatesKeys: d.Backend == "sglang" && w.Model.Type != "kimi_k31",
-		DividesQueries: defaults != nil && defaults.backend == "vllm" && defaults.ruleSet != "vllm-0.32" && nvidia && allowedWithDCP,
+		DividesQueries: defaults != nil &&
+			defaults.backend == "vllm" &&
+			defaults.ruleSet != "vllm-0.32" &&
+			nvidia &&
+			allowedWithDCP,
 	}
 }

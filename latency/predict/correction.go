@@ -48,15 +48,18 @@ func validateCorrection(card *fit.Card) error {
 	const maxFactor = 1000
 	const validMicroseconds = "from 0 to 2,147,483,647 microseconds"
 	switch {
-	case len(card.Weights) != 1 && len(card.Weights) != 1+len(terms.Names), slices.Min(card.Weights) < 1.0/maxFactor, slices.Max(card.Weights) > maxFactor:
-		return usererr.Invalid("the field weights", card.Weights, "one factor, or a factor and three terms, each from 0.001 to 1,000")
+	case len(card.Weights) != 1 && len(card.Weights) != 1+len(terms.Names),
+		slices.Min(card.Weights) < 1.0/maxFactor, slices.Max(card.Weights) > maxFactor:
+		return usererr.Invalid("the field weights", card.Weights,
+			"one factor, or a factor and three terms, each from 0.001 to 1,000")
 	case card.Settings == nil || card.Deployment == nil || !Hardware(*card.Settings):
 		return usererr.New("the correction lacks the settings or the deployment that name its GPU and model").
 			Remedy("Write the file again with reprise fit.")
 	case card.Server != nil && (card.Server.MemoryShare < 0 || card.Server.MemoryShare > 1):
 		return usererr.Invalid("gpu_memory_utilization", card.Server.MemoryShare, "a fraction from 0 to 1")
 	case card.Server != nil && (card.Server.CacheBytes > 0) != (card.Server.EstimatedBytes > 0):
-		return usererr.New("only one of kv_cache_bytes and estimated_kv_cache_bytes is above 0").Remedy("Give both, or remove both.")
+		return usererr.New("only one of kv_cache_bytes and estimated_kv_cache_bytes is above 0").
+			Remedy("Give both, or remove both.")
 	case card.Requests != nil && !(card.Requests.RequestUs >= 0 && card.Requests.RequestUs <= math.MaxInt32):
 		return usererr.Invalid("request_us", card.Requests.RequestUs, validMicroseconds)
 	case card.Requests != nil && !(card.Requests.PromptTokenUs >= 0 && card.Requests.PromptTokenUs <= math.MaxInt32):
@@ -128,7 +131,8 @@ func (l *Loader) Correction(s latency.Settings, d latency.Deployment) *Correctio
 		fitSettings.ModelName = s.ModelName
 	}
 
-	correction.For = fmt.Sprintf("%s on %s under %s", fitSettings.ModelName, fitSettings.GPU, enginePreset(fitSettings, fitDeployment))
+	correction.For = fmt.Sprintf("%s on %s under %s",
+		fitSettings.ModelName, fitSettings.GPU, enginePreset(fitSettings, fitDeployment))
 	measuredGPU, measured, err := l.resolveHardware(fitSettings, fitDeployment)
 	if err != nil {
 		// The measured deployment cannot be rebuilt, so only the shapes of the models are compared.
@@ -147,7 +151,9 @@ func (l *Loader) Correction(s latency.Settings, d latency.Deployment) *Correctio
 	sameEngine := fitDeployment.Backend == d.Backend && enginePreset(fitSettings, fitDeployment) == enginePreset(s, d)
 	correction.Applies = measured.Model.SameShape(deployment.Model)
 	correction.Assumed = correction.Applies && !(sameEngine && measuredGPU.Name == gpu.Name)
-	correction.Carried = measured.Layout != deployment.Layout || measured.Weights != deployment.Weights || measured.Cache != deployment.Cache
+	correction.Carried = measured.Layout != deployment.Layout ||
+		measured.Weights != deployment.Weights ||
+		measured.Cache != deployment.Cache
 	if terms.PresentIn(card) && isEager(fitSettings) != isEager(s) { // CUDA graphs change the shape of a curve
 		correction.Carried = true
 	}
@@ -170,7 +176,11 @@ func enginePreset(s latency.Settings, d latency.Deployment) string {
 // MeasuresDecodes reports whether the evidence included the time of output tokens.
 func (c *Correction) MeasuresDecodes() bool {
 	r := c.Card.Requests
-	return r == nil || r.Points == nil || slices.ContainsFunc(r.Points, func(p fit.PointCard) bool { return p.Measured.TPOTMs > 0 || p.Measured.E2EMs > 0 })
+	return r == nil ||
+		r.Points == nil ||
+		slices.ContainsFunc(r.Points, func(p fit.PointCard) bool {
+			return p.Measured.TPOTMs > 0 || p.Measured.E2EMs > 0
+		})
 }
 
 // replacesFront reports whether the correction has a time per request of its own.
@@ -217,16 +227,19 @@ type correctedModel struct {
 
 func (m correctedModel) Name() string {
 	if t := m.Terms.Times(m.Factor); m.Terms != terms.None {
-		return fmt.Sprintf("%s, base × %.3g, decodes × %.3g, prompts × %.3g by %s", m.Model.Name(), t[0], t[1], t[2], m.correction.File)
+		return fmt.Sprintf("%s, base × %.3g, decodes × %.3g, prompts × %.3g by %s",
+			m.Model.Name(), t[0], t[1], t[2], m.correction.File)
 	}
 	return fmt.Sprintf("%s, × %.3g by %s", m.Model.Name(), m.Factor, m.correction.File)
 }
 
 func (m correctedModel) Predicts() string {
 	if m.Terms != terms.None {
-		return fmt.Sprintf("%s; %s, as fitted to %s", m.Model.Predicts(), m.Terms.Times(m.Factor), m.correction.Card.Data)
+		return fmt.Sprintf("%s; %s, as fitted to %s",
+			m.Model.Predicts(), m.Terms.Times(m.Factor), m.correction.Card.Data)
 	}
-	return fmt.Sprintf("%s; all forward passes take %.3g times as long, as fitted to %s", m.Model.Predicts(), m.Factor, m.correction.Card.Data)
+	return fmt.Sprintf("%s; all forward passes take %.3g times as long, as fitted to %s",
+		m.Model.Predicts(), m.Factor, m.correction.Card.Data)
 }
 
 // Expect implements [latency.Ranged]. TTFT keeps the range of the roofline, and so does the TPOT of a GPU
@@ -236,5 +249,6 @@ func (m correctedModel) Expect(prompt int64, tpotMs, ttftMs float64) []string {
 	if m.correction.Assumed || !m.correction.MeasuresDecodes() {
 		return lines
 	}
-	return append([]string{calibration.CorrectedRange(m.correction.Carried).Expect(tpotMs)}, lines[min(1, len(lines)):]...)
+	return append([]string{calibration.CorrectedRange(m.correction.Carried).Expect(tpotMs)},
+		lines[min(1, len(lines)):]...)
 }

@@ -77,7 +77,8 @@ func sglangTiers(graphsFrom20, graphsFrom35 int) []gpuTier {
 // findServerDefaults returns the version that a deployment names, or else the backend's newest.
 func findServerDefaults(d latency.Deployment) *serverDefaults {
 	for i := range serverVersions {
-		if defaults := &serverVersions[i]; defaults.backend == d.Backend && (d.Rules == "" || d.Rules == defaults.ruleSet) {
+		if defaults := &serverVersions[i]; defaults.backend == d.Backend &&
+			(d.Rules == "" || d.Rules == defaults.ruleSet) {
 			return defaults
 		}
 	}
@@ -141,7 +142,10 @@ func (l *Loader) Choose(s latency.Settings, d latency.Deployment, explicit capac
 	}
 	if defaults.backend == "vllm" {
 		tier.maxTokens = max(tier.maxTokens, explicit.MaxSeqs) // a pass must have a token for every sequence
-		kernelBlockSize := max(attentionBlockSize(blockSize, deployment, &gpu), sparseBlockSize(deployment.Model, gpu.Generation == "hopper"))
+		kernelBlockSize := max(
+			attentionBlockSize(blockSize, deployment, &gpu),
+			sparseBlockSize(deployment.Model, gpu.Generation == "hopper"),
+		)
 		blockSize = capacity.HybridBlock(deployment, kernelBlockSize)
 		tier.maxSeqs = min(tier.maxSeqs, cmp.Or(explicit.MaxTokens, tier.maxTokens))
 	}
@@ -157,7 +161,8 @@ func (l *Loader) Choose(s latency.Settings, d latency.Deployment, explicit capac
 	// SGLang has no fixed default, and derives its memory fraction from the other limits.
 	if choice.Utilization == 0 {
 		graphSeqs := defaults.maxDecodeGraph(tier, deployment.Layout, explicit.MaxSeqs)
-		choice.Utilization = math.Round(1000*staticFraction(&gpu, deployment, graphSeqs, choice.MaxTokens)*visionMemoryFactor(deployment.Model)) / 1000
+		choice.Utilization = math.Round(1000*staticFraction(&gpu, deployment, graphSeqs, choice.MaxTokens)*
+			visionMemoryFactor(deployment.Model)) / 1000
 		if deployment.Layout.DP > 1 {
 			choice.RankGraphs = graphSeqs
 		}
@@ -241,13 +246,15 @@ func widenToFP32(d *work.Deployment) {
 // GlmMoeDsaForCausalLM and Glm5NextModelConfig, and SGLang's _dsa_kv_cache_dtype_default and
 // _muse_spark_overrides. The attention sinks of Hy4 need bf16.
 func prefersFP8(backend string, m *arch.Model, gpu *hardware.GPU) bool {
-	sparse := slices.ContainsFunc(m.Layers, func(l arch.Layer) bool { return l.Attention.Index != nil && l.Attention.Latent != nil })
+	sparse := slices.ContainsFunc(m.Layers, func(l arch.Layer) bool {
+		return l.Attention.Index != nil && l.Attention.Latent != nil
+	})
 	switch backend {
 	case "vllm":
 		return sparse && gpu.Generation == "blackwell" && (m.Type == "glm_moe_dsa" || m.Type == "glm5_next")
 	case "sglang":
 		recent := strings.HasPrefix(gpu.Generation, "blackwell") || gpu.Generation == "cdna4"
-		return sparse && recent && !strings.HasPrefix(m.Type, "hy_v4") || m.Type == "muse_spark"
+		return (sparse && recent && !strings.HasPrefix(m.Type, "hy_v4")) || m.Type == "muse_spark"
 	}
 	return false
 }

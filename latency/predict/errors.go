@@ -14,7 +14,8 @@ import (
 // settingError attributes err to a setting. Joined errors give a [setting.Error] each.
 func settingError(field string, value any, err error) error {
 	if pathErr, ok := errors.AsType[*fs.PathError](err); ok {
-		unreadable := usererr.New("%s needs the file %s, which cannot be read (%v)", usererr.This, pathErr.Path, pathErr.Err)
+		unreadable := usererr.New("%s needs the file %s, which cannot be read (%v)",
+			usererr.This, pathErr.Path, pathErr.Err)
 		return invalid.Setting(field, value, unreadable.Wrap(err))
 	}
 
@@ -53,7 +54,8 @@ const (
 
 // missingGPU is the message for a model without a GPU.
 func missingGPU() *usererr.Error {
-	return usererr.Missing("GPU").Remedy("Add one, such as %s. To list them, run: reprise catalog gpus", gpuSetting.To(example.GPU))
+	return usererr.Missing("GPU").
+		Remedy("Add one, such as %s. To list them, run: reprise catalog gpus", gpuSetting.To(example.GPU))
 }
 
 // missingModel is the message for a GPU without a model.
@@ -65,5 +67,6 @@ func missingModel() *usererr.Error {
 // needsHardware is the message for something that works only with a GPU and a model.
 func needsHardware(subject any) *usererr.Error {
 	return usererr.Needs(subject, "a GPU and a model").
-		Remedy("Add those that were measured, such as %s %s.", gpuSetting.To(example.GPU), modelSetting.To(example.Model))
+		Remedy("Add those that were measured, such as %s %s.",
+			gpuSetting.To(example.GPU), modelSetting.To(example.Model))
 }

@@ -28,7 +28,11 @@ func validateExchange(s latency.Settings, problems *setting.Problems) {
 		names = append(names, x.String())
 	}
 	if s.AllToAll != "" && !slices.Contains(names, s.AllToAll) {
-		problems.Add(invalid.Setting("all2all_backend", s.AllToAll, usererr.Unknown(usererr.This, "method", s.AllToAll, names)))
+		problems.Add(invalid.Setting(
+			"all2all_backend",
+			s.AllToAll,
+			usererr.Unknown(usererr.This, "method", s.AllToAll, names),
+		))
 	}
 
 	if s.TwoBatches && s.AllToAll != "" && !strings.HasPrefix(s.AllToAll, "deepep") {
@@ -83,7 +87,10 @@ func chooseExchange(w *work.Deployment, s latency.Settings, d latency.Deployment
 		// Before Hopper it works only within a node, as its README says.
 		beforeHopper := slices.Contains([]string{"volta", "turing", "ampere", "ada"}, gpu.Generation)
 		w.Exchange = defaultExchange(w, d, gpu)
-		if w.Exchange == work.Gather && expertRanks > gpusPerNode && !beforeHopper && support.FitsDeepEP(w.Model, d.Backend) {
+		if w.Exchange == work.Gather &&
+			expertRanks > gpusPerNode &&
+			!beforeHopper &&
+			support.FitsDeepEP(w.Model, d.Backend) {
 			w.Exchange = work.DeepEP
 		}
 	}
@@ -101,7 +108,10 @@ func defaultExchange(w *work.Deployment, d latency.Deployment, gpu *hardware.GPU
 	case d.Backend == "trtllm" && nvlink:
 		return work.DeepEP
 	case defaults != nil && defaults.prefersOneSided && fitsDomain && gpu.Generation == "blackwell" &&
-		slices.Contains([]precision.Format{precision.BF16, precision.NVFP4, precision.FP8Block}, w.Weights[arch.Experts]):
+		slices.Contains(
+			[]precision.Format{precision.BF16, precision.NVFP4, precision.FP8Block},
+			w.Weights[arch.Experts],
+		):
 		return work.OneSided
 	}
 	return work.Gather
@@ -110,5 +120,9 @@ func defaultExchange(w *work.Deployment, d latency.Deployment, gpu *hardware.GPU
 // AssumesDeepEP is [AssumesDeepEP] on the loaded GPU and model.
 func (l *Loader) AssumesDeepEP(s latency.Settings, d latency.Deployment) bool {
 	gpu, w, err := l.resolveHardware(s, d)
-	return err == nil && s.AllToAll == "" && !s.TwoBatches && w.Exchange == work.DeepEP && defaultExchange(w, d, &gpu) != work.DeepEP
+	return err == nil &&
+		s.AllToAll == "" &&
+		!s.TwoBatches &&
+		w.Exchange == work.DeepEP &&
+		defaultExchange(w, d, &gpu) != work.DeepEP
 }

@@ -29,25 +29,44 @@ func placeExperts(d *work.Deployment, experts *latency.Experts, hostLink float64
 
 	mixture, ranks := work.MixtureOf(d.Model), d.Layout.ExpertEP
 	if mixture.Layers == 0 {
-		dense := usererr.New("%s applies only to a mixture of experts, but %s is a dense model", usererr.This, d.Model.Name)
+		dense := usererr.New("%s applies only to a mixture of experts, but %s is a dense model",
+			usererr.This, d.Model.Name)
 		return invalid.Setting("experts", "set", dense.Remedy("Remove the setting."))
 	}
 
 	var problems setting.Problems
-	problems.Check(experts.InHost <= mixture.Experts, "experts.in_host", experts.InHost, fmt.Sprintf("at most the %d experts of a layer", mixture.Experts))
-	problems.Check(experts.Redundant <= mixture.Experts*(ranks-1), "experts.redundant", experts.Redundant, fmt.Sprintf("at most %d with expert_parallel_size %d", mixture.Experts*(ranks-1), ranks))
+	problems.Check(
+		experts.InHost <= mixture.Experts,
+		"experts.in_host",
+		experts.InHost,
+		fmt.Sprintf("at most the %d experts of a layer", mixture.Experts),
+	)
+	problems.Check(
+		experts.Redundant <= mixture.Experts*(ranks-1),
+		"experts.redundant",
+		experts.Redundant,
+		fmt.Sprintf("at most %d with expert_parallel_size %d", mixture.Experts*(ranks-1), ranks),
+	)
 	if err := problems.Err(); err != nil {
 		return err
 	}
 
 	// Tokens follow the first profile. The second ranks the experts for placement, and defaults to the first.
-	routing, err := readRoutingProfile(mixture, experts.Profile, cmp.Or(experts.Recorded(), mixture.Curve(d.Routing)))
+	routing, err := readRoutingProfile(
+		mixture,
+		experts.Profile,
+		cmp.Or(experts.Recorded(), mixture.Curve(d.Routing)),
+	)
 	if err != nil {
 		return settingError("experts.profile", experts.Profile, invalid.InFile(experts.Profile, err))
 	}
 	usage, err := readRoutingProfile(mixture, experts.PlacementProfile, routing)
 	if err != nil {
-		return settingError("experts.placement_profile", experts.PlacementProfile, invalid.InFile(experts.PlacementProfile, err))
+		return settingError(
+			"experts.placement_profile",
+			experts.PlacementProfile,
+			invalid.InFile(experts.PlacementProfile, err),
+		)
 	}
 
 	var file struct {
@@ -65,9 +84,13 @@ func placeExperts(d *work.Deployment, experts *latency.Experts, hostLink float64
 		return settingError("experts.placement", experts.Placement, invalid.InFile(experts.Placement, err))
 	}
 
-	d.Placement.About, d.Placement.Host = describeExperts(experts, d.Routing), cmp.Or(experts.HostGBps*1e9, hostLink)
-	if d.Placement.Host == 0 && slices.ContainsFunc(file.Layers, func(l work.LayerPlacement) bool { return len(l.Host) > 0 }) {
-		unknownLink := usererr.New("experts in host memory need the speed of the host link, which is not known for this GPU").
+	d.Placement.About, d.Placement.Host =
+		describeExperts(experts, d.Routing),
+		cmp.Or(experts.HostGBps*1e9, hostLink)
+	if d.Placement.Host == 0 &&
+		slices.ContainsFunc(file.Layers, func(l work.LayerPlacement) bool { return len(l.Host) > 0 }) {
+		unknownLink := usererr.New(
+			"experts in host memory need the speed of the host link, which is not known for this GPU").
 			Remedy("Give it in GB/s, such as %s.", usererr.This.To(25))
 		return invalid.Setting("experts.host_gbps", notSet, unknownLink)
 	}
@@ -89,7 +112,9 @@ func describeExperts(e *latency.Experts, curve work.Routing) string {
 }
 
 // readRoutingProfile returns the routing probabilities from a profile file, or from fallback if path is "".
-func readRoutingProfile(mixture work.Mixture, path string, fallback *latency.RoutingProfile) (*latency.RoutingProfile, error) {
+func readRoutingProfile(
+	mixture work.Mixture, path string, fallback *latency.RoutingProfile,
+) (*latency.RoutingProfile, error) {
 	if path == "" {
 		return mixture.Probabilities(fallback)
 	}

@@ -32,7 +32,9 @@ func quantizesActivations(s latency.Settings, d latency.Deployment, m *arch.Mode
 
 // applyCurrentSGLang lowers the factors where SGLang 1.0 is faster than the versions in the calibration.
 func applyCurrentSGLang(s latency.Settings, d latency.Deployment, setup *roofline.Setup) {
-	if defaults := findServerDefaults(d); defaults == nil || defaults.ruleSet != "sglang-1.0" || setup.Engine.Name != "sglang" {
+	if defaults := findServerDefaults(d); defaults == nil ||
+		defaults.ruleSet != "sglang-1.0" ||
+		setup.Engine.Name != "sglang" {
 		return
 	}
 	factors := &setup.Factors
@@ -84,7 +86,11 @@ const latentGraphTokens = 8192
 // Reprise assumes that some rank always decodes.
 func capturesLayout(s *roofline.Setup) bool {
 	w := s.Deployment
-	if s.Scope().Vendor != calibration.NVIDIA || w.Layout.PP > 1 || w.Layout.DCP > 1 || s.TwoBatches || w.Exchange == work.HighThroughput {
+	if s.Scope().Vendor != calibration.NVIDIA ||
+		w.Layout.PP > 1 ||
+		w.Layout.DCP > 1 ||
+		s.TwoBatches ||
+		w.Exchange == work.HighThroughput {
 		return false
 	}
 
@@ -96,7 +102,8 @@ func capturesLayout(s *roofline.Setup) bool {
 // capturedWithImages holds the beginnings of the types of multimodal models whose prompts SGLang 1.0
 // captures (multimodal_breakable_cuda_graph_supported_model_archs), or whose images it turns off.
 var capturedWithImages = []string{
-	"bailing", "cohere2", "gemma3", "gemma4", "glm5_next", "inkling", "interns2", "kimi", "llama4", "minimax_m3", "muse", "qwen3_5", "qwen3_vl", "qwen4",
+	"bailing", "cohere2", "gemma3", "gemma4", "glm5_next", "inkling", "interns2",
+	"kimi", "llama4", "minimax_m3", "muse", "qwen3_5", "qwen3_vl", "qwen4",
 }
 
 // capturesModel reports whether SGLang 1.0 captures a model's prompts (arg_groups/cuda_graph_hook.py).
@@ -105,12 +112,15 @@ func capturesModel(s *roofline.Setup) bool {
 	m := s.Deployment.Model
 	deltaAttention := m.Type == "kimi_linear" || m.Type == "kimi_k31"
 	compressed := anyLayer(m, func(a *arch.Attention) bool { return a.Compression.Ratio > 0 })
-	deepSeekV3 := (m.Type == "deepseek_v3" || m.Type == "kimi_k2") && !strings.Contains(strings.ToLower(m.Name), "kimi-k2.")
-	if deltaAttention || compressed || deepSeekV3 && s.GPU.Generation == "blackwell" {
+	deepSeekV3 := (m.Type == "deepseek_v3" || m.Type == "kimi_k2") &&
+		!strings.Contains(strings.ToLower(m.Name), "kimi-k2.")
+	if deltaAttention || compressed || (deepSeekV3 && s.GPU.Generation == "blackwell") {
 		return false
 	}
 
-	listed := slices.ContainsFunc(capturedWithImages, func(prefix string) bool { return strings.HasPrefix(m.Type, prefix) })
+	listed := slices.ContainsFunc(capturedWithImages, func(prefix string) bool {
+		return strings.HasPrefix(m.Type, prefix)
+	})
 	return m.Vision.Hidden == 0 || listed || m.Vision.Family == "kimi_k25"
 }
 

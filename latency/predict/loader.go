@@ -41,7 +41,10 @@ func (l *Loader) Model(name string) (*arch.Model, error) {
 func loadOnce[T any](loaded *sync.Map, name string, load func(string) (T, error)) (T, error) {
 	result, ok := loaded.Load(name)
 	if !ok {
-		result, _ = loaded.LoadOrStore(name, sync.OnceValues(func() (T, error) { return load(name) }))
+		result, _ = loaded.LoadOrStore(
+			name,
+			sync.OnceValues(func() (T, error) { return load(name) }),
+		)
 	}
 	return result.(func() (T, error))()
 }

@@ -11,7 +11,9 @@ import (
 )
 
 // Memory is [Memory] on the loaded GPU and model.
-func (l *Loader) Memory(s latency.Settings, d latency.Deployment, memory capacity.Settings) (capacity.Breakdown, error) {
+func (l *Loader) Memory(
+	s latency.Settings, d latency.Deployment, memory capacity.Settings,
+) (capacity.Breakdown, error) {
 	gpu, deployment, err := l.resolveHardware(s, d)
 	if err != nil {
 		return capacity.Breakdown{}, err
@@ -42,7 +44,11 @@ func (l *Loader) Memory(s latency.Settings, d latency.Deployment, memory capacit
 
 // describeGroups lists KV cache groups: "5 × window of 64 tokens and 1 × full attention of 128 tokens".
 func describeGroups(groups []capacity.Group) string {
-	names := map[capacity.Kind]string{capacity.Window: "window", capacity.State: "state", capacity.Full: "full attention"}
+	names := map[capacity.Kind]string{
+		capacity.Window: "window",
+		capacity.State:  "state",
+		capacity.Full:   "full attention",
+	}
 	var parts []string
 	first := 0
 	for i, g := range groups {
@@ -61,8 +67,10 @@ func Explain(b *capacity.Breakdown, blockSize int) string {
 		size = "shared by " + describeGroups(b.Layout.Groups)
 	}
 
-	text := fmt.Sprintf("%d blocks %s (%.3g MB per GPU): %.1f GB usable − weights %.1f − activations %.1f − runtime %.1f",
-		b.Blocks, size, b.BlockBytes/1e6, b.Usable/1e9, b.Weights/1e9, b.Activations/1e9, b.Runtime/1e9)
+	text := fmt.Sprintf(
+		"%d blocks %s (%.3g MB per GPU): %.1f GB usable − weights %.1f − activations %.1f − runtime %.1f",
+		b.Blocks, size, b.BlockBytes/1e6, b.Usable/1e9,
+		b.Weights/1e9, b.Activations/1e9, b.Runtime/1e9)
 	if b.Positions >= 0.05e9 {
 		text += fmt.Sprintf(" − rotary angles %.1f", b.Positions/1e9)
 	}

@@ -20,14 +20,16 @@ const (
 
 // applyMemoryRules fills in how the server divides the memory of a GPU. It plans for a first start, since a new
 // container has no compile cache.
-func (v *serverDefaults) applyMemoryRules(memory *capacity.Settings, s latency.Settings, d latency.Deployment, w *work.Deployment, gpu *hardware.GPU) {
+func (v *serverDefaults) applyMemoryRules(
+	memory *capacity.Settings, s latency.Settings, d latency.Deployment, w *work.Deployment, gpu *hardware.GPU,
+) {
 	memory.Rule = v.memoryRule
 	memory.Scheme = v.cacheScheme
 	memory.MarginBytes = v.marginBytes(gpu)
 
 	isVLLM := v.backend == "vllm"
 	version := cmp.Or(support.VLLMVersion(d.Version, s.Engine), support.VLLMVersion("", v.ruleSet))
-	eager := s.GraphTokens != nil && *s.GraphTokens == 0 || s.Engine == "vllm-eager"
+	eager := (s.GraphTokens != nil && *s.GraphTokens == 0) || s.Engine == "vllm-eager"
 	takesImages := w.Model.Vision.Hidden > 0 // its embedding runs outside the compiled graph
 	memory.Fused = isVLLM && version >= fusesSince
 	memory.Compiles = memory.Fused && version < excludesCompileSince && !eager && !takesImages

@@ -23,7 +23,7 @@ import (
 // isFile reports whether a setting is a path: it has the extension, or such a file exists.
 func isFile(name, extension string) bool {
 	info, err := input.Stat(name)
-	return err == nil && !info.IsDir() || strings.EqualFold(filepath.Ext(name), extension)
+	return (err == nil && !info.IsDir()) || strings.EqualFold(filepath.Ext(name), extension)
 }
 
 // Model loads a language model from a config.json, a folder that contains one, the built-in catalogue, the
@@ -95,7 +95,9 @@ func lookUpModel(name string) (*arch.Model, error) {
 
 	// A name that is no Hugging Face id may be a local copy of an added repository, if exactly one has that base name.
 	isCopy := func(m *arch.Model) bool {
-		return !hub.IsID(name) && checkpoint.ID(m) != "" && strings.EqualFold(filepath.Base(m.Name), filepath.Base(name))
+		return !hub.IsID(name) &&
+			checkpoint.ID(m) != "" &&
+			strings.EqualFold(filepath.Base(m.Name), filepath.Base(name))
 	}
 	if i := slices.IndexFunc(added, isCopy); i >= 0 && !slices.ContainsFunc(added[i+1:], isCopy) {
 		return added[i], nil
@@ -156,7 +158,7 @@ func ModelsFile() string {
 // AddedModels lists the models of a catalogue file, which need not exist.
 func AddedModels(path string) ([]*arch.Model, error) {
 	text, err := textfile.ReadFile(path)
-	if errors.Is(err, fs.ErrNotExist) || err == nil && len(text) == 0 {
+	if errors.Is(err, fs.ErrNotExist) || (err == nil && len(text) == 0) {
 		return nil, nil
 	}
 	if err != nil {
@@ -192,7 +194,8 @@ func AddModel(path string, m *arch.Model) error {
 	_, findErr := arch.Find(m.Name)
 	isBuiltIn := findErr == nil && m.Name != checkpoint.ID(m)
 	if isBuiltIn || slices.ContainsFunc(added, hasName(m.Name)) {
-		return usererr.New("the catalogue already has a model named %s", m.Name).Remedy("Choose another name with --name.")
+		return usererr.New("the catalogue already has a model named %s", m.Name).
+			Remedy("Choose another name with --name.")
 	}
 
 	oldText, _ := textfile.ReadFile(path) // AddedModels has reported any error except a missing file

@@ -84,8 +84,12 @@ func visionMemoryFactor(m *arch.Model) float64 {
 // attentionBlockSize adapts vLLM's default block size to the attention backend that it selects
 // (vLLM 0.32 and 0.35: _get_backend_priorities of each platform, get_preferred_block_size).
 func attentionBlockSize(blockSize int, d *work.Deployment, gpu *hardware.GPU) int {
-	mla := slices.ContainsFunc(d.Model.Layers, func(l arch.Layer) bool { return l.Attention.Latent != nil })
-	sparse := slices.ContainsFunc(d.Model.Layers, func(l arch.Layer) bool { return l.Attention.Index != nil })
+	mla := slices.ContainsFunc(d.Model.Layers, func(l arch.Layer) bool {
+		return l.Attention.Latent != nil
+	})
+	sparse := slices.ContainsFunc(d.Model.Layers, func(l arch.Layer) bool {
+		return l.Attention.Index != nil
+	})
 	switch rocm := strings.HasPrefix(gpu.Generation, "cdna"); {
 	case rocm && d.Model.Type == "gpt_oss": // attention sinks need AITER's unified attention
 		return 64

@@ -15,7 +15,9 @@ var sharedKnobs = []struct {
 	maxRatio float64 // maximum ratio, up or down
 	groups   []roofline.Group
 }{
-	{"arithmetic", 2.5, []roofline.Group{roofline.Compute, roofline.Experts, roofline.ExpertSorting, roofline.Activations, roofline.MessageBytes}},
+	{"arithmetic", 2.5,
+		[]roofline.Group{roofline.Compute, roofline.Experts, roofline.ExpertSorting,
+			roofline.Activations, roofline.MessageBytes}},
 	{"prompt-attention", 2.5, []roofline.Group{roofline.Context, roofline.LatentContext}},
 	{"expert-reads", 2, []roofline.Group{roofline.ExpertReads}},
 	{"launches", 6, []roofline.Group{roofline.Eager, roofline.Launches}},
@@ -39,11 +41,25 @@ func (l *InLoop) Knobs() []fit.Knob {
 	var knobs []fit.Knob
 	low, high := factorBounds(l.setup.Factors)
 	for _, g := range knobGroups {
-		knobs = append(knobs, fit.Knob{Name: g.String(), Prior: l.setup.Factors[g], Low: low[g], High: high[g]})
+		knobs = append(knobs, fit.Knob{
+			Name:  g.String(),
+			Prior: l.setup.Factors[g],
+			Low:   low[g],
+			High:  high[g],
+		})
 	}
-	knobs = append(knobs, fit.Knob{Name: "request", Prior: l.setup.FrontMs / roofline.FrontMs, High: 20})
+	knobs = append(knobs, fit.Knob{
+		Name:  "request",
+		Prior: l.setup.FrontMs / roofline.FrontMs,
+		High:  20,
+	})
 	for _, s := range sharedKnobs {
-		knobs = append(knobs, fit.Knob{Name: s.name, Prior: 1, Low: 1 / s.maxRatio, High: s.maxRatio})
+		knobs = append(knobs, fit.Knob{
+			Name:  s.name,
+			Prior: 1,
+			Low:   1 / s.maxRatio,
+			High:  s.maxRatio,
+		})
 	}
 	return knobs
 }
@@ -87,7 +103,12 @@ func (l *InLoop) Card(result *fit.Found) *fit.Card {
 	card := &fit.Card{
 		Schema: fit.CardSchema, Version: fit.CardVersion, Revision: fit.RooflineRevision, Base: baseRoofline,
 		Weights: weights[:], Priors: priors[:], Settings: &l.settings, Deployment: &l.deployment,
-		Requests: &fit.RequestCard{RequestUs: l.RequestUs(result.Values), HeldOut: result.HeldOut, InSample: result.InSample, Runs: result.Runs},
+		Requests: &fit.RequestCard{
+			RequestUs: l.RequestUs(result.Values),
+			HeldOut:   result.HeldOut,
+			InSample:  result.InSample,
+			Runs:      result.Runs,
+		},
 	}
 
 	for g := range roofline.Groups {
@@ -95,7 +116,11 @@ func (l *InLoop) Card(result *fit.Found) *fit.Card {
 	}
 	for i, k := range l.Knobs() {
 		card.Requests.Knobs = append(card.Requests.Knobs, fit.KnobCard{
-			Name: k.Name, Value: result.Values[i], Prior: k.Prior, Told: result.Told[i], Effect: 100 * result.Effects[i],
+			Name:   k.Name,
+			Value:  result.Values[i],
+			Prior:  k.Prior,
+			Told:   result.Told[i],
+			Effect: 100 * result.Effects[i],
 		})
 	}
 	return card

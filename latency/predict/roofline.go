@@ -11,8 +11,10 @@ import (
 
 // hardwareKeys are the settings that describe the GPU, model and engine.
 var hardwareKeys = []string{
-	"gpu", "model_name", "weights", "kv_cache_dtype", "pipeline_parallel_size", "expert_parallel_size", "enable_expert_parallel", "routing", "engine",
-	"calibration", "kernels", "experts", "all2all_backend", "two_batch_overlap", "max_cudagraph_capture_size", "moe_backend", "linear_backend",
+	"gpu", "model_name", "weights", "kv_cache_dtype", "pipeline_parallel_size",
+	"expert_parallel_size", "enable_expert_parallel", "routing", "engine",
+	"calibration", "kernels", "experts", "all2all_backend", "two_batch_overlap",
+	"max_cudagraph_capture_size", "moe_backend", "linear_backend",
 	"max_prefill_cudagraph_size",
 }
 
@@ -51,10 +53,20 @@ func validateOptions(s latency.Settings, problems *setting.Problems) {
 
 	_, known := routingsByName[s.Routing]
 	problems.Check(known, "routing", s.Routing, "recorded, random or uniform")
-	problems.Check(slices.Contains([]string{"", "auto", "engine", "off"}, s.Calibration), "calibration", s.Calibration, "auto, engine or off")
+	problems.Check(
+		slices.Contains([]string{"", "auto", "engine", "off"}, s.Calibration),
+		"calibration",
+		s.Calibration,
+		"auto, engine or off",
+	)
 	problems.Check(slices.Contains([]string{"", "trtllm", mxfp8Backend, "cutlass", "triton", "marlin"}, s.MoEBackend),
 		"moe_backend", s.MoEBackend, "trtllm, trtllm_mxfp8, cutlass, triton or marlin")
-	problems.Check(slices.Contains([]string{"", "marlin", "awq"}, s.LinearBackend), "linear_backend", s.LinearBackend, "marlin or awq")
+	problems.Check(
+		slices.Contains([]string{"", "marlin", "awq"}, s.LinearBackend),
+		"linear_backend",
+		s.LinearBackend,
+		"marlin or awq",
+	)
 
 	if n := s.GraphTokens; n != nil {
 		problems.Check(*n >= 0 && *n <= 1<<20, "max_cudagraph_capture_size", *n, "from 0 to 1,048,576 tokens")

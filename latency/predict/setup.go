@@ -44,7 +44,8 @@ func GPU(name string) (hardware.GPU, error) {
 			Remedy("For an example, run: reprise catalog gpus h100-sxm --csv")
 	}
 	if known := hardware.Generations(); !slices.Contains(known, gpus[0].Generation) {
-		return hardware.GPU{}, usererr.Invalid("the column generation", gpus[0].Generation, usererr.Or(known)).At(name).
+		return hardware.GPU{}, usererr.Invalid(
+			"the column generation", gpus[0].Generation, usererr.Or(known)).At(name).
 			Remedy("Name the generation whose kernels the GPU runs.")
 	}
 	return gpus[0], nil
@@ -106,7 +107,8 @@ func validateCheckpointSize(m *arch.Model, s latency.Settings) error {
 		return nil
 	}
 	if minBytes, maxBytes := checkpoint.SizeRange(m); size < minBytes || size > maxBytes {
-		valid := fmt.Sprintf("from %s to %s bytes for %s", human.Count(float64(minBytes)), human.Count(float64(maxBytes)), m.Name)
+		valid := fmt.Sprintf("from %s to %s bytes for %s",
+			human.Count(float64(minBytes)), human.Count(float64(maxBytes)), m.Name)
 		return invalid.Setting("checkpoint_bytes", size, usererr.Invalid(usererr.This, size, valid).
 			Remedy("Give the size of all weight files in bytes, or remove the setting."))
 	}
@@ -154,11 +156,21 @@ func (l *Loader) resolveHardware(s latency.Settings, d latency.Deployment) (hard
 }
 
 // routingsByName maps the values of latency.routing to routing curves.
-var routingsByName = map[string]work.Routing{"": work.Recorded, "recorded": work.Recorded, "random": work.Random, "uniform": work.Uniform}
+var routingsByName = map[string]work.Routing{
+	"":         work.Recorded,
+	"recorded": work.Recorded,
+	"random":   work.Random,
+	"uniform":  work.Uniform,
+}
 
 // parallelLayout combines the parallelism settings of s and d.
 func parallelLayout(s latency.Settings, d latency.Deployment) work.Layout {
-	l := work.Layout{TP: d.TensorParallel, DP: d.DataParallel, PP: max(1, s.Pipeline), ExpertEP: max(1, s.ExpertGPUs)}
+	l := work.Layout{
+		TP:       d.TensorParallel,
+		DP:       d.DataParallel,
+		PP:       max(1, s.Pipeline),
+		ExpertEP: max(1, s.ExpertGPUs),
+	}
 	if d.DecodeContextParallel != 1 {
 		l.DCP = d.DecodeContextParallel
 	}

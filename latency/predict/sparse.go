@@ -35,7 +35,8 @@ func fp8Bytes(m *arch.Model, blackwell bool) float64 {
 		case a.Compression.Ratio > 0:
 			return 1 + float64(a.Latent.Rope+8)/float64(a.CachedPerToken())
 		case a.Index != nil && a.Latent != nil && !blackwell:
-			return float64(a.CachedPerToken()+a.Latent.Rope+a.Latent.KVRank/32) / float64(a.CachedPerToken())
+			return float64(a.CachedPerToken()+a.Latent.Rope+a.Latent.KVRank/32) /
+				float64(a.CachedPerToken())
 		}
 	}
 	return 1

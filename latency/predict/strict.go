@@ -44,5 +44,9 @@ func (s strictModel) Decodes(first *latency.Pass, dst []float64) error {
 }
 
 func (s strictModel) StepDecodes(first []latency.Pass, dst []float64) error {
-	return cmp.Or(s.checkCoverage(0, first...), s.checkCoverage(len(dst)-1, first...), s.Model.StepDecodes(first, dst))
+	return cmp.Or(
+		s.checkCoverage(0, first...),
+		s.checkCoverage(len(dst)-1, first...),
+		s.Model.StepDecodes(first, dst),
+	)
 }

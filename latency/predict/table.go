@@ -25,7 +25,8 @@ func init() {
 // validateTable validates the settings of the table model.
 func validateTable(s latency.Settings, problems *setting.Problems) {
 	if s.Path == "" {
-		missing := usererr.Needs("the latency model table", "a folder of measured operators, or a file of measured forward passes")
+		missing := usererr.Needs("the latency model table",
+			"a folder of measured operators, or a file of measured forward passes")
 		problems.Add(invalid.Setting("path", notSet, missing.Remedy("Add %s.", usererr.This.To("PATH"))))
 	}
 
@@ -36,9 +37,18 @@ func validateTable(s latency.Settings, problems *setting.Problems) {
 		problems.Add(invalid.Setting("gpu", s.GPU, missingModel().Remedy("Or remove %s.", gpuSetting)))
 	}
 
-	problems.Check(slices.Contains([]string{"", "analytic", "clamp", "error"}, s.Outside), "outside", s.Outside, "analytic, clamp or error")
+	problems.Check(
+		slices.Contains([]string{"", "analytic", "clamp", "error"}, s.Outside),
+		"outside",
+		s.Outside,
+		"analytic, clamp or error",
+	)
 	if s.Outside == "analytic" && !Hardware(s) {
-		problems.Add(invalid.Setting("outside", s.Outside, needsHardware(usererr.Words("the value analytic of %s", usererr.This))))
+		problems.Add(invalid.Setting(
+			"outside",
+			s.Outside,
+			needsHardware(usererr.Words("the value analytic of %s", usererr.This)),
+		))
 	}
 	validateOptions(s, problems)
 }
@@ -73,7 +83,8 @@ func (l *Loader) newTable(s latency.Settings, d latency.Deployment) (latency.Mod
 	setup.Measured = operators
 	setup.Factors, setup.Ranged = roofline.Unit(), false
 	if n := operators.Rejected; n > 0 {
-		setup.Error = fmt.Sprintf("%d of %d measurements are not used: the GPU at full speed would take longer", n, operators.Rows)
+		setup.Error = fmt.Sprintf("%d of %d measurements are not used: the GPU at full speed would take longer",
+			n, operators.Rows)
 	}
 
 	m, err := roofline.New(setup)

@@ -47,7 +47,8 @@ var tpFolderPattern = regexp.MustCompile(`^tp(\d+)$`)
 func validateTableDeployment(folder string, s *roofline.Setup) error {
 	var d tableDeployment
 	source := filepath.Join(folder, DescriptionFile)
-	err := readJSON(source, &d, `{"gpu": "h100-sxm", "model_name": "llama-3.1-8b", "tensor_parallel_size": 1, "weights": "bf16"}`)
+	err := readJSON(source, &d,
+		`{"gpu": "h100-sxm", "model_name": "llama-3.1-8b", "tensor_parallel_size": 1, "weights": "bf16"}`)
 	if errors.Is(err, fs.ErrNotExist) {
 		// Without the file, only a folder name such as tp2 says what was measured.
 		source, err = "the folder's name", nil
@@ -62,7 +63,8 @@ func validateTableDeployment(folder string, s *roofline.Setup) error {
 	for _, f := range d.compareWith(s) {
 		// A missing field reads as "" or "0", and matches any run.
 		if f.tableValue != "" && f.tableValue != "0" && !f.matches {
-			return usererr.New("the tables were measured with %s %s according to %s, but this run has %s", f.name, f.tableValue, source, f.runValue).
+			return usererr.New("the tables were measured with %s %s according to %s, but this run has %s",
+				f.name, f.tableValue, source, f.runValue).
 				Remedy("Run with the measured value, or use tables that were measured for this deployment.")
 		}
 	}
@@ -87,7 +89,9 @@ func (d *tableDeployment) compareWith(s *roofline.Setup) []fieldComparison {
 
 	return []fieldComparison{
 		{"gpu", d.GPU, s.GPU.Name, gpu.Name == s.GPU.Name || strings.EqualFold(d.GPU, s.GPU.Name)},
-		{"model_name", d.Model, w.Model.Name, model != nil && model.Name == w.Model.Name || strings.EqualFold(d.Model, w.Model.Name)},
+		{"model_name", d.Model, w.Model.Name,
+			(model != nil && model.Name == w.Model.Name) ||
+				strings.EqualFold(d.Model, w.Model.Name)},
 		{"tensor_parallel_size", strconv.Itoa(d.TP), strconv.Itoa(w.Layout.TP), d.TP == w.Layout.TP},
 		{"expert_parallel_size", strconv.Itoa(d.EP), strconv.Itoa(w.Layout.ExpertEP), d.EP == w.Layout.ExpertEP},
 		{"weights", d.Weights, w.Weights.String(), weights == w.Weights},

@@ -25,7 +25,11 @@ func addAttentionKernel(p *Operators, r *table.Row) {
 	}
 
 	key := kernelKey{cacheFormat: format.Name, headDim: r.Int("head_dim"), window: r.OptionalInt("window_size")}
-	size, length := Size{r.Number("batch_size"), r.Number("num_heads"), r.Number("num_key_value_heads")}, r.Number("isl")
+	size, length := Size{
+		r.Number("batch_size"),
+		r.Number("num_heads"),
+		r.Number("num_key_value_heads"),
+	}, r.Number("isl")
 	if size[2] == 0 {
 		size[2] = size[1]
 	}
@@ -63,7 +67,7 @@ func addAttentionKernel(p *Operators, r *table.Row) {
 // was not measured.
 func (p *Operators) kernelAttentionMs(s *work.Sums) (ms float64, origin latency.Provenance, ok bool) {
 	isMixed := s.PrefillNew > 0 && s.DecodeNew > 0
-	if len(p.attentionKernels) == 0 || p.deployment.UnpackedDecode && isMixed {
+	if len(p.attentionKernels) == 0 || (p.deployment.UnpackedDecode && isMixed) {
 		return 0, 0, false // the tables have no mixed batches
 	}
 
@@ -84,7 +88,10 @@ func (p *Operators) kernelAttentionMs(s *work.Sums) (ms float64, origin latency.
 func (p *Operators) kernelUs(o *work.Op) (us float64, origin latency.Provenance, ok bool) {
 	s := &o.Shape
 	if chunks := p.attentionKernels[kernelKey{o.Class, o.Format.Name, s.HeadDim, s.Window, true}]; s.Before > 0 {
-		us, origin, ok = chunks.At(Size{s.New, s.Seqs * float64(s.Heads), s.Seqs * float64(s.KVHeads)}, s.Before)
+		us, origin, ok = chunks.At(
+			Size{s.New, s.Seqs * float64(s.Heads), s.Seqs * float64(s.KVHeads)},
+			s.Before,
+		)
 		if ok {
 			return us, origin, true
 		}
@@ -92,11 +99,16 @@ func (p *Operators) kernelUs(o *work.Op) (us float64, origin latency.Provenance,
 
 	sites := p.attentionKernels[kernelKey{o.Class, o.Format.Name, s.HeadDim, s.Window, false}]
 	length := o.Shape.New + o.Shape.Before
-	us, origin, ok = sites.At(Size{o.Shape.Seqs, float64(o.Shape.Heads), float64(o.Shape.KVHeads)}, length)
+	us, origin, ok = sites.At(
+		Size{o.Shape.Seqs, float64(o.Shape.Heads), float64(o.Shape.KVHeads)},
+		length,
+	)
 	if ok && o.Class == work.ContextAttention && o.Shape.Before > 0 {
 		promptShape := o.Shape
 		promptShape.New, promptShape.Before = length, 0
-		chunkOp, promptOp := work.AttentionOp(o.Class, o.Format, o.Shape), work.AttentionOp(o.Class, o.Format, promptShape)
+		chunkOp, promptOp :=
+			work.AttentionOp(o.Class, o.Format, o.Shape),
+			work.AttentionOp(o.Class, o.Format, promptShape)
 		us *= speedOfLightUs(&chunkOp, p.gpu) / speedOfLightUs(&promptOp, p.gpu)
 		origin = max(origin, latency.Interpolated)
 	}

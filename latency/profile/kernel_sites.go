@@ -12,9 +12,13 @@ import (
 // NewProducts returns an empty set of GEMM measurements. Sizes are (N, K), and curves run over M.
 func NewProducts(f precision.Format, g *hardware.GPU) *Sites {
 	s := &Sites{
-		axis:            Linear,
-		opFor:           func(s Size, rows float64) work.Op { return work.GEMMOp(f, rows, s[0], s[1]) },
-		squaredDistance: func(offset Size) float64 { return float64(offset[0]*offset[0]) + float64(offset[1]*offset[1]) },
+		axis: Linear,
+		opFor: func(s Size, rows float64) work.Op {
+			return work.GEMMOp(f, rows, s[0], s[1])
+		},
+		squaredDistance: func(offset Size) float64 {
+			return float64(offset[0]*offset[0]) + float64(offset[1]*offset[1])
+		},
 	}
 	if f.Name == precision.FP8Block.Name {
 		s.sameKernel = func(a, b Size) bool { return isTileAligned(a) == isTileAligned(b) }
@@ -24,7 +28,10 @@ func NewProducts(f precision.Format, g *hardware.GPU) *Sites {
 
 // withGPU sets the GPU for speed-of-light times.
 func (s *Sites) withGPU(g *hardware.GPU) *Sites {
-	s.peakUs = func(size Size, length float64) float64 { o := s.opFor(size, length); return speedOfLightUs(&o, g) }
+	s.peakUs = func(size Size, length float64) float64 {
+		o := s.opFor(size, length)
+		return speedOfLightUs(&o, g)
+	}
 	return s
 }
 
@@ -34,7 +41,13 @@ func newChunks(cache precision.Format, headDim, window int, g *hardware.GPU) *Si
 	s := newAttention(work.ContextAttention, Linear, 1, cache, headDim, window, g)
 	s.opFor = func(s Size, before float64) work.Op {
 		return work.AttentionOp(work.ContextAttention, cache, work.Shape{
-			Seqs: 1, New: s[0], Before: before, Heads: int(s[1]), KVHeads: int(s[2]), HeadDim: headDim, Window: window,
+			Seqs:    1,
+			New:     s[0],
+			Before:  before,
+			Heads:   int(s[1]),
+			KVHeads: int(s[2]),
+			HeadDim: headDim,
+			Window:  window,
 		})
 	}
 	return s
@@ -42,7 +55,9 @@ func newChunks(cache precision.Format, headDim, window int, g *hardware.GPU) *Si
 
 // isTileAligned reports whether N and K of an fp8-block GEMM are multiples of DeepGEMM's tiles. Other
 // shapes run a slower kernel (vLLM, should_use_deepgemm_for_fp8_linear).
-func isTileAligned(s Size) bool { return math.Mod(s[0], 64) == 0 && math.Mod(s[1], 128) == 0 }
+func isTileAligned(s Size) bool {
+	return math.Mod(s[0], 64) == 0 && math.Mod(s[1], 128) == 0
+}
 
 // NewPrompts returns an empty set of prefill attention measurements for a cache format, head size
 // and window (0: none). Sizes are (prompts, heads, KV heads), and curves run over prompt length.
@@ -60,7 +75,9 @@ func NewSequences(cache precision.Format, headDim, window int, g *hardware.GPU) 
 }
 
 // newAttention returns an empty set for a kernel that parallelises over Size[0] × Size[parallelDim].
-func newAttention(c work.Class, axis Axis, parallelDim int, cache precision.Format, headDim, window int, g *hardware.GPU) *Sites {
+func newAttention(
+	c work.Class, axis Axis, parallelDim int, cache precision.Format, headDim, window int, g *hardware.GPU,
+) *Sites {
 	s := &Sites{
 		axis: axis,
 		opFor: func(s Size, length float64) work.Op {
@@ -69,14 +86,22 @@ func newAttention(c work.Class, axis Axis, parallelDim int, cache precision.Form
 		squaredDistance: func(offset Size) float64 {
 			// Offsets are in octaves, so their sum is the offset of the product that the kernel parallelises over.
 			parallelism, otherHeads := offset[0]+offset[parallelDim], offset[3-parallelDim]
-			return float64(parallelism*parallelism) + float64((float64(offset[0]*offset[0])+float64(otherHeads*otherHeads))/4)
+			return float64(parallelism*parallelism) +
+				float64((float64(offset[0]*offset[0])+float64(otherHeads*otherHeads))/4)
 		},
 	}
 	return s.withGPU(g)
 }
 
 func attentionShape(c work.Class, s Size, length float64, headDim, window int) work.Shape {
-	shape := work.Shape{Seqs: s[0], Heads: int(s[1]), KVHeads: int(s[2]), HeadDim: headDim, Window: window, New: length}
+	shape := work.Shape{
+		Seqs:    s[0],
+		Heads:   int(s[1]),
+		KVHeads: int(s[2]),
+		HeadDim: headDim,
+		Window:  window,
+		New:     length,
+	}
 	if c == work.DecodeAttention {
 		shape.New, shape.Before = 1, length-1
 	}

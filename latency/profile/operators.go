@@ -48,7 +48,10 @@ var partsByOperator = map[string]map[string]float64{
 var optionalParts = map[string]bool{"qk_norm": true, "act_fn": true}
 
 // partOrder fixes the summation order of the parts.
-var partOrder = []string{"embedding", "final_layernorm", "qkv_proj", "o_proj", "gate_up_proj", "down_proj", "layernorm", "qk_norm", "rotary_emb", "act_fn", "lm_head", "sampler"}
+var partOrder = []string{
+	"embedding", "final_layernorm", "qkv_proj", "o_proj", "gate_up_proj", "down_proj",
+	"layernorm", "qk_norm", "rotary_emb", "act_fn", "lm_head", "sampler",
+}
 
 // Op returns the time of one execution of an operator, ms.
 func (p *Operators) Op(o *work.Op) (ms float64, origin latency.Provenance, ok bool) {
@@ -121,7 +124,9 @@ func (p *Operators) Attention(s *work.Sums) (ms float64, origin latency.Provenan
 
 // correctForSkew corrects the equal-length time us for unequal decodes: a kernel runs until its longest
 // sequence finishes.
-func (p *Operators) correctForSkew(us float64, origin latency.Provenance, chunk, before, decodes, context, longest float64) (float64, latency.Provenance) {
+func (p *Operators) correctForSkew(
+	us float64, origin latency.Provenance, chunk, before, decodes, context, longest float64,
+) (float64, latency.Provenance) {
 	skew, skewOrigin, ok := p.skewTable.At([]float64{chunk, before, decodes, context / longest, longest})
 	if !ok {
 		return us, origin

@@ -37,7 +37,12 @@ func ReadPasses(file string, r io.Reader, o PassOptions) (*Passes, error) {
 		return nil, err
 	}
 
-	p := &Passes{name: filepath.Base(file), prefill: NewTable(Linear, Linear), decode: NewTable(Linear, Linear), options: o}
+	p := &Passes{
+		name:    filepath.Base(file),
+		prefill: NewTable(Linear, Linear),
+		decode:  NewTable(Linear, Linear),
+		options: o,
+	}
 	for row := range t.Rows() {
 		decodes := row.Number("decode_seqs")
 		tokens := row.Number("new_tokens")
@@ -68,7 +73,8 @@ func ReadPasses(file string, r io.Reader, o PassOptions) (*Passes, error) {
 
 // Name returns, for example, "table passes.csv (40 passes of decodes, 12 of prompts)".
 func (p *Passes) Name() string {
-	return fmt.Sprintf("table %s (%d forward passes of decodes, %d of prompts)", p.name, p.decode.Len(), p.prefill.Len())
+	return fmt.Sprintf("table %s (%d forward passes of decodes, %d of prompts)",
+		p.name, p.decode.Len(), p.prefill.Len())
 }
 
 // Predicts implements [latency.Predictor].
@@ -84,7 +90,8 @@ func (p *Passes) Cost(pass *latency.Pass) (latency.Duration, error) {
 	// From Held onwards, a provenance means that the pass lies outside the measured range.
 	if origin >= latency.Held {
 		if p.options.Strict {
-			return latency.Duration{}, usererr.New("the forward pass %+v lies outside the measured range", *pass).At(p.name).
+			return latency.Duration{}, usererr.New("the forward pass %+v lies outside the measured range", *pass).
+				At(p.name).
 				Remedy("Use a table that covers it, or allow such passes with --set latency.outside=clamp.")
 		}
 		if p.options.Else != nil {
@@ -122,11 +129,17 @@ func (p *Passes) lookup(pass *latency.Pass) (float64, latency.Provenance) {
 		ms, origin, _ := p.decode.At([]float64{decodes, kv})
 		return ms, origin
 	case decodes == 0:
-		ms, origin, _ := p.prefill.At([]float64{float64(pass.PrefillNew), float64(pass.PrefillBefore)})
+		ms, origin, _ := p.prefill.At([]float64{
+			float64(pass.PrefillNew),
+			float64(pass.PrefillBefore),
+		})
 		return ms, origin
 	}
 
-	prefillMs, fromPrefill, _ := p.prefill.At([]float64{float64(pass.PrefillNew) + decodes, float64(pass.PrefillBefore)})
+	prefillMs, fromPrefill, _ := p.prefill.At([]float64{
+		float64(pass.PrefillNew) + decodes,
+		float64(pass.PrefillBefore),
+	})
 	decodeMs, fromDecode, _ := p.decode.At([]float64{decodes, kv})
 	minContextMs, _, _ := p.decode.At([]float64{decodes, 0}) // clamps to the smallest measured context
 	return prefillMs + max(0, decodeMs-minContextMs), max(fromPrefill, fromDecode)

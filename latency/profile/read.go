@@ -33,7 +33,9 @@ var tableFormats = append(slices.Clone(kernelFormats), []tableFormat{
 // kernelFormats give the kernel shape in every row, so they do not depend on a deployment.
 var kernelFormats = []tableFormat{
 	{[]string{"gemm_dtype", "m", "n", "k", "latency"}, addGEMM},
-	{[]string{"op_name", "batch_size", "isl", "step", "num_heads", "num_key_value_heads", "head_dim", "kv_cache_dtype", "latency"}, addAttentionKernel},
+	{[]string{"op_name", "batch_size", "isl", "step", "num_heads",
+		"num_key_value_heads", "head_dim", "kv_cache_dtype", "latency"},
+		addAttentionKernel},
 }
 
 // ReadOperators reads all .csv, .csv.gz and .parquet files in a folder. It counts and drops rows that
@@ -45,7 +47,7 @@ func ReadOperators(folder string, d *work.Deployment, g *hardware.GPU) (*Operato
 	for _, f := range files {
 		name := strings.TrimSuffix(strings.ToLower(f.Name()), ".gz")
 		stem, isParquet := strings.CutSuffix(name, ".parquet")
-		isTable := strings.HasSuffix(name, ".csv") || isParquet && !hasCSV[stem]
+		isTable := strings.HasSuffix(name, ".csv") || (isParquet && !hasCSV[stem])
 		if f.Name()[0] != '.' && isTable {
 			paths = append(paths, filepath.Join(folder, f.Name()))
 			hasCSV[strings.TrimSuffix(name, ".csv")] = true
@@ -54,7 +56,8 @@ func ReadOperators(folder string, d *work.Deployment, g *hardware.GPU) (*Operato
 
 	slices.Sort(paths)
 	if len(paths) == 0 {
-		return nil, usererr.New("the folder %s holds no .csv files", folder).Remedy("Give a folder with tables of measured operators.")
+		return nil, usererr.New("the folder %s holds no .csv files", folder).
+			Remedy("Give a folder with tables of measured operators.")
 	}
 
 	p := newOperators(d, g)
@@ -79,7 +82,13 @@ func ReadKernels(file string, r io.Reader, g *hardware.GPU) (*Operators, error) 
 }
 
 func newOperators(d *work.Deployment, g *hardware.GPU) *Operators {
-	return &Operators{deployment: d, gpu: g, tablesByPart: map[string]*Table{}, gemmsByFormat: map[string]*Sites{}, attentionKernels: map[kernelKey]*Sites{}}
+	return &Operators{
+		deployment:       d,
+		gpu:              g,
+		tablesByPart:     map[string]*Table{},
+		gemmsByFormat:    map[string]*Sites{},
+		attentionKernels: map[kernelKey]*Sites{},
+	}
 }
 
 // readTable reads a table in any of the given formats.
@@ -146,7 +155,9 @@ func (p *Operators) peakUs(part string, size float64) float64 {
 		ops = p.deployment.HeadOps(size, nil)
 	}
 	for i := range ops {
-		if o := &ops[i]; o.Class == work.GEMM && len(partsByOperator[o.Name]) == 1 && partsByOperator[o.Name][part] == 1 {
+		if o := &ops[i]; o.Class == work.GEMM &&
+			len(partsByOperator[o.Name]) == 1 &&
+			partsByOperator[o.Name][part] == 1 {
 			return speedOfLightUs(o, p.gpu)
 		}
 	}
@@ -160,7 +171,12 @@ func addAttention(p *Operators, r *table.Row) {
 		p.attentionTable.Light = p.attentionPeakUs
 	}
 
-	point := []float64{r.Number("prefill_chunk"), r.Number("kv_prefill"), r.Number("n_decode"), r.Number("kv_decode")}
+	point := []float64{
+		r.Number("prefill_chunk"),
+		r.Number("kv_prefill"),
+		r.Number("n_decode"),
+		r.Number("kv_decode"),
+	}
 	if us := r.Number("time_us"); us >= p.attentionPeakUs(point) {
 		p.attentionTable.Add(point, us)
 	} else {
@@ -188,7 +204,16 @@ func addSkew(p *Operators, r *table.Row) {
 		p.skewTable = NewTable(Linear, Linear, Linear, Linear, Linear)
 	}
 	skew := (mixedUs - meanUs) / (maxUs - meanUs)
-	p.skewTable.Add([]float64{r.Number("pc"), r.Number("kp"), r.Number("n"), r.Number("kv_mean") / maxContext, maxContext}, max(0, min(1, skew)))
+	p.skewTable.Add(
+		[]float64{
+			r.Number("pc"),
+			r.Number("kp"),
+			r.Number("n"),
+			r.Number("kv_mean") / maxContext,
+			maxContext,
+		},
+		max(0, min(1, skew)),
+	)
 }
 
 // attentionPeakUs returns the per-layer speed-of-light time of prefill plus decode attention.
@@ -214,13 +239,20 @@ func addExperts(p *Operators, r *table.Row) {
 	if p.expertTable == nil {
 		p.expertTable = NewTable(Linear, Linear)
 		p.expertTable.Light = func(point []float64) float64 {
-			o := p.deployment.ExpertLayer(point[0]*float64(p.deployment.Model.Routed().TopK), point[1])
+			o := p.deployment.ExpertLayer(
+				point[0]*float64(p.deployment.Model.Routed().TopK),
+				point[1],
+			)
 			return speedOfLightUs(&o, p.gpu)
 		}
 	}
 
 	if p.deployment.Model.Routed() == nil {
-		r.Fail("activated_experts", r.Text("activated_experts"), "absent, since "+p.deployment.Model.Name+" has no experts")
+		r.Fail(
+			"activated_experts",
+			r.Text("activated_experts"),
+			"absent, since "+p.deployment.Model.Name+" has no experts",
+		)
 		return
 	}
 

@@ -49,7 +49,9 @@ func (s *Sites) launchUs(skipSite int) float64 {
 
 // find returns the index of a site, or its insertion point.
 func (s *Sites) find(size Size) (i int, found bool) {
-	return slices.BinarySearchFunc(s.sites, size, func(t site, size Size) int { return slices.Compare(t.size[:], size[:]) })
+	return slices.BinarySearchFunc(s.sites, size, func(t site, size Size) int {
+		return slices.Compare(t.size[:], size[:])
+	})
 }
 
 // Add adds a measured time, µs.
@@ -84,7 +86,8 @@ func (s *Sites) At(size Size, length float64) (time float64, origin latency.Prov
 	if j == 0 || j == len(curve.root.axisValues) || curve.root.axisValues[j] == length {
 		return curve.At([]float64{length})
 	}
-	return s.fillGap(i, curve.root.axisValues[j-1], length, curve.root.axisValues[j]), latency.Interpolated, true
+	return s.fillGap(i, curve.root.axisValues[j-1], length, curve.root.axisValues[j]),
+		latency.Interpolated, true
 }
 
 // Limits on the number of neighbours and on their squared distance in octaves. The minimum is
@@ -101,7 +104,7 @@ func (s *Sites) nearestSites(size Size, skipSite, n int) []neighbour {
 	var neighbours []neighbour
 	for i := range s.sites {
 		t := &s.sites[i]
-		if i == skipSite || s.sameKernel != nil && !s.sameKernel(size, t.size) {
+		if i == skipSite || (s.sameKernel != nil && !s.sameKernel(size, t.size)) {
 			continue
 		}
 
@@ -110,12 +113,15 @@ func (s *Sites) nearestSites(size Size, skipSite, n int) []neighbour {
 			candidate.offset[d] = t.octaves[d] - target[d]
 		}
 		candidate.squaredDistance = max(s.squaredDistance(candidate.offset), minSquaredDistance)
-		if candidate.squaredDistance > maxSquaredDistance || len(neighbours) == n && candidate.squaredDistance >= neighbours[n-1].squaredDistance {
+		if candidate.squaredDistance > maxSquaredDistance ||
+			(len(neighbours) == n && candidate.squaredDistance >= neighbours[n-1].squaredDistance) {
 			continue
 		}
 
 		// Keep the list sorted by distance, and cut it to the n nearest.
-		j := sort.Search(len(neighbours), func(j int) bool { return neighbours[j].squaredDistance > candidate.squaredDistance })
+		j := sort.Search(len(neighbours), func(j int) bool {
+			return neighbours[j].squaredDistance > candidate.squaredDistance
+		})
 		neighbours = slices.Insert(neighbours, j, candidate)
 		neighbours = neighbours[:min(n, len(neighbours))]
 	}

@@ -76,10 +76,18 @@ func (m *Model) compileAttention(r *work.Rates) attentionCost {
 func (m *Model) compileRate(r *work.Rate, times float64) kernelCost {
 	law := m.laws[lawKey{r.Class, r.Format.Name, r.Family}]
 	factor := m.factors[groupByClass[r.Class]]
-	flopMs, byteMs := times*1e3/m.gpu.Peak((&work.Op{Class: r.Class, Format: r.Format}).Unit()), times*1e3/m.gpu.Bandwidth
+	flopMs, byteMs := times*1e3/m.gpu.Peak((&work.Op{
+		Class:  r.Class,
+		Format: r.Format,
+	}).Unit()), times*1e3/m.gpu.Bandwidth
 	return kernelCost{
-		Rate: *r, law: law, launchMs: times * m.factors[setupGroup(r.Class)] * law.LaunchMs, minMsPerFLOP: flopMs, minMsPerByte: byteMs,
-		msPerFLOP: flopMs * factor * inverse(law.Compute), msPerByte: byteMs * factor * inverse(law.Memory),
+		Rate:         *r,
+		law:          law,
+		launchMs:     times * m.factors[setupGroup(r.Class)] * law.LaunchMs,
+		minMsPerFLOP: flopMs,
+		minMsPerByte: byteMs,
+		msPerFLOP:    flopMs * factor * inverse(law.Compute),
+		msPerByte:    byteMs * factor * inverse(law.Memory),
 	}
 }
 
@@ -93,7 +101,11 @@ func inverse(v float64) float64 {
 
 // ms prices the effective work (paidFLOPs, paidBytes). The actual work at peak speed is a lower bound.
 func (c *kernelCost) ms(flops, bytes, paidFLOPs, paidBytes float64) float64 {
-	return max(c.launchMs+kernel.Overlap(c.msPerFLOP*paidFLOPs, c.msPerByte*paidBytes), c.minMsPerFLOP*flops, c.minMsPerByte*bytes)
+	return max(
+		c.launchMs+kernel.Overlap(c.msPerFLOP*paidFLOPs, c.msPerByte*paidBytes),
+		c.minMsPerFLOP*flops,
+		c.minMsPerByte*bytes,
+	)
 }
 
 // bytes returns the memory traffic for tokens that are read and for new tokens.
@@ -106,13 +118,22 @@ func (m *Model) compileUpProjection(r *work.Rates, times float64) gemmCost {
 	law := m.laws[lawKey{work.GEMM, r.Up.Name, ""}]
 
 	// The terms are linear in the rows, so two sizes give the cost of a row and the constant cost of the weights.
-	op32, op64 := work.GEMMOp(r.Up, 32, r.UpN, r.UpK), work.GEMMOp(r.Up, 64, r.UpN, r.UpK)
+	op32, op64 :=
+		work.GEMMOp(r.Up, 32, r.UpN, r.UpK),
+		work.GEMMOp(r.Up, 64, r.UpN, r.UpK)
 	terms32, terms64 := law.Terms(&op32, &m.gpu), law.Terms(&op64, &m.gpu)
 	perRow := (terms64.Memory - terms32.Memory) / 32
 	return gemmCost{
-		enabled: true, launchMs: times * m.factors[Rest] * terms32.Launch, sideMsPerRow: times * m.factors[Activations] * terms32.Side / 32,
-		computeMsPerRow: times * terms32.Compute / 32, memoryMsPerRow: times * perRow, weightReadMs: times * (terms32.Memory - float64(32*perRow)),
-		computeFactor: m.factors[Compute], readFactor: m.factors[Memory], computeEfficiency: law.Compute, readEfficiency: law.Memory,
+		enabled:           true,
+		launchMs:          times * m.factors[Rest] * terms32.Launch,
+		sideMsPerRow:      times * m.factors[Activations] * terms32.Side / 32,
+		computeMsPerRow:   times * terms32.Compute / 32,
+		memoryMsPerRow:    times * perRow,
+		weightReadMs:      times * (terms32.Memory - float64(32*perRow)),
+		computeFactor:     m.factors[Compute],
+		readFactor:        m.factors[Memory],
+		computeEfficiency: law.Compute,
+		readEfficiency:    law.Memory,
 	}
 }
 
@@ -126,7 +147,8 @@ func (c *gemmCost) ms(n float64) float64 {
 	rows := max(n, 16)
 	compute, memory := c.computeMsPerRow*rows, c.weightReadMs+float64(c.memoryMsPerRow*rows)
 	overlap := kernel.Overlap(compute, memory)
-	ms := c.launchMs + float64(c.sideMsPerRow*n) + float64(c.computeFactor*(compute*compute/overlap)) + float64(c.readFactor*(memory*memory/overlap))
+	ms := c.launchMs + float64(c.sideMsPerRow*n) + float64(c.computeFactor*(compute*compute/overlap)) +
+		float64(c.readFactor*(memory*memory/overlap))
 	return max(ms, c.computeEfficiency*compute, c.readEfficiency*memory)
 }
 
@@ -167,17 +189,24 @@ func (a *attentionCost) ms(s *work.Sums) float64 {
 	reach, ms := s.Within(a.window), 0.0
 	reads := reach.Decode
 	if r := &a.prefill; s.PrefillNew > 0 {
-		bytes, paidPairs := r.bytes(reach.Prefill, s.PrefillNew), r.law.Pairs(reach.Pairs, s.PrefillNew, s.Deepest(a.window), a.heads)
-		ms += r.ms(r.PairFLOPs*reach.Pairs, bytes, r.PairFLOPs*paidPairs, bytes) + a.expand.ms(reach.Prefill)
+		bytes, paidPairs :=
+			r.bytes(reach.Prefill, s.PrefillNew),
+			r.law.Pairs(reach.Pairs, s.PrefillNew, s.Deepest(a.window), a.heads)
+		ms += r.ms(r.PairFLOPs*reach.Pairs, bytes, r.PairFLOPs*paidPairs, bytes) +
+			a.expand.ms(reach.Prefill)
 		reads *= a.rereads
 	}
 
 	if s.DecodeNew > 0 {
-		ms += a.decodeMs(s, s.DecodePairs(reach.Decode), reach.Decode, reads, s.Longest(a.window)) + a.absorb.ms(s.DecodeNew)
+		ms += a.decodeMs(s, s.DecodePairs(reach.Decode),
+			reach.Decode, reads, s.Longest(a.window)) +
+			a.absorb.ms(s.DecodeNew)
 	}
 
 	if r := &a.indexer; r.law != nil {
-		flops, bytes := r.PairFLOPs*s.IndexPairs(a.queryShards, a.window), r.bytes(s.PrefillBefore+s.PrefillNew+s.DecodeContext, 0)
+		flops, bytes :=
+			r.PairFLOPs*s.IndexPairs(a.queryShards, a.window),
+			r.bytes(s.PrefillBefore+s.PrefillNew+s.DecodeContext, 0)
 		ms += r.ms(flops, bytes, flops, bytes)
 	}
 	return ms

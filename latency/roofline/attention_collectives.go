@@ -6,7 +6,13 @@ import (
 )
 
 // shardedAttentionPass exercises every collective inside attention.
-var shardedAttentionPass = work.Sums{PrefillSeqs: 1, PrefillNew: maxMemoTokens, PrefillBefore: 1 << 30, DecodeSeqs: 1, DecodeNew: 1}
+var shardedAttentionPass = work.Sums{
+	PrefillSeqs:   1,
+	PrefillNew:    maxMemoTokens,
+	PrefillBefore: 1 << 30,
+	DecodeSeqs:    1,
+	DecodeNew:     1,
+}
 
 // attentionMessagesMs returns the price of the collectives inside attention. Consecutive decode passes
 // have the same price. The model must have a decodeMessageMemo.
@@ -15,7 +21,9 @@ func (m *Model) attentionMessagesMs(p *latency.Pass) float64 {
 		return m.decodeMessageMemo.getOrCompute(p.DecodeNew, m.decodeMessagesMs)
 	}
 	s := work.Of(p, 1)
-	return m.opListMs(func(dst []work.Op) []work.Op { return m.deployment.AttentionMessages(&s, dst) })
+	return m.opListMs(func(dst []work.Op) []work.Op {
+		return m.deployment.AttentionMessages(&s, dst)
+	})
 }
 
 func (m *Model) decodeMessagesMs(tokens int64) float64 {

@@ -26,8 +26,13 @@ func MainFormat(m *arch.Model, w arch.Weights) precision.Format {
 func (s *Setup) Scope() calibration.Scope {
 	d := s.Deployment
 	return calibration.Scope{
-		Engine: s.Engine.Name, Vendor: vendorOf(&s.GPU), Generation: calibrationGeneration(&s.GPU), GPU: s.GPU.Name,
-		Format: MainFormat(d.Model, d.Weights).Name, Kind: calibration.Kind(d.Model.MoE()), Layout: s.layoutKind(),
+		Engine:     s.Engine.Name,
+		Vendor:     vendorOf(&s.GPU),
+		Generation: calibrationGeneration(&s.GPU),
+		GPU:        s.GPU.Name,
+		Format:     MainFormat(d.Model, d.Weights).Name,
+		Kind:       calibration.Kind(d.Model.MoE()),
+		Layout:     s.layoutKind(),
 	}
 }
 
@@ -51,7 +56,10 @@ func (s *Setup) Weigh(terms []calibration.Term, scope calibration.Scope) {
 
 	ceilings := s.Ceilings()
 	for g, floor := range s.Floors() {
-		s.Factors[g] = min(max(floor, calibration.Factor(terms, Group(g).String(), scope)), cmp.Or(ceilings[g], math.Inf(1)))
+		s.Factors[g] = min(
+			max(floor, calibration.Factor(terms, Group(g).String(), scope)),
+			cmp.Or(ceilings[g], math.Inf(1)),
+		)
 	}
 	s.adaptToH20()
 
@@ -143,8 +151,22 @@ func (s *Setup) Floors() (floors Factors) {
 // whose kernels are not those of the tables.
 func (s *Setup) Ceilings() Factors {
 	f := Factors{
-		Compute: 1.5, Memory: 1.5, Context: 1.5, Decode: 1.5, ExpertReads: 1.5, Experts: 2, LatentContext: 2, LatentDecode: 2,
-		States: 3, ExpertSorting: 3, Messages: 3, MessageBytes: 3, Head: 3, Rest: 3, Activations: 3, LatentSetup: 3,
+		Compute:       1.5,
+		Memory:        1.5,
+		Context:       1.5,
+		Decode:        1.5,
+		ExpertReads:   1.5,
+		Experts:       2,
+		LatentContext: 2,
+		LatentDecode:  2,
+		States:        3,
+		ExpertSorting: 3,
+		Messages:      3,
+		MessageBytes:  3,
+		Head:          3,
+		Rest:          3,
+		Activations:   3,
+		LatentSetup:   3,
 	}
 	if scope := s.Scope(); scope.Vendor != calibration.NVIDIA || scope.Generation == h20 || scope.Version() > 0 {
 		for g := range f {

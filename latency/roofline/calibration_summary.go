@@ -44,7 +44,16 @@ func Calibrations() (list []Calibration) {
 
 // Calibrated returns the calibration of a deployment; false if the engine has none.
 func Calibrated(engine string, g *hardware.GPU, m *arch.Model, w arch.Weights) (Calibration, bool) {
-	return summarize(calibration.Scope{Engine: engine, Vendor: vendorOf(g), Generation: calibrationGeneration(g), GPU: g.Name, Format: MainFormat(m, w).Name}, m.MoE())
+	return summarize(
+		calibration.Scope{
+			Engine:     engine,
+			Vendor:     vendorOf(g),
+			Generation: calibrationGeneration(g),
+			GPU:        g.Name,
+			Format:     MainFormat(m, w).Name,
+		},
+		m.MoE(),
+	)
 }
 
 // Common returns the part of an engine's calibration that holds for all GPUs and formats;
@@ -55,7 +64,14 @@ func Common(engine string, experts bool) (Calibration, bool) {
 
 func summarize(s calibration.Scope, experts bool) (Calibration, bool) {
 	s.Kind, s.Layout = calibration.Kind(experts), calibration.Tensor
-	c := Calibration{Engine: s.Engine, GPU: s.GPU, Weights: s.Format, Experts: experts, Factors: Unit(), scope: s}
+	c := Calibration{
+		Engine:  s.Engine,
+		GPU:     s.GPU,
+		Weights: s.Format,
+		Experts: experts,
+		Factors: Unit(),
+		scope:   s,
+	}
 	if e, err := FindEngine(s.Engine); err != nil || e.GraphTokens == 0 {
 		return c, false
 	}
@@ -70,8 +86,18 @@ func summarize(s calibration.Scope, experts bool) (Calibration, bool) {
 	c.Runs = tpot.Runs
 	c.Deployments = tpot.Deployments
 	c.Borrowed = !measured || s.GPU == "*"
-	c.HeldOut = HeldOut{tpot.ByDeployment[0], tpot.ByDeployment[1], tpot.ByDeployment[2], ttft.ByDeployment[1]}
-	c.Elsewhere = HeldOut{tpot.BySource[0], tpot.BySource[1], tpot.BySource[2], ttft.BySource[1]}
+	c.HeldOut = HeldOut{
+		tpot.ByDeployment[0],
+		tpot.ByDeployment[1],
+		tpot.ByDeployment[2],
+		ttft.ByDeployment[1],
+	}
+	c.Elsewhere = HeldOut{
+		tpot.BySource[0],
+		tpot.BySource[1],
+		tpot.BySource[2],
+		ttft.BySource[1],
+	}
 	return c, true
 }
 

@@ -57,7 +57,8 @@ func (m *Model) fillDecodeAttention(p *latency.Pass, dst []float64) {
 func (a *attentionCost) addDecodes(p *latency.Pass, s *work.Sums, dst []float64) {
 	isPlainDecode := a.indexer.law == nil && p.PrefillNew == 0
 	switch {
-	case a.linearState.law != nil, isPlainDecode && a.window > 0 && a.isWindowFull(*p, s, len(dst)):
+	case a.linearState.law != nil,
+		isPlainDecode && a.window > 0 && a.isWindowFull(*p, s, len(dst)):
 		ms := a.ms(s) // states and full windows do not grow
 		for i := range dst {
 			dst[i] += ms
@@ -81,7 +82,8 @@ func (a *attentionCost) isWindowFull(p latency.Pass, s *work.Sums, n int) bool {
 	p.Advance(int64(n))
 	later := *s
 	later.Grow(&p, 1)
-	return later.Within(a.window).Decode == s.Within(a.window).Decode && later.Longest(a.window) == s.Longest(a.window)
+	return later.Within(a.window).Decode == s.Within(a.window).Decode &&
+		later.Longest(a.window) == s.Longest(a.window)
 }
 
 // addGrowingDecodes is [attentionCost.addDecodes] for plain attention, with the constant terms moved out of the loop.

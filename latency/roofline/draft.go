@@ -112,7 +112,8 @@ func (d *draftModel) shapedMs(s *passShape, p *latency.Pass) float64 {
 
 	firstMs := first.fixedMs + d.shapedAttentionMs(first, p)
 	laterMs := later.fixedMs + d.shapedAttentionMs(later, p)
-	return d.stepDuration(&first.step, firstMs).DecodeMs + float64((d.numDraftTokens-1)*d.stepDuration(&later.step, laterMs).DecodeMs)
+	return d.stepDuration(&first.step, firstMs).DecodeMs +
+		float64((d.numDraftTokens-1)*d.stepDuration(&later.step, laterMs).DecodeMs)
 }
 
 // addTo adds the drafting time to parts.

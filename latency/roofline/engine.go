@@ -85,7 +85,8 @@ func FindEngine(name string) (Engine, error) {
 		}
 		names = append(names, e.Name)
 	}
-	unknown := usererr.Unknown("", "engine", name, names).Remedy("For what they stand for, run: reprise help config latency.engine")
+	unknown := usererr.Unknown("", "engine", name, names).
+		Remedy("For what they stand for, run: reprise help config latency.engine")
 	return Engine{}, &invalid.NameError{Name: name, Wording: unknown}
 }
 
@@ -99,13 +100,21 @@ func readEngines(file string, text []byte) ([]Engine, error) {
 	var presets []Engine
 	for r := range t.Rows() {
 		presets = append(presets, Engine{
-			Name: r.Text("engine"), StepMs: r.Number("step_us") / 1e3, SequenceMs: r.Number("sequence_us") / 1e3,
-			EagerMs: r.Number("eager_us") / 1e3, GraphTokens: r.Int("graph_tokens"),
-			CustomReduce: r.Text("custom_reduce") == "yes", UnpackedDecode: r.Text("unpacked_decode") == "yes",
-			Source: r.Text("source"), BlackwellGraphTokens: r.OptionalInt("blackwell_graph_tokens"),
-			LaunchMs: r.Number("launch_us") / 1e3, Piecewise: r.Text("piecewise") == "yes",
-			SchedulerMs: r.Number("scheduler_us") / 1e3, SchedulerSequenceMs: r.Number("scheduler_sequence_us") / 1e3,
-			DraftMs: r.Number("draft_us") / 1e3, PromptTokenMs: r.Number("prompt_token_us") / 1e3,
+			Name:                 r.Text("engine"),
+			StepMs:               r.Number("step_us") / 1e3,
+			SequenceMs:           r.Number("sequence_us") / 1e3,
+			EagerMs:              r.Number("eager_us") / 1e3,
+			GraphTokens:          r.Int("graph_tokens"),
+			CustomReduce:         r.Text("custom_reduce") == "yes",
+			UnpackedDecode:       r.Text("unpacked_decode") == "yes",
+			Source:               r.Text("source"),
+			BlackwellGraphTokens: r.OptionalInt("blackwell_graph_tokens"),
+			LaunchMs:             r.Number("launch_us") / 1e3,
+			Piecewise:            r.Text("piecewise") == "yes",
+			SchedulerMs:          r.Number("scheduler_us") / 1e3,
+			SchedulerSequenceMs:  r.Number("scheduler_sequence_us") / 1e3,
+			DraftMs:              r.Number("draft_us") / 1e3,
+			PromptTokenMs:        r.Number("prompt_token_us") / 1e3,
 		})
 	}
 	return presets, t.Err()

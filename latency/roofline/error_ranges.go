@@ -79,5 +79,8 @@ func (m *Model) Expect(prompt int64, tpotMs, ttftMs float64) []string {
 	}
 	d := *m.rangeScope
 	d.Prompt = prompt
-	return []string{d.Range(calibration.TPOT).Expect(tpotMs), d.Range(calibration.TTFT).Expect(ttftMs)}
+	return []string{
+		d.Range(calibration.TPOT).Expect(tpotMs),
+		d.Range(calibration.TTFT).Expect(ttftMs),
+	}
 }

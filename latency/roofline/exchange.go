@@ -37,7 +37,9 @@ func (m *Model) exchangeMs(st *stepState) float64 {
 		cache = m.promptExchangeMemo
 	}
 	batchMs := cache.getOrCompute(m.sentTokens(st), func(tokens int64) float64 {
-		return m.opListMs(func(dst []work.Op) []work.Op { return m.deployment.ExchangeOps(float64(tokens), st.hasPrompts, dst) })
+		return m.opListMs(func(dst []work.Op) []work.Op {
+			return m.deployment.ExchangeOps(float64(tokens), st.hasPrompts, dst)
+		})
 	})
 	return float64(st.numBatches * batchMs)
 }

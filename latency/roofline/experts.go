@@ -23,7 +23,11 @@ func (m *Model) usesDeepGEMM() bool {
 }
 
 func (m *Model) compileExperts() *expertCost {
-	e := &expertCost{law: m.laws[lawKey{work.Experts, m.deployment.Weights[arch.Experts].Name, ""}], computeGroup: Experts, sortGroup: ExpertSorting}
+	e := &expertCost{
+		law:          m.laws[lawKey{work.Experts, m.deployment.Weights[arch.Experts].Name, ""}],
+		computeGroup: Experts,
+		sortGroup:    ExpertSorting,
+	}
 	if m.usesDeepGEMM() {
 		e.computeGroup, e.sortGroup = Compute, Activations
 	}
@@ -45,7 +49,8 @@ func (m *Model) expertMs(prefill, decode float64) float64 {
 		return m.placedExpertMs(prefill, decode, nil)
 	}
 	pairs, distinct := m.deployment.ExpertLoad(prefill, decode)
-	return float64(m.expertCost.numLayers * m.expertLayerMs(pairs, distinct, (prefill+decode)*float64(m.deployment.Layout.DP)))
+	return float64(m.expertCost.numLayers *
+		m.expertLayerMs(pairs, distinct, (prefill+decode)*float64(m.deployment.Layout.DP)))
 }
 
 // expertLayerMs returns the price of one expert layer on a GPU with the given assignments and
@@ -60,7 +65,10 @@ func (m *Model) expertLayerMs(pairs, distinct, tokens float64) float64 {
 	}
 
 	e, f := m.expertCost, &m.factors
-	compute, memory := e.perPair.Compute*pairs, float64(e.perPair.Memory*pairs)+float64(e.perExpert.Memory*distinct)
-	ms := float64(f[Rest]*e.law.LaunchMs) + kernel.Overlap(f[e.computeGroup]*compute, f[ExpertReads]*memory) + float64(f[e.sortGroup]*e.perPair.Side*pairs)
+	compute, memory := e.perPair.Compute*pairs, float64(e.perPair.Memory*pairs)+
+		float64(e.perExpert.Memory*distinct)
+	ms := float64(f[Rest]*e.law.LaunchMs) +
+		kernel.Overlap(f[e.computeGroup]*compute, f[ExpertReads]*memory) +
+		float64(f[e.sortGroup]*e.perPair.Side*pairs)
 	return max(ms, e.law.Compute*compute, e.law.Memory*memory)
 }

@@ -66,11 +66,23 @@ func (m *Model) explain(p *latency.Pass, st *stepState) []Line {
 
 	for g, ms := range m.hostTime.parts(p, m.preparesLayers(st)) {
 		if ms > 0 {
-			lines = append(lines, Line{Name: Group(g).String(), Group: Group(g), Ms: ms * m.factors[g], From: latency.Analytic, Source: m.engine.Source})
+			lines = append(lines, Line{
+				Name:   Group(g).String(),
+				Group:  Group(g),
+				Ms:     ms * m.factors[g],
+				From:   latency.Analytic,
+				Source: m.engine.Source,
+			})
 		}
 	}
 	if m.drafter != nil {
-		lines = append(lines, Line{Name: "draft-model", Group: Head, Ms: m.drafter.draftMs(p), From: latency.Analytic, Source: m.drafter.description()})
+		lines = append(lines, Line{
+			Name:   "draft-model",
+			Group:  Head,
+			Ms:     m.drafter.draftMs(p),
+			From:   latency.Analytic,
+			Source: m.drafter.description(),
+		})
 	}
 	return m.appendLaunchLine(st, m.appendExchangeLines(st, lines))
 }
@@ -139,14 +151,18 @@ func (m *Model) WithoutTable(p *latency.Pass) (names []string) {
 // readsCache reports whether attention tables include the time of o.
 func readsCache(o *work.Op) bool {
 	return o.Class == work.ContextAttention || o.Class == work.DecodeAttention || o.Class == work.LatentContext ||
-		o.Class == work.LatentDecode || o.Class == work.IndexScore || o.Class == work.LinearState || o.Name == "expand" || o.Name == "absorb"
+		o.Class == work.LatentDecode || o.Class == work.IndexScore ||
+		o.Class == work.LinearState || o.Name == "expand" || o.Name == "absorb"
 }
 
 // rankOps lists the operators of one rank in a step, without the exchange.
 func (m *Model) rankOps(p *latency.Pass, st *stepState) []work.Op {
 	s := work.Of(p, 1)
 	prefill, decode := st.tokensPerRank()
-	ops := st.repeatPerBatch(m.deployment.TokenOps(float64(st.tokensPerBatch(m.paddedTokens(p, st))), nil))
+	ops := st.repeatPerBatch(m.deployment.TokenOps(
+		float64(st.tokensPerBatch(m.paddedTokens(p, st))),
+		nil,
+	))
 	ops = m.deployment.AttentionMessages(&s, m.deployment.AttentionOps(&s, ops))
 	ops = append(ops, st.repeatPerBatch(m.deployment.ExpertOps(prefill, decode, nil))...)
 	return m.deployment.HeadOps(s.Sampled, ops)
@@ -155,7 +171,12 @@ func (m *Model) rankOps(p *latency.Pass, st *stepState) []work.Op {
 // explainOp prices one operator.
 func (m *Model) explainOp(o *work.Op) Line {
 	times := float64(o.Times)
-	line := Line{Name: o.Name, FLOPs: times * o.FLOPs, Bytes: times * o.Bytes(), Message: times * (o.Message + o.Remote)}
+	line := Line{
+		Name:    o.Name,
+		FLOPs:   times * o.FLOPs,
+		Bytes:   times * o.Bytes(),
+		Message: times * (o.Message + o.Remote),
+	}
 	var parts Parts
 	m.addOp(o, &parts)
 	line.Ms, line.LimitMs = m.opMs(o), m.speedOfLightMs(o)

@@ -68,7 +68,13 @@ func (m *Model) addLaunches(st *stepState, parts *Parts) {
 func (m *Model) appendLaunchLine(st *stepState, lines []Line) []Line {
 	ms := sumLinesMs(lines)
 	if wait := m.withLaunches(st, ms) - ms; wait > 0 {
-		return append(lines, Line{Name: Launches.String(), Group: Launches, Ms: wait, From: latency.Analytic, Source: m.engine.Source})
+		return append(lines, Line{
+			Name:   Launches.String(),
+			Group:  Launches,
+			Ms:     wait,
+			From:   latency.Analytic,
+			Source: m.engine.Source,
+		})
 	}
 	return lines
 }

@@ -33,7 +33,8 @@ const (
 
 var groupNames = [Groups]string{
 	"gemm-compute", "gemm-memory", "context-attention", "decode-attention", "experts", "messages", "head", "rest",
-	"step", "sequences", "eager", "expert-reads", "latent-context", "latent-decode", "linear-attention", "message-bytes", "activations", "launches", "expert-sorting",
+	"step", "sequences", "eager", "expert-reads", "latent-context", "latent-decode",
+	"linear-attention", "message-bytes", "activations", "launches", "expert-sorting",
 	"latent-setup", "drafting", "scheduler",
 }
 

@@ -53,7 +53,10 @@ func (m *Model) opMs(o *work.Op) float64 {
 	// Collectives have a fast path, because under context parallelism every pass with prompts prices several.
 	if o.Class.Communicates() && !isHead(o.Name) {
 		ms, launch := m.messageMs(o)
-		return max(float64(launch*m.factors[Messages])+float64((ms-launch)*m.factors[MessageBytes]), m.speedOfLightMs(o))
+		return max(
+			float64(launch*m.factors[Messages])+float64((ms-launch)*m.factors[MessageBytes]),
+			m.speedOfLightMs(o),
+		)
 	}
 
 	var parts Parts
@@ -74,8 +77,12 @@ func (m *Model) speedOfLightMs(o *work.Op) float64 {
 
 // groupByClass is the group of each class of attention.
 var groupByClass = [work.Classes]Group{
-	work.ContextAttention: Context, work.LatentContext: LatentContext,
-	work.DecodeAttention: Decode, work.LatentDecode: LatentDecode, work.IndexScore: LatentDecode, work.LinearState: States,
+	work.ContextAttention: Context,
+	work.LatentContext:    LatentContext,
+	work.DecodeAttention:  Decode,
+	work.LatentDecode:     LatentDecode,
+	work.IndexScore:       LatentDecode,
+	work.LinearState:      States,
 }
 
 // setupGroup returns the group for an attention kernel's fixed cost.

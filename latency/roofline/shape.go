@@ -129,5 +129,6 @@ func (m *Model) passAttentionMs(p *latency.Pass) float64 {
 
 // shapedCost is [Model.Cost] for a pass of shape s.
 func (m *Model) shapedCost(s *passShape, p *latency.Pass) latency.Duration {
-	return m.stepDuration(&s.step, s.fixedMs+m.shapedAttentionMs(s, p)+m.drafter.shapedMs(s, p))
+	return m.stepDuration(&s.step,
+		s.fixedMs+m.shapedAttentionMs(s, p)+m.drafter.shapedMs(s, p))
 }

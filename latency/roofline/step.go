@@ -25,7 +25,11 @@ type stepState struct {
 // uniformStep returns the step in which every rank computes p.
 func (m *Model) uniformStep(p *latency.Pass) stepState {
 	tokens := p.PrefillNew + p.DecodeNew
-	st := stepState{hasPrompts: p.PrefillNew > 0, usesFullGraph: m.fitsFullGraph(p), maxRankTokens: max(tokens, p.Padded)}
+	st := stepState{
+		hasPrompts:    p.PrefillNew > 0,
+		usesFullGraph: m.fitsFullGraph(p),
+		maxRankTokens: max(tokens, p.Padded),
+	}
 	m.chooseBatching(&st, tokens, tokens)
 	m.addRank(&st, p)
 	m.setExchangeMs(&st)
@@ -73,7 +77,7 @@ func (m *Model) chooseBatching(st *stepState, minTokens, meanTokens int64) {
 
 // runsInGraphs reports whether a step runs in CUDA graphs, whole or piecewise.
 func (m *Model) runsInGraphs(st *stepState) bool {
-	return st.usesFullGraph || st.hasPrompts && st.maxRankTokens <= m.promptGraphTokens
+	return st.usesFullGraph || (st.hasPrompts && st.maxRankTokens <= m.promptGraphTokens)
 }
 
 func (m *Model) addRank(st *stepState, p *latency.Pass) {
@@ -206,7 +210,9 @@ func (m *Model) slowestRank(ranks []latency.Pass, st *stepState) (rank int, ms f
 }
 
 // hasNoWork reports whether a rank computes at most padding.
-func hasNoWork(p *latency.Pass) bool { return p.Idle() && p.PrefillNew|p.DecodeNew|p.Sampled == 0 }
+func hasNoWork(p *latency.Pass) bool {
+	return p.Idle() && p.PrefillNew|p.DecodeNew|p.Sampled == 0
+}
 
 // StepDecodes implements [latency.GroupedDecodes].
 func (m *Model) StepDecodes(first []latency.Pass, dst []float64) error {

@@ -71,8 +71,18 @@ func (d *Deployment) Attention() []Rates {
 func (d *Deployment) gqaRates(l *arch.Layer) Rates {
 	a, tp := &l.Attention, d.Layout.TP
 	r := gqaRate(d.Cache, shardSize(a.Heads, tp), d.kvHeads(a), a.HeadDim)
-	rates := Rates{Times: l.Count, Window: a.Window, Context: r, Decode: r, Rereads: 1, Heads: int(shardSize(a.Heads, tp)), KVHeads: int(d.kvHeads(a))}
-	rates.Decode.Class, rates.Decode.Family = DecodeAttention, decodeFamily(a.HeadDim, rates.Heads*d.ContextShards(a), rates.KVHeads)
+	rates := Rates{
+		Times:   l.Count,
+		Window:  a.Window,
+		Context: r,
+		Decode:  r,
+		Rereads: 1,
+		Heads:   int(shardSize(a.Heads, tp)),
+		KVHeads: int(d.kvHeads(a)),
+	}
+	rates.Decode.Class, rates.Decode.Family =
+		DecodeAttention,
+		decodeFamily(a.HeadDim, rates.Heads*d.ContextShards(a), rates.KVHeads)
 	if d.UnpackedDecode {
 		rates.Rereads = rereadFactor(float64(a.Heads) / float64(a.KVHeads))
 	}
@@ -98,7 +108,9 @@ func AttentionOp(c Class, cache precision.Format, s Shape) Op {
 		window = float64(s.Window)
 	}
 
-	pairs, reads := windowPairs(s.New, s.Before, window), min(s.Before+s.New, s.New+window-1)
+	pairs, reads :=
+		windowPairs(s.New, s.Before, window),
+		min(s.Before+s.New, s.New+window-1)
 	o := r.op(c.String(), 1, s.Seqs*pairs, s.Seqs*reads, s.Seqs*s.New)
 	o.Shape = s
 	o.Shape.Pairs, o.Shape.Deepest = s.Seqs*pairs, min(s.Before+s.New, window)
@@ -114,9 +126,21 @@ func (d *Deployment) latentRates(l *arch.Layer) Rates {
 	cachedBytes := d.Cache.Bytes * float64(a.CachedPerToken())
 	r := Rates{
 		Times: l.Count, Window: a.Reach(), Rereads: 1, Heads: int(heads),
-		Context: Rate{Class: LatentContext, Format: d.Cache, PairFLOPs: 2 * expandedWidth, ReadBytes: cachedBytes, TokenBytes: bf16Bytes * expandedWidth, ReadMoved: bf16Bytes * expandedWidth},
-		Decode: Rate{Class: LatentDecode, Format: d.Cache, PairFLOPs: 2 * heads * (float64(2*rank) + float64(latent.Rope)), ReadBytes: cachedBytes,
-			TokenBytes: 2 * bf16Bytes * heads * rank},
+		Context: Rate{
+			Class:      LatentContext,
+			Format:     d.Cache,
+			PairFLOPs:  2 * expandedWidth,
+			ReadBytes:  cachedBytes,
+			TokenBytes: bf16Bytes * expandedWidth,
+			ReadMoved:  bf16Bytes * expandedWidth,
+		},
+		Decode: Rate{
+			Class:      LatentDecode,
+			Format:     d.Cache,
+			PairFLOPs:  2 * heads * (float64(2*rank) + float64(latent.Rope)),
+			ReadBytes:  cachedBytes,
+			TokenBytes: 2 * bf16Bytes * heads * rank,
+		},
 		UpN: heads * float64(latent.Nope+latent.Value), UpK: rank, Up: d.Weights[arch.AttentionProj],
 	}
 	return r
@@ -127,7 +151,10 @@ func (d *Deployment) latentRates(l *arch.Layer) Rates {
 func (d *Deployment) linearRates(l *arch.Layer) Rates {
 	const fp32Bytes, chunkedFLOPs = 4, 8 // the FLOPs are per state element and token
 	state := shardSize(l.Attention.Linear.State(), d.Layout.TP)
-	return Rates{Times: l.Count, State: Rate{Class: LinearState, TokenFLOPs: chunkedFLOPs * state, SequenceBytes: 2 * fp32Bytes * state}}
+	return Rates{
+		Times: l.Count,
+		State: Rate{Class: LinearState, TokenFLOPs: chunkedFLOPs * state, SequenceBytes: 2 * fp32Bytes * state},
+	}
 }
 
 // HeadFamily returns the kernel family for a head size.
@@ -189,7 +216,8 @@ func (d *Deployment) layerAttentionOps(r *Rates, a *arch.Attention, sums *Sums, 
 		if r.UpN > 0 {
 			dst = append(dst, gemm("absorb", r.Up, r.Times, sums.DecodeNew, r.UpN, r.UpK))
 		}
-		o := r.Decode.op("decode-attention", r.Times, sums.DecodePairs(reach.Decode), reach.Decode, sums.DecodeNew)
+		o := r.Decode.op("decode-attention", r.Times,
+			sums.DecodePairs(reach.Decode), reach.Decode, sums.DecodeNew)
 		if sums.PrefillNew > 0 {
 			o.Cache *= r.Rereads
 		}
@@ -200,7 +228,13 @@ func (d *Deployment) layerAttentionOps(r *Rates, a *arch.Attention, sums *Sums, 
 	}
 
 	if r.Index.Class == IndexScore {
-		dst = append(dst, r.Index.op("index-scores", r.Times, sums.IndexPairs(r.QueryShards, r.Window), sums.PrefillBefore+sums.PrefillNew+sums.DecodeContext, 0))
+		dst = append(dst, r.Index.op(
+			"index-scores",
+			r.Times,
+			sums.IndexPairs(r.QueryShards, r.Window),
+			sums.PrefillBefore+sums.PrefillNew+sums.DecodeContext,
+			0,
+		))
 	}
 	return dst
 }

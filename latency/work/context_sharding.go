@@ -59,7 +59,11 @@ const minDividedPromptTokens = 1024
 
 // dividesQueries reports whether the GPUs can divide the prompt tokens of a layer.
 func (d *Deployment) dividesQueries(a *arch.Attention) bool {
-	return d.Indexer.DividesQueries && d.Layout.TP > 1 && a.Latent != nil && a.Index != nil && a.Compression == arch.Compression{}
+	return d.Indexer.DividesQueries &&
+		d.Layout.TP > 1 &&
+		a.Latent != nil &&
+		a.Index != nil &&
+		a.Compression == arch.Compression{}
 }
 
 // worthDividing reports whether the pass has enough prompt tokens, and one of them more context than the
@@ -134,14 +138,21 @@ func (d *Deployment) contextMessages(l *arch.Layer, sums *Sums, divided bool, ds
 	shards := d.ContextShards(a)
 	gather := func(name string, shardBytes float64) {
 		if shardBytes > 0 {
-			dst = append(dst, Op{Name: name, Class: AllGather, Times: l.Count, Message: shardBytes * float64(shards), Ranks: shards})
+			dst = append(dst, Op{
+				Name:    name,
+				Class:   AllGather,
+				Times:   l.Count,
+				Message: shardBytes * float64(shards),
+				Ranks:   shards,
+			})
 		}
 	}
 
 	attendingTokens := sums.Tokens()
 	if a.Latent != nil {
 		attendingTokens = sums.DecodeNew
-		gather("gather-context", sums.PrefillBefore/float64(shards)*float64(a.CachedPerToken())*a.Entries()*d.Cache.Bytes)
+		gather("gather-context",
+			sums.PrefillBefore/float64(shards)*float64(a.CachedPerToken())*a.Entries()*d.Cache.Bytes)
 	}
 
 	// With a divided indexer, the best tokens of each shard are merged (sparse_attn_indexer.py).
@@ -157,7 +168,13 @@ func (d *Deployment) contextMessages(l *arch.Layer, sums *Sums, divided bool, ds
 	gather("gather-queries", attendingTokens*query)
 	if attendingTokens > 0 {
 		partialBytes := float64(output) + float64(fp32Bytes*shardSize(a.Heads, d.Layout.TP))
-		dst = append(dst, Op{Name: "merge-outputs", Class: AllToAll, Times: l.Count, Message: attendingTokens * partialBytes * float64(shards-1), Ranks: shards})
+		dst = append(dst, Op{
+			Name:    "merge-outputs",
+			Class:   AllToAll,
+			Times:   l.Count,
+			Message: attendingTokens * partialBytes * float64(shards-1),
+			Ranks:   shards,
+		})
 	}
 	return dst
 }

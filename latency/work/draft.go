@@ -61,7 +61,10 @@ func draftLayer(m *arch.Model, method string) arch.Layer {
 	}
 
 	if f := layer.FFN; method != "mtp" {
-		layer.FFN = arch.FFN{Width: cmp.Or(f.Width, f.TopK*f.ExpertWidth+f.SharedWidth), Matrices: f.Matrices}
+		layer.FFN = arch.FFN{
+			Width:    cmp.Or(f.Width, f.TopK*f.ExpertWidth+f.SharedWidth),
+			Matrices: f.Matrices,
+		}
 	}
 	return layer
 }

@@ -17,7 +17,9 @@ const (
 	Exchanges                      // number of methods
 )
 
-var exchangeNames = [Exchanges]string{"allgather_reducescatter", "deepep_high_throughput", "deepep_low_latency", "nvlink_one_sided", "deepep"}
+var exchangeNames = [Exchanges]string{
+	"allgather_reducescatter", "deepep_high_throughput", "deepep_low_latency", "nvlink_one_sided", "deepep",
+}
 
 func (x Exchange) String() string { return exchangeNames[x] }
 
@@ -65,7 +67,13 @@ func (d *Deployment) ExchangeOps(t float64, prompts bool, dst []Op) []Op {
 	}
 
 	f := d.Model.Routed()
-	route := Route{Method: d.Exchange.forStep(prompts), GPUs: n, Domain: d.Domain, Experts: f.Experts, TopK: f.TopK}
+	route := Route{
+		Method:  d.Exchange.forStep(prompts),
+		GPUs:    n,
+		Domain:  d.Domain,
+		Experts: f.Experts,
+		TopK:    f.TopK,
+	}
 	elements := t / float64(l.TP) * float64(f.ExpertInput(d.Model.Hidden)) // the GPUs of a rank share its tokens
 	dispatch, combine := route.Ops(elements, d.Weights[arch.Experts])
 	dispatch.Times, combine.Times = layers, layers
@@ -93,7 +101,15 @@ func (r Route) Ops(elements float64, f precision.Format) (dispatch, combine Op) 
 
 	local, remote := r.copiesPerToken()
 	op := func(c Class, bytes float64) Op {
-		return Op{Name: c.String(), Class: c, Times: 1, Method: r.Method, Ranks: r.GPUs, Message: local * bytes, Remote: remote * bytes}
+		return Op{
+			Name:    c.String(),
+			Class:   c,
+			Times:   1,
+			Method:  r.Method,
+			Ranks:   r.GPUs,
+			Message: local * bytes,
+			Remote:  remote * bytes,
+		}
 	}
 	return op(Dispatch, elementBytes*elements), op(Combine, bf16Bytes*elements)
 }
@@ -113,7 +129,8 @@ func (r Route) copiesPerToken() (local, remote float64) {
 
 	// A token crosses the network once for each other node, where the receiving GPU forwards it.
 	nodes := n / domainGPUs
-	return nodes * (domainGPUs - 1) * r.hitProbability(1/n), (nodes - 1) * r.hitProbability(1/nodes)
+	return nodes * (domainGPUs - 1) * r.hitProbability(1/n),
+		(nodes - 1) * r.hitProbability(1/nodes)
 }
 
 // hitProbability returns the probability that a token selects an expert from a given fraction of all experts.

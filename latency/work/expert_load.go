@@ -118,7 +118,8 @@ func (p *Placement) Loads(prefill, decode int64, counts []int32, visit func(rank
 			for _, f := range factors {
 				missProbability = float64(missProbability * f[i])
 			}
-			pairs := float64(float64(prefill)*p.prefill.probabilities[i]) + float64(float64(decode)*p.decode.probabilities[i])
+			pairs := float64(float64(prefill)*p.prefill.probabilities[i]) +
+				float64(float64(decode)*p.decode.probabilities[i])
 
 			// Each recorded token of an expert goes to one of its replicas, all equally likely.
 			if counts != nil && counts[r.expert] > 0 {
@@ -145,5 +146,9 @@ func (d *Deployment) Unlucky(ranks []Load) (total Load) {
 		total = Load{total.Pairs + r.Pairs, total.Distinct + r.Distinct, total.Host + r.Host}
 	}
 	replicasPerRank := float64(len(p.replicas)) / float64(p.Layers) / n
-	return Load{stragglerCount(total.Pairs/n, d.stragglerSpread, math.Inf(1)), stragglerCount(total.Distinct/n, d.stragglerSpread, replicasPerRank), total.Host / n}
+	return Load{
+		stragglerCount(total.Pairs/n, d.stragglerSpread, math.Inf(1)),
+		stragglerCount(total.Distinct/n, d.stragglerSpread, replicasPerRank),
+		total.Host / n,
+	}
 }

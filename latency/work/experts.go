@@ -34,10 +34,16 @@ func (d *Deployment) ExpertLoad(prefill, decode float64) (pairs, distinct float6
 
 	pairs = stragglerCount(tokens*float64(f.TopK)/epRanks, d.stragglerSpread, math.Inf(1))
 	if epRanks > 1 { // popular experts skew the load at any batch size
-		skewed := float64(prefill*popularityVariation(d.Routing.Prefill)) + float64(decode*popularityVariation(d.Routing.Decode))
-		pairs += float64(skewed * dpRanks * float64(f.TopK) / epRanks * math.Sqrt(d.stragglerSpread*epRanks/float64(f.Experts)))
+		skewed := float64(prefill*popularityVariation(d.Routing.Prefill)) +
+			float64(decode*popularityVariation(d.Routing.Decode))
+		pairs += float64(skewed * dpRanks * float64(f.TopK) / epRanks *
+			math.Sqrt(d.stragglerSpread*epRanks/float64(f.Experts)))
 	}
-	distinct = stragglerCount(d.Distinct(prefill*dpRanks, decode*dpRanks)/epRanks, d.stragglerSpread, float64(f.Experts)/epRanks)
+	distinct = stragglerCount(
+		d.Distinct(prefill*dpRanks, decode*dpRanks)/epRanks,
+		d.stragglerSpread,
+		float64(f.Experts)/epRanks,
+	)
 	return pairs, distinct
 }
 
@@ -88,10 +94,11 @@ func lnRanks(n float64) float64 {
 // distinct experts.
 func (d *Deployment) ExpertLayer(pairs, distinct float64) Op {
 	f := d.Model.Routed()
-	return fusedExpertOp(d.Weights[arch.Experts], float64(f.Matrices), float64(f.ExpertInput(d.Model.Hidden)), shardSize(f.ExpertWidth, d.Layout.ExpertTP), pairs, Shape{
-		Hidden: d.Model.Hidden, Width: f.ExpertWidth, Experts: f.Experts, TopK: f.TopK,
-		GPUs: d.Layout.ExpertTP, Parts: d.Layout.ExpertEP, Distinct: distinct,
-	})
+	return fusedExpertOp(d.Weights[arch.Experts], float64(f.Matrices), float64(f.ExpertInput(d.Model.Hidden)),
+		shardSize(f.ExpertWidth, d.Layout.ExpertTP), pairs, Shape{
+			Hidden: d.Model.Hidden, Width: f.ExpertWidth, Experts: f.Experts, TopK: f.TopK,
+			GPUs: d.Layout.ExpertTP, Parts: d.Layout.ExpertEP, Distinct: distinct,
+		})
 }
 
 // fusedExpertOp returns a fused MoE operator. Side covers permuting tokens by expert and combining them.
@@ -113,5 +120,6 @@ func (d *Deployment) valueExpertsOp(l *arch.Layer, t float64) Op {
 	experts, topK := float64(a.ValueExperts), float64(a.ValueTopK)
 	touched := experts * (1 - powProbability(1-topK/experts, int64(math.Ceil(t))))
 	width := shardSize(a.KVHeads, d.Layout.TP) * float64(a.HeadDim)
-	return gemm("value-experts", d.Weights[arch.AttentionProj], l.Count, t*topK/touched, touched*width, float64(d.Model.Hidden))
+	return gemm("value-experts", d.Weights[arch.AttentionProj], l.Count,
+		t*topK/touched, touched*width, float64(d.Model.Hidden))
 }

@@ -25,7 +25,9 @@ type Layout struct {
 func Sole() Layout { return Layout{TP: 1, DP: 1, PP: 1, ExpertTP: 1, ExpertEP: 1} }
 
 // Tensor returns the layout with tensor parallelism over n GPUs.
-func Tensor(n int) Layout { return Layout{TP: n, DP: 1, PP: 1, ExpertTP: n, ExpertEP: 1} }
+func Tensor(n int) Layout {
+	return Layout{TP: n, DP: 1, PP: 1, ExpertTP: n, ExpertEP: 1}
+}
 
 // GPUs returns the number of GPUs in an instance.
 func (l Layout) GPUs() int { return l.RankGPUs() * l.DP }
@@ -151,24 +153,30 @@ func (d *Deployment) validate() error {
 		return err
 	}
 	if l.DCP < 0 || l.TP%l.BlockSpan() != 0 {
-		return parallelSizeError("engine.decode_context_parallel_size", l.DCP, "divide the tensor-parallel size of %d", l.TP)
+		return parallelSizeError("engine.decode_context_parallel_size", l.DCP, "divide the tensor-parallel size of %d",
+			l.TP)
 	}
 
 	moe := d.Model.MoE()
 	if moe && l.ExpertTP*l.ExpertEP != l.StageGPUs() {
-		return parallelSizeError("latency.expert_parallel_size", l.ExpertEP, "divide the number of GPUs, %d (TP %d × DP %d)", l.StageGPUs(), l.TP, l.DP)
+		return parallelSizeError("latency.expert_parallel_size", l.ExpertEP,
+			"divide the number of GPUs, %d (TP %d × DP %d)",
+			l.StageGPUs(), l.TP, l.DP)
 	}
 	if depth := d.Model.Depth(); depth < l.PP {
-		return parallelSizeError("latency.pipeline_parallel_size", l.PP, "be at most the %d layers of %s", depth, d.Model.Name)
+		return parallelSizeError("latency.pipeline_parallel_size", l.PP, "be at most the %d layers of %s",
+			depth, d.Model.Name)
 	}
 
 	for i := range d.Model.Layers {
 		a, f := &d.Model.Layers[i].Attention, &d.Model.Layers[i].FFN
 		if h := a.QueryHeads(); h%l.TP != 0 {
-			return parallelSizeError("engine.tensor_parallel_size", l.TP, "divide the %d attention heads of %s", h, d.Model.Name)
+			return parallelSizeError("engine.tensor_parallel_size", l.TP, "divide the %d attention heads of %s",
+				h, d.Model.Name)
 		}
 		if f.Experts > 0 && f.Experts < l.ExpertEP {
-			return parallelSizeError("latency.expert_parallel_size", l.ExpertEP, "be at most the %d experts of %s", f.Experts, d.Model.Name)
+			return parallelSizeError("latency.expert_parallel_size", l.ExpertEP, "be at most the %d experts of %s",
+				f.Experts, d.Model.Name)
 		}
 	}
 	return nil

@@ -37,7 +37,9 @@ func (x Mixture) String() string {
 // pseudo-random expert order, because real and random tokens favour unrelated experts.
 func (x Mixture) Curve(r Routing) *latency.RoutingProfile {
 	s := &latency.RoutingProfile{}
-	prefill, decode := popularityCurve(x.Experts, x.TopK, r.Prefill), popularityCurve(x.Experts, x.TopK, r.Decode)
+	prefill, decode :=
+		popularityCurve(x.Experts, x.TopK, r.Prefill),
+		popularityCurve(x.Experts, x.TopK, r.Decode)
 	for l := range x.Layers {
 		p, d := make([]float64, x.Experts), make([]float64, x.Experts)
 
@@ -59,7 +61,9 @@ func descendingOrder(values []float64) []int {
 	for i := range order {
 		order[i] = i
 	}
-	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(values[b], values[a]) })
+	slices.SortStableFunc(order, func(a, b int) int {
+		return cmp.Compare(values[b], values[a])
+	})
 	return order
 }
 
@@ -86,7 +90,8 @@ func (x Mixture) phaseProbabilities(name string, rows, otherPhase [][]float64) (
 		row, numUsed := rows[l%len(rows)], 0
 		for j, v := range row {
 			if !(v >= 0 && v <= math.MaxFloat32) {
-				return nil, usererr.Invalid(fmt.Sprintf("%s[%d][%d]", name, l, j), v, "a share or a count of at least 0")
+				return nil, usererr.Invalid(fmt.Sprintf("%s[%d][%d]", name, l, j), v,
+					"a share or a count of at least 0")
 			}
 			if v > math.SmallestNonzeroFloat32 {
 				numUsed++
@@ -94,10 +99,12 @@ func (x Mixture) phaseProbabilities(name string, rows, otherPhase [][]float64) (
 		}
 
 		if len(row) != x.Experts {
-			return nil, usererr.New("%s[%d] must list the model's %d experts, but lists %d", name, l, x.Experts, len(row))
+			return nil, usererr.New("%s[%d] must list the model's %d experts, but lists %d",
+				name, l, x.Experts, len(row))
 		}
 		if numUsed < x.TopK {
-			return nil, usererr.New("%s[%d] must have at least %d experts above 0, but has %d", name, l, x.TopK, numUsed)
+			return nil, usererr.New("%s[%d] must have at least %d experts above 0, but has %d",
+				name, l, x.TopK, numUsed)
 		}
 		probabilities = append(probabilities, selectionProbabilities(row, x.TopK))
 	}

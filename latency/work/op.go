@@ -29,7 +29,8 @@ const (
 
 var classNames = [Classes]string{
 	"gemm", "context-attention", "decode-attention", "latent-context", "latent-decode", "index-score", "linear-state",
-	"experts", "stream", "sampling", "all-reduce", "all-gather", "reduce-scatter", "all-to-all", "send", "dispatch", "combine",
+	"experts", "stream", "sampling", "all-reduce", "all-gather",
+	"reduce-scatter", "all-to-all", "send", "dispatch", "combine",
 }
 
 func (c Class) String() string { return classNames[c] }
@@ -91,7 +92,7 @@ func (o *Op) Bytes() float64 { return o.Weights + o.Cache + o.Moved }
 // Unit returns the compute unit: the weight format's unit for GEMMs and experts, the keys' for an indexer,
 // otherwise bf16.
 func (o *Op) Unit() precision.Unit {
-	if o.Class == GEMM || o.Class == Experts || o.Class == IndexScore && o.Format == precision.FP8 {
+	if o.Class == GEMM || o.Class == Experts || (o.Class == IndexScore && o.Format == precision.FP8) {
 		return o.Format.Unit
 	}
 	return precision.BF16Unit
@@ -104,9 +105,14 @@ const bf16Bytes = 2
 func gemm(name string, f precision.Format, times int, m, n, k float64) Op {
 	rows := max(m, 16)
 	o := Op{
-		Name: name, Class: GEMM, Format: f, Times: times,
-		FLOPs: 2 * rows * n * k, Weights: f.Bytes * n * k, Moved: float64(f.Input*rows*k) + float64(bf16Bytes*rows*n),
-		Shape: Shape{M: m, N: n, K: k},
+		Name:    name,
+		Class:   GEMM,
+		Format:  f,
+		Times:   times,
+		FLOPs:   2 * rows * n * k,
+		Weights: f.Bytes * n * k,
+		Moved:   float64(f.Input*rows*k) + float64(bf16Bytes*rows*n),
+		Shape:   Shape{M: m, N: n, K: k},
 	}
 	if f.Quantizes {
 		o.Side = (bf16Bytes + f.Input) * m * k
@@ -115,10 +121,13 @@ func gemm(name string, f precision.Format, times int, m, n, k float64) Op {
 }
 
 // GEMMOp returns one m × n × k GEMM with weights in format f.
-func GEMMOp(f precision.Format, m, n, k float64) Op { return gemm("gemm", f, 1, m, n, k) }
+func GEMMOp(f precision.Format, m, n, k float64) Op {
+	return gemm("gemm", f, 1, m, n, k)
+}
 
 // ExpertOp returns one fused layer of gated experts with shape s and evenly balanced tokens.
 func ExpertOp(f precision.Format, s Shape) Op {
 	width := shardSize(s.Width, s.GPUs)
-	return fusedExpertOp(f, 3, float64(s.Hidden), width, s.Tokens*float64(s.TopK)/float64(s.Parts), s)
+	return fusedExpertOp(f, 3, float64(s.Hidden), width,
+		s.Tokens*float64(s.TopK)/float64(s.Parts), s)
 }

@@ -87,7 +87,8 @@ type expertReplica struct {
 // layerReplicas validates a layer's placement and returns its replicas.
 func (x Mixture) layerReplicas(p *LayerPlacement, layer, ranks int) (replicas []expertReplica, err error) {
 	if len(p.Ranks) != ranks {
-		return nil, usererr.New("ranks must have as many lists as the expert_parallel_size, %d, but has %d", ranks, len(p.Ranks))
+		return nil, usererr.New("ranks must have as many lists as the expert_parallel_size, %d, but has %d",
+			ranks, len(p.Ranks))
 	}
 
 	placed, copies := slices.Concat(p.Ranks...), make([]int, x.Experts)
@@ -106,7 +107,12 @@ func (x Mixture) layerReplicas(p *LayerPlacement, layer, ranks int) (replicas []
 
 	for rank, experts := range p.Ranks {
 		for _, j := range experts {
-			replicas = append(replicas, expertReplica{int32(layer*x.Experts + j), int32(rank), slices.Contains(p.Host, j), 1 / float64(copies[j])})
+			replicas = append(replicas, expertReplica{
+				int32(layer*x.Experts + j),
+				int32(rank),
+				slices.Contains(p.Host, j),
+				1 / float64(copies[j]),
+			})
 		}
 	}
 	return replicas, nil

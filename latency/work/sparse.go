@@ -22,7 +22,11 @@ func (d *Deployment) applySparsity(a *arch.Attention, r Rates) Rates {
 		if a.Latent == nil { // indexer heads are sharded with the KV heads
 			heads = shardSize(x.Heads, d.Layout.TP)
 		}
-		r.Index = Rate{Class: IndexScore, PairFLOPs: 2 * heads * float64(x.Dim) / float64(max(1, x.Pool)), ReadBytes: a.IndexBytes()}
+		r.Index = Rate{
+			Class:     IndexScore,
+			PairFLOPs: 2 * heads * float64(x.Dim) / float64(max(1, x.Pool)),
+			ReadBytes: a.IndexBytes(),
+		}
 		if d.Indexer.FP8 && a.Latent != nil {
 			r.Index.Format = precision.FP8
 		}
@@ -58,7 +62,8 @@ func (d *Deployment) latentOutputOps(l *arch.Layer, t float64, dst []Op) []Op {
 	}
 	if v.OutGroups > 0 {
 		groups := shardSize(v.OutGroups, d.Layout.TP)
-		dst = append(dst, gemm("output-groups", f, l.Count, t, groups*float64(v.OutRank), width/groups))
+		dst = append(dst,
+			gemm("output-groups", f, l.Count, t, groups*float64(v.OutRank), width/groups))
 		width = groups * float64(v.OutRank)
 	}
 	return append(dst, gemm("output", f, l.Count, t, float64(d.Model.Hidden), width))

@@ -19,7 +19,13 @@ func (d *Deployment) TokenOps(t float64, dst []Op) []Op {
 	}
 
 	hidden := float64(d.Model.Hidden)
-	dst = append(dst, Op{Name: "embedding", Class: Stream, Times: 1, Moved: 2 * bf16Bytes * t * hidden, Shape: Shape{Tokens: t}})
+	dst = append(dst, Op{
+		Name:  "embedding",
+		Class: Stream,
+		Times: 1,
+		Moved: 2 * bf16Bytes * t * hidden,
+		Shape: Shape{Tokens: t},
+	})
 	for i := range d.Model.Layers {
 		l := &d.Model.Layers[i]
 		dst = d.projectionOps(l, t, dst)
@@ -29,7 +35,13 @@ func (d *Deployment) TokenOps(t float64, dst []Op) []Op {
 	}
 
 	if n := d.Layout.PP; n > 1 {
-		dst = append(dst, Op{Name: "pipeline", Class: Send, Times: n - 1, Message: bf16Bytes * t * hidden, Ranks: 2})
+		dst = append(dst, Op{
+			Name:    "pipeline",
+			Class:   Send,
+			Times:   n - 1,
+			Message: bf16Bytes * t * hidden,
+			Ranks:   2,
+		})
 	}
 	return dst
 }
@@ -66,7 +78,10 @@ func (d *Deployment) projectionOps(l *arch.Layer, t float64, dst []Op) []Op {
 		dst = append(dst, d.valueExpertsOp(l, t))
 	}
 	qkv := float64(queryHeads*float64(a.HeadDim)) + d.keyWidth(a)
-	return append(dst, gemm("qkv", format, l.Count, t, qkv, hidden), gemm("output", format, l.Count, t, hidden, outputWidth))
+	return append(dst,
+		gemm("qkv", format, l.Count, t, qkv, hidden),
+		gemm("output", format, l.Count, t, hidden, outputWidth),
+	)
 }
 
 // latentProjectionOps appends the replicated MLA down-projections and the projections sharded by head.
@@ -77,14 +92,16 @@ func (d *Deployment) latentProjectionOps(l *arch.Layer, t float64, dst []Op) []O
 	format := d.Weights[arch.AttentionProj]
 	latent, heads := a.Latent, shardSize(a.Heads, d.Layout.TP)
 	if down := a.DownWidth(); down > 0 {
-		dst = append(dst, gemm("latent-down", d.Weights[arch.LatentDown], l.Count, t, float64(down), hidden))
+		dst = append(dst,
+			gemm("latent-down", d.Weights[arch.LatentDown], l.Count, t, float64(down), hidden))
 	}
 
 	queryInput := float64(latent.QueryRank)
 	if latent.QueryRank == 0 {
 		queryInput = hidden
 	}
-	dst = append(dst, gemm("query-up", format, l.Count, t, heads*float64(latent.Nope+latent.Rope), queryInput))
+	dst = append(dst,
+		gemm("query-up", format, l.Count, t, heads*float64(latent.Nope+latent.Rope), queryInput))
 	if x := a.Index; x.Scores() {
 		w := d.Weights[arch.LatentDown]
 		dst = append(dst,
@@ -110,12 +127,16 @@ func (d *Deployment) mlpOps(l *arch.Layer, t float64, dst []Op) []Op {
 		addUpAndDown("mlp", arch.MLP, ffn.Width)
 	}
 	if ffn.Experts > 0 {
-		dst = append(dst, gemm("router", d.Weights[arch.Router], l.Count, t, float64(ffn.Experts), hidden))
+		dst = append(dst,
+			gemm("router", d.Weights[arch.Router], l.Count, t, float64(ffn.Experts), hidden))
 	}
 
 	// Latent experts work in a hidden size of their own, so tokens are projected into it and back.
 	if n, w := float64(ffn.ExpertHidden), d.Weights[arch.SharedExperts]; n > 0 {
-		dst = append(dst, gemm("experts-in", w, l.Count, t, n, hidden), gemm("experts-out", w, l.Count, t, hidden, n))
+		dst = append(dst,
+			gemm("experts-in", w, l.Count, t, n, hidden),
+			gemm("experts-out", w, l.Count, t, hidden, n),
+		)
 	}
 	if ffn.SharedWidth > 0 {
 		addUpAndDown("shared", arch.SharedExperts, ffn.SharedWidth)
@@ -143,7 +164,13 @@ func (d *Deployment) elementwiseOp(l *arch.Layer, t float64) Op {
 	}
 
 	elements := float64(8*float64(d.Model.Hidden)) + float64(3*ffnWidth) + float64(attentionElements)
-	return Op{Name: "elementwise", Class: Stream, Times: StreamKernels * l.Count, Moved: bf16Bytes * t * elements / StreamKernels, Shape: Shape{Tokens: t}}
+	return Op{
+		Name:  "elementwise",
+		Class: Stream,
+		Times: StreamKernels * l.Count,
+		Moved: bf16Bytes * t * elements / StreamKernels,
+		Shape: Shape{Tokens: t},
+	}
 }
 
 // layerMessages appends a layer's all-reduces under tensor parallelism: one after attention, and one
@@ -152,11 +179,17 @@ func (d *Deployment) layerMessages(l *arch.Layer, t float64, dst []Op) []Op {
 	layout := d.Layout
 	size := bf16Bytes * t * float64(d.Model.Hidden)
 	allReduces := 2
-	if l.FFN.Width+l.FFN.Experts == 0 || l.FFN.Experts > 0 && d.Exchanging() {
+	if l.FFN.Width+l.FFN.Experts == 0 || (l.FFN.Experts > 0 && d.Exchanging()) {
 		allReduces = 1
 	}
 	if layout.TP > 1 {
-		dst = append(dst, Op{Name: "all-reduce", Class: AllReduce, Times: allReduces * l.Count, Message: size, Ranks: layout.TP})
+		dst = append(dst, Op{
+			Name:    "all-reduce",
+			Class:   AllReduce,
+			Times:   allReduces * l.Count,
+			Message: size,
+			Ranks:   layout.TP,
+		})
 	}
 	return dst
 }
@@ -175,7 +208,19 @@ func (d *Deployment) HeadOps(n float64, dst []Op) []Op {
 
 	dst = append(dst, gemm("head", f, 1, n, vocabShard, float64(d.Model.Hidden)))
 	if tp > 1 {
-		dst = append(dst, Op{Name: "gather-logits", Class: AllGather, Times: 1, Message: bf16Bytes * n * vocab, Ranks: tp})
+		dst = append(dst, Op{
+			Name:    "gather-logits",
+			Class:   AllGather,
+			Times:   1,
+			Message: bf16Bytes * n * vocab,
+			Ranks:   tp,
+		})
 	}
-	return append(dst, Op{Name: "sampler", Class: Sampling, Times: 1, Moved: 4 * n * vocab, Shape: Shape{Seqs: n}})
+	return append(dst, Op{
+		Name:  "sampler",
+		Class: Sampling,
+		Times: 1,
+		Moved: 4 * n * vocab,
+		Shape: Shape{Seqs: n},
+	})
 }

@@ -17,8 +17,13 @@ const (
 	Experts               // and the experts of every token
 )
 
-var levelNames = [...]string{Floating: "prompts", Texts: "prompts as text and output lengths", Lengths: "prompts and output lengths",
-	Tokens: "every token", Experts: "every token and its experts"}
+var levelNames = [...]string{
+	Floating: "prompts",
+	Texts:    "prompts as text and output lengths",
+	Lengths:  "prompts and output lengths",
+	Tokens:   "every token",
+	Experts:  "every token and its experts",
+}
 
 func (l Level) String() string { return levelNames[l] }
 

@@ -47,7 +47,8 @@ func Refuse(m Mode, n *trace.Node, limits Limits) error {
 		return refuse(metrics.MaxModelLen, "%d prompt and %d output tokens exceed the server's context of %d",
 			n.InputTokens, n.OutputTokens, limits.MaxModelLen)
 	case limits.MaxPrompt > 0 && int(n.InputTokens) > limits.MaxPrompt:
-		return refuse(metrics.MaxModelLen, "a prompt of %d tokens exceeds the server's limit of %d", n.InputTokens, limits.MaxPrompt)
+		return refuse(metrics.MaxModelLen, "a prompt of %d tokens exceeds the server's limit of %d",
+			n.InputTokens, limits.MaxPrompt)
 	case m.Level() >= Tokens && !Known(n.Input):
 		return refuse(metrics.UnknownTokens, "the ids of the prompt are not in the trace (%s)", lengthAdvice(m))
 	case m.Level() >= Tokens && !Known(n.Output):
@@ -56,7 +57,8 @@ func Refuse(m Mode, n *trace.Node, limits Limits) error {
 
 	if limits.Vocabulary > 0 && !limits.FoldIDs {
 		if id := Largest(n); id >= int64(limits.Vocabulary) {
-			return refuse(metrics.OutsideVocabulary, "token id %d is outside the server's vocabulary of %d", id, limits.Vocabulary)
+			return refuse(metrics.OutsideVocabulary, "token id %d is outside the server's vocabulary of %d",
+				id, limits.Vocabulary)
 		}
 	}
 

@@ -23,18 +23,27 @@ const (
 
 // paramKinds classifies the parameters of the serving APIs (vLLM 0.32, llama.cpp b9222).
 var paramKinds = map[string]paramKind{
-	"temperature": distributionParam, "top_p": distributionParam, "top_k": distributionParam, "min_p": distributionParam, "frequency_penalty": distributionParam, "presence_penalty": distributionParam,
-	"repetition_penalty": distributionParam, "logit_bias": distributionParam, "allowed_token_ids": distributionParam, "logprobs": distributionParam,
+	"temperature": distributionParam, "top_p": distributionParam, "top_k": distributionParam,
+	"min_p": distributionParam, "frequency_penalty": distributionParam, "presence_penalty": distributionParam,
+	"repetition_penalty": distributionParam, "logit_bias": distributionParam,
+	"allowed_token_ids": distributionParam, "logprobs": distributionParam,
 	"seed": seedParam,
 	"stop": stopParam, "stop_token_ids": stopParam, "min_tokens": stopParam, "ignore_eos": stopParam,
-	"response_format": grammarParam, "structured_outputs": grammarParam, "guided_json": grammarParam, "guided_regex": grammarParam, "guided_choice": grammarParam,
-	"guided_grammar": grammarParam, "text": grammarParam, "tool_choice": grammarParam, "bad_words": grammarParam, "repetition_detection": grammarParam,
+	"response_format": grammarParam, "structured_outputs": grammarParam, "guided_json": grammarParam,
+	"guided_regex": grammarParam, "guided_choice": grammarParam,
+	"guided_grammar": grammarParam, "text": grammarParam, "tool_choice": grammarParam,
+	"bad_words": grammarParam, "repetition_detection": grammarParam,
 	"thinking_token_budget": grammarParam, "grammar": grammarParam, "json_schema": grammarParam,
-	"n": extraOutputParam, "best_of": extraOutputParam, "use_beam_search": extraOutputParam, "echo": extraOutputParam, "suffix": extraOutputParam, "prompt_logprobs": extraOutputParam,
-	"max_tokens": unusedParam, "max_completion_tokens": unusedParam, "max_output_tokens": unusedParam, "stop_sequences": unusedParam, "top_logprobs": unusedParam,
-	"length_penalty": unusedParam, "parallel_tool_calls": unusedParam, "reasoning_effort": unusedParam, "reasoning": unusedParam, "thinking": unusedParam,
-	"stream": unusedParam, "stream_options": unusedParam, "skip_special_tokens": unusedParam, "spaces_between_special_tokens": unusedParam,
-	"truncate_prompt_tokens": unusedParam, "truncation": unusedParam, "cache_salt": unusedParam, "priority": unusedParam, "detokenize": unusedParam,
+	"n": extraOutputParam, "best_of": extraOutputParam, "use_beam_search": extraOutputParam,
+	"echo": extraOutputParam, "suffix": extraOutputParam, "prompt_logprobs": extraOutputParam,
+	"max_tokens": unusedParam, "max_completion_tokens": unusedParam, "max_output_tokens": unusedParam,
+	"stop_sequences": unusedParam, "top_logprobs": unusedParam,
+	"length_penalty": unusedParam, "parallel_tool_calls": unusedParam,
+	"reasoning_effort": unusedParam, "reasoning": unusedParam, "thinking": unusedParam,
+	"stream": unusedParam, "stream_options": unusedParam, "skip_special_tokens": unusedParam,
+	"spaces_between_special_tokens": unusedParam,
+	"truncate_prompt_tokens":        unusedParam, "truncation": unusedParam,
+	"cache_salt": unusedParam, "priority": unusedParam, "detokenize": unusedParam,
 	"return_token_ids": unusedParam, "user": unusedParam,
 }
 
@@ -142,7 +151,8 @@ func (s *Sampling) forcedRejectReason() string {
 		case kind == extraOutputParam && !isNeutral(name, value):
 			return notNeutralReason(name, value)
 		case kind == grammarParam && !isNeutral(name, value):
-			return fmt.Sprintf("sampling.%s constrains the output to %s, unless --ignore-grammar drops it", name, excerpt(value))
+			return fmt.Sprintf("sampling.%s constrains the output to %s, unless --ignore-grammar drops it",
+				name, excerpt(value))
 		case kind == distributionParam && !isNumeric(name, value):
 			return notNumericReason(name, value)
 		}

@@ -145,7 +145,7 @@ func (w *requestWriter) nameOf(parameter string) string {
 // writeOptional writes an optional field, unless it is omitted.
 func (w *requestWriter) writeOptional(o *jsonObject, field, value string) {
 	name := w.nameOf(field)
-	if name == "" || w.omittedFields != "" && slices.Contains(w.Omitted(), field) {
+	if name == "" || (w.omittedFields != "" && slices.Contains(w.Omitted(), field)) {
 		return
 	}
 	if equivalent, ok := w.Endpoint.Values[dialect.Member{Name: field, Value: value}]; ok {

@@ -88,7 +88,8 @@ func (f Filler) Append(dst []uint32, n *trace.Node) []uint32 {
 			dst = append(dst, l.Tokens[:k]...)
 		case l.BlockIDs != nil:
 			for j := range k {
-				dst = append(dst, f.syntheticID(l.Scope, l.BlockIDs[j/l.BlockSize], uint64(j%l.BlockSize)))
+				dst = append(dst,
+					f.syntheticID(l.Scope, l.BlockIDs[j/l.BlockSize], uint64(j%l.BlockSize)))
 			}
 		default:
 			for j := range k {

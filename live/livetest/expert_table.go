@@ -41,7 +41,9 @@ func (s *Server) usedExperts(j *job, written int) *expertTable {
 			for k := range e.TopK {
 				t.ids = append(t.ids, int16((p*7+l*3+k)%e.Count))
 			}
-			if offset := t.offset(p, l); j.forcedExperts != nil && offset < len(j.forcedExperts.ids) && j.forcedExperts.ids[offset] >= 0 {
+			if offset := t.offset(p, l); j.forcedExperts != nil &&
+				offset < len(j.forcedExperts.ids) &&
+				j.forcedExperts.ids[offset] >= 0 {
 				copy(t.ids[offset:offset+e.TopK], j.forcedExperts.ids[offset:])
 			}
 		}
@@ -55,7 +57,8 @@ func (s *Server) usedExperts(j *job, written int) *expertTable {
 
 // encodeNPY encodes the table as a .npy file with one byte per expert.
 func (t *expertTable) encodeNPY() []byte {
-	header := fmt.Sprintf("{'descr': '|u1', 'fortran_order': False, 'shape': (%d, %d, %d), }", t.shape[0], t.shape[1], t.shape[2])
+	header := fmt.Sprintf("{'descr': '|u1', 'fortran_order': False, 'shape': (%d, %d, %d), }",
+		t.shape[0], t.shape[1], t.shape[2])
 	// With the 10 bytes before it, the header fills a multiple of 64 bytes.
 	header += strings.Repeat(" ", 63-(len(header)+10)%64) + "\n"
 	out := append([]byte("\x93NUMPY\x01\x00"), byte(len(header)), byte(len(header)>>8))

@@ -62,5 +62,7 @@ func writeError(w http.ResponseWriter, status int, text string) {
 }
 
 func errorObject(status int, text string) map[string]any {
-	return map[string]any{"error": map[string]any{"message": text, "type": http.StatusText(status), "code": status}}
+	return map[string]any{
+		"error": map[string]any{"message": text, "type": http.StatusText(status), "code": status},
+	}
 }

@@ -75,16 +75,22 @@ func badRequest(format string, args ...any) *apiError {
 
 func (s *Server) handleCompletions(w http.ResponseWriter, r *http.Request) {
 	req := &completionRequest{}
-	s.handleCall(w, r, req, &req.Stream, func(Faults) (*job, *apiError) { return s.completionJob(req) })
+	s.handleCall(w, r, req, &req.Stream, func(Faults) (*job, *apiError) {
+		return s.completionJob(req)
+	})
 }
 
 func (s *Server) handleGenerate(w http.ResponseWriter, r *http.Request) {
 	req := &generateRequest{}
-	s.handleCall(w, r, req, &req.Stream, func(f Faults) (*job, *apiError) { return s.generateJob(req, f) })
+	s.handleCall(w, r, req, &req.Stream, func(f Faults) (*job, *apiError) {
+		return s.generateJob(req, f)
+	})
 }
 
 // handleCall decodes a request into req and runs its job, injecting any faults.
-func (s *Server) handleCall(w http.ResponseWriter, r *http.Request, req any, stream *bool, parse func(Faults) (*job, *apiError)) {
+func (s *Server) handleCall(
+	w http.ResponseWriter, r *http.Request, req any, stream *bool, parse func(Faults) (*job, *apiError),
+) {
 	body, err := io.ReadAll(r.Body)
 	if err != nil {
 		return
@@ -112,8 +118,15 @@ func (s *Server) handleCall(w http.ResponseWriter, r *http.Request, req any, str
 
 // completionJob validates a completion request.
 func (s *Server) completionJob(req *completionRequest) (*job, *apiError) {
-	j := &job{prompt: req.Prompt, maxTokens: 16, ignoreEOS: req.IgnoreEOS, stream: req.Stream, includeUsage: req.StreamOptions.IncludeUsage || !req.Stream,
-		returnIDs: req.ReturnTokenIDs && !s.options.NoTokenIDs, salt: req.CacheSalt}
+	j := &job{
+		prompt:       req.Prompt,
+		maxTokens:    16,
+		ignoreEOS:    req.IgnoreEOS,
+		stream:       req.Stream,
+		includeUsage: req.StreamOptions.IncludeUsage || !req.Stream,
+		returnIDs:    req.ReturnTokenIDs && !s.options.NoTokenIDs,
+		salt:         req.CacheSalt,
+	}
 	if req.MaxTokens != nil {
 		j.maxTokens = *req.MaxTokens
 	}
@@ -132,7 +145,8 @@ func (s *Server) completionJob(req *completionRequest) (*job, *apiError) {
 			return nil, badRequest("reprise: reprise_tokens must be a non-empty list of integers")
 		}
 		if j.maxTokens != len(j.forcedIDs) {
-			return nil, badRequest("reprise: max_tokens is %d, must equal the %d recorded tokens", j.maxTokens, len(j.forcedIDs))
+			return nil, badRequest("reprise: max_tokens is %d, must equal the %d recorded tokens",
+				j.maxTokens, len(j.forcedIDs))
 		}
 		if apiErr := s.checkVocabulary(j.forcedIDs); apiErr != nil {
 			return nil, apiErr
@@ -144,20 +158,29 @@ func (s *Server) completionJob(req *completionRequest) (*job, *apiError) {
 // generateJob validates a request to the token endpoint.
 func (s *Server) generateJob(req *generateRequest, f Faults) (*job, *apiError) {
 	if !s.options.ScaleOut {
-		return nil, &apiError{http.StatusForbidden, "Scale-out endpoints are disabled. Start the server with --enable-scale-out."}
+		return nil, &apiError{
+			http.StatusForbidden,
+			"Scale-out endpoints are disabled. Start the server with --enable-scale-out.",
+		}
 	}
 
 	params := &req.Sampling
 	if params.Trace != nil && !s.options.TraceReplay {
 		return nil, badRequest("trace_decode_token_ids is set but trace replay is not enabled. Start the server with --enable-trace-replay.")
 	}
-	conflictsWithTrace := len(params.BadWords) > 0 || params.N != nil && *params.N != 1
+	conflictsWithTrace := len(params.BadWords) > 0 || (params.N != nil && *params.N != 1)
 	if params.Trace != nil && (len(params.Trace) == 0 || conflictsWithTrace) {
 		return nil, &apiError{http.StatusInternalServerError, ""}
 	}
 
-	j := &job{prompt: req.TokenIDs, maxTokens: s.options.MaxModelLen - len(req.TokenIDs), stream: req.Stream,
-		includeUsage: req.StreamOptions.IncludeUsage || !req.Stream, returnIDs: true, salt: req.CacheSalt}
+	j := &job{
+		prompt:       req.TokenIDs,
+		maxTokens:    s.options.MaxModelLen - len(req.TokenIDs),
+		stream:       req.Stream,
+		includeUsage: req.StreamOptions.IncludeUsage || !req.Stream,
+		returnIDs:    true,
+		salt:         req.CacheSalt,
+	}
 	if params.MaxTokens != nil {
 		j.maxTokens = *params.MaxTokens
 	}
@@ -194,13 +217,15 @@ func (s *Server) validateJob(j *job, model string, n *int) *apiError {
 	case len(j.prompt) == 0:
 		return badRequest("the prompt is empty")
 	case len(j.prompt) >= s.options.MaxModelLen:
-		return badRequest("This model's maximum context length is %d tokens. However, your prompt contains %d tokens.", s.options.MaxModelLen, len(j.prompt))
+		return badRequest("This model's maximum context length is %d tokens. However, your prompt contains %d tokens.",
+			s.options.MaxModelLen, len(j.prompt))
 	case j.maxTokens < 1:
 		return badRequest("max_tokens must be at least 1, got %d.", j.maxTokens)
 	case n != nil && *n != 1:
 		return badRequest("n must be 1")
 	case len(j.salt) > 128 || strings.ContainsAny(j.salt, "@/\\\x00"):
-		return badRequest("Parameter 'cache_salt' must be at most 128 characters and must not contain '@', '/', '\\\\', or NUL.")
+		return badRequest(
+			"Parameter 'cache_salt' must be at most 128 characters and must not contain '@', '/', '\\\\', or NUL.")
 	}
 	return s.checkVocabulary(j.prompt)
 }

@@ -59,7 +59,11 @@ func (b *responseBuilder) addTokens(c map[string]any, ids []int32) {
 
 func (b *responseBuilder) usage() map[string]any {
 	promptTokens := int32(len(b.job.prompt)) + b.job.faults.ExtraPrompt
-	u := map[string]any{"prompt_tokens": promptTokens, "completion_tokens": b.writtenTokens, "total_tokens": int(promptTokens) + b.writtenTokens}
+	u := map[string]any{
+		"prompt_tokens":     promptTokens,
+		"completion_tokens": b.writtenTokens,
+		"total_tokens":      int(promptTokens) + b.writtenTokens,
+	}
 	if b.server.options.CachedCount {
 		u["prompt_tokens_details"] = map[string]any{"cached_tokens": int(b.job.cachedTokens) + b.job.faults.ExtraCached}
 	} else {
@@ -75,7 +79,9 @@ func (b *responseBuilder) addTimings(m map[string]any) {
 		return
 	}
 	m["metrics"] = map[string]any{
-		"queue_time_ms": 0.0, "time_to_first_token_ms": durationMs(b.firstTokenAt.Sub(b.startedAt)), "generation_time_ms": durationMs(time.Since(b.firstTokenAt)),
+		"queue_time_ms":          0.0,
+		"time_to_first_token_ms": durationMs(b.firstTokenAt.Sub(b.startedAt)),
+		"generation_time_ms":     durationMs(time.Since(b.firstTokenAt)),
 	}
 }
 

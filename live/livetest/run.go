@@ -193,7 +193,8 @@ func (s *Server) cachedTokens(j *job) (tokens int) {
 
 // cacheBlocks caches the blocks of a call that has ended; its last token was never computed.
 func (s *Server) cacheBlocks(j *job, output []int32) {
-	computed := append(append([]int32(nil), j.prompt...), output[:max(0, len(output)-1)]...)
+	computed := append(append([]int32(nil), j.prompt...),
+		output[:max(0, len(output)-1)]...)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.eachBlockKey(j.salt, computed, func(key uint64) bool {

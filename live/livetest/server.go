@@ -94,7 +94,12 @@ func New(o Options) *Server {
 		o.BlockSize = 16
 	}
 
-	s := &Server{options: o, mux: http.NewServeMux(), attemptsByBody: map[string]int{}, cachedBlocks: map[uint64]bool{}}
+	s := &Server{
+		options:        o,
+		mux:            http.NewServeMux(),
+		attemptsByBody: map[string]int{},
+		cachedBlocks:   map[uint64]bool{},
+	}
 	s.mux.HandleFunc("POST /v1/completions", s.handleCompletions)
 	s.mux.HandleFunc("POST /inference/v1/generate", s.handleGenerate)
 	s.mux.HandleFunc("GET /version", s.staticHandler(map[string]any{"version": "0.32.0+livetest"}))
@@ -114,7 +119,9 @@ func New(o Options) *Server {
 }
 
 // ServeHTTP implements [http.Handler].
-func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) { s.mux.ServeHTTP(w, r) }
+func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	s.mux.ServeHTTP(w, r)
+}
 
 // Received returns the generation requests so far, in arrival order.
 func (s *Server) Received() []*Received {
@@ -134,7 +141,12 @@ func (s *Server) Forget() {
 
 // recordRequest logs a request. Retries differ only in their headers and request_id.
 func (s *Server) recordRequest(r *http.Request, body []byte) *Received {
-	received := &Received{Path: r.URL.Path, ID: r.Header.Get("X-Request-Id"), Header: r.Header.Clone(), Body: body}
+	received := &Received{
+		Path:   r.URL.Path,
+		ID:     r.Header.Get("X-Request-Id"),
+		Header: r.Header.Clone(),
+		Body:   body,
+	}
 	var fields map[string]json.RawMessage
 	if json.Unmarshal(body, &fields) == nil {
 		delete(fields, "request_id")
@@ -206,7 +218,8 @@ vllm:e2e_request_latency_seconds_count{model_name=%q} %d
 # TYPE python_gc_objects_collected_total counter
 python_gc_objects_collected_total{generation="0"} 4811
 `, s.options.Model, s.numRunning, s.options.Model, s.options.Model, s.options.Model, s.numPreemptions,
-		s.options.Model, s.counters.Passes, s.options.Model, len(s.requests), s.options.Model, s.options.Model, len(s.requests))
+		s.options.Model, s.counters.Passes, s.options.Model, len(s.requests),
+		s.options.Model, s.options.Model, len(s.requests))
 }
 
 func (s *Server) handleStatus(w http.ResponseWriter, _ *http.Request) {
@@ -226,7 +239,13 @@ func (s *Server) handleStatus(w http.ResponseWriter, _ *http.Request) {
 		"max_model_len":  s.options.MaxModelLen, "vocabulary": s.options.Vocabulary,
 	}
 	if e := s.options.Experts; e != nil {
-		status["moe"] = map[string]any{"layers": e.Layers, "hidden_layers": e.Layers, "top_k": e.TopK, "experts": e.Count, "modular": true}
+		status["moe"] = map[string]any{
+			"layers":        e.Layers,
+			"hidden_layers": e.Layers,
+			"top_k":         e.TopK,
+			"experts":       e.Count,
+			"modular":       true,
+		}
 	}
 
 	s.mu.Lock()

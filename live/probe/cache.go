@@ -31,7 +31,9 @@ func (c *Capabilities) cacheTrialTokens() int {
 }
 
 // measureCacheHit sends a prompt and returns its cached tokens, if the server reports them.
-func (p *Prober) measureCacheHit(ctx context.Context, c *Capabilities, m force.Mode, prompt []uint32, salt string) (tokens int, reported bool) {
+func (p *Prober) measureCacheHit(
+	ctx context.Context, c *Capabilities, m force.Mode, prompt []uint32, salt string,
+) (tokens int, reported bool) {
 	call := p.newTrialCall(c.Model, prompt, trialOutput[:1])
 	call.Salt = salt
 	n, reported := p.send(ctx, m, call).Usage.Cached()

@@ -45,7 +45,9 @@ func Smaller(a, b int) int {
 }
 
 // countWorkers reads a gateway's list of its workers.
-func (c *Capabilities) countWorkers(page gjson.Result) { c.Workers = len(page.Get("workers").Array()) }
+func (c *Capabilities) countWorkers(page gjson.Result) {
+	c.Workers = len(page.Get("workers").Array())
+}
 
 // inheritFromWorkers completes a gateway's description from those of its workers.
 func (c *Capabilities) inheritFromWorkers(workers []*Capabilities) {
@@ -99,7 +101,11 @@ func (c *Capabilities) Title() string {
 	if c.Server != "" {
 		about = append(about, "version "+wire.Line(c.Server))
 	}
-	about = append(about, "model "+cmp.Or(wire.Line(c.Model), "not known"), formatLimit("context", c.MaxModelLen), formatLimit("vocabulary", c.Vocabulary))
+	about = append(about,
+		"model "+cmp.Or(wire.Line(c.Model), "not known"),
+		formatLimit("context", c.MaxModelLen),
+		formatLimit("vocabulary", c.Vocabulary),
+	)
 	return c.URL + ": " + strings.Join(about, ", ")
 }
 

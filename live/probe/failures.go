@@ -38,9 +38,11 @@ func (p *Prober) fetchError(err error, status int) error {
 	dnsErr, isDNSErr := errors.AsType[*net.DNSError](err)
 	switch {
 	case isOpErr && opErr.Op == "proxyconnect":
-		return unreachable(cause.Error()).Remedy("Correct HTTP_PROXY or HTTPS_PROXY, or add the server's host to NO_PROXY.")
+		return unreachable(cause.Error()).
+			Remedy("Correct HTTP_PROXY or HTTPS_PROXY, or add the server's host to NO_PROXY.")
 	case isDNSErr:
-		return unreachable(dnsErr.Err).Remedy("Check the host name %s, which cannot be resolved from here.", dnsErr.Name)
+		return unreachable(dnsErr.Err).
+			Remedy("Check the host name %s, which cannot be resolved from here.", dnsErr.Name)
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return unreachable("connection refused").
 			Remedy("Start the server and wait until it has loaded its model, or correct the host and port of the URL.")
@@ -51,7 +53,8 @@ func (p *Prober) fetchError(err error, status int) error {
 		return usererr.New("the certificate of the server at %s is signed by an unknown authority", p.URL).Wrap(err).
 			Remedy("Add that authority to the system's trusted ones. On Linux, SSL_CERT_FILE can name its PEM file.")
 	}
-	return unreachable(cause.Error()).Remedy("Check that the server is running, and that the URL has the right scheme, host and port.")
+	return unreachable(cause.Error()).
+		Remedy("Check that the server is running, and that the URL has the right scheme, host and port.")
 }
 
 // statusError explains a response whose status is not 200.

@@ -18,9 +18,16 @@ func (p *Prober) tryNative(ctx context.Context, c *Capabilities) Way {
 	m := mustFindMode(force.Native)
 	switch {
 	case c.Dialect.ByGrammar == nil:
-		return p.tryEndpoints(ctx, c, force.Native, func(d *dialect.Dialect) []*dialect.Endpoint { return d.Native })
+		return p.tryEndpoints(ctx, c, force.Native, func(d *dialect.Dialect) []*dialect.Endpoint {
+			return d.Native
+		})
 	case !p.Exact:
-		return Way{Mode: m, isSkipped: true, Why: "not tried", Advice: "--tokens exact forces every token with a grammar"}
+		return Way{
+			Mode:      m,
+			isSkipped: true,
+			Why:       "not tried",
+			Advice:    "--tokens exact forces every token with a grammar",
+		}
 	case !c.hasByteTokens:
 		return Way{Mode: m, Why: "/v1/models shows neither a BPE nor a SentencePiece vocabulary"}
 	}
@@ -29,7 +36,8 @@ func (p *Prober) tryNative(ctx context.Context, c *Capabilities) Way {
 	if err != nil {
 		return Way{Mode: m, Why: shortenMessage(err.Error())}
 	}
-	w, _ := p.tryMode(ctx, c, force.In(m, force.Style{Endpoint: c.Dialect.ByGrammar, Forcer: forcer}))
+	w, _ := p.tryMode(ctx, c,
+		force.In(m, force.Style{Endpoint: c.Dialect.ByGrammar, Forcer: forcer}))
 	return w
 }
 

@@ -36,12 +36,16 @@ func mustFindMode(name string) force.Mode {
 // tryModes fills in c.Ways. The mode Length is tried first, since that trial shows which endpoint takes token ids, and
 // which optional fields the endpoint refuses.
 func (p *Prober) tryModes(ctx context.Context, c *Capabilities) {
-	length := p.tryEndpoints(ctx, c, force.Length, func(d *dialect.Dialect) []*dialect.Endpoint { return d.Plain })
+	length := p.tryEndpoints(ctx, c, force.Length, func(d *dialect.Dialect) []*dialect.Endpoint {
+		return d.Plain
+	})
 	c.Ways = []Way{length}
 	p.describeLoaded(ctx, c)
 
 	native := p.tryNative(ctx, c)
-	plugin := p.tryEndpoints(ctx, c, force.Plugin, func(d *dialect.Dialect) []*dialect.Endpoint { return d.Plugin })
+	plugin := p.tryEndpoints(ctx, c, force.Plugin, func(d *dialect.Dialect) []*dialect.Endpoint {
+		return d.Plugin
+	})
 	if c.Dialect.ByGrammar != nil { // llama.cpp
 		plugin.Why = c.Dialect.Name + " needs none"
 	}
@@ -68,7 +72,9 @@ func (p *Prober) tryModes(ctx context.Context, c *Capabilities) {
 // tryEndpoints tries a mode on the endpoints that the server may have, until one works. An endpoint that forces tokens
 // reveals the kind of server behind a gateway. If all fail, the result is the failure that got furthest (see
 // trialProgress).
-func (p *Prober) tryEndpoints(ctx context.Context, c *Capabilities, name string, endpoints func(*dialect.Dialect) []*dialect.Endpoint) Way {
+func (p *Prober) tryEndpoints(
+	ctx context.Context, c *Capabilities, name string, endpoints func(*dialect.Dialect) []*dialect.Endpoint,
+) Way {
 	best := Way{Mode: mustFindMode(name), Why: c.Dialect.Name + " has no way to force tokens"}
 	var (
 		tried    []*dialect.Endpoint
@@ -158,7 +164,10 @@ func (p *Prober) TryText(ctx context.Context, c *Capabilities) *Way {
 		return w
 	}
 
-	style := force.StyleOf(c.modeForEndpoint(force.Text, cmp.Or(c.Dialect, dialect.OpenAI).Plain[0]))
+	style := force.StyleOf(c.modeForEndpoint(
+		force.Text,
+		cmp.Or(c.Dialect, dialect.OpenAI).Plain[0],
+	))
 	var best Way
 	minDistance := math.Inf(1)
 	for _, style.Text = range force.Spellings {
@@ -168,7 +177,7 @@ func (p *Prober) TryText(ctx context.Context, c *Capabilities) *Way {
 			distance = math.Abs(math.Log(float64(answer.Usage.PromptTokens) / textTrialTokens))
 		}
 
-		if best.Mode == nil || w.Works && distance < minDistance {
+		if best.Mode == nil || (w.Works && distance < minDistance) {
 			best = w
 			minDistance = distance
 			style = force.StyleOf(w.Mode)
@@ -244,7 +253,8 @@ func shortenMessage(message string) string {
 // returns m unchanged, with that failure.
 func (p *Prober) negotiateFields(ctx context.Context, m force.Mode, call *force.Call) (force.Mode, *wire.Answer) {
 	answer := p.send(ctx, m, call)
-	if f := answer.Failure; f == nil || f.Status != http.StatusBadRequest && f.Status != http.StatusUnprocessableEntity {
+	if f := answer.Failure; f == nil ||
+		(f.Status != http.StatusBadRequest && f.Status != http.StatusUnprocessableEntity) {
 		return m, answer
 	}
 
@@ -257,7 +267,8 @@ func (p *Prober) negotiateFields(ctx context.Context, m force.Mode, call *force.
 	// Each trial restores one field, and still omits the refused fields and the untested ones.
 	var refused []string
 	for i, field := range optional {
-		withField := p.send(ctx, force.Without(m, slices.Concat(refused, optional[i+1:])...), call)
+		withField := p.send(ctx,
+			force.Without(m, slices.Concat(refused, optional[i+1:])...), call)
 		if withField.Failure == nil {
 			answer = withField
 		} else {
@@ -282,7 +293,15 @@ func (p *Prober) newTrialCall(model string, prompt, output []uint32) *force.Call
 	if err != nil {
 		panic(err) // it is an object
 	}
-	return &force.Call{Model: model, Prompt: prompt, Output: output, N: len(output), Sampling: s, Salt: p.Salt, Stream: true}
+	return &force.Call{
+		Model:    model,
+		Prompt:   prompt,
+		Output:   output,
+		N:        len(output),
+		Sampling: s,
+		Salt:     p.Salt,
+		Stream:   true,
+	}
 }
 
 func (p *Prober) newRequest(m force.Mode, c *force.Call) *wire.Request {
@@ -291,7 +310,12 @@ func (p *Prober) newRequest(m force.Mode, c *force.Call) *wire.Request {
 	if cold := force.StyleOf(m).Endpoint.Cold; cold != nil && c.Salt != "" && c.Salt != p.Salt {
 		body = cold.AddTo(body)
 	}
-	return &wire.Request{URL: p.URL + m.Path(), Header: p.Header, Body: body, Most: force.Most(m, c)}
+	return &wire.Request{
+		URL:    p.URL + m.Path(),
+		Header: p.Header,
+		Body:   body,
+		Most:   force.Most(m, c),
+	}
 }
 
 func (p *Prober) send(ctx context.Context, m force.Mode, c *force.Call) *wire.Answer {

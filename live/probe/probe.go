@@ -107,7 +107,8 @@ func (p *Prober) getJSON(ctx context.Context, path string, into any) error {
 		return p.statusError(path, status, text)
 	}
 	if err := wire.Decode(text, into); err != nil {
-		return usererr.New("the answer of %s%s is not the JSON of OpenAI's API (%w)", p.URL, path, err).Remedy(useAPIServer)
+		return usererr.New("the answer of %s%s is not the JSON of OpenAI's API (%w)", p.URL, path, err).
+			Remedy(useAPIServer)
 	}
 	return nil
 }

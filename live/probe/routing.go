@@ -49,7 +49,9 @@ func (p *Prober) Routing(ctx context.Context, c *Capabilities, m force.Mode, sal
 	switch {
 	case misses < 2 || p.countRepeatMisses(ctx, c, plain, "") > 0: // too few to tell, or plain requests miss too
 	case salted: // test the salt and the fields separately
-		r.BySalt, r.ByFields = p.countRepeatMisses(ctx, c, plain, salt), p.countRepeatMisses(ctx, c, m, "")
+		r.BySalt, r.ByFields =
+			p.countRepeatMisses(ctx, c, plain, salt),
+			p.countRepeatMisses(ctx, c, m, "")
 	default:
 		r.ByFields = misses
 	}
@@ -112,7 +114,8 @@ func (c *Capabilities) uncachedPrompt() []uint32 {
 func (p *Prober) occupyWorker(ctx context.Context, c *Capabilities) (release func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	m := c.weakestMode()
-	call := p.newTrialCall(c.Model, trialPrompt, slices.Repeat(trialOutput[:1], max(1, c.cacheTrialTokens()-len(trialPrompt))))
+	call := p.newTrialCall(c.Model, trialPrompt,
+		slices.Repeat(trialOutput[:1], max(1, c.cacheTrialTokens()-len(trialPrompt))))
 
 	// The wait ends at the first token, or when the call ends without one.
 	begun, ended := make(chan struct{}), make(chan struct{})

@@ -16,7 +16,11 @@ import (
 // Text decodes token ids with the server's tokenizer; ok is false if the server cannot. The text
 // may have one extra token at each end.
 func (p *Prober) Text(ctx context.Context, c *Capabilities, ids []uint32) (text string, ok bool) {
-	answer := p.post(ctx, "/detokenize", map[string]any{"model": c.Model, "tokens": ids, "skip_special_tokens": false})
+	answer := p.post(ctx, "/detokenize", map[string]any{
+		"model":               c.Model,
+		"tokens":              ids,
+		"skip_special_tokens": false,
+	})
 	for _, name := range []string{"prompt", "text", "content"} { // vLLM, SGLang, llama.cpp
 		if v := answer.Get(name); v.Type == gjson.String {
 			return v.Str, true
@@ -24,7 +28,8 @@ func (p *Prober) Text(ctx context.Context, c *Capabilities, ids []uint32) (text 
 	}
 
 	echo := func(ids []uint32) string {
-		return p.postCompletion(ctx, c, slices.Concat(trialPrompt[:1], ids), "echo").Get("text").Str
+		return p.postCompletion(ctx, c, slices.Concat(trialPrompt[:1], ids), "echo").
+			Get("text").Str
 	}
 
 	// A server that ignores echo also returns text, but none that grows with the prompt.
@@ -39,7 +44,12 @@ func (p *Prober) Text(ctx context.Context, c *Capabilities, ids []uint32) (text 
 // IDs encodes a text with the server's tokenizer; nil if the server cannot. There may be one
 // more token at the start.
 func (p *Prober) IDs(ctx context.Context, c *Capabilities, text string) (ids []uint32) {
-	list := p.post(ctx, "/tokenize", map[string]any{"model": c.Model, "prompt": text, "content": text, "add_special_tokens": false}).Get("tokens")
+	list := p.post(ctx, "/tokenize", map[string]any{
+		"model":              c.Model,
+		"prompt":             text,
+		"content":            text,
+		"add_special_tokens": false,
+	}).Get("tokens")
 	if len(list.Array()) == 0 {
 		list = p.postCompletion(ctx, c, "\n"+text, "return_token_ids").Get("prompt_token_ids")
 	}

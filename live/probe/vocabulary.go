@@ -22,12 +22,16 @@ func (p *Prober) Knows(ctx context.Context, c *Capabilities, id uint32) bool {
 
 	// A server that does not check a prompt's ids may crash on an unknown one, so ask by a logit bias first. The second
 	// bias, for an id that every model has, shows that the server does not simply refuse all biases.
-	if !c.dialect().ChecksIDs && p.refusesBias(ctx, c, id) && !p.refusesBias(ctx, c, trialPrompt[0]) {
+	if !c.dialect().ChecksIDs &&
+		p.refusesBias(ctx, c, id) &&
+		!p.refusesBias(ctx, c, trialPrompt[0]) {
 		return false
 	}
 
 	answer := p.send(ctx, m, p.newTrialCall(c.Model, []uint32{id}, trialOutput[:1]))
-	return answer.Failure == nil || answer.Failure.Kind != metrics.ServerRefused || !strings.Contains(answer.Failure.Detail, "vocab")
+	return answer.Failure == nil ||
+		answer.Failure.Kind != metrics.ServerRefused ||
+		!strings.Contains(answer.Failure.Detail, "vocab")
 }
 
 // refusesBias reports whether the server refuses a logit bias for id. SGLang 1.0.1 checks those ids
@@ -41,5 +45,7 @@ func (p *Prober) refusesBias(ctx context.Context, c *Capabilities, id uint32) bo
 
 // Vocabulary finds the vocabulary size by binary search, given an id outside it.
 func (p *Prober) Vocabulary(ctx context.Context, c *Capabilities, unknownID uint32) int {
-	return sort.Search(int(unknownID), func(id int) bool { return !p.Knows(ctx, c, uint32(id)) })
+	return sort.Search(int(unknownID), func(id int) bool {
+		return !p.Knows(ctx, c, uint32(id))
+	})
 }

@@ -38,7 +38,10 @@ func (f *Failure) Error() string {
 // Line makes untrusted text safe to print: one line, without control characters, and truncated.
 func Line(text string) string {
 	const maxRunes = 500
-	text = strings.Join(strings.FieldsFunc(text, func(r rune) bool { return unicode.IsSpace(r) || unicode.IsControl(r) }), " ")
+	text = strings.Join(
+		strings.FieldsFunc(text, func(r rune) bool { return unicode.IsSpace(r) || unicode.IsControl(r) }),
+		" ",
+	)
 	if runes := []rune(text); len(runes) > maxRunes {
 		return string(runes[:maxRunes]) + "…"
 	}

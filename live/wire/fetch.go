@@ -23,11 +23,15 @@ func (c *Client) Get(ctx context.Context, url string, header http.Header) (text 
 }
 
 // Post sends a JSON request that generates no tokens and returns the response.
-func (c *Client) Post(ctx context.Context, url string, header http.Header, body []byte) (text []byte, status int, err error) {
+func (c *Client) Post(
+	ctx context.Context, url string, header http.Header, body []byte,
+) (text []byte, status int, err error) {
 	return c.fetch(ctx, http.MethodPost, url, header, body)
 }
 
-func (c *Client) fetch(ctx context.Context, method, url string, header http.Header, body []byte) (text []byte, status int, err error) {
+func (c *Client) fetch(
+	ctx context.Context, method, url string, header http.Header, body []byte,
+) (text []byte, status int, err error) {
 	ctx, watch, stop := c.withTimeouts(ctx)
 	defer stop()
 

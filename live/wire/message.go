@@ -167,7 +167,9 @@ func (c *choice) parseIDs(list gjson.Result) (err error) {
 		return wrongTypeError("choices.token_ids", list, "a list")
 	}
 	list.ForEach(func(_, v gjson.Result) bool {
-		if v.Type != gjson.Number || v.Num != math.Trunc(v.Num) || math.Abs(v.Num) > math.MaxInt32 {
+		if v.Type != gjson.Number ||
+			v.Num != math.Trunc(v.Num) ||
+			math.Abs(v.Num) > math.MaxInt32 {
 			err = wrongTypeError("each of choices.token_ids", v, "a whole number below 2^31")
 			return false
 		}

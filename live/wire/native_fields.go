@@ -41,7 +41,9 @@ func (a *Answer) addNativeFields(reply *dialect.Reply, hasNoChoices bool, atMs f
 	}
 	if reply.Timed {
 		a.Times = &ServerTimes{
-			QueueMs: optional.Finite(reply.QueueMs), PrefillMs: optional.Finite(reply.PrefillMs), DecodeMs: optional.Finite(reply.DecodeMs),
+			QueueMs:   optional.Finite(reply.QueueMs),
+			PrefillMs: optional.Finite(reply.PrefillMs),
+			DecodeMs:  optional.Finite(reply.DecodeMs),
 		}
 	}
 	return nil
@@ -66,7 +68,8 @@ func (a *Answer) addLastIDs(list string, n int, atMs float64) error {
 	for text := range strings.SplitSeq(list[comma+1:], ",") {
 		id, err := strconv.ParseInt(strings.TrimSpace(text), 10, 32)
 		if err != nil {
-			return fmt.Errorf("%w: output_ids must hold whole numbers below 2^31, but holds %s", errMalformed, excerpt([]byte(text)))
+			return fmt.Errorf("%w: output_ids must hold whole numbers below 2^31, but holds %s",
+				errMalformed, excerpt([]byte(text)))
 		}
 		a.IDs = append(a.IDs, int32(id))
 	}

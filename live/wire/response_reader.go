@@ -33,7 +33,8 @@ func (r *responseReader) receive(ctx context.Context, response *http.Response) *
 	}
 
 	read := r.readNonStreaming
-	if kind, _, err := mime.ParseMediaType(response.Header.Get("Content-Type")); err == nil && kind == "text/event-stream" {
+	if kind, _, err := mime.ParseMediaType(response.Header.Get("Content-Type")); err == nil &&
+		kind == "text/event-stream" {
 		read = r.readStream
 	}
 	return r.finalFailure(ctx, read(response.Body))
@@ -84,7 +85,11 @@ func (r *responseReader) handleMessage(text []byte) error {
 	}
 	n := max(int32(len(r.answer.IDs)), int32(len(r.answer.Chunks))) // without ids, a chunk counts as one token
 	if asked := r.request.Most; asked > 0 && int(n) > 2*asked+runawaySlack {
-		return &Failure{Kind: metrics.BrokenStream, Status: r.answer.Status, Detail: fmt.Sprintf("the output goes on after %d tokens, %d were asked for", n, asked)}
+		return &Failure{
+			Kind:   metrics.BrokenStream,
+			Status: r.answer.Status,
+			Detail: fmt.Sprintf("the output goes on after %d tokens, %d were asked for", n, asked),
+		}
 	}
 	if r.request.Tokens != nil {
 		r.request.Tokens(n, atMs)

@@ -19,8 +19,12 @@ var (
 // withTimeouts applies the total and stall timeouts to ctx. The caller must call stop.
 func (c *Client) withTimeouts(ctx context.Context) (limited context.Context, w *watchdog, stop func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
-	total := newWatchdog(c.options.Timeout, func() { cancel(fmt.Errorf("%w %v", errTimedOut, c.options.Timeout)) })
-	w = newWatchdog(c.options.Stall, func() { cancel(fmt.Errorf("%w %v", errStalled, c.options.Stall)) })
+	total := newWatchdog(c.options.Timeout, func() {
+		cancel(fmt.Errorf("%w %v", errTimedOut, c.options.Timeout))
+	})
+	w = newWatchdog(c.options.Stall, func() {
+		cancel(fmt.Errorf("%w %v", errStalled, c.options.Stall))
+	})
 	return ctx, w, func() {
 		total.stop()
 		w.stop()

@@ -21,7 +21,9 @@ func AtRanks(ranks []int64, columns ...*Column) ([]float64, error) {
 		s.maxGathered = int64(c.spill.pageLen)
 		numSamples += len(c.pages)*c.spill.pageLen + len(c.values)
 		if c.totalWeight > 0 {
-			fullRange.lo, fullRange.hi = min(fullRange.lo, sortKey(c.min)), max(fullRange.hi, sortKey(c.max))
+			fullRange.lo, fullRange.hi =
+				min(fullRange.lo, sortKey(c.min)),
+				max(fullRange.hi, sortKey(c.max))
 		}
 	}
 
@@ -31,7 +33,9 @@ func AtRanks(ranks []int64, columns ...*Column) ([]float64, error) {
 	for i, r := range ranks {
 		fullRange.queries = append(fullRange.queries, rankQuery{r, i})
 	}
-	slices.SortFunc(fullRange.queries, func(a, b rankQuery) int { return cmp.Compare(a.rank, b.rank) })
+	slices.SortFunc(fullRange.queries, func(a, b rankQuery) int {
+		return cmp.Compare(a.rank, b.rank)
+	})
 
 	for pending := s.scheduleInterval(nil, fullRange, false); len(pending) > 0; pending = s.narrow(pending) {
 		if err := s.scan(pending); err != nil {
@@ -219,7 +223,9 @@ type weightedSample struct {
 
 // resolveRanks resolves the ranks of an interval from all its samples.
 func (s *radixSelection) resolveRanks(samples []weightedSample, queries []rankQuery) {
-	slices.SortFunc(samples, func(a, b weightedSample) int { return cmp.Compare(sortKey(a.value), sortKey(b.value)) })
+	slices.SortFunc(samples, func(a, b weightedSample) int {
+		return cmp.Compare(sortKey(a.value), sortKey(b.value))
+	})
 	weightBelow := int64(0)
 	for _, sample := range samples {
 		for len(queries) > 0 && queries[0].rank < weightBelow+sample.weight {

@@ -51,8 +51,12 @@ func newClasses(s *routing.KVSettings, batchTokens int) []*classQueue {
 // isFull reports whether the class's queue has reached one of its limits, which are per rank, and so rejects an
 // arrival.
 func (c *classQueue) isFull(numRanks int) bool {
-	reached := func(limit *int, n int64) bool { return limit != nil && n >= int64(*limit)*int64(numRanks) }
-	return reached(c.RequestLimit, int64(len(c.waiting))) || reached(c.TokenLimit, c.promptTokens) || reached(c.CachedTokenLimit, c.cachedTokens)
+	reached := func(limit *int, n int64) bool {
+		return limit != nil && n >= int64(*limit)*int64(numRanks)
+	}
+	return reached(c.RequestLimit, int64(len(c.waiting))) ||
+		reached(c.TokenLimit, c.promptTokens) ||
+		reached(c.CachedTokenLimit, c.cachedTokens)
 }
 
 // score orders requests of equal strict priority, highest first. Under fcfs (oldest first) and lcfs (newest first), a
@@ -80,7 +84,11 @@ func (l requestHeap) Len() int { return len(l) }
 
 func (l requestHeap) Less(i, j int) bool {
 	a, b := l[i], l[j]
-	return cmp.Or(cmp.Compare(b.strictPriority, a.strictPriority), cmp.Compare(b.score, a.score), cmp.Compare(a.arrivalOrder, b.arrivalOrder)) < 0
+	return cmp.Or(
+		cmp.Compare(b.strictPriority, a.strictPriority),
+		cmp.Compare(b.score, a.score),
+		cmp.Compare(a.arrivalOrder, b.arrivalOrder),
+	) < 0
 }
 
 func (l requestHeap) Swap(i, j int) {

@@ -61,7 +61,8 @@ func (k *router) costTerms(req *request, load *rankLoad, prefillTokens, minPrefi
 	}
 
 	terms.HostOverlap = req.hostOverlapOn(load)
-	terms.Credit = float64(k.OverlapScoreCredit*decay*float64(terms.Overlap)) + float64(k.HostCacheHitWeight*float64(terms.HostOverlap))
+	terms.Credit = float64(k.OverlapScoreCredit*decay*float64(terms.Overlap)) +
+		float64(k.HostCacheHitWeight*float64(terms.HostOverlap))
 	return terms
 }
 

@@ -27,12 +27,18 @@ func init() {
 		Mode: Mode,
 		Doc:  "Dynamo's KV router: the lowest sum of uncached prefill blocks and decode blocks, with an optional queue",
 		Keys: []string{
-			"overlap_score_credit", "host_cache_hit_weight", "overlap_score_credit_decay", "prefill_load_scale", "decode_active_request_weight", "temperature", "ties",
+			"overlap_score_credit", "host_cache_hit_weight", "overlap_score_credit_decay",
+			"prefill_load_scale", "decode_active_request_weight", "temperature", "ties",
 			"track_prefill_tokens", "track_active_blocks", "assume_kv_reuse", "prefill_load_model", "kv_event_lag_ms",
 			"queue_threshold", "queue_policy", "policy_classes",
 		},
 		New: func(s routing.Settings, rng *arrival.Rand) routing.Placement {
-			k := &router{KVSettings: s.KVSettings, rng: wyrand{seed: rng}, requestsByRow: map[int32]*request{}, blockTree: newBlockTree()}
+			k := &router{
+				KVSettings:    s.KVSettings,
+				rng:           wyrand{seed: rng},
+				requestsByRow: map[int32]*request{},
+				blockTree:     newBlockTree(),
+			}
 			k.Prepare(routing.Environment{})
 			return k
 		},
@@ -230,7 +236,9 @@ func (k *router) bestOverlap(req *request) (best int32) {
 
 // hasRoom reports whether some candidate is not busy for the class.
 func (k *router) hasRoom(c *classQueue, req *request, nowMs float64) bool {
-	return slices.ContainsFunc(k.candidates(req.rank), func(load *rankLoad) bool { return float64(load.prefillTokensAt(nowMs)) <= c.busyAbove })
+	return slices.ContainsFunc(k.candidates(req.rank), func(load *rankLoad) bool {
+		return float64(load.prefillTokensAt(nowMs)) <= c.busyAbove
+	})
 }
 
 // admit chooses the target of a request and adds its load there.
@@ -272,7 +280,9 @@ func (k *router) Topology(c routing.Change, _ float64, released []routing.Choice
 	}
 
 	for rank, target := range c.Targets {
-		i, known := slices.BinarySearchFunc(k.readyRanks, target, func(load *rankLoad, t int32) int { return cmp.Compare(load.target, t) })
+		i, known := slices.BinarySearchFunc(k.readyRanks, target, func(load *rankLoad, t int32) int {
+			return cmp.Compare(load.target, t)
+		})
 		if !known {
 			k.readyRanks = slices.Insert(k.readyRanks, i, k.rankLoadFor(c.Worker, int32(rank), target))
 		}
@@ -293,7 +303,9 @@ func (k *router) rankLoadFor(worker, rank, target int32) *rankLoad {
 // Settled implements [routing.Placement]: it admits queued requests while there is room.
 func (k *router) Settled(nowMs float64, released []routing.Choice) []routing.Choice {
 	for k.queue.numWaiting > 0 {
-		req := k.queue.pop(func(c *classQueue) bool { return k.hasRoom(c, c.waiting[0], nowMs) })
+		req := k.queue.pop(func(c *classQueue) bool {
+			return k.hasRoom(c, c.waiting[0], nowMs)
+		})
 		if req == nil {
 			break
 		}

@@ -45,7 +45,9 @@ func (v *View) BlockSize() int {
 }
 
 // Keys implements [routing.View].
-func (v *View) Keys(maxBlocks int) []token.Key { return v.BlockKeys[:min(maxBlocks, len(v.BlockKeys))] }
+func (v *View) Keys(maxBlocks int) []token.Key {
+	return v.BlockKeys[:min(maxBlocks, len(v.BlockKeys))]
+}
 
 // Prefix implements [routing.View].
 func (v *View) Prefix() []int32 {
@@ -59,7 +61,9 @@ func (v *View) Prefix() []int32 {
 func (v *View) Overlap() []int32 { return v.Prefix() }
 
 // Predicted implements [routing.View].
-func (v *View) Predicted() int32 { return slices.Max(append([]int32{v.Known}, v.Prefixes...)) }
+func (v *View) Predicted() int32 {
+	return slices.Max(append([]int32{v.Known}, v.Prefixes...))
+}
 
 // Resident implements [routing.View].
 func (v *View) Resident(target int, _ *token.Seq) int {

@@ -142,7 +142,11 @@ func (m *message) toChatMessages() (messages []chatMessage, err error) {
 			converted.Reasoning = &thoughts
 		case b.Type == "redacted_thinking": // encrypted; ignored
 		case b.Type == "tool_use":
-			converted.Calls = append(converted.Calls, toolCall{b.ID, "function", functionCall{b.Name, argumentsJSON(b.Input)}})
+			converted.Calls = append(converted.Calls, toolCall{
+				b.ID,
+				"function",
+				functionCall{b.Name, argumentsJSON(b.Input)},
+			})
 		case b.Type == "tool_result" && m.Role == "user":
 			text, err := b.resultText()
 			if err != nil {
@@ -150,7 +154,9 @@ func (m *message) toChatMessages() (messages []chatMessage, err error) {
 			}
 			messages = append(messages, chatMessage{Role: "tool", Content: text, Answers: b.Answers})
 		default:
-			return nil, fmt.Errorf("content has a block of type %q, which the role %s does not support here; send it as text", b.Type, m.Role)
+			return nil, fmt.Errorf(
+				"content has a block of type %q, which the role %s does not support here; send it as text",
+				b.Type, m.Role)
 		}
 	}
 

@@ -114,12 +114,17 @@ func (it *item) toChatMessage() (msg chatMessage, err error) {
 	case "function_call":
 		msg = toolCallMessage(it.CallID, qualifiedName(it.Namespace, it.Name), it.Arguments)
 	case "custom_tool_call":
-		msg = toolCallMessage(it.CallID, it.Name, string(mustMarshal(map[string]string{"input": it.Input})))
+		msg = toolCallMessage(
+			it.CallID,
+			it.Name,
+			string(mustMarshal(map[string]string{"input": it.Input})),
+		)
 	case "function_call_output", "custom_tool_call_output":
 		msg = chatMessage{Role: "tool", Answers: it.CallID}
 		msg.Content, err = convertContent(&it.Output)
 	default:
-		err = fmt.Errorf("the item has the type %s, but only messages, function calls and their outputs are supported", it.Type)
+		err = fmt.Errorf("the item has the type %s, but only messages, function calls and their outputs are supported",
+			it.Type)
 	}
 	return msg, err
 }
@@ -176,9 +181,13 @@ func appendTools(list []chatTool, namespace string, tools []responsesTool) ([]ch
 				return nil, err
 			}
 		case t.Type == "custom" && t.Format.Type == "grammar":
-			return nil, fieldError("tools", ": the custom tool %s has a grammar as its format, which is not supported", t.Name)
+			return nil, fieldError("tools", ": the custom tool %s has a grammar as its format, which is not supported",
+				t.Name)
 		case t.Type == "custom" && namespace == "":
-			list = append(list, chatTool{"function", functionDefinition{name, t.Description, json.RawMessage(freeformSchema), nil}})
+			list = append(list, chatTool{
+				"function",
+				functionDefinition{name, t.Description, json.RawMessage(freeformSchema), nil},
+			})
 		case t.Type == "function":
 			list = append(list, chatTool{"function", functionDefinition{name, t.Description, t.Parameters, t.Strict}})
 		}

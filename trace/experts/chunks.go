@@ -40,7 +40,11 @@ func Join(chunks []Chunk, first, prompt int) (*Table, error) {
 	}
 
 	// The rows match if they cover the prompt and the output, with or without its last token.
-	if numOutputs := chunks[len(chunks)-1].Outputs; len(chunks) > 1 && prompt > 0 && numOutputs > 0 && rows != prompt+numOutputs-1 && rows != prompt+numOutputs {
+	if numOutputs := chunks[len(chunks)-1].Outputs; len(chunks) > 1 &&
+		prompt > 0 &&
+		numOutputs > 0 &&
+		rows != prompt+numOutputs-1 &&
+		rows != prompt+numOutputs {
 		for i, c := range chunks {
 			ends[i] = max(parts[i].Rows, prompt+c.Outputs-1)
 		}

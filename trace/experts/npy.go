@@ -42,12 +42,14 @@ func DecodeNPY(file []byte) (*Table, error) {
 	count := 1
 	for _, dim := range shape {
 		if dim > 0 && count > npyMaxDim/dim {
-			return nil, fmt.Errorf("the .npy array of shape %v exceeds the limit of %s numbers", shape, human.Count(npyMaxDim))
+			return nil, fmt.Errorf("the .npy array of shape %v exceeds the limit of %s numbers",
+				shape, human.Count(npyMaxDim))
 		}
 		count *= dim
 	}
 	if len(data) != count*width {
-		return nil, fmt.Errorf("the .npy array has %d bytes of data, but its shape %v needs %d", len(data), shape, count*width)
+		return nil, fmt.Errorf("the .npy array has %d bytes of data, but its shape %v needs %d",
+			len(data), shape, count*width)
 	}
 
 	ids, err := decodeIDs(data, dtype)
@@ -88,13 +90,15 @@ func splitNPY(file []byte) (header, data []byte, err error) {
 	case version == 1:
 		rest = rest[2:]
 	case version > 3 || version == 0 || len(rest) < 4:
-		return nil, nil, fmt.Errorf("the .npy file has version %d, but only whole files of versions 1 to 3 are read", version)
+		return nil, nil, fmt.Errorf("the .npy file has version %d, but only whole files of versions 1 to 3 are read",
+			version)
 	default:
 		size, rest = uint64(binary.LittleEndian.Uint32(rest)), rest[4:]
 	}
 
 	if size > uint64(len(rest)) {
-		return nil, nil, fmt.Errorf("the .npy file states a header of %d bytes, but has only %d in all", size, len(file))
+		return nil, nil, fmt.Errorf("the .npy file states a header of %d bytes, but has only %d in all",
+			size, len(file))
 	}
 	return rest[:size], rest[size:], nil
 }
@@ -112,7 +116,8 @@ func parseNPYHeader(header string) (dtype string, shape []int, err error) {
 	switch dtype {
 	case "|u1", "|i1", "<u2", "<i2", "<u4", "<i4":
 	default:
-		return "", nil, fmt.Errorf("the .npy array has numbers of type %q, but needs integers of 1, 2 or 4 bytes", dtype)
+		return "", nil, fmt.Errorf("the .npy array has numbers of type %q, but needs integers of 1, 2 or 4 bytes",
+			dtype)
 	}
 	if order := find(npyOrder); order != "False" {
 		return "", nil, fmt.Errorf("the .npy array has fortran_order %q, but needs False", order)
@@ -161,7 +166,8 @@ func (t *Table) AppendNPY(dst []byte) []byte {
 	}
 
 	// The header is padded with spaces, so that the data starts at a multiple of 64 bytes.
-	header := fmt.Sprintf("{'descr': '<i%d', 'fortran_order': False, 'shape': (%d, %d, %d), }", width, t.Rows, t.Layers, t.TopK)
+	header := fmt.Sprintf("{'descr': '<i%d', 'fortran_order': False, 'shape': (%d, %d, %d), }",
+		width, t.Rows, t.Layers, t.TopK)
 	const align, prefixBytes = 64, len(npyMagic) + 4
 	header += strings.Repeat(" ", align-1-(prefixBytes+len(header))%align) + "\n"
 	dst = append(append(dst, npyMagic...), 1, 0)

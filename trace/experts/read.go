@@ -106,7 +106,9 @@ func readHeader(path string, r io.ReaderAt, size int64) (map[string]storedTable,
 	}
 	headerBytes := binary.LittleEndian.Uint64(length[:])
 	if headerBytes > maxHeaderBytes || int64(headerBytes) > size-8 {
-		return nil, usererr.New("the safetensors file is damaged, because it states a header of %d bytes and has %d in all", headerBytes, size)
+		return nil, usererr.New(
+			"the safetensors file is damaged, because it states a header of %d bytes and has %d in all",
+			headerBytes, size)
 	}
 
 	text := make([]byte, headerBytes)
@@ -146,14 +148,18 @@ func parseTensor(text []byte, dataBytes int64) (t tensorEntry, err error) {
 	// Compare by division, because the product of the dimensions could overflow.
 	size := width
 	for _, dim := range t.Shape {
-		if dim < 0 || dim > 0 && size > dataBytes/int64(dim) {
+		if dim < 0 || (dim > 0 && size > dataBytes/int64(dim)) {
 			return t, usererr.New("the shape %v does not fit the %d bytes of the file", t.Shape, dataBytes)
 		}
 		size *= int64(dim)
 	}
 
 	if from, to := t.Offsets[0], t.Offsets[1]; from < 0 || to > dataBytes || to-from != size {
-		return t, usererr.Invalid("data_offsets", t.Offsets, fmt.Sprintf("a range of %d bytes within the file's %d", size, dataBytes))
+		return t, usererr.Invalid(
+			"data_offsets",
+			t.Offsets,
+			fmt.Sprintf("a range of %d bytes within the file's %d", size, dataBytes),
+		)
 	}
 	return t, nil
 }
@@ -200,7 +206,8 @@ func (f *File) Own(n *trace.Node) (*Table, error) {
 		return nil, fmt.Errorf("node %s: %w", n.ID, err)
 	}
 	if end := int(e.From) + t.Rows; end > Positions(n) {
-		return nil, usererr.New("node %s has experts for positions %d to %d, but only %d positions", n.ID, e.From, end, Positions(n))
+		return nil, usererr.New("node %s has experts for positions %d to %d, but only %d positions",
+			n.ID, e.From, end, Positions(n))
 	}
 
 	for _, h := range e.Holes {

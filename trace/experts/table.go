@@ -20,7 +20,12 @@ type Table struct {
 
 // NewTable returns a table filled with holes.
 func NewTable(rows, layers, topK int) *Table {
-	t := &Table{Rows: rows, Layers: layers, TopK: topK, IDs: make([]uint16, rows*layers*topK)}
+	t := &Table{
+		Rows:   rows,
+		Layers: layers,
+		TopK:   topK,
+		IDs:    make([]uint16, rows*layers*topK),
+	}
 	for i := range t.IDs {
 		t.IDs[i] = Hole
 	}
@@ -31,12 +36,19 @@ func NewTable(rows, layers, topK int) *Table {
 func (t *Table) rowLen() int { return t.Layers * t.TopK }
 
 // Row returns the ids of a position, layer by layer.
-func (t *Table) Row(i int) []uint16 { return t.IDs[i*t.rowLen() : (i+1)*t.rowLen()] }
+func (t *Table) Row(i int) []uint16 {
+	return t.IDs[i*t.rowLen() : (i+1)*t.rowLen()]
+}
 
 // Slice returns rows [from, to). The result shares memory with t.
 func (t *Table) Slice(from, to int) *Table {
 	n := t.rowLen()
-	return &Table{Rows: to - from, Layers: t.Layers, TopK: t.TopK, IDs: t.IDs[from*n : to*n]}
+	return &Table{
+		Rows:   to - from,
+		Layers: t.Layers,
+		TopK:   t.TopK,
+		IDs:    t.IDs[from*n : to*n],
+	}
 }
 
 // Holes returns the half-open ranges of rows that have an unknown id, offset by base.
@@ -86,11 +98,14 @@ func (t *Table) Fill(u *Table, at, upTo int) error {
 // checkSameShape checks that t and u have the same layer count and top-k.
 func (t *Table) checkSameShape(u *Table) error {
 	if t.Layers != u.Layers || t.TopK != u.TopK {
-		return fmt.Errorf("a table has %d layers × %d experts, but an earlier one has %d × %d", u.Layers, u.TopK, t.Layers, t.TopK)
+		return fmt.Errorf("a table has %d layers × %d experts, but an earlier one has %d × %d",
+			u.Layers, u.TopK, t.Layers, t.TopK)
 	}
 	return nil
 }
 
 // Positions returns the number of positions that a call computes: the prompt and all output tokens
 // except the last, which is never fed back to the model.
-func Positions(n *trace.Node) int { return max(0, int(n.InputTokens)+int(n.OutputTokens)-1) }
+func Positions(n *trace.Node) int {
+	return max(0, int(n.InputTokens)+int(n.OutputTokens)-1)
+}

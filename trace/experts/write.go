@@ -74,7 +74,12 @@ func Create(path string) (*Writer, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Writer{path: path, tempFile: data, buf: bufio.NewWriterSize(data, 1<<16), tensors: map[string]tensorEntry{}}, nil
+	return &Writer{
+		path:     path,
+		tempFile: data,
+		buf:      bufio.NewWriterSize(data, 1<<16),
+		tensors:  map[string]tensorEntry{},
+	}, nil
 }
 
 // Add stores a call's rows under key, in 1 or 2 bytes per id depending on the largest id. Holes are
@@ -110,7 +115,11 @@ func (w *Writer) Add(key string, t *Table) error {
 	}
 
 	end := w.size + int64(len(t.IDs)*width)
-	w.tensors[key] = tensorEntry{dtype, []int{t.Rows, t.Layers, t.TopK}, [2]int64{w.size, end}}
+	w.tensors[key] = tensorEntry{
+		dtype,
+		[]int{t.Rows, t.Layers, t.TopK},
+		[2]int64{w.size, end},
+	}
 	w.size = end
 	if w.buf.Available() < 1<<12 {
 		return w.buf.Flush()
@@ -175,7 +184,8 @@ func (w *Writer) header() (string, error) {
 		return "", err
 	}
 	pad := strings.Repeat(" ", (8-len(text)%8)%8)
-	return string(binary.LittleEndian.AppendUint64(nil, uint64(len(text)+len(pad)))) + string(text) + pad, nil
+	return string(binary.LittleEndian.AppendUint64(nil, uint64(len(text)+len(pad)))) +
+		string(text) + pad, nil
 }
 
 // pack copies src to dst, optionally compressing it.

@@ -29,7 +29,8 @@ func init() {
 
 func isClaude(fields *leadingFields) bool {
 	return fields.has("type", "isSidechain") || fields.has("type", "sessionId", "uuid", "message", ".role") ||
-		slices.Contains(agentlog.ClaudeBookkeeping, fields.topLevel["type"]) && fields.has("sessionId|leafUuid|snapshot")
+		(slices.Contains(agentlog.ClaudeBookkeeping, fields.topLevel["type"]) &&
+			fields.has("sessionId|leafUuid|snapshot"))
 }
 
 func isCodex(fields *leadingFields) bool {
@@ -72,7 +73,8 @@ func openAgentFolders(inputs []*trace.Input, userPaths []string, o Options) (tra
 		return nil, err
 	}
 
-	note := fmt.Sprintf("%s beside the session logs skipped, such as %s", human.Plural(len(skipped), "other file"), skipped[0])
+	note := fmt.Sprintf("%s beside the session logs skipped, such as %s",
+		human.Plural(len(skipped), "other file"), skipped[0])
 	t.Report().AddNote(trace.Note{Text: note, Minor: true})
 	return t, nil
 }

@@ -46,7 +46,9 @@ func withoutCopies(inputs []*trace.Input, userPaths []string) (distinct []*trace
 
 		// Only files with the same head are compared in full.
 		key := headKey{maphash.Bytes(seed, head), fmt.Sprint(readerkit.PartitionsOf(in.Path()))}
-		isOriginal := func(other *trace.Input) bool { return !slices.Contains(userPaths, in.Path()) && sameText(other, in) }
+		isOriginal := func(other *trace.Input) bool {
+			return !slices.Contains(userPaths, in.Path()) && sameText(other, in)
+		}
 		if i := slices.IndexFunc(earlierByHead[key], isOriginal); i >= 0 {
 			example = fmt.Sprintf("%s repeats %s", in.Name(), earlierByHead[key][i].Name())
 			continue
@@ -59,7 +61,8 @@ func withoutCopies(inputs []*trace.Input, userPaths []string) (distinct []*trace
 	if example == "" {
 		return distinct, trace.Note{}
 	}
-	text := fmt.Sprintf("%s left out as a copy: %s (remove it; %s)", human.Plural(len(inputs)-len(distinct), "file"), example, readBothAdvice)
+	text := fmt.Sprintf("%s left out as a copy: %s (remove it; %s)",
+		human.Plural(len(inputs)-len(distinct), "file"), example, readBothAdvice)
 	return distinct, trace.Note{Text: text, Advice: readBothAdvice}
 }
 

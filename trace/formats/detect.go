@@ -27,7 +27,8 @@ func detectFormat(in *trace.Input, likely *Format) (*Format, error) {
 		return nil, err
 	}
 
-	if short := head[:min(len(head), 1<<14)]; likely != nil && slices.Equal(matchingFormats(short, scanLeadingFields(short)), []*Format{likely}) {
+	if short := head[:min(len(head), 1<<14)]; likely != nil &&
+		slices.Equal(matchingFormats(short, scanLeadingFields(short)), []*Format{likely}) {
 		return likely, nil
 	}
 
@@ -154,13 +155,15 @@ const (
 func explainUnknownFormat(file string, firstLine int, head []byte, fields *leadingFields) *usererr.Error {
 	for _, other := range nonTraces {
 		if regexp.MustCompile(other.pattern).Match(head[:min(len(head), 4096)]) {
-			return usererr.New("the file holds %s, and cannot be read as a trace", other.is).At(file).Remedy("%s", other.remedy)
+			return usererr.New("the file holds %s, and cannot be read as a trace", other.is).At(file).
+				Remedy("%s", other.remedy)
 		}
 	}
 
 	if rowOfNumbers.Match(head) {
 		return usererr.New("the table has no line of column names above its rows").At(file).
-			Advise("trace.column", "Add a first line that names the columns in their order, such as timestamp,input_tokens,output_tokens.")
+			Advise("trace.column",
+				"Add a first line that names the columns in their order, such as timestamp,input_tokens,output_tokens.")
 	}
 
 	message := usererr.New("the file has no known format").At(file)
@@ -182,7 +185,8 @@ func explainUnknownFormat(file string, firstLine int, head []byte, fields *leadi
 		if broken := brokenJSON(file, firstLine, head); broken != nil {
 			return broken
 		}
-		message = message.Remedy(requestLogRemedy).Remedy("A CSV file with the columns timestamp, input_tokens and output_tokens will do.")
+		message = message.Remedy(requestLogRemedy).
+			Remedy("A CSV file with the columns timestamp, input_tokens and output_tokens will do.")
 	}
 	return message.Remedy(listFormatsRemedy)
 }
@@ -206,5 +210,6 @@ func brokenJSON(file string, firstLine int, head []byte) *usererr.Error {
 	if head[offset] == '\'' {
 		message = usererr.New("the JSON has single quotes in place of double quotes")
 	}
-	return message.At(place).Remedy("Write valid JSON, with names and text in double quotes, as Python's json.dumps does.")
+	return message.At(place).
+		Remedy("Write valid JSON, with names and text in double quotes, as Python's json.dumps does.")
 }

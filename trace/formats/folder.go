@@ -26,7 +26,7 @@ var versionedTables = map[string]string{"_delta_log": "a Delta table", ".hoodie"
 // isHidden reports whether a folder is hidden or temporary, by the rule of Hadoop, Spark and Arrow.
 // Jupyter keeps copies in .ipynb_checkpoints, and Spark unfinished parts in _temporary.
 func isHidden(folder string) bool {
-	return folder[0] == '.' || folder[0] == '_' && !strings.Contains(folder, "=")
+	return folder[0] == '.' || (folder[0] == '_' && !strings.Contains(folder, "="))
 }
 
 var trialName = regexp.MustCompile(`^[0-9a-f]{32}\.json$`)
@@ -38,7 +38,7 @@ func holdsResults(folder string) bool {
 	}
 	trials, _ := os.ReadDir(filepath.Join(folder, "trials")) // most have none
 	isStudy := slices.ContainsFunc(trials, func(e os.DirEntry) bool { return trialName.MatchString(e.Name()) })
-	return isStudy || has("run.json") && has("instances.csv")
+	return isStudy || (has("run.json") && has("instances.csv"))
 }
 
 // expandFolders replaces each directory by the trace files in and below it, sorted by name. It also returns the
@@ -57,7 +57,8 @@ func expandFolders(paths []string) (files, skipped []string, err error) {
 			case !e.IsDir() && traceName.MatchString(e.Name()):
 				files = append(files, file)
 			case e.IsDir() && versionedTables[e.Name()] != "":
-				return usererr.New("%s is %s, which may hold superseded files", filepath.Dir(file), versionedTables[e.Name()]).
+				return usererr.New("%s is %s, which may hold superseded files",
+					filepath.Dir(file), versionedTables[e.Name()]).
 					Remedy("Export its rows as Parquet or CSV.")
 			case e.IsDir() && isHidden(e.Name()):
 				skipped = append(skipped, file)
@@ -91,7 +92,8 @@ func hiddenFoldersClause(skipped []string) string {
 func noteFolders(t trace.Trace, skipped []string) {
 	r := t.Report()
 	if skipped != nil {
-		note := fmt.Sprintf("%s skipped, such as %s", human.Plural(len(skipped), "hidden or temporary folder"), human.Printable(filepath.Base(skipped[0])))
+		note := fmt.Sprintf("%s skipped, such as %s",
+			human.Plural(len(skipped), "hidden or temporary folder"), human.Printable(filepath.Base(skipped[0])))
 		r.AddNote(trace.Note{Text: note, Minor: true})
 	}
 
@@ -110,6 +112,7 @@ func noteFolders(t trace.Trace, skipped []string) {
 	}
 
 	if len(r.Files) > 1 && len(models) > 1 {
-		r.Notes = append(r.Notes, readerkit.SeveralModels+readerkit.JoinTruncated(slices.Sorted(maps.Keys(models)), ", ")+"; give the folder of one")
+		r.Notes = append(r.Notes, readerkit.SeveralModels+
+			readerkit.JoinTruncated(slices.Sorted(maps.Keys(models)), ", ")+"; give the folder of one")
 	}
 }

@@ -77,7 +77,9 @@ type Format struct {
 var registry []Format
 
 func register(f Format) {
-	i, _ := slices.BinarySearchFunc(registry, f.Name, func(f Format, name string) int { return strings.Compare(f.Name, name) })
+	i, _ := slices.BinarySearchFunc(registry, f.Name, func(f Format, name string) int {
+		return strings.Compare(f.Name, name)
+	})
 	registry = slices.Insert(registry, i, f)
 }
 
@@ -151,7 +153,7 @@ func detectAndOpen(inputs []*trace.Input, paths []string, o Options) (trace.Trac
 // openAs reads the inputs in a format, or in the variant of it that the options ask for.
 func openAs(f *Format, inputs []*trace.Input, o Options) (t trace.Trace, err error) {
 	statesAddedPrompts := f.Name == mooncake.Name && o.Prompts == trace.PromptsAdded
-	if statesAddedPrompts || f.Name == aiperf.Name && hasLengths(inputs[0]) {
+	if statesAddedPrompts || (f.Name == aiperf.Name && hasLengths(inputs[0])) {
 		f, _ = formatByName(delta.Name)
 	}
 	if f.Name == mooncake.Name && o.readsAsLog(inputs) {
@@ -234,7 +236,8 @@ func chooseFormat(inputs []*trace.Input, requested string) (*Format, error) {
 		case chosen != f:
 			general := commonFormat(chosen, f)
 			if general == nil {
-				return nil, usererr.New("the files of a trace must have one format, but %s looks like %s and %s like %s",
+				return nil, usererr.New(
+					"the files of a trace must have one format, but %s looks like %s and %s like %s",
 					first.Name(), chosen.Name, in.Name(), f.Name).
 					Remedy("Name files of one format, or merge them first with reprise trace mix.")
 			}

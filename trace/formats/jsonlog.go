@@ -35,7 +35,8 @@ func sniffJSONLog(head []byte) bool {
 		return false
 	}
 	fields := scanLeadingFields(head)
-	return !fields.has("schema|.schema") && !slices.ContainsFunc(registry, func(f Format) bool { return f.matchFields != nil && f.matchFields(fields) })
+	return !fields.has("schema|.schema") &&
+		!slices.ContainsFunc(registry, func(f Format) bool { return f.matchFields != nil && f.matchFields(fields) })
 }
 
 // readsAsLog reports whether rows with Mooncake's field names need the reader of request logs,
@@ -45,14 +46,18 @@ func (o Options) readsAsLog(inputs []*trace.Input) bool {
 		return false
 	}
 
-	needed := withoutAuto(o.Sharing) != "" || o.Columns != sheet.Columns{} || o.SharedPrefix > 0 || o.OnlyModel != "" || o.ClassColumn != ""
+	needed := withoutAuto(o.Sharing) != "" ||
+		o.Columns != sheet.Columns{} ||
+		o.SharedPrefix > 0 ||
+		o.OnlyModel != "" ||
+		o.ClassColumn != ""
 	for _, in := range inputs {
 		head, _ := in.Head() // format detection has reported any error
 		isLog, saysMore := sheet.SniffLog(head)
 		if !isLog && len(head) > 0 {
 			return false
 		}
-		needed = needed || saysMore && o.Rows != RowsPlain
+		needed = needed || (saysMore && o.Rows != RowsPlain)
 	}
 	return needed
 }
@@ -62,7 +67,9 @@ func (o Options) readsAsLog(inputs []*trace.Input) bool {
 // dependent turns unless they have Unix times, and a log in any case if those are seconds. Any single row can decide
 // this, so a note says where the choice changes how the others are read.
 func (o Options) tryLogWithGaps(inputs []*trace.Input) (t trace.Trace, note trace.Note) {
-	if withoutAuto(o.Format) != "" || withoutAuto(o.Rows) != "" || logOptions.validate(sheet.JSONName, o) != nil {
+	if withoutAuto(o.Format) != "" ||
+		withoutAuto(o.Rows) != "" ||
+		logOptions.validate(sheet.JSONName, o) != nil {
 		return nil, trace.Note{}
 	}
 
@@ -120,10 +127,11 @@ func (o Options) columnsImplyLog(detected *Format, err error) bool {
 		return false
 	}
 	namesCounts := o.Columns.Input != "" || o.Columns.Output != ""
-	return err != nil || namesCounts && detected.Name != mooncake.Name && detected.Name != trace.Native
+	return err != nil || (namesCounts && detected.Name != mooncake.Name && detected.Name != trace.Native)
 }
 
 var (
 	askWhyAdvice     = advice.On("trace.format", " (--format json-log says why)")
-	confirmLogAdvice = advice.On("trace.format", " (--format json-log confirms this, and --format mooncake makes them wait)")
+	confirmLogAdvice = advice.On("trace.format",
+		" (--format json-log confirms this, and --format mooncake makes them wait)")
 )

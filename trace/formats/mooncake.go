@@ -20,13 +20,18 @@ func init() {
 		Sniff:           mooncake.Sniff,
 		acceptedOptions: optPrompts | optTimeUnit,
 		Open:            openMooncake,
-		Create:          func(path string, h trace.Header) (trace.Sink, error) { return mooncake.Create(path, h) },
-		Write:           func(w io.Writer, h trace.Header) (trace.Sink, error) { return mooncake.NewWriter(w, h), nil },
+		Create: func(path string, h trace.Header) (trace.Sink, error) {
+			return mooncake.Create(path, h)
+		},
+		Write: func(w io.Writer, h trace.Header) (trace.Sink, error) {
+			return mooncake.NewWriter(w, h), nil
+		},
 	})
 }
 
 // deltaGuessNote tells the user that undeclared rows were read as deltas.
-var deltaGuessNote = "later turns never repeat their session's prefix: each is appended to its history, as in AIPerf " + wholePromptsAdvice.Text
+var deltaGuessNote = "later turns never repeat their session's prefix: each is appended to its history, as in AIPerf " +
+	wholePromptsAdvice.Text
 
 // guessesPrompts reports whether the user chose neither the format nor the meaning of a turn.
 func (o Options) guessesPrompts() bool {
@@ -35,7 +40,13 @@ func (o Options) guessesPrompts() bool {
 
 // openMooncake reads Mooncake rows, as deltas if the whole trace shows that they are.
 func openMooncake(inputs []*trace.Input, o Options) (trace.Trace, error) {
-	options := mooncake.Options{BlockSize: o.BlockSize, IDs: o.IDs, IDsCover: o.IDsCover, Prompts: o.forReader().Prompts, TimeUnit: o.TimeUnit}
+	options := mooncake.Options{
+		BlockSize: o.BlockSize,
+		IDs:       o.IDs,
+		IDsCover:  o.IDsCover,
+		Prompts:   o.forReader().Prompts,
+		TimeUnit:  o.TimeUnit,
+	}
 	if o.guessesPrompts() {
 		options.Prompts = Auto
 	}
@@ -55,7 +66,8 @@ func openGuessedDeltas(inputs []*trace.Input, o Options) (trace.Trace, error) {
 	t, err := f.Open(inputs, o)
 	if err != nil {
 		return nil, usererr.Of(err).Advise(wholePromptsAdvice.Key,
-			"If the rows hold whole prompts, add --prompts whole. They were read as added tokens, because %v.", mooncake.ErrDeltas)
+			"If the rows hold whole prompts, add --prompts whole. They were read as added tokens, because %v.",
+			mooncake.ErrDeltas)
 	}
 	t.Report().AddNote(trace.Note{Text: deltaGuessNote, Advice: wholePromptsAdvice})
 	return t, nil

@@ -12,13 +12,17 @@ import (
 
 func init() {
 	register(Format{
-		Name:   trace.Native,
-		About:  "Reprise's own: tasks of calls, tools and waits, with tokens or block ids",
-		Looks:  `a first line {"schema":"reprise.trace", …}`,
-		Sniff:  trace.SniffNative,
-		Open:   openNative,
-		Create: func(path string, h trace.Header) (trace.Sink, error) { return trace.Create(path, h) },
-		Write:  func(w io.Writer, h trace.Header) (trace.Sink, error) { return trace.NewWriter(w, h) },
+		Name:  trace.Native,
+		About: "Reprise's own: tasks of calls, tools and waits, with tokens or block ids",
+		Looks: `a first line {"schema":"reprise.trace", …}`,
+		Sniff: trace.SniffNative,
+		Open:  openNative,
+		Create: func(path string, h trace.Header) (trace.Sink, error) {
+			return trace.Create(path, h)
+		},
+		Write: func(w io.Writer, h trace.Header) (trace.Sink, error) {
+			return trace.NewWriter(w, h)
+		},
 	})
 }
 
@@ -39,7 +43,8 @@ func openNative(inputs []*trace.Input, o Options) (trace.Trace, error) {
 }
 
 // nativeFields matches the fields of the format that are, or may hold, counts of tokens, models or sessions.
-var nativeFields = regexp.MustCompile(`^(session|model|tokenizer|source|server|drafts|input|output|sampling|args|result|messages|recorded|experts)$`)
+var nativeFields = regexp.MustCompile(
+	`^(session|model|tokenizer|source|server|drafts|input|output|sampling|args|result|messages|recorded|experts)$`)
 
 // unreadFieldNotes returns the warnings about fields that another program added to the first rows.
 func unreadFieldNotes(inputs []*trace.Input) []trace.Note {

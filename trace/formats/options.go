@@ -34,8 +34,15 @@ func withoutAuto(value string) string {
 
 // forReader returns the options with Auto replaced by "".
 func (o Options) forReader() readerkit.Options {
-	return readerkit.Options{BlockSize: o.BlockSize, IDs: withoutAuto(o.IDs), IDsCover: withoutAuto(o.IDsCover), Prompts: withoutAuto(o.Prompts),
-		Sessions: o.Sessions, OutputTokens: o.OutputTokens, Plain: o.Rows == RowsPlain}
+	return readerkit.Options{
+		BlockSize:    o.BlockSize,
+		IDs:          withoutAuto(o.IDs),
+		IDsCover:     withoutAuto(o.IDsCover),
+		Prompts:      withoutAuto(o.Prompts),
+		Sessions:     o.Sessions,
+		OutputTokens: o.OutputTokens,
+		Plain:        o.Rows == RowsPlain,
+	}
 }
 
 // TimeUnits lists the values of [Options.TimeUnit].
@@ -43,8 +50,17 @@ func TimeUnits() []string { return []string{"s", "ms", "us", "ns"} }
 
 // forLog returns the options of a request log.
 func (o Options) forLog() sheet.Options {
-	return sheet.Options{Sharing: withoutAuto(o.Sharing), SharedPrefix: o.SharedPrefix, OnlyModel: o.OnlyModel, ClassColumn: o.ClassColumn, Columns: o.Columns,
-		TimeUnit: o.TimeUnit, Plain: o.Rows == RowsPlain, Logged: o.Rows == RowsLogged, Milliseconds: o.timesInMs}
+	return sheet.Options{
+		Sharing:      withoutAuto(o.Sharing),
+		SharedPrefix: o.SharedPrefix,
+		OnlyModel:    o.OnlyModel,
+		ClassColumn:  o.ClassColumn,
+		Columns:      o.Columns,
+		TimeUnit:     o.TimeUnit,
+		Plain:        o.Rows == RowsPlain,
+		Logged:       o.Rows == RowsLogged,
+		Milliseconds: o.timesInMs,
+	}
 }
 
 // validate returns setting errors for the options that a format does not accept.
@@ -80,7 +96,9 @@ func (accepted optionSet) validate(format string, o Options) error {
 // registerReader registers a format built on package readerkit. By default, the format is detected by
 // the fields in Needs.
 func registerReader(f Format, open func([]*trace.Input, readerkit.Options) (trace.Trace, error)) {
-	registerOpener(f, func(inputs []*trace.Input, o Options) (trace.Trace, error) { return open(inputs, o.forReader()) })
+	registerOpener(f, func(inputs []*trace.Input, o Options) (trace.Trace, error) {
+		return open(inputs, o.forReader())
+	})
 }
 
 // registerOpener is [registerReader] for a format that needs all options.
@@ -89,7 +107,9 @@ func registerOpener(f Format, open func([]*trace.Input, Options) (trace.Trace, e
 		f.matchFields = func(fields *leadingFields) bool { return fields.has(f.Needs...) }
 	}
 	if sniffTable := f.Sniff; f.matchFields != nil {
-		f.Sniff = func(head []byte) bool { return f.isTable && sniffTable(head) || f.matchFields(scanLeadingFields(head)) }
+		f.Sniff = func(head []byte) bool {
+			return (f.isTable && sniffTable(head)) || f.matchFields(scanLeadingFields(head))
+		}
 	}
 
 	f.Open = func(inputs []*trace.Input, o Options) (trace.Trace, error) {

@@ -36,7 +36,9 @@ func init() {
 		About: "Dynamo's agent graphs: Mooncake rows with dependencies",
 		Looks: "a header with the schema " + agentic.Schema + ", or rows with wait_for",
 		matchFields: func(fields *leadingFields) bool {
-			return fields.topLevel["schema"] == agentic.Schema || fields.has("wait_for") || fields.has("play_id", "dependencies")
+			return fields.topLevel["schema"] == agentic.Schema ||
+				fields.has("wait_for") ||
+				fields.has("play_id", "dependencies")
 		},
 	}, agentic.Open)
 
@@ -47,10 +49,13 @@ func init() {
 	}, appliedcompute.Open)
 
 	registerReader(Format{
-		Name: bailian.Name, Needs: []string{"parent_chat_id", "chat_id"}, Over: overMooncake, acceptedOptions: optBlockSize | optIDRules,
-		About:       "Qwen-Bailian usage traces: conversations with branches, ids of 16-token blocks",
-		Looks:       "rows with chat_id and parent_chat_id",
-		matchFields: func(fields *leadingFields) bool { return fields.has("chat_id", "parent_chat_id|hash_ids") },
+		Name:            bailian.Name,
+		Needs:           []string{"parent_chat_id", "chat_id"},
+		Over:            overMooncake,
+		acceptedOptions: optBlockSize | optIDRules,
+		About:           "Qwen-Bailian usage traces: conversations with branches, ids of 16-token blocks",
+		Looks:           "rows with chat_id and parent_chat_id",
+		matchFields:     func(fields *leadingFields) bool { return fields.has("chat_id", "parent_chat_id|hash_ids") },
 	}, bailian.Open)
 
 	registerReader(Format{
@@ -63,9 +68,12 @@ func init() {
 	}, dynamo.Open)
 
 	registerReader(Format{
-		Name: weka.Name, Needs: []string{"hash_id_scope|block_size", "requests"}, Over: overMooncake, acceptedOptions: optBlockSize,
-		About: "WEKA's coding-agent conversations with sub-agents (kv-cache-tester)",
-		Looks: "an object with hash_id_scope and requests",
+		Name:            weka.Name,
+		Needs:           []string{"hash_id_scope|block_size", "requests"},
+		Over:            overMooncake,
+		acceptedOptions: optBlockSize,
+		About:           "WEKA's coding-agent conversations with sub-agents (kv-cache-tester)",
+		Looks:           "an object with hash_id_scope and requests",
 	}, weka.Open)
 
 	registerReader(Format{

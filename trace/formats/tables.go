@@ -30,9 +30,14 @@ func init() {
 	})
 
 	registerOpener(Format{
-		Name: burstgpt.Name, Over: overCSV, dialectOf: sheet.Name, isTable: true, acceptedOptions: logOptions, Sniff: burstgpt.Sniff,
-		About: "BurstGPT's tables, with or without sessions",
-		Looks: "the columns Timestamp, Request tokens and Response tokens",
+		Name:            burstgpt.Name,
+		Over:            overCSV,
+		dialectOf:       sheet.Name,
+		isTable:         true,
+		acceptedOptions: logOptions,
+		Sniff:           burstgpt.Sniff,
+		About:           "BurstGPT's tables, with or without sessions",
+		Looks:           "the columns Timestamp, Request tokens and Response tokens",
 	}, func(inputs []*trace.Input, o Options) (trace.Trace, error) {
 		if slices.ContainsFunc(inputs, burstgpt.HasSessions) {
 			if err := optionSet(0).validate(burstgpt.Name+" with sessions (--format csv takes it)", o); err != nil {
@@ -44,16 +49,25 @@ func init() {
 	})
 
 	registerReader(Format{
-		Name: tracelab.Name, Over: overCSV, isTable: true, Sniff: tracelab.SniffTable, Needs: []string{"timing_events", "round_index"},
-		About: "TraceLab's coding-agent sessions, as JSON Lines or as a CSV workload",
-		Looks: "rows with round_index and timing_events, or the columns round_idx and prefix_len",
+		Name:    tracelab.Name,
+		Over:    overCSV,
+		isTable: true,
+		Sniff:   tracelab.SniffTable,
+		Needs:   []string{"timing_events", "round_index"},
+		About:   "TraceLab's coding-agent sessions, as JSON Lines or as a CSV workload",
+		Looks:   "rows with round_index and timing_events, or the columns round_idx and prefix_len",
 	}, tracelab.Open)
 
 	registerReader(Format{
-		Name: tracev2.Name, Over: overCSV, isTable: true, Sniff: tracev2.Sniff, acceptedOptions: optBlockSize | optPrompts,
-		Create: tracev2.Create, Write: toStream(tracev2.NewWriter),
-		About: "BLIS TraceV2: a YAML header and a table of requests, sessions and prefix groups",
-		Looks: "trace_version, or the columns arrival_time_us, round_index and prefix_group",
+		Name:            tracev2.Name,
+		Over:            overCSV,
+		isTable:         true,
+		Sniff:           tracev2.Sniff,
+		acceptedOptions: optBlockSize | optPrompts,
+		Create:          tracev2.Create,
+		Write:           toStream(tracev2.NewWriter),
+		About:           "BLIS TraceV2: a YAML header and a table of requests, sessions and prefix groups",
+		Looks:           "trace_version, or the columns arrival_time_us, round_index and prefix_group",
 	}, tracev2.Open)
 
 	registerReader(Format{

@@ -21,7 +21,9 @@ func init() {
 		About: "SWE-agent trajectories: messages and durations of tools",
 		Looks: "an object with history or trajectory",
 		matchFields: func(fields *leadingFields) bool {
-			return fields.has("history|trajectory", ".role|.observation") && !fields.has("messages") && !hasTokenCounts(fields)
+			return fields.has("history|trajectory", ".role|.observation") &&
+				!fields.has("messages") &&
+				!hasTokenCounts(fields)
 		},
 	}, trajectory.OpenSWEAgent)
 
@@ -30,7 +32,8 @@ func init() {
 		About: "mini-SWE-agent trajectories: messages with shell commands",
 		Looks: "a list of role and content, or an object with trajectory_format",
 		matchFields: func(fields *leadingFields) bool {
-			return (fields.has("role", "content") || fields.has("trajectory_format|.mini_version")) && !hasTokenCounts(fields)
+			return (fields.has("role", "content") || fields.has("trajectory_format|.mini_version")) &&
+				!hasTokenCounts(fields)
 		},
 	}, trajectory.OpenMiniSWEAgent)
 
@@ -39,7 +42,8 @@ func init() {
 		About: "chat logs: conversations as OpenAI messages or in ShareGPT's form",
 		Looks: "rows with messages or conversations",
 		matchFields: func(fields *leadingFields) bool {
-			isConversation := fields.has("messages|conversations|conversation", ".role|.from") && !hasTokenCounts(fields)
+			isConversation := fields.has("messages|conversations|conversation", ".role|.from") &&
+				!hasTokenCounts(fields)
 			isBareList := len(fields.topLevel) == 0 && fields.has(".role", ".content")
 			return isConversation || isBareList
 		},

@@ -23,5 +23,7 @@ func toFile(writer writerFactory) func(string, trace.Header) (trace.Sink, error)
 
 // toStream adapts a writer to [Format.Write].
 func toStream(writer writerFactory) func(io.Writer, trace.Header) (trace.Sink, error) {
-	return func(w io.Writer, h trace.Header) (trace.Sink, error) { return writer(flat.Stream(w), h), nil }
+	return func(w io.Writer, h trace.Header) (trace.Sink, error) {
+		return writer(flat.Stream(w), h), nil
+	}
 }

@@ -116,8 +116,9 @@ func (s *sizeSearch) withRemedy(err error) error {
 	for _, other := range s.perFile[1:] {
 		otherSize, _ := other.likeliestOptions()
 		if firstSize > 0 && otherSize > 0 && otherSize != firstSize {
-			return usererr.Of(err).Remedy("Merge the files with reprise trace mix, because %s has blocks of %d tokens and %s of %d.",
-				first.file.Name(), firstSize, other.file.Name(), otherSize)
+			return usererr.Of(err).
+				Remedy("Merge the files with reprise trace mix, because %s has blocks of %d tokens and %s of %d.",
+					first.file.Name(), firstSize, other.file.Name(), otherSize)
 		}
 	}
 	return err

@@ -87,7 +87,9 @@ func (r *reader) sortTurns(rows []row) {
 		r.turnOrder = append(r.turnOrder, i)
 		r.turnTimesMs = append(r.turnTimesMs, ms)
 	}
-	slices.SortStableFunc(r.turnOrder, func(a, b int) int { return cmp.Compare(r.turnTimesMs[a], r.turnTimesMs[b]) })
+	slices.SortStableFunc(r.turnOrder, func(a, b int) int {
+		return cmp.Compare(r.turnTimesMs[a], r.turnTimesMs[b])
+	})
 }
 
 // pauseBefore returns the think time before a turn: its delay, or else the difference of start times.
@@ -99,9 +101,11 @@ func (r *reader) pauseBefore(request *row, lastMs float64) (ms float64, inferred
 	case math.IsNaN(request.timeMs):
 		return 0, false, nil
 	case math.IsNaN(lastMs):
-		message := usererr.New("the turn has a timestamp, but no earlier turn of its session has one to measure the pause from").
+		message := usererr.New(
+			"the turn has a timestamp, but no earlier turn of its session has one to measure the pause from").
 			Remedy("Give the turn a delay, or an earlier turn a timestamp.")
-		return 0, false, request.place.Fault("delay", "nothing", "a delay, or a timestamp on a turn before this one").Worded(message)
+		return 0, false, request.place.Fault("delay", "nothing", "a delay, or a timestamp on a turn before this one").
+			Worded(message)
 	}
 	r.stats.numInferredPauses++
 	return request.timeMs - lastMs, true, nil
@@ -123,7 +127,11 @@ func (r *reader) fillNode(request *row, n *trace.Node, task string, turn int, sl
 	if request.outputIDs != nil {
 		n.Output = slab.Seq(token.IDs(request.outputIDs))
 	}
-	if request.strictPriority != 0 || request.class != "" || request.dpRank != nil || request.images > 0 || request.imageTokens > 0 {
+	if request.strictPriority != 0 ||
+		request.class != "" ||
+		request.dpRank != nil ||
+		request.images > 0 ||
+		request.imageTokens > 0 {
 		n.Details = slab.Details()
 		n.Details.Images = request.images
 		n.Details.ImageTokens = request.imageTokens
@@ -188,7 +196,11 @@ func (r *reader) recordStart(request *row, n *trace.Node, slab *trace.Slab) {
 		n.Details = slab.Details()
 	}
 	n.Details.Recorded = slab.Recorded()
-	*n.Details.Recorded = trace.Recorded{StartMs: request.timeMs, FirstTokenMs: math.NaN(), EndMs: math.NaN()}
+	*n.Details.Recorded = trace.Recorded{
+		StartMs:      request.timeMs,
+		FirstTokenMs: math.NaN(),
+		EndMs:        math.NaN(),
+	}
 }
 
 func (r *reader) countSplitSession(rows []row) {
@@ -224,7 +236,8 @@ func (r *reader) Describe(h *trace.Header, report *trace.Report) error {
 		h.IDs = format.idScope
 		h.IDsCover = format.idsCover
 		if stats.withoutIDs > 0 {
-			report.NoteOnRows(stats.withoutIDs, fmt.Sprintf("%d of %d requests have no hash_ids: they share nothing", stats.withoutIDs, stats.withIDs+stats.withoutIDs))
+			report.NoteOnRows(stats.withoutIDs, fmt.Sprintf("%d of %d requests have no hash_ids: they share nothing",
+				stats.withoutIDs, stats.withIDs+stats.withoutIDs))
 		}
 	default:
 		if err := format.userOptions.checkUnused(); err != nil {
@@ -233,12 +246,18 @@ func (r *reader) Describe(h *trace.Header, report *trace.Report) error {
 	}
 
 	if stats.numStandalone > 0 && stats.reservedNameRow != nil {
-		message := usererr.New("session_id is %q, a form that is reserved for rows without a session", stats.reservedNameRow.sessionID).
+		message := usererr.New("session_id is %q, a form that is reserved for rows without a session",
+			stats.reservedNameRow.sessionID).
 			Remedy("Rename the session.")
-		return stats.reservedNameRow.place.Fault("session_id", stats.reservedNameRow.sessionID, "another name").Worded(message)
+		return stats.reservedNameRow.place.Fault("session_id", stats.reservedNameRow.sessionID, "another name").
+			Worded(message)
 	}
 
-	h.Reading = trace.Reading{Unit: cmp.Or(format.userOptions.TimeUnit, "ms"), Origin: "0", Prompts: trace.PromptsWhole}
+	h.Reading = trace.Reading{
+		Unit:    cmp.Or(format.userOptions.TimeUnit, "ms"),
+		Origin:  "0",
+		Prompts: trace.PromptsWhole,
+	}
 	if relative, unix := &stats.firstRowByClock[0], &stats.firstRowByClock[1]; unix.place.File != nil {
 		h.Reading.Origin = "1970"
 		if relative.place.File != nil {
@@ -256,7 +275,8 @@ func (r *reader) Describe(h *trace.Header, report *trace.Report) error {
 	case format.userOptions.Prompts == "auto" && format.blockSize == DefaultBlockSize && d.conclusive():
 		return ErrDeltas
 	case 2*d.numUnrelatedTurns > stats.numPauses:
-		text := fmt.Sprintf("%d of %d later turns share no prefix with the previous turn: %s", d.numUnrelatedTurns, stats.numPauses, promptsAddedAdvice)
+		text := fmt.Sprintf("%d of %d later turns share no prefix with the previous turn: %s",
+			d.numUnrelatedTurns, stats.numPauses, promptsAddedAdvice)
 		report.AddNote(trace.Note{Text: text, Advice: promptsAddedAdvice})
 	}
 
@@ -270,7 +290,8 @@ func (r *reader) Describe(h *trace.Header, report *trace.Report) error {
 	readerkit.NoteNotRead(report, r.unreadFields.Names())
 
 	if stats.numInferredPauses > 0 {
-		note("%d of %d think times come from start times and include the service time of the turn before", stats.numInferredPauses, stats.numPauses)
+		note("%d of %d think times come from start times and include the service time of the turn before",
+			stats.numInferredPauses, stats.numPauses)
 	}
 	if stats.numSplitSessions > 0 {
 		note("%s with rows in several files: merged by session id", human.Plural(stats.numSplitSessions, "session"))
@@ -294,10 +315,12 @@ func warnAboutTimeUnit(r *trace.Report, withIDs bool) {
 	spanMs := r.LastMs - r.FirstMs
 	switch {
 	case trace.IsUnixMs(1000 * r.FirstMs):
-		text := fmt.Sprintf("timestamps look like Unix seconds, but this format has milliseconds: they span %.6g ms %s", spanMs, secondsAdvice)
+		text := fmt.Sprintf("timestamps look like Unix seconds, but this format has milliseconds: they span %.6g ms %s",
+			spanMs, secondsAdvice)
 		r.AddNote(trace.Note{Text: text, Advice: secondsAdvice, OnArrivals: true})
 	case readerkit.ArrivesTooFast(r, perSecond):
-		text := fmt.Sprintf("timestamps are read as milliseconds, so %d tasks arrive within %.6g ms %s", r.Tasks-r.Untimed, spanMs, timeUnitAdvice)
+		text := fmt.Sprintf("timestamps are read as milliseconds, so %d tasks arrive within %.6g ms %s",
+			r.Tasks-r.Untimed, spanMs, timeUnitAdvice)
 		r.AddNote(trace.Note{Text: text, Advice: timeUnitAdvice, OnArrivals: true})
 	}
 }

@@ -30,7 +30,8 @@ func (d *deltaEvidence) conclusive() bool {
 // convertedByReprise recognizes a later turn in the layout of [Writer], which writes only whole
 // prompts. Its first release did not declare that.
 func convertedByReprise(line []byte) bool {
-	return (bytes.HasPrefix(line, []byte(`{"input_length":`)) || bytes.HasPrefix(line, []byte(`{"timestamp":`))) &&
+	return (bytes.HasPrefix(line, []byte(`{"input_length":`)) ||
+		bytes.HasPrefix(line, []byte(`{"timestamp":`))) &&
 		bytes.Contains(line, []byte(`],"session_id":"`))
 }
 
@@ -46,13 +47,16 @@ func (d *deltaEvidence) addSession(rows []row, order []int) {
 		if len(previous.blockIDs) > 0 && !d.hasCounterexample {
 			isFirstBlock[previous.blockIDs[0]] = true
 		}
-		if len(previous.blockIDs) > 1 && len(current.blockIDs) > 0 && previous.blockIDs[0] != current.blockIDs[0] {
+		if len(previous.blockIDs) > 1 &&
+			len(current.blockIDs) > 0 &&
+			previous.blockIDs[0] != current.blockIDs[0] {
 			d.numUnrelatedTurns++
 		}
 
-		sawFullBlock = sawFullBlock || len(previous.blockIDs) > 0 && previous.inputTokens >= DefaultBlockSize
+		sawFullBlock = sawFullBlock || (len(previous.blockIDs) > 0 && previous.inputTokens >= DefaultBlockSize)
 		switch {
-		case current.hasWriterLayout, len(current.blockIDs) == 0, isFirstBlock[current.blockIDs[0]], math.IsNaN(current.delayMs) && !math.IsNaN(current.timeMs):
+		case current.hasWriterLayout, len(current.blockIDs) == 0, isFirstBlock[current.blockIDs[0]],
+			math.IsNaN(current.delayMs) && !math.IsNaN(current.timeMs):
 			d.hasCounterexample = true
 		case sawFullBlock && current.inputTokens-previous.inputTokens < previous.outputTokens:
 			d.numShortTurns++

@@ -38,7 +38,13 @@ var msPerUnit = map[string]float64{"": 1, "s": 1e3, "ms": 1, "us": 1e-3, "ns": 1
 
 // Open validates the files and returns their trace.
 func Open(inputs []*trace.Input, o Options) (trace.Trace, error) {
-	f := &rowFormat{userOptions: o, blockSize: o.BlockSize, idScope: o.IDs, idsCover: o.IDsCover, sheets: mooncaketable.Files{}}
+	f := &rowFormat{
+		userOptions: o,
+		blockSize:   o.BlockSize,
+		idScope:     o.IDs,
+		idsCover:    o.IDsCover,
+		sheets:      mooncaketable.Files{},
+	}
 	f.unitMs = msPerUnit[o.TimeUnit]
 	if f.unitMs == 0 {
 		return nil, usererr.Invalid("time_unit", o.TimeUnit, "s, ms, us or ns")
@@ -166,7 +172,7 @@ func Sniff(head []byte) bool {
 		if hasPrompt && hasOutput {
 			return true
 		}
-		hasMalformedRow = hasMalformedRow || scanner.Fault() != nil && mentionsLengths(line)
+		hasMalformedRow = hasMalformedRow || (scanner.Fault() != nil && mentionsLengths(line))
 	}
 	return hasMalformedRow
 }
@@ -174,7 +180,9 @@ func Sniff(head []byte) bool {
 // mentionsLengths reports whether a malformed line contains both a prompt and an output field name.
 func mentionsLengths(line []byte) bool {
 	has := func(names ...string) bool {
-		return slices.ContainsFunc(names, func(name string) bool { return bytes.Contains(line, []byte(`"`+name+`"`)) })
+		return slices.ContainsFunc(names, func(name string) bool {
+			return bytes.Contains(line, []byte(`"`+name+`"`))
+		})
 	}
 	return has("input_length", "input_tokens", "hash_ids") && has("output_length", "output_tokens")
 }

@@ -178,7 +178,11 @@ func (r *reader) parseValue(f fieldSet, request *row, slab *trace.Slab) {
 		request.dpRank = new(s.Count("a data-parallel rank of 0 or more"))
 	case blockSizeField:
 		if size := s.Count(wantTokens); int(size) != r.format.blockSize {
-			message := usererr.Invalid(usererr.This, size, fmt.Sprintf("%d, the block size of the trace", r.format.blockSize)).
+			message := usererr.Invalid(
+				usererr.This,
+				size,
+				fmt.Sprintf("%d, the block size of the trace", r.format.blockSize),
+			).
 				Remedy("Give all rows the same block_size.").
 				Advise("trace.block_size", "Remove a --block-size that differs from it.")
 			s.Refuse("", fmt.Sprint(size), message.Expectation(), message)
@@ -248,7 +252,12 @@ func (r *reader) validate(seen fieldSet, request *row) {
 	}
 	if seen&outputIDsField != 0 && len(request.outputIDs) != int(request.outputTokens) {
 		message := jsonrow.WrongLength(len(request.outputIDs), "id", int(request.outputTokens), "as output_length says")
-		s.Refuse("output_token_ids", human.Plural(len(request.outputIDs), "id"), human.Plural(request.outputTokens, "id"), message)
+		s.Refuse(
+			"output_token_ids",
+			human.Plural(len(request.outputIDs), "id"),
+			human.Plural(request.outputTokens, "id"),
+			message,
+		)
 	}
 
 	// Without input_length, the prompt fills all of its blocks.
@@ -259,7 +268,8 @@ func (r *reader) validate(seen fieldSet, request *row) {
 		}
 		tokens := int64(len(request.blockIDs)) * int64(r.format.blockSize)
 		if tokens > math.MaxInt32 {
-			s.Fail("hash_ids", human.Plural(len(request.blockIDs), "id"), "short enough for a prompt of at most 2,147,483,647 tokens")
+			s.Fail("hash_ids", human.Plural(len(request.blockIDs), "id"),
+				"short enough for a prompt of at most 2,147,483,647 tokens")
 			return
 		}
 		request.inputTokens = int32(tokens)
@@ -290,7 +300,12 @@ func (r *reader) checkBlockCount(request *row) {
 	if int64(len(request.blockIDs)) != blocks {
 		r.sizeSearch.misfitRows++
 		message := jsonrow.WrongBlockCount(len(request.blockIDs), request.inputTokens, blocks, blockKind, size)
-		r.scanner.Refuse("hash_ids", human.Plural(len(request.blockIDs), "id"), human.Plural(blocks, "id"), message)
+		r.scanner.Refuse(
+			"hash_ids",
+			human.Plural(len(request.blockIDs), "id"),
+			human.Plural(blocks, "id"),
+			message,
+		)
 	}
 }
 

@@ -32,8 +32,15 @@ type Writer struct {
 }
 
 func newWriter(h trace.Header, out flat.Output) *Writer {
-	w := &Writer{flat: flat.Writer{Output: out, Holds: []string{"images"}}, blockSize: h.BlockSize, writesZeroPriority: h.Prioritized}
-	w.derivesIDs = h.Depth == trace.Tokens || h.Extended || h.IDs == trace.IDsFile || h.IDs == trace.IDsSession
+	w := &Writer{
+		flat:               flat.Writer{Output: out, Holds: []string{"images"}},
+		blockSize:          h.BlockSize,
+		writesZeroPriority: h.Prioritized,
+	}
+	w.derivesIDs = h.Depth == trace.Tokens ||
+		h.Extended ||
+		h.IDs == trace.IDsFile ||
+		h.IDs == trace.IDsSession
 	w.fullBlocksOnly = !w.derivesIDs && h.IDsCover == trace.CoverFull
 	if w.derivesIDs && w.blockSize == 0 {
 		w.blockSize = tokenBlockSize
@@ -93,7 +100,9 @@ func (w *Writer) resemblesDeltas(t *trace.Task) bool {
 		if n.Kind != trace.LLM {
 			continue
 		}
-		if previous := lastBySession[n.Session]; previous != nil && sawFullBlock && n.InputTokens-previous.InputTokens < previous.OutputTokens {
+		if previous := lastBySession[n.Session]; previous != nil &&
+			sawFullBlock &&
+			n.InputTokens-previous.InputTokens < previous.OutputTokens {
 			previousIDs, _ := w.blockIDs(previous)
 			if ids, _ := w.blockIDs(n); len(ids) > 0 && len(previousIDs) > 0 && ids[0] != previousIDs[0] {
 				return true
@@ -128,7 +137,7 @@ func (w *Writer) buildRow(turn *flat.Turn) {
 	if turn.Previous != nil && !turn.Implied {
 		w.line.Time("delay", turn.PauseMs)
 	}
-	if n.Priority != 0 || w.writesZeroPriority && !n.NoPriority {
+	if n.Priority != 0 || (w.writesZeroPriority && !n.NoPriority) {
 		w.line.Int("priority", int64(n.Priority))
 	}
 
@@ -168,14 +177,17 @@ func (w *Writer) writeIDs(n *trace.Node) {
 	if l := n.Output.Leaf(); l.Tokens != nil {
 		jsonrow.List(&w.line, "output_token_ids", l.Tokens)
 	} else {
-		w.flat.Lose(l.Length > 0 && l.Stream != trace.Generated(n.ID, 0).Leaf().Stream, "output")
+		w.flat.Lose(
+			l.Length > 0 && l.Stream != trace.Generated(n.ID, 0).Leaf().Stream,
+			"output",
+		)
 	}
 }
 
 // blockIDs returns the hash_ids of a prompt, and whether they were derived from its content.
 func (w *Writer) blockIDs(n *trace.Node) (ids []uint64, derived bool) {
 	ids, isUsable := w.originalIDs(n)
-	if !isUsable || w.derivesIDs && n.Input != nil {
+	if !isUsable || (w.derivesIDs && n.Input != nil) {
 		return flat.DerivedIDs(n.Input, w.blockSize, w.fullBlocksOnly), true
 	}
 	return ids, false

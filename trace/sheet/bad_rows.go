@@ -27,7 +27,10 @@ func (r badRowsError) Message() *usererr.Error {
 
 // firstRows lists some of the bad rows, and counts the others.
 func (r badRowsError) firstRows(numRows int) *usererr.Error {
-	brief := trace.Refusal{Faults: r.cause.Faults[:numRows], More: r.cause.More + len(r.cause.Faults) - numRows}
+	brief := trace.Refusal{
+		Faults: r.cause.Faults[:numRows],
+		More:   r.cause.More + len(r.cause.Faults) - numRows,
+	}
 	message := brief.Message()
 
 	switch {

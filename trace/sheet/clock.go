@@ -25,7 +25,9 @@ var (
 	nanoseconds  = &timeUnit{[]string{"nanoseconds", "ns", "nsec", "nanos", "nano"}, 1e-6, -6}
 	unixUnits    = []*timeUnit{seconds, milliseconds, microseconds, nanoseconds}
 	timeUnits    = append([]*timeUnit{
-		{[]string{"minutes", "min"}, 60e3, 0}, {[]string{"hours", "h"}, 3600e3, 0}, {[]string{"days", "d"}, 86400e3, 0},
+		{[]string{"minutes", "min"}, 60e3, 0},
+		{[]string{"hours", "h"}, 3600e3, 0},
+		{[]string{"days", "d"}, 86400e3, 0},
 	}, unixUnits...)
 )
 
@@ -119,12 +121,16 @@ func (c *columnSet) parseNumericTime(text string) (ms float64, clock clockFormat
 		return 0, clock, false
 	}
 
-	text, clock.unit = c.numberSyntax(c.roleColumn(roleArrival)).Plain(text), cmp.Or(c.explicitUnit, seconds)
+	text, clock.unit =
+		c.numberSyntax(c.roleColumn(roleArrival)).Plain(text),
+		cmp.Or(c.explicitUnit, seconds)
 	ms = clock.unit.parseMs(text)
 
 	// A number too large for seconds from the start must be a Unix time. Find the unit in which it is one.
 	if c.explicitUnit == nil && ms > maxOffsetMs {
-		i := slices.IndexFunc(unixUnits, func(u *timeUnit) bool { return trace.IsUnixMs(ms / seconds.ms * u.ms) })
+		i := slices.IndexFunc(unixUnits, func(u *timeUnit) bool {
+			return trace.IsUnixMs(ms / seconds.ms * u.ms)
+		})
 		if i < 0 {
 			return 0, clock, false
 		}
@@ -198,7 +204,12 @@ func (c *columnSet) detectClock(head []byte) (sample arrivalSample) {
 	}
 
 	// Days 43000 to 50000 are the years 2017 to 2036.
-	sample.mayBeSerialDates = c.explicitUnit == nil && !sample.clock.isDate && hasManyDigits && minMs > 43000e3 && maxMs < 50000e3 && maxMs-minMs < 400e3
+	sample.mayBeSerialDates = c.explicitUnit == nil &&
+		!sample.clock.isDate &&
+		hasManyDigits &&
+		minMs > 43000e3 &&
+		maxMs < 50000e3 &&
+		maxMs-minMs < 400e3
 	return sample
 }
 

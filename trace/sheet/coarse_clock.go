@@ -107,7 +107,7 @@ func (f *logFormat) chooseSpreading(byFile fileTicks, report *trace.Report) arri
 	}
 
 	isWallClock := file.clock.isDate || file.clock.isUnix
-	isFine := subsecondPattern.MatchString(file.firstTimeText) || file.clock.isUnix && file.clock.unit != seconds
+	isFine := subsecondPattern.MatchString(file.firstTimeText) || (file.clock.isUnix && file.clock.unit != seconds)
 	stepMs := ticks.stepMs(isWallClock && !isFine)
 	isMooncake := f.options.Milliseconds && !isWallClock
 	if stepMs == 0 || isMooncake {
@@ -116,7 +116,12 @@ func (f *logFormat) chooseSpreading(byFile fileTicks, report *trace.Report) arri
 
 	stepsBack := report.OutOfOrder // a log that is sorted from its end has one for each tick
 	newestFirst := 2*stepsBack > len(ticks) && stepsBack < len(ticks)
-	return arrivalSpread{widthMs: stepMs, stepMs: stepMs, phaseMs: math.Mod(f.zeroMs(file), stepMs), newestFirst: newestFirst}
+	return arrivalSpread{
+		widthMs:     stepMs,
+		stepMs:      stepMs,
+		phaseMs:     math.Mod(f.zeroMs(file), stepMs),
+		newestFirst: newestFirst,
+	}
 }
 
 // tick returns the number of the last tick at or before a task's time, and whether that is its time. Only a file
@@ -201,7 +206,8 @@ func (s *spreadSource) spreadGroup() {
 	times := make([]float64, len(moved))
 	for i := range times {
 		s.numSamples++
-		times[i] = fromMs + float64(uint64(token.Chain(1, s.numSamples))%max(1, uint64(s.widthMs)))
+		times[i] = fromMs +
+			float64(uint64(token.Chain(1, s.numSamples))%max(1, uint64(s.widthMs)))
 	}
 	slices.Sort(times)
 
@@ -209,5 +215,7 @@ func (s *spreadSource) spreadGroup() {
 		tasks.ShiftTimes(task, times[i]-task.ReleaseMs)
 		task.ReleaseMs = times[i] // Move rounds, which could swap equal times
 	}
-	slices.SortStableFunc(s.group, func(a, b *trace.Task) int { return cmp.Compare(a.ReleaseMs, b.ReleaseMs) })
+	slices.SortStableFunc(s.group, func(a, b *trace.Task) int {
+		return cmp.Compare(a.ReleaseMs, b.ReleaseMs)
+	})
 }

@@ -76,7 +76,13 @@ var jsonSyntax = &table.Header{Separator: ',', Decimal: '.'}
 
 // findColumns reads the columns at the start of a file. It returns nil if there are none.
 func findColumns(head []byte, options *Options, partitions []readerkit.Partition) *columnSet {
-	c := &columnSet{options: options, exporter: genericExporter, defaultUnit: seconds, objectColumns: map[int]bool{}, confirmedSuspects: map[int]bool{}}
+	c := &columnSet{
+		options:           options,
+		exporter:          genericExporter,
+		defaultUnit:       seconds,
+		objectColumns:     map[int]bool{},
+		confirmedSuspects: map[int]bool{},
+	}
 	if isJSON(head) {
 		c.Header = jsonSyntax
 		c.jsonRoot = &jsonField{column: -1}
@@ -88,7 +94,11 @@ func findColumns(head []byte, options *Options, partitions []readerkit.Partition
 	}
 
 	for _, name := range c.Header.Names {
-		c.tableFields = append(c.tableFields, &jsonField{name: name, column: c.addColumn(name, inRow), depth: 1})
+		c.tableFields = append(c.tableFields, &jsonField{
+			name:   name,
+			column: c.addColumn(name, inRow),
+			depth:  1,
+		})
 	}
 	for _, p := range withDate(partitions) {
 		c.addColumn(p.Name, inPath)
@@ -160,7 +170,8 @@ func (c *columnSet) resolveColumns() {
 		if !slices.Contains(wanted, i) {
 			c.watchIfSuspect(i)
 		}
-		if len(c.jsonFields) > 0 && (isMeasure(key) || c.exporter.knowsKey(key) || i == c.elapsedColumn) {
+		if len(c.jsonFields) > 0 &&
+			(isMeasure(key) || c.exporter.knowsKey(key) || i == c.elapsedColumn) {
 			wanted = append(wanted, i)
 		}
 	}
@@ -182,7 +193,9 @@ func (c *columnSet) rankedColumns(rankOf func(column int) int) (columns []int) {
 			columns = append(columns, i)
 		}
 	}
-	slices.SortStableFunc(columns, func(a, b int) int { return cmp.Or(cmp.Compare(c.origins[a], c.origins[b]), ranks[a]-ranks[b]) })
+	slices.SortStableFunc(columns, func(a, b int) int {
+		return cmp.Or(cmp.Compare(c.origins[a], c.origins[b]), ranks[a]-ranks[b])
+	})
 	return columns
 }
 
@@ -216,7 +229,9 @@ func (c *columnSet) findRole(r columnRole) []int {
 
 // findArrival finds the columns of the arrival, and the unit that they state.
 func (c *columnSet) findArrival() {
-	c.byRole[roleArrival] = slices.DeleteFunc(c.findRole(roleArrival), func(i int) bool { return i == c.elapsedColumn })
+	c.byRole[roleArrival] = slices.DeleteFunc(c.findRole(roleArrival), func(i int) bool {
+		return i == c.elapsedColumn
+	})
 	if !c.hasRole(roleArrival) {
 		c.byRole[roleArrival] = c.endColumns()
 	}
@@ -242,7 +257,9 @@ func (c *columnSet) findArrival() {
 	// A separate column of dates completes the time of day, and is no candidate for the arrival itself.
 	if days := c.applyUserChoice("date", []int{c.Column("date")}); len(days) > 0 && days[0] != i {
 		c.dateColumn = days[0]
-		c.byRole[roleArrival] = slices.DeleteFunc(c.byRole[roleArrival], func(i int) bool { return i == c.dateColumn })
+		c.byRole[roleArrival] = slices.DeleteFunc(c.byRole[roleArrival], func(i int) bool {
+			return i == c.dateColumn
+		})
 	}
 }
 
@@ -360,9 +377,14 @@ func (c *columnSet) validateHeader(place trace.Place, head []byte) error {
 				Remedy("Or add a column named %s.", roleNameExamples[r]).
 				Remedy("%s", c.describeColumns())
 			return place.Fault("", c.nameList(), "a column "+roleNameExamples[r]).Worded(message)
-		case len(candidates) < 2 || c.exporter != genericExporter || c.roleRank(r, candidates[0]) < 0 || c.origins[candidates[0]] != c.origins[candidates[1]]:
-		case c.roleRank(r, candidates[0]) == c.roleRank(r, candidates[1]) && (r == roleArrival || c.Keys[candidates[0]] == c.Keys[candidates[1]]):
-			message := usererr.New("the columns %q and %q both look like the request's %s", c.Names[candidates[0]], c.Names[candidates[1]], roleSettingKeys[r]).
+		case len(candidates) < 2 ||
+			c.exporter != genericExporter ||
+			c.roleRank(r, candidates[0]) < 0 ||
+			c.origins[candidates[0]] != c.origins[candidates[1]]:
+		case c.roleRank(r, candidates[0]) == c.roleRank(r, candidates[1]) &&
+			(r == roleArrival || c.Keys[candidates[0]] == c.Keys[candidates[1]]):
+			message := usererr.New("the columns %q and %q both look like the request's %s",
+				c.Names[candidates[0]], c.Names[candidates[1]], roleSettingKeys[r]).
 				Remedy("Remove one of them.").
 				Advise("", "Or choose one, as with %s.", flagFor(roleSettingKeys[r], c.Names[candidates[0]]))
 			return place.Fault("", c.nameList(), "one column "+roleNameExamples[r]).Worded(message)
@@ -382,11 +404,13 @@ func (f *fileLayout) noteChoices(report *trace.Report) {
 			subjects[roleArrival] = "arrival times are the real send times: they"
 		}
 	case !f.isUserNamed("time"):
-		addNote(report, &report.OnArrivals, fmt.Sprintf("no arrival times: the columns are %s; known names include %s, and %s names another", f.nameList(), roleNameExamples[roleArrival], f.suggestedTimeFlag))
+		addNote(report, &report.OnArrivals, fmt.Sprintf(
+			"no arrival times: the columns are %s; known names include %s, and %s names another",
+			f.nameList(), roleNameExamples[roleArrival], f.suggestedTimeFlag))
 	}
 
 	for r, candidates := range f.byRole {
-		if len(candidates) < 2 || columnRole(r) == roleArrival && f.measures != nil && f.measures.stampsAreEnds {
+		if len(candidates) < 2 || (columnRole(r) == roleArrival && f.measures != nil && f.measures.stampsAreEnds) {
 			continue
 		}
 		noteList := &report.Minor
@@ -394,6 +418,9 @@ func (f *fileLayout) noteChoices(report *trace.Report) {
 		if f.exporter == genericExporter && (areRivals || f.candidatesDisagree[r]) {
 			noteList = nil
 		}
-		addNote(report, noteList, fmt.Sprintf("%s come from column %s, not from %s", subjects[r], f.roleColumnName(columnRole(r)), human.Printable(f.Names[candidates[1]])))
+		addNote(report, noteList, fmt.Sprintf("%s come from column %s, not from %s",
+			subjects[r],
+			f.roleColumnName(columnRole(r)),
+			human.Printable(f.Names[candidates[1]])))
 	}
 }

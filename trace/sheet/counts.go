@@ -28,7 +28,8 @@ func (c *columnSet) findUsageColumns() {
 	c.partColumns = [numRoles][]int{roleInput: c.findParts(roleInput), roleOutput: c.findParts(roleOutput)}
 	for _, m := range []columnMeaning{colCacheRead, colCacheWrite, colReasoning, colTotal} {
 		for _, i := range c.byMeaning[m] {
-			switch isPart := slices.Contains(c.partColumns[roleInput], i) || slices.Contains(c.partColumns[roleOutput], i); {
+			switch isPart := slices.Contains(c.partColumns[roleInput], i) ||
+				slices.Contains(c.partColumns[roleOutput], i); {
 			case !isPart:
 				c.usageColumns = append(c.usageColumns, usageColumn{i, usageField(m, c.Keys[i])})
 			case m == colCacheRead:
@@ -63,7 +64,9 @@ func inputField(key string) usage.Field {
 // usageField is [inputField] for the other counts. Unless a name is that of a provider that counts
 // apart, it follows OpenAI's rules.
 func usageField(m columnMeaning, key string) usage.Field {
-	isSeparate := strings.Contains(key, "cachereadinput") || strings.Contains(key, "cachecreationinput") || strings.Contains(key, "cachewriteinput")
+	isSeparate := strings.Contains(key, "cachereadinput") ||
+		strings.Contains(key, "cachecreationinput") ||
+		strings.Contains(key, "cachewriteinput")
 	switch {
 	case m == colCacheRead && isSeparate:
 		return usage.FieldAt("cache_read_input_tokens")
@@ -237,13 +240,19 @@ func (r *rowReader) checkLengths(file *fileLayout, row *logRow) error {
 
 // largestColumnName names the column that adds most to a row's prompt or output.
 func (r *rowReader) largestColumnName(file *fileLayout, role columnRole) string {
-	others := [numRoles][]int{roleInput: slices.Concat(file.byMeaning[colCacheRead], file.byMeaning[colCacheWrite]), roleOutput: file.byMeaning[colReasoning]}
+	others := [numRoles][]int{
+		roleInput:  slices.Concat(file.byMeaning[colCacheRead], file.byMeaning[colCacheWrite]),
+		roleOutput: file.byMeaning[colReasoning],
+	}
 	size := func(i int) int64 {
 		n, _ := file.Whole(r.cells[i], i)
 		return n
 	}
 	bySize := func(a, b int) int { return cmp.Compare(size(a), size(b)) }
-	column := slices.MaxFunc(slices.Concat(file.byRole[role][:1], file.partColumns[role], others[role]), bySize)
+	column := slices.MaxFunc(
+		slices.Concat(file.byRole[role][:1], file.partColumns[role], others[role]),
+		bySize,
+	)
 	return human.Printable(file.Names[column])
 }
 

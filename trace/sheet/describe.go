@@ -17,12 +17,15 @@ import (
 // Describe reports how the files were read, and corrects the assumptions of [logFormat.open].
 func (r *rowReader) Describe(h *trace.Header, report *trace.Report) (err error) {
 	format := r.format
-	if n := len(report.Classes); format.options.ClassColumn != "" && report.Calls > 0 && (n == 0 || n > trace.MaxClasses) {
+	if n := len(report.Classes); format.options.ClassColumn != "" &&
+		report.Calls > 0 &&
+		(n == 0 || n > trace.MaxClasses) {
 		values := "no values"
 		if n > 0 {
 			values = "too many different values"
 		}
-		message := usererr.New("%s names the column %q, which has %s", usererr.This, format.options.ClassColumn, values).
+		message := usererr.New("%s names the column %q, which has %s",
+			usererr.This, format.options.ClassColumn, values).
 			Remedy("Choose a column with 1 to %d different values.", trace.MaxClasses)
 		return invalid.Setting("class_column", format.options.ClassColumn, message)
 	}
@@ -39,7 +42,8 @@ func (r *rowReader) Describe(h *trace.Header, report *trace.Report) (err error) 
 		format.keepIDs, format.needsReread = false, true
 	}
 	if format.hasMixedClocks {
-		report.Notes = append(report.Notes, "some files have dates and others times from 0: the earliest date is taken as 0")
+		report.Notes = append(report.Notes,
+			"some files have dates and others times from 0: the earliest date is taken as 0")
 	}
 
 	// The next pass fills in the first row of each repeated identity, and leaves out the others.
@@ -54,14 +58,18 @@ func (r *rowReader) Describe(h *trace.Header, report *trace.Report) (err error) 
 	for _, in := range format.inputs {
 		if s := r.sumsByFile[in]; s != nil && s.numRows > 0 {
 			format.describeFile(format.files[in], s, report)
-			notRead = append(notRead, slices.DeleteFunc(format.files[in].unreadNames(), func(name string) bool { return slices.Contains(notRead, name) })...)
+			notRead = append(notRead, slices.DeleteFunc(format.files[in].unreadNames(), func(name string) bool {
+				return slices.Contains(notRead, name)
+			})...)
 		}
 	}
 	readerkit.NoteNotRead(report, notRead)
 
 	format.applyStats(&r.stats)
 	if format.numIDCollisions > 0 {
-		report.NoteOnRows(format.numIDCollisions, "another file has the id and the counts of "+human.Plural(format.numIDCollisions, "row")+" at another time, and both count (exports that overlap need the same clock and time zone)")
+		report.NoteOnRows(format.numIDCollisions,
+			"another file has the id and the counts of "+human.Plural(format.numIDCollisions, "row")+
+				" at another time, and both count (exports that overlap need the same clock and time zone)")
 	}
 	r.stats.addNotes(report)
 
@@ -104,8 +112,11 @@ func (f *logFormat) describeFile(file *fileLayout, sums *fileSums, report *trace
 	switch top := &sums.largestRow; {
 	case top.hasTotalLabel && sums.numTotalLabels == 1 && 2*int64(top.inputTokens) >= sums.inputTokens:
 		f.totalsRows[top.place], f.needsReread = true, true
-	case sums.numRows > 3 && 2*int64(top.inputTokens) == sums.inputTokens && 2*int64(top.outputTokens) == sums.outputTokens:
-		addNote(report, nil, fmt.Sprintf("%v is the sum of all other rows: delete it if it is a row of totals", top.place))
+	case sums.numRows > 3 &&
+		2*int64(top.inputTokens) == sums.inputTokens &&
+		2*int64(top.outputTokens) == sums.outputTokens:
+		addNote(report, nil, fmt.Sprintf("%v is the sum of all other rows: delete it if it is a row of totals",
+			top.place))
 	}
 
 	file.noteEnds(report)
@@ -132,10 +143,11 @@ func (f *fileLayout) noteTimeGuesses(report *trace.Report, isUnitKnown bool) {
 		readAs := fmt.Sprintf("read as %v, which spans %s", f.clock, formatDuration(report.LastMs-report.FirstMs))
 		switch {
 		case f.explicitUnit != nil && readerkit.ArrivesTooFast(report, readerkit.MaxPlausibleRate):
-			text := fmt.Sprintf("%s is %s for %d requests %s", f.roleColumnName(roleArrival), readAs, report.Tasks, correctUnitAdvice)
+			text := fmt.Sprintf("%s is %s for %d requests %s",
+				f.roleColumnName(roleArrival), readAs, report.Tasks, correctUnitAdvice)
 			report.AddNote(trace.Note{Text: text, Advice: correctUnitAdvice, OnArrivals: true})
 		case f.explicitUnit != nil:
-		case f.clock.isUnix || f.clock.unit == seconds && plausibleSeconds(report): // the size of Unix times leaves one unit
+		case f.clock.isUnix || (f.clock.unit == seconds && plausibleSeconds(report)): // the size of Unix times leaves one unit
 			addNote(report, &report.Minor, f.roleColumnName(roleArrival)+" has no unit: "+readAs)
 		default:
 			text := fmt.Sprintf("%s has no unit: %s %s", f.roleColumnName(roleArrival), readAs, stateUnitAdvice)
@@ -144,7 +156,8 @@ func (f *fileLayout) noteTimeGuesses(report *trace.Report, isUnitKnown bool) {
 	}
 
 	if f.ambiguousNumber != "" {
-		addNote(report, nil, fmt.Sprintf("%s: %s is read as a decimal fraction, not as thousands", f.roleColumnName(roleArrival), f.ambiguousNumber))
+		addNote(report, nil, fmt.Sprintf("%s: %s is read as a decimal fraction, not as thousands",
+			f.roleColumnName(roleArrival), f.ambiguousNumber))
 	}
 }
 
@@ -182,8 +195,9 @@ var (
 	keepTimesAdvice       = advice.On("trace.rows", "(--rows logged keeps the times)")
 	confirmPartsAdvice    = advice.On("trace.column.total", "(--column total=none confirms this)")
 	confirmSessionsAdvice = advice.On("trace.sharing", "(--sharing sessions confirms this)")
-	useSessionsAdvice     = advice.On("trace.sharing", "if the server did not cache or report them, use --sharing sessions")
-	nameColumnsAdvice     = advice.On("trace.column", "(--column names the columns to read, such as input=FIELD)")
-	startColdAdvice       = advice.On("trace.rows", "(--rows logged turns this off)")
-	confirmCallsAdvice    = advice.On("trace.column.parent", "(--column parent=none confirms them)")
+	useSessionsAdvice     = advice.On("trace.sharing",
+		"if the server did not cache or report them, use --sharing sessions")
+	nameColumnsAdvice  = advice.On("trace.column", "(--column names the columns to read, such as input=FIELD)")
+	startColdAdvice    = advice.On("trace.rows", "(--rows logged turns this off)")
+	confirmCallsAdvice = advice.On("trace.column.parent", "(--column parent=none confirms them)")
 )

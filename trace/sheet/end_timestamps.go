@@ -24,7 +24,7 @@ var requestTimePattern = regexp.MustCompile(`^requesttime(in)?(s|sec|seconds|ms)
 // isEndTimeKey reports whether a column's key says that it holds the ends of the requests.
 func isEndTimeKey(key string) bool {
 	measure, rank, _ := measureOf(key)
-	return rank >= 0 && measure == measureEnd || slices.Contains(endNames, key)
+	return (rank >= 0 && measure == measureEnd) || slices.Contains(endNames, key)
 }
 
 // isWallClock reports whether a cell is a date or a Unix time.
@@ -41,14 +41,18 @@ func (c *columnSet) isWallClock(cell string, column int) bool {
 // the time of day, and its own numbers do not just count up from the start of the log.
 func (c *columnSet) findElapsed(head []byte) int {
 	column := slices.IndexFunc(c.Keys, requestTimePattern.MatchString)
-	if column < 0 || !c.options.fillsGaps() || sameName(c.Names[column], c.options.Columns.Time) {
+	if column < 0 ||
+		!c.options.fillsGaps() ||
+		sameName(c.Names[column], c.options.Columns.Time) {
 		return -1
 	}
 
 	hasClock := false
 	for i, cell := range c.firstValues(head) {
-		isStamp := c.roleRank(roleArrival, i) >= 0 || isEndTimeKey(c.Keys[i]) || sameName(c.Names[i], c.options.Columns.Time)
-		hasClock = hasClock || i != column && isStamp && c.isWallClock(cell, i)
+		isStamp := c.roleRank(roleArrival, i) >= 0 ||
+			isEndTimeKey(c.Keys[i]) ||
+			sameName(c.Names[i], c.options.Columns.Time)
+		hasClock = hasClock || (i != column && isStamp && c.isWallClock(cell, i))
 	}
 
 	var numbers []float64
@@ -86,7 +90,7 @@ func (c *columnSet) endColumns() []int {
 }
 
 func (m *measureColumns) hasDuration() bool {
-	return m.has(measureLatency) || m.has(measureTTFT) && m.has(measureTPOT)
+	return m.has(measureLatency) || (m.has(measureTTFT) && m.has(measureTPOT))
 }
 
 // timestampsAreEnds reports whether the columns of a file show that its times are ends: by the name of the time, by
@@ -106,7 +110,8 @@ func (f *fileLayout) timestampsAreEnds(m *measureColumns, rows [][]string, endCo
 	liesAt := func(latencies float64) func(column int) bool {
 		return func(column int) bool {
 			return median(rows, func(cells []string) float64 {
-				return math.Abs(f.msSinceArrival(cells, column, f.sampleDateOrder())/m.durationMs(f, measureLatency, cells) - latencies)
+				return math.Abs(f.msSinceArrival(cells, column, f.sampleDateOrder())/
+					m.durationMs(f, measureLatency, cells) - latencies)
 			}) < 0.5
 		}
 	}
@@ -121,7 +126,8 @@ func (f *fileLayout) timestampsAreEnds(m *measureColumns, rows [][]string, endCo
 
 // clockStepMs returns the step of a wall clock that is written without fractions of a second, or 0.
 func (f *fileLayout) clockStepMs(rows [][]string) (stepMs float64) {
-	isCoarse := (f.clock.isDate || f.clock.isUnix && f.clock.unit == seconds) && !subsecondPattern.MatchString(f.firstTimeText)
+	isCoarse := (f.clock.isDate || (f.clock.isUnix && f.clock.unit == seconds)) &&
+		!subsecondPattern.MatchString(f.firstTimeText)
 	if !isCoarse {
 		return 0
 	}
@@ -177,12 +183,18 @@ func (f *fileLayout) noteEnds(report *trace.Report) {
 	const subtracted = ", so each arrival is that time less the request's latency"
 	switch m := f.measures; {
 	case m != nil && m.stampsAreEnds && m.stampsMayBeEnds:
-		addNote(report, &report.OnArrivals, fmt.Sprintf("the measured times suggest that %s holds the ends of the requests%s: rename the column to start_time if it holds starts", f.roleColumnName(roleArrival), subtracted))
+		addNote(report, &report.OnArrivals, fmt.Sprintf(
+			"the measured times suggest that %s holds the ends of the requests%s: rename the column to start_time if it holds starts",
+			f.roleColumnName(roleArrival), subtracted))
 	case m != nil && m.stampsAreEnds:
-		text := fmt.Sprintf("%s holds the ends of the requests%s %s", f.roleColumnName(roleArrival), subtracted, keepTimesAdvice)
+		text := fmt.Sprintf("%s holds the ends of the requests%s %s",
+			f.roleColumnName(roleArrival), subtracted, keepTimesAdvice)
 		report.AddNote(trace.Note{Text: text, Advice: keepTimesAdvice, Minor: true})
-	case f.hasRole(roleArrival) && f.options.fillsGaps() && isEndTimeKey(f.Keys[f.roleColumn(roleArrival)]):
-		text := f.roleColumnName(roleArrival) + " holds the ends of the requests, whose bursts differ from those of the arrivals: "
+	case f.hasRole(roleArrival) &&
+		f.options.fillsGaps() &&
+		isEndTimeKey(f.Keys[f.roleColumn(roleArrival)]):
+		text := f.roleColumnName(roleArrival) +
+			" holds the ends of the requests, whose bursts differ from those of the arrivals: "
 		report.AddNote(trace.Note{Text: text + nameDurationsAdvice.Text, Advice: nameDurationsAdvice, OnArrivals: true})
 	}
 }

@@ -44,11 +44,18 @@ var knownExporters = []*exporterSpec{
 	// names a deployment. A payload has its session in trace_id, and the response_time of a stream ends
 	// with the first token (litellm_core_utils/litellm_logging.py).
 	{
-		name:       "LiteLLM",
-		signatures: [][]string{columnKeys(`call_type startTime prompt_tokens`), columnKeys(`startTime prompt_tokens metadata.usage_object`), columnKeys(`startTime prompt_tokens model_group`)},
+		name: "LiteLLM",
+		signatures: [][]string{
+			columnKeys(`call_type startTime prompt_tokens`),
+			columnKeys(`startTime prompt_tokens metadata.usage_object`),
+			columnKeys(`startTime prompt_tokens model_group`),
+		},
 		columns: map[string][]string{
-			"time": columnKeys(`startTime`), "input": columnKeys(`prompt_tokens`), "output": columnKeys(`completion_tokens`), "cache_hit": columnKeys(`cache_hit`),
-			"session": columnKeys(`session_id trace_id`),
+			"time":      columnKeys(`startTime`),
+			"input":     columnKeys(`prompt_tokens`),
+			"output":    columnKeys(`completion_tokens`),
+			"cache_hit": columnKeys(`cache_hit`),
+			"session":   columnKeys(`session_id trace_id`),
 		},
 		misleadingKeys: regexp.MustCompile(`modelid$|^responsetime$`),
 		redundantKeys:  regexp.MustCompile(`^(metadata(usageobject|additionalusagevalues)|modelmapinformation|hiddenparams|costbreakdown|response|proxyserverrequest|messages|modelparameters)`),
@@ -60,14 +67,25 @@ var knownExporters = []*exporterSpec{
 	// and reasoning and audio out of completion_tokens. total_tokens adds up only what is left.
 	{
 		name: "Helicone",
-		signatures: [][]string{columnKeys(`request_created_at prompt_cache_read_tokens`), columnKeys(`response_created_at prompt_cache_read_tokens`),
-			columnKeys(`request_created_at helicone_user`), columnKeys(`request_created_at response_created_at`), columnKeys(`prompt_cache_read_tokens cache_reference_id`),
-			columnKeys(`prompt_tokens properties.Helicone-Session-Id`), columnKeys(`request_created_at request_model prompt_tokens`)},
+		signatures: [][]string{
+			columnKeys(`request_created_at prompt_cache_read_tokens`),
+			columnKeys(`response_created_at prompt_cache_read_tokens`),
+			columnKeys(`request_created_at helicone_user`),
+			columnKeys(`request_created_at response_created_at`),
+			columnKeys(`prompt_cache_read_tokens cache_reference_id`),
+			columnKeys(`prompt_tokens properties.Helicone-Session-Id`),
+			columnKeys(`request_created_at request_model prompt_tokens`),
+		},
 		columns: map[string][]string{
-			"time": columnKeys(`request_created_at`), "input": columnKeys(`prompt_tokens`), "output": columnKeys(`completion_tokens`), "cached": columnKeys(`prompt_cache_read_tokens`),
-			"session": columnKeys(`properties.Helicone-Session-Id request_properties.Helicone-Session-Id Helicone-Session-Id`),
-			"model":   columnKeys(`model_override response_model request_model model`), "cache_hit": columnKeys(`cache_reference_id`),
-			"latency": columnKeys(`delay_ms`),
+			"time":   columnKeys(`request_created_at`),
+			"input":  columnKeys(`prompt_tokens`),
+			"output": columnKeys(`completion_tokens`),
+			"cached": columnKeys(`prompt_cache_read_tokens`),
+			"session": columnKeys(
+				`properties.Helicone-Session-Id request_properties.Helicone-Session-Id Helicone-Session-Id`),
+			"model":     columnKeys(`model_override response_model request_model model`),
+			"cache_hit": columnKeys(`cache_reference_id`),
+			"latency":   columnKeys(`delay_ms`),
 		},
 		misleadingKeys: regexp.MustCompile(`^totaltokens$`),
 		partKeys: [numRoles]*regexp.Regexp{
@@ -81,16 +99,29 @@ var knownExporters = []*exporterSpec{
 	// usage_details do not overlap, and those with "input" or "output" add up to the prompt or the
 	// output. model_id names a price.
 	{
-		name:       "Langfuse",
-		signatures: [][]string{columnKeys(`usage_details start_time`), columnKeys(`provided_model_name start_time`), columnKeys(`start_time usage_details.input`)},
+		name: "Langfuse",
+		signatures: [][]string{
+			columnKeys(`usage_details start_time`),
+			columnKeys(`provided_model_name start_time`),
+			columnKeys(`start_time usage_details.input`),
+		},
 		columns: map[string][]string{
-			"time": columnKeys(`start_time`), "input": columnKeys(`usage_details.input`), "output": columnKeys(`usage_details.output`), "total": columnKeys(`usage_details.total`),
+			"time":   columnKeys(`start_time`),
+			"input":  columnKeys(`usage_details.input`),
+			"output": columnKeys(`usage_details.output`),
+			"total":  columnKeys(`usage_details.total`),
 			"cached": columnKeys(`usage_details.input_cached_tokens usage_details.input_cache_read usage_details.cache_read_input_tokens usage_details.input_cached
 				usage_details.input_cache_read_tokens usage_details.cached_input_tokens`),
-			"model": columnKeys(`provided_model_name model`), "id": columnKeys(`id`), "kind": columnKeys(`type`), "status": columnKeys(`level`),
+			"model":  columnKeys(`provided_model_name model`),
+			"id":     columnKeys(`id`),
+			"kind":   columnKeys(`type`),
+			"status": columnKeys(`level`),
 		},
 		misleadingKeys: regexp.MustCompile(`^(modelid$|input|output)[^ut]|^modelid$|^(input|output)usage.`),
-		partKeys:       [numRoles]*regexp.Regexp{roleInput: regexp.MustCompile(`^usagedetails.*input`), roleOutput: regexp.MustCompile(`^usagedetails.*output`)},
+		partKeys: [numRoles]*regexp.Regexp{
+			roleInput:  regexp.MustCompile(`^usagedetails.*input`),
+			roleOutput: regexp.MustCompile(`^usagedetails.*output`),
+		},
 		expectedCounts: [numRoles]string{roleInput: "usage_details.input", roleOutput: "usage_details.output"},
 		redundantKeys:  regexp.MustCompile(`^(input|output|total|metadata|providedusagedetails|modelparameters|tooldefinitions|usage(input|output|total))`),
 		callKind:       "generation",
@@ -98,16 +129,23 @@ var knownExporters = []*exporterSpec{
 	// LangSmith: Run in langsmith/schemas.py, version 0.18. session_id is the id of the project, and the
 	// metadata names the conversation. The details are parts of the counts.
 	{
-		name:       "LangSmith",
-		signatures: [][]string{columnKeys(`run_type start_time`), columnKeys(`parent_run_id trace_id`), columnKeys(`dotted_order`)},
+		name: "LangSmith",
+		signatures: [][]string{
+			columnKeys(`run_type start_time`),
+			columnKeys(`parent_run_id trace_id`),
+			columnKeys(`dotted_order`),
+		},
 		columns: map[string][]string{
-			"time": columnKeys(`start_time`), "input": columnKeys(`prompt_tokens input_tokens`), "output": columnKeys(`completion_tokens output_tokens`),
+			"time":   columnKeys(`start_time`),
+			"input":  columnKeys(`prompt_tokens input_tokens`),
+			"output": columnKeys(`completion_tokens output_tokens`),
 			"cached": columnKeys(`prompt_token_details.cache_read input_token_details.cache_read extra.metadata.usage_metadata.input_token_details.cache_read
 				outputs.usage_metadata.input_token_details.cache_read`),
 			"session": columnKeys(`thread_id extra.metadata.thread_id extra.metadata.session_id extra.metadata.conversation_id
 				metadata.thread_id metadata.session_id metadata.conversation_id`),
 			"model": columnKeys(`extra.metadata.ls_model_name metadata.ls_model_name extra.invocation_params.model extra.invocation_params.model_name`),
-			"id":    columnKeys(`id`), "kind": columnKeys(`run_type`),
+			"id":    columnKeys(`id`),
+			"kind":  columnKeys(`run_type`),
 		},
 		misleadingKeys: regexp.MustCompile(`^session(id|name)?$`),
 		redundantKeys:  regexp.MustCompile(`^(inputs|outputs|serialized|extra(metadatausagemetadata|invocationparams)|(prompt|completion|input|output)tokendetails)`),
@@ -117,14 +155,23 @@ var knownExporters = []*exporterSpec{
 	// OpenRouter: the CSV of its activity page, and GenerationResponseData in its Python SDK 1.3. The
 	// native counts are the provider's own.
 	{
-		name:       "OpenRouter",
-		signatures: [][]string{columnKeys(`model_permaslug`), columnKeys(`native_tokens_prompt`), columnKeys(`generation_id tokens_prompt`), columnKeys(`data data.native_tokens_prompt`)},
+		name: "OpenRouter",
+		signatures: [][]string{
+			columnKeys(`model_permaslug`),
+			columnKeys(`native_tokens_prompt`),
+			columnKeys(`generation_id tokens_prompt`),
+			columnKeys(`data data.native_tokens_prompt`),
+		},
 		columns: map[string][]string{
-			"time":   keysWithDataPrefix(`created_at`),
-			"input":  keysWithDataPrefix(`native_tokens_prompt tokens_prompt`),
-			"output": keysWithDataPrefix(`native_tokens_completion tokens_completion`),
-			"cached": keysWithDataPrefix(`native_tokens_cached tokens_cached`), "reasoning": keysWithDataPrefix(`native_tokens_reasoning tokens_reasoning`),
-			"model": keysWithDataPrefix(`model_permaslug model`), "session": keysWithDataPrefix(`session_id`), "id": keysWithDataPrefix(`generation_id id`), "cache_hit": keysWithDataPrefix(`response_cache_source_id`),
+			"time":      keysWithDataPrefix(`created_at`),
+			"input":     keysWithDataPrefix(`native_tokens_prompt tokens_prompt`),
+			"output":    keysWithDataPrefix(`native_tokens_completion tokens_completion`),
+			"cached":    keysWithDataPrefix(`native_tokens_cached tokens_cached`),
+			"reasoning": keysWithDataPrefix(`native_tokens_reasoning tokens_reasoning`),
+			"model":     keysWithDataPrefix(`model_permaslug model`),
+			"session":   keysWithDataPrefix(`session_id`),
+			"id":        keysWithDataPrefix(`generation_id id`),
+			"cache_hit": keysWithDataPrefix(`response_cache_source_id`),
 		},
 		redundantKeys: regexp.MustCompile(`^(data)?(nativetokens|usage)`),
 		isHit:         namesOriginal,
@@ -196,7 +243,9 @@ func (c *columnSet) exporterColumns(settingKey string) (columns []int) {
 // findParts returns the columns that add up to a role, or nil if its own column is the whole.
 func (c *columnSet) findParts(r columnRole) (parts []int) {
 	for i, key := range c.Keys {
-		if matchesKey(c.exporter.partKeys[r], key) && c.origins[i] != inPath && !c.options.Plain {
+		if matchesKey(c.exporter.partKeys[r], key) &&
+			c.origins[i] != inPath &&
+			!c.options.Plain {
 			parts = append(parts, i)
 		}
 	}

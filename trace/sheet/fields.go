@@ -84,7 +84,8 @@ func (c *columnSet) appendDerivedCells(state *rowSplitter) {
 	}
 
 	for i, f := range c.tableFields {
-		if cell := state.cells[i]; strings.HasPrefix(cell, "{") && (state.discoversFields || state.fillsAllCells || f.hasWantedMember) {
+		if cell := state.cells[i]; strings.HasPrefix(cell, "{") &&
+			(state.discoversFields || state.fillsAllCells || f.hasWantedMember) {
 			c.readEmbeddedObject(cell, f, state)
 		}
 	}
@@ -108,7 +109,8 @@ func (c *columnSet) readObject(s *jsonrow.Scanner, parent *jsonField, inText boo
 			continue
 		}
 
-		descends := field.depth < maxJSONDepth && (state.discoversFields || state.fillsAllCells || field.hasWantedMember)
+		descends := field.depth < maxJSONDepth &&
+			(state.discoversFields || state.fillsAllCells || field.hasWantedMember)
 		if descends && s.AtObject() {
 			if state.discoversFields && !field.isObject {
 				field.isObject = true
@@ -155,7 +157,10 @@ func (c *columnSet) readEmbeddedObject(text string, f *jsonField, state *rowSpli
 	}
 
 	state.textBufs[f.depth] = append(state.textBufs[f.depth][:0], text...)
-	if read(state.textBufs[f.depth]) || read(fromPython(textfile.ToUTF8(state.textBufs[f.depth]))) || !state.discoversFields || f.malformedHasCounts {
+	if read(state.textBufs[f.depth]) ||
+		read(fromPython(textfile.ToUTF8(state.textBufs[f.depth]))) ||
+		!state.discoversFields ||
+		f.malformedHasCounts {
 		return
 	}
 
@@ -168,7 +173,7 @@ func (c *columnSet) readEmbeddedObject(text string, f *jsonField, state *rowSpli
 
 // addField adds a member that a row shows for the first time. It returns nil beyond the limits.
 func (c *columnSet) addField(parent *jsonField, key string, inText bool) *jsonField {
-	if len(c.jsonFields) >= maxFields || len(parent.members) >= maxMembers && parent != c.jsonRoot {
+	if len(c.jsonFields) >= maxFields || (len(parent.members) >= maxMembers && parent != c.jsonRoot) {
 		return nil
 	}
 

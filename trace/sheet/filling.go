@@ -55,7 +55,7 @@ func (g gapFiller) apply() (traffic *tasks.Derived, hits hitCounts, err error) {
 	}
 
 	changesTotals := g.arrivalSpread != (arrivalSpread{}) || g.numLackingCounts > 0 || g.triplesFailedOutputs
-	followsSessions := g.limitsHits || g.fillsGaps && g.sharingSource == SharingSessions
+	followsSessions := g.limitsHits || (g.fillsGaps && g.sharingSource == SharingSessions)
 	if changesTotals || followsSessions {
 		hits, err = g.recountTotals(&traffic.Counts)
 	}
@@ -117,10 +117,14 @@ func (g *gapFiller) recountTotals(report *trace.Report) (hitCounts, error) {
 // addAssumption lists an assumption in the report. invert changes a copy of the guesses into its sensitivity case.
 func (g gapFiller) addAssumption(report *trace.Report, name, note string, invert func(*gapFiller)) {
 	invert(&g)
-	report.Assumptions = append(report.Assumptions, trace.Assumption{Name: name, Note: note, Opposite: func() (trace.Trace, error) {
-		t, _, err := g.apply()
-		return t, err
-	}})
+	report.Assumptions = append(report.Assumptions, trace.Assumption{
+		Name: name,
+		Note: note,
+		Opposite: func() (trace.Trace, error) {
+			t, _, err := g.apply()
+			return t, err
+		},
+	})
 }
 
 // fillGaps returns the traffic of the validated rows, with a report that states the guesses.
@@ -142,12 +146,15 @@ func (f *logFormat) fillGaps(rows trace.Trace) (trace.Trace, error) {
 		filler.addAssumption(report, tasks.WholeMinutes, wholeMinutesNote, func(g *gapFiller) { g.widthMs /= 2 })
 	}
 	if f.numFailedAnswers > 0 {
-		filler.addAssumption(report, tasks.FailedAnswers, failedNote(f.numFailedAnswers), func(g *gapFiller) { g.triplesFailedOutputs = true })
+		filler.addAssumption(report, tasks.FailedAnswers, failedNote(f.numFailedAnswers), func(g *gapFiller) {
+			g.triplesFailedOutputs = true
+		})
 	}
 	return traffic, nil
 }
 
-var wholeMinutesNote = "the times are whole minutes, so the arrivals of each are spread over it at random, and shorter bursts are unknown " + keepTimesAdvice.Text
+var wholeMinutesNote = "the times are whole minutes, so the arrivals of each are spread over it at random, and shorter bursts are unknown " +
+	keepTimesAdvice.Text
 
 // addToSummary adds a guess to the few words on how the log was read.
 func addToSummary(report *trace.Report, guess string) {
@@ -170,7 +177,8 @@ func (g *gapFiller) describeRows(report *trace.Report) {
 	if g.numLackingCounts > 0 {
 		rows := human.Plural(g.numLackingCounts, "row")
 		addToSummary(report, "lengths borrowed for "+rows)
-		report.NoteOnRows(g.numLackingCounts, "token counts are missing in "+rows+" that did not fail, so each borrows the lengths of another row")
+		report.NoteOnRows(g.numLackingCounts,
+			"token counts are missing in "+rows+" that did not fail, so each borrows the lengths of another row")
 	}
 
 	for _, left := range report.LeftOut {
@@ -186,7 +194,8 @@ func (g *gapFiller) describeHits(report *trace.Report, hits hitCounts) {
 		g.addAssumption(report, tasks.UnexplainedHits, "", func(g *gapFiller) { g.limitsHits = false })
 	}
 	if hits.numInferredTurns > 0 {
-		note := fmt.Sprintf("sessions are inferred from the cached tokens of %s; a column session_id would state them", human.Plural(hits.numInferredTurns, "request"))
+		note := fmt.Sprintf("sessions are inferred from the cached tokens of %s; a column session_id would state them",
+			human.Plural(hits.numInferredTurns, "request"))
 		addToSummary(report, "sessions inferred")
 		report.NoteOnRows(hits.numInferredTurns, note)
 		g.addAssumption(report, tasks.InferredSessions, note, func(g *gapFiller) { g.prefersOldest = true })
@@ -195,10 +204,13 @@ func (g *gapFiller) describeHits(report *trace.Report, hits hitCounts) {
 	if hits.numAssumedHits > 0 {
 		rows := human.Plural(hits.numAssumedHits, "row")
 		addToSummary(report, "hits assumed for "+rows)
-		report.NoteOnRows(hits.numAssumedHits, "cached tokens are missing in "+rows+", so each is assumed to extend the latest shorter prompt of its session")
+		report.NoteOnRows(hits.numAssumedHits,
+			"cached tokens are missing in "+rows+
+				", so each is assumed to extend the latest shorter prompt of its session")
 	}
 	if hits.numAssumedMisses > 0 && g.reportedHits != nil {
-		note := "cached tokens are missing in " + human.Plural(hits.numAssumedMisses, "row") + ", which is taken for no hit"
+		note := "cached tokens are missing in " +
+			human.Plural(hits.numAssumedMisses, "row") + ", which is taken for no hit"
 		if g.reportedHits.hasZeros {
 			report.NoteOnRows(hits.numAssumedMisses, note)
 		} else {
@@ -207,7 +219,8 @@ func (g *gapFiller) describeHits(report *trace.Report, hits hitCounts) {
 	}
 
 	lostFraction := float64(hits.lostTokens) / float64(report.InputTokens)
-	note := fmt.Sprintf("%s of the prompt tokens were hits on prompts that the log does not hold, and count as misses", human.Percent(lostFraction))
+	note := fmt.Sprintf("%s of the prompt tokens were hits on prompts that the log does not hold, and count as misses",
+		human.Percent(lostFraction))
 	if hits.numOngoingSessions > 0 {
 		sessions := human.Plural(hits.numOngoingSessions, "session") + " began before the log"
 		addToSummary(report, sessions)
@@ -221,12 +234,15 @@ func (g *gapFiller) describeHits(report *trace.Report, hits hitCounts) {
 	case 10*hits.warmLostTokens > hits.warmMissedTokens && lostFraction >= minLostFraction: // the lost hits add a tenth to the prefills
 		note += "; that goes on after ten minutes, as in a sample of rows, so export whole sessions"
 		addNote(report, nil, note)
-		g.addAssumption(report, tasks.LostHits, note, func(g *gapFiller) { g.sharingRules = sharingRules{sharingSource: SharingLogged} })
+		g.addAssumption(report, tasks.LostHits, note, func(g *gapFiller) {
+			g.sharingRules = sharingRules{sharingSource: SharingLogged}
+		})
 	case hits.lostTokens > 0:
 		addNote(report, &report.Minor, note)
 	}
 
 	if lostFraction >= minLostFraction && hits.numOngoingSessions == 0 {
-		addToSummary(report, fmt.Sprintf("hits on prompts outside the log (%s) count as misses", human.Percent(lostFraction)))
+		addToSummary(report, fmt.Sprintf("hits on prompts outside the log (%s) count as misses",
+			human.Percent(lostFraction)))
 	}
 }

@@ -91,7 +91,10 @@ func (h *firstHits) systemPromptTokens() int32 {
 // on a system prompt that has gone out of use, they differ.
 func (h *firstHits) historyHits() map[int32]int {
 	hits := slices.SortedFunc(maps.Values(h.bySession), func(a, b firstHit) int {
-		return cmp.Or(cmp.Compare(a.timeMs, b.timeMs), cmp.Compare(a.cachedTokens, b.cachedTokens))
+		return cmp.Or(
+			cmp.Compare(a.timeMs, b.timeMs),
+			cmp.Compare(a.cachedTokens, b.cachedTokens),
+		)
 	})
 	var maxLateBlocks int32
 	for _, first := range hits[max(0, len(hits)-minOngoingSessions):] {
@@ -109,7 +112,9 @@ func (h *firstHits) historyHits() map[int32]int {
 		}
 	}
 
-	clusterAtStart := numSessions >= minOngoingSessions && 2*numSessions > lastIndex && hits[lastIndex].timeMs < hits[0].timeMs+hitWindowMs
+	clusterAtStart := numSessions >= minOngoingSessions &&
+		2*numSessions > lastIndex &&
+		hits[lastIndex].timeMs < hits[0].timeMs+hitWindowMs
 	if !clusterAtStart || 2*maxWithSameHit >= numSessions {
 		return nil
 	}
@@ -149,7 +154,9 @@ func (b *tipBucket) trim(nowMs float64) {
 type tipIndex []*tipBucket
 
 func (index tipIndex) search(tokens int32) (int, bool) {
-	return slices.BinarySearchFunc(index, tokens/blockSize, func(bucket *tipBucket, blocks int32) int { return cmp.Compare(bucket.numBlocks, blocks) })
+	return slices.BinarySearchFunc(index, tokens/blockSize, func(bucket *tipBucket, blocks int32) int {
+		return cmp.Compare(bucket.numBlocks, blocks)
+	})
 }
 
 func (index *tipIndex) add(t *sessionTip) {

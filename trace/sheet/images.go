@@ -10,7 +10,8 @@ import (
 )
 
 // imageNamespace is what may precede the name of a count of images. Those of an answer are no part of the prompt.
-var imageNamespace = regexp.MustCompile(`^(` + exporterPrefixes + `|usageobject|usagedetails|(prompt|input)(tokens?details)?)*$`)
+var imageNamespace = regexp.MustCompile(`^(` + exporterPrefixes +
+	`|usageobject|usagedetails|(prompt|input)(tokens?details)?)*$`)
 
 // rowImages holds what a row says of its images.
 type rowImages struct {
@@ -72,9 +73,13 @@ func (s *imageStats) add(m *rowImages) {
 
 func (s *imageStats) addNotes(report *trace.Report) {
 	if s.numAddedToPrompt > 0 {
-		report.NoteOnRows(s.numAddedToPrompt, fmt.Sprintf("image tokens are added to the prompt in %s in which they exceed it, but not in other rows", human.Plural(s.numAddedToPrompt, "row")))
+		report.NoteOnRows(s.numAddedToPrompt, fmt.Sprintf(
+			"image tokens are added to the prompt in %s in which they exceed it, but not in other rows",
+			human.Plural(s.numAddedToPrompt, "row")))
 	}
 	if s.numInvalid > 0 {
-		report.NoteOnRows(s.numInvalid, fmt.Sprintf("%s looks like images, but is no count in %s: give their number as num_images, or their tokens as image_tokens", s.invalidColumn, human.Plural(s.numInvalid, "row")))
+		report.NoteOnRows(s.numInvalid, fmt.Sprintf(
+			"%s looks like images, but is no count in %s: give their number as num_images, or their tokens as image_tokens",
+			s.invalidColumn, human.Plural(s.numInvalid, "row")))
 	}
 }

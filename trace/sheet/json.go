@@ -25,7 +25,9 @@ func SniffJSON(head []byte) bool {
 		return false
 	}
 
-	hasEither := func(a, b string) bool { return slices.Contains(c.Names, a) || slices.Contains(c.Names, b) }
+	hasEither := func(a, b string) bool {
+		return slices.Contains(c.Names, a) || slices.Contains(c.Names, b)
+	}
 	switch {
 	case !hasEither("input_length", "input_tokens") || !hasEither("output_length", "output_tokens"):
 		return true
@@ -44,7 +46,7 @@ func SniffJSON(head []byte) bool {
 		return false
 	}
 	hasOtherUnit := clock.isUnix && clock.unit != milliseconds
-	return !hasEither("timestamp", "created_time") || hasOtherUnit && hasEither("input_tokens", "")
+	return !hasEither("timestamp", "created_time") || (hasOtherUnit && hasEither("input_tokens", ""))
 }
 
 // SniffLog reports whether head holds Mooncake rows that are also a request log, because they have
@@ -54,8 +56,17 @@ func SniffLog(head []byte) (isLog, saysMore bool) {
 		return false, false
 	}
 	c := findColumns(head, &Options{}, nil)
-	if !c.hasRole(roleInput) || !c.hasRole(roleOutput) || c.Column("delay", "delay_ms", "output_token_ids", "context_mode", "message_mode", "strict_priority", "policy_class", "dp_rank") >= 0 {
+	if !c.hasRole(roleInput) ||
+		!c.hasRole(roleOutput) ||
+		c.Column("delay", "delay_ms", "output_token_ids", "context_mode",
+			"message_mode", "strict_priority", "policy_class", "dp_rank") >= 0 {
 		return false, false
 	}
-	return true, slices.ContainsFunc([]columnMeaning{colCacheRead, colCacheWrite, colReasoning, colResponseCache, colWarmUp, colRequestCount, colParentID, colModelRuns}, c.hasMeaning)
+	return true, slices.ContainsFunc(
+		[]columnMeaning{
+			colCacheRead, colCacheWrite, colReasoning, colResponseCache,
+			colWarmUp, colRequestCount, colParentID, colModelRuns,
+		},
+		c.hasMeaning,
+	)
 }

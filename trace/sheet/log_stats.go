@@ -22,7 +22,7 @@ func (f *logFormat) filterByModel(row *logRow) error {
 
 	hadRuns := row.modelRuns != nil
 	row.modelRuns = slices.DeleteFunc(row.modelRuns, func(run usage.Run) bool { return run.Model != only })
-	if len(row.modelRuns) > 0 || !hadRuns && row.model == only {
+	if len(row.modelRuns) > 0 || (!hadRuns && row.model == only) {
 		return nil
 	}
 
@@ -75,9 +75,15 @@ type logStats struct {
 const manyTraces = 3
 
 func newLogStats() logStats {
-	return logStats{exports: exportsByFile{}, models: readerkit.ModelCounts{}, evidenceByModel: map[string]*usage.Evidence{},
-		ticks: fileTicks{}, firstHits: firstHits{bySession: map[uint64]firstHit{}, sessionlessByHit: map[int32]int{}}, pendingLenders: newLenders(),
-		overlaps: overlapCounts{countedTwice: map[string]int{}, totalTooLow: map[string]int{}}}
+	return logStats{
+		exports:         exportsByFile{},
+		models:          readerkit.ModelCounts{},
+		evidenceByModel: map[string]*usage.Evidence{},
+		ticks:           fileTicks{},
+		firstHits:       firstHits{bySession: map[uint64]firstHit{}, sessionlessByHit: map[int32]int{}},
+		pendingLenders:  newLenders(),
+		overlaps:        overlapCounts{countedTwice: map[string]int{}, totalTooLow: map[string]int{}},
+	}
 }
 
 func (s *logStats) add(row *logRow) {
@@ -104,7 +110,9 @@ func (s *logStats) add(row *logRow) {
 	}
 
 	if row.cachedTokens >= 0 {
-		s.numWithCachedCount, s.cachedTokens = s.numWithCachedCount+1, s.cachedTokens+int64(min(row.cachedTokens, row.inputTokens))
+		s.numWithCachedCount, s.cachedTokens =
+			s.numWithCachedCount+1,
+			s.cachedTokens+int64(min(row.cachedTokens, row.inputTokens))
 	}
 	if row.lacksCounts {
 		s.numLackingCounts++
@@ -167,7 +175,8 @@ func (f *logFormat) applyStats(stats *logStats) {
 	}
 
 	// One session id on all rows of many traces names the whole log, and not a conversation.
-	oneSession := len(stats.sessionHashes) == stats.numCalls && slices.Min(stats.sessionHashes) == slices.Max(stats.sessionHashes)
+	oneSession := len(stats.sessionHashes) == stats.numCalls &&
+		slices.Min(stats.sessionHashes) == slices.Max(stats.sessionHashes)
 	if oneSession && len(stats.traceIDs) == manyTraces && f.options.Sharing != SharingSessions {
 		for _, file := range f.files {
 			file.hasSingleSession = true
@@ -196,17 +205,21 @@ func (s *logStats) noteCacheEvidence(report *trace.Report) {
 		if !evidence.Sure() {
 			noteList = nil
 		}
-		addNote(report, noteList, fmt.Sprintf("cached tokens are added to the prompt in %s of %s, since the counts in %s show that the input lacks them",
-			human.Plural(evidence.Cached, "row"), whose, human.Plural(evidence.Corrected, "row")))
+		addNote(report, noteList,
+			fmt.Sprintf("cached tokens are added to the prompt in %s of %s, since the counts in %s show that the input lacks them",
+				human.Plural(evidence.Cached, "row"), whose, human.Plural(evidence.Corrected, "row")))
 	}
 
 	if numCorrected > 0 {
-		report.NoteOnRows(numCorrected, fmt.Sprintf("cached tokens are added to the prompt in %s whose counts show that it lacks them, but not in other rows", human.Plural(numCorrected, "row")))
+		report.NoteOnRows(numCorrected, fmt.Sprintf(
+			"cached tokens are added to the prompt in %s whose counts show that it lacks them, but not in other rows",
+			human.Plural(numCorrected, "row")))
 	}
 }
 
 func failedNote(rows int) string {
-	return human.Plural(rows, "request") + " failed during the output, as by a timeout, and only the logged part is replayed, so the whole outputs would take longer"
+	return human.Plural(rows, "request") +
+		" failed during the output, as by a timeout, and only the logged part is replayed, so the whole outputs would take longer"
 }
 
 // addNotes notes the models, and the counts that differ from the file's.
@@ -219,7 +232,9 @@ func (s *logStats) addNotes(report *trace.Report) {
 	}
 
 	if s.numAddedCached > 0 {
-		addNote(report, &report.Minor, fmt.Sprintf("cached tokens are added to the prompt in %s, as the provider counts them separately", human.Plural(s.numAddedCached, "row")))
+		addNote(report, &report.Minor, fmt.Sprintf(
+			"cached tokens are added to the prompt in %s, as the provider counts them separately",
+			human.Plural(s.numAddedCached, "row")))
 	}
 	if s.timings.suggestEndStamps() {
 		report.AddNote(trace.Note{Code: tasks.StampedAtEnd, OnArrivals: true,
@@ -232,21 +247,27 @@ func (s *logStats) addNotes(report *trace.Report) {
 	s.images.addNotes(report)
 
 	if s.numMultiRunRows > 0 {
-		addNote(report, &report.Minor, human.Plural(s.numMultiRunRows, "response")+" with several runs of a model: each run is a call")
+		addNote(report, &report.Minor,
+			human.Plural(s.numMultiRunRows, "response")+" with several runs of a model: each run is a call")
 	}
 	if s.numFailedAnswers > 0 {
 		report.NoteOnRows(s.numFailedAnswers, failedNote(s.numFailedAnswers))
 	}
 	if s.unknownCacheStatus != "" {
-		addNote(report, nil, "the cache status "+s.unknownCacheStatus+" is not known, so its rows count as load: remove them if the gateway answered them itself")
+		addNote(report, nil,
+			"the cache status "+s.unknownCacheStatus+
+				" is not known, so its rows count as load: remove them if the gateway answered them itself")
 	}
 
 	if s.numReasoningFromTotal > 0 {
-		text := fmt.Sprintf("the total exceeds prompt and output in %s: the rest is added to the output as reasoning %s",
+		text := fmt.Sprintf(
+			"the total exceeds prompt and output in %s: the rest is added to the output as reasoning %s",
 			human.Plural(s.numReasoningFromTotal, "row"), keepCountsAdvice)
 		report.AddNote(trace.Note{Text: text, Rows: new(s.numReasoningFromTotal), Advice: keepCountsAdvice})
 	}
 	if s.numAddedReasoning > 0 {
-		addNote(report, &report.Minor, fmt.Sprintf("reasoning tokens are added to the output in %s, as the provider counts them separately", human.Plural(s.numAddedReasoning, "row")))
+		addNote(report, &report.Minor, fmt.Sprintf(
+			"reasoning tokens are added to the output in %s, as the provider counts them separately",
+			human.Plural(s.numAddedReasoning, "row")))
 	}
 }

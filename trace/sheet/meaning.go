@@ -56,8 +56,9 @@ var meaningNames = [numMeanings][]string{
 	colPriority:      columnKeys(`priority`),
 	colImageCount:    columnKeys(`images image_count number_of_images`),
 	colImageTokens:   columnKeys(`image_tokens multimodal_tokens_image vision_tokens image_token_count`),
-	colEndpoint:      columnKeys(`method http_method path http_path url_path uri url route endpoint call_type operation operation_name`),
-	colModelRuns:     columnKeys(`usage_iterations usage_object_iterations`),
+	colEndpoint: columnKeys(
+		`method http_method path http_path url_path uri url route endpoint call_type operation operation_name`),
+	colModelRuns: columnKeys(`usage_iterations usage_object_iterations`),
 }
 
 // What may precede such a name, as in usage.prompt_tokens_details.cached_tokens. Only a part of a
@@ -66,7 +67,8 @@ const exporterPrefixes = `span|attributes|request|response|message|body|genai|ll
 
 var (
 	meaningNamespace = regexp.MustCompile(`^(` + exporterPrefixes + `)*$`)
-	partNamespace    = regexp.MustCompile(`^(` + exporterPrefixes + `|usageobject|additionalusagevalues|usagedetails|(prompt|input|completion|output)(tokens?details)?)*$`)
+	partNamespace    = regexp.MustCompile(`^(` + exporterPrefixes +
+		`|usageobject|additionalusagevalues|usagedetails|(prompt|input|completion|output)(tokens?details)?)*$`)
 )
 
 // meaningOf returns the meaning of a column's key, and the rank of its name or else -1.
@@ -99,7 +101,7 @@ func (c *columnSet) candidates(m columnMeaning) []int {
 	columns := c.rankedColumns(func(i int) int {
 		meaning, rank := meaningOf(c.Keys[i])
 		mayBeInPath := m == colSession || m == colModel || m == colWarmUp
-		if meaning != m || c.origins[i] == inPath && !mayBeInPath {
+		if meaning != m || (c.origins[i] == inPath && !mayBeInPath) {
 			return -1
 		}
 		return rank
@@ -171,7 +173,8 @@ func (r *rowReader) checkIsRequest(file *fileLayout, row *logRow) error {
 	if text := file.cellFor(colRequestCount, r.cells); text != "" {
 		n, ok := file.Whole(text, file.byMeaning[colRequestCount][0])
 		if ok && n > 1 {
-			message := usererr.New("%s is %d, so the row sums up requests whose own times and lengths are lost", usererr.This, n).
+			message := usererr.New("%s is %d, so the row sums up requests whose own times and lengths are lost",
+				usererr.This, n).
 				Remedy("Export a row for each request.").
 				Advise("trace.rows", "Or add --rows plain to take each row as one request.")
 			return row.place.Fault(file.meaningColumnName(colRequestCount), text, "1").Worded(message)
@@ -180,8 +183,9 @@ func (r *rowReader) checkIsRequest(file *fileLayout, row *logRow) error {
 
 	if file.hasMeaning(colWarmUp) {
 		text := file.cellFor(colWarmUp, r.cells)
-		isFlag := strings.HasSuffix(file.Keys[file.byMeaning[colWarmUp][0]], "warmup") || file.isUserNamed(meaningSettingKeys[colWarmUp])
-		if table.Key(text) == "warmup" || isTrue(text) && isFlag {
+		isFlag := strings.HasSuffix(file.Keys[file.byMeaning[colWarmUp][0]], "warmup") ||
+			file.isUserNamed(meaningSettingKeys[colWarmUp])
+		if table.Key(text) == "warmup" || (isTrue(text) && isFlag) {
 			return trace.LeaveOut(trace.WarmUp)
 		}
 	}
@@ -205,7 +209,8 @@ func (r *rowReader) readPriority(file *fileLayout, row *logRow) error {
 		row.priority = int32(n)
 		row.hasPriority = true
 	case file.isUserNamed(meaningSettingKeys[colPriority]):
-		return row.place.Fault(file.meaningColumnName(colPriority), quoteCell(text), "a whole number (the smaller, the more urgent)")
+		return row.place.Fault(file.meaningColumnName(colPriority), quoteCell(text),
+			"a whole number (the smaller, the more urgent)")
 	default:
 		r.stats.hasNonIntegerPriority = true
 	}
@@ -215,7 +220,8 @@ func (r *rowReader) readPriority(file *fileLayout, row *logRow) error {
 // The states of the response caches of Kong, Portkey and nginx, such as "Bypass" and "SEMANTIC HIT".
 var (
 	hitPattern  = regexp.MustCompile(`(?i)(^|[^a-z]|cache)hit|^(cached|stale|updating|revalidated)$`)
-	missPattern = regexp.MustCompile(`(?i)miss|bypass|refresh|disabled|expired|partial|^(no|un)|^(false|f|n|off|[\d.]*)$`)
+	missPattern = regexp.MustCompile(
+		`(?i)miss|bypass|refresh|disabled|expired|partial|^(no|un)|^(false|f|n|off|[\d.]*)$`)
 )
 
 // noteUnknownCacheStatus notes a state of the response cache that the reader does not know.
@@ -232,7 +238,7 @@ func (r *rowReader) noteUnknownCacheStatus(file *fileLayout) {
 // isResponseHit reports whether a gateway answered a row from its own cache.
 func (f *fileLayout) isResponseHit(row *logRow, cells []string) bool {
 	text := f.cellFor(colResponseCache, cells)
-	isHit := isTrue(text) || !f.options.Logged && hitPattern.MatchString(text) && !missPattern.MatchString(text)
+	isHit := isTrue(text) || (!f.options.Logged && hitPattern.MatchString(text) && !missPattern.MatchString(text))
 	switch {
 	case f.isUserNamed(meaningSettingKeys[colResponseCache]):
 		return isHit
@@ -245,7 +251,11 @@ func (f *fileLayout) isResponseHit(row *logRow, cells []string) bool {
 }
 
 func isTrue(cell string) bool {
-	return cell != "" && slices.Contains([]string{"true", "t", "yes", "1", "hit"}, strings.ToLower(table.NormalizeBool(cell)))
+	return cell != "" &&
+		slices.Contains(
+			[]string{"true", "t", "yes", "1", "hit"},
+			strings.ToLower(table.NormalizeBool(cell)),
+		)
 }
 
 // addNote adds a note to the report once. Unless noteList is nil, it also adds the note to that list, such as

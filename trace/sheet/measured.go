@@ -42,14 +42,17 @@ var measureNames = [numMeasures][]string{
 	measureTPOT:       columnKeys(`tpot time_per_output_token inter_token_latency`),
 	measureFirstToken: columnKeys(`completion_start_time first_token_time first_token_at first_token_timestamp`),
 	measureEnd:        columnKeys(`end_time ended_at end_timestamp finished_at finish_time completed_at`),
-	measureInstance:   columnKeys(`instance instance_id instance_name pod pod_name upstream upstream_addr upstream_host replica`),
-	measureStatus:     columnKeys(`status status_code http_status http_status_code response_code outcome finish_reason`),
-	measureError:      columnKeys(`error error_type error_code error_message`),
-	measureSucceeded:  columnKeys(`success succeeded`),
-	measureCancelled:  columnKeys(`cancelled canceled was_cancelled aborted`),
+	measureInstance: columnKeys(
+		`instance instance_id instance_name pod pod_name upstream upstream_addr upstream_host replica`),
+	measureStatus: columnKeys(
+		`status status_code http_status http_status_code response_code outcome finish_reason`),
+	measureError:     columnKeys(`error error_type error_code error_message`),
+	measureSucceeded: columnKeys(`success succeeded`),
+	measureCancelled: columnKeys(`cancelled canceled was_cancelled aborted`),
 }
 
-var measureNamespace = regexp.MustCompile(`^(` + exporterPrefixes + `|server|client|gateway|upstream|http|k8s|timings?)*$`)
+var measureNamespace = regexp.MustCompile(`^(` + exporterPrefixes +
+	`|server|client|gateway|upstream|http|k8s|timings?)*$`)
 
 // measureOf returns the measure of a column's key, the rank of its name or else -1, and the unit that
 // the key states.
@@ -61,7 +64,7 @@ func measureOf(key string) (m measureKind, rank int, unit *timeUnit) {
 				continue
 			}
 			unit := unitNamed(strings.TrimPrefix(after, "in"))
-			if after == "" || unit != nil && m <= measureEnd {
+			if after == "" || (unit != nil && m <= measureEnd) {
 				return m, rank, unit
 			}
 		}
@@ -94,7 +97,10 @@ func (m *measureColumns) isTimed() bool {
 // hasAnyValue reports whether a row has a value for one of the measures. m may be nil.
 func (m *measureColumns) hasAnyValue(cells []string, measures ...measureKind) bool {
 	isFilled := func(column int) bool { return !isMissing(cells[column]) && cells[column] != "0" }
-	return m != nil && slices.ContainsFunc(measures, func(measure measureKind) bool { return slices.ContainsFunc(m.columns[measure], isFilled) })
+	return m != nil &&
+		slices.ContainsFunc(measures, func(measure measureKind) bool {
+			return slices.ContainsFunc(m.columns[measure], isFilled)
+		})
 }
 
 // findMeasureColumns finds the columns of measures by their names.
@@ -111,11 +117,16 @@ func (c *columnSet) findMeasureColumns() *measureColumns {
 
 	// Order each measure's columns, best first. The user's choice wins, and then the exporter's.
 	for measure := range numMeasures {
-		slices.SortStableFunc(m.columns[measure], func(a, b int) int { return cmp.Or(cmp.Compare(c.origins[a], c.origins[b]), ranks[a]-ranks[b]) })
+		slices.SortStableFunc(m.columns[measure], func(a, b int) int {
+			return cmp.Or(cmp.Compare(c.origins[a], c.origins[b]), ranks[a]-ranks[b])
+		})
 		if measure == measureLatency && c.elapsedColumn >= 0 {
 			m.columns[measure] = slices.Insert(m.columns[measure], 0, c.elapsedColumn)
 		}
-		m.columns[measure] = c.applyUserChoice(measureSettingKeys[measure], append(c.exporterColumns(measureSettingKeys[measure]), m.columns[measure]...))
+		m.columns[measure] = c.applyUserChoice(
+			measureSettingKeys[measure],
+			append(c.exporterColumns(measureSettingKeys[measure]), m.columns[measure]...),
+		)
 	}
 
 	if c.options.fillsGaps() {
@@ -152,7 +163,9 @@ func (f *fileLayout) findMeasures(head []byte) *measureColumns {
 	endColumns := slices.Clone(m.columns[measureEnd])
 	for _, measure := range []measureKind{measureFirstToken, measureEnd} {
 		m.columns[measure] = slices.DeleteFunc(m.columns[measure], func(column int) bool {
-			return !(median(rows, func(cells []string) float64 { return f.msSinceArrival(cells, column, f.sampleDateOrder()) }) >= 0)
+			return !(median(rows, func(cells []string) float64 {
+				return f.msSinceArrival(cells, column, f.sampleDateOrder())
+			}) >= 0)
 		})
 	}
 	if !m.isTimed() {
@@ -161,7 +174,10 @@ func (f *fileLayout) findMeasures(head []byte) *measureColumns {
 
 	f.findUnits(m, rows)
 	m.stampsAreEnds = f.options.fillsGaps() && f.timestampsAreEnds(m, rows, endColumns)
-	m.stampsMayBeEnds = !m.stampsAreEnds && !m.has(measureFirstToken) && !m.has(measureEnd) && !startTimePattern.MatchString(f.Keys[f.roleColumn(roleArrival)])
+	m.stampsMayBeEnds = !m.stampsAreEnds &&
+		!m.has(measureFirstToken) &&
+		!m.has(measureEnd) &&
+		!startTimePattern.MatchString(f.Keys[f.roleColumn(roleArrival)])
 	m.stepMs = f.clockStepMs(rows)
 	return m
 }
@@ -246,7 +262,11 @@ func (f *fileLayout) findUnits(m *measureColumns, rows [][]string) {
 		}
 		column := m.columns[measure][0]
 		_, _, m.units[measure] = measureOf(f.Keys[column])
-		m.units[measure] = cmp.Or(m.units[measure], unitOfName(f.Names[column]), f.unitBelow(column))
+		m.units[measure] = cmp.Or(
+			m.units[measure],
+			unitOfName(f.Names[column]),
+			f.unitBelow(column),
+		)
 		if m.units[measure] != nil {
 			continue
 		}
@@ -260,7 +280,9 @@ func (f *fileLayout) findUnits(m *measureColumns, rows [][]string) {
 			continue
 		}
 		m.units[measureTTFT] = unitFor(number, minUsualTTFTMs)
-		if latencyUnit := m.units[measureLatency]; latencyUnit != nil && number*latencyUnit.ms >= minTTFTMs && number <= medianOf(measureLatency, false) {
+		if latencyUnit := m.units[measureLatency]; latencyUnit != nil &&
+			number*latencyUnit.ms >= minTTFTMs &&
+			number <= medianOf(measureLatency, false) {
 			m.units[measureTTFT] = latencyUnit
 		}
 	}
@@ -334,7 +356,9 @@ func (r *rowReader) readServingResult(file *fileLayout, row *logRow, slab *trace
 	result := &row.result
 	result.ttftMs = readMs(measureTTFT, measureFirstToken)
 	result.latencyMs = readMs(measureLatency, measureEnd)
-	if tpotMs := m.durationMs(file, measureTPOT, r.cells); math.IsNaN(result.latencyMs) && tpotMs > 0 && tpotMs < maxOffsetMs {
+	if tpotMs := m.durationMs(file, measureTPOT, r.cells); math.IsNaN(result.latencyMs) &&
+		tpotMs > 0 &&
+		tpotMs < maxOffsetMs {
 		result.latencyMs = result.ttftMs + float64(tpotMs*float64(row.outputTokens-1))
 	}
 
@@ -345,7 +369,8 @@ func (r *rowReader) readServingResult(file *fileLayout, row *logRow, slab *trace
 	}
 
 	result.finish = m.finishReason(r.cells)
-	if m.has(measureInstance) && !slices.Contains(nullSpellings, r.cells[m.columns[measureInstance][0]]) {
+	if m.has(measureInstance) &&
+		!slices.Contains(nullSpellings, r.cells[m.columns[measureInstance][0]]) {
 		result.instance = slab.Text(textfile.ToUTF8([]byte(lastUpstream(r.cells[m.columns[measureInstance][0]]))))
 	}
 }

@@ -20,14 +20,17 @@ var nonGenerationPattern = regexp.MustCompile(`(?i)^(get|head|options|delete)\b|
 
 // requestLinePattern matches a whole field that holds the method and the path of an HTTP request, as nginx's $request
 // does.
-var requestLinePattern = regexp.MustCompile(`(?:^|[^\\]"|[,;\t|] ?)([A-Z]{3,7} \\?/\S*) HTTP\\?/[\d.]+(?:[",;\t|]|\s*$)`)
+var requestLinePattern = regexp.MustCompile(
+	`(?:^|[^\\]"|[,;\t|] ?)([A-Z]{3,7} \\?/\S*) HTTP\\?/[\d.]+(?:[",;\t|]|\s*$)`)
 
 // isNonGenerationCall reports whether a row names a method, a path or a call type that generates nothing.
 func (r *rowReader) isNonGenerationCall(file *fileLayout, line []byte) bool {
 	if m := requestLinePattern.FindSubmatch(line); m != nil && nonGenerationPattern.Match(m[1]) {
 		return true
 	}
-	return slices.ContainsFunc(file.byMeaning[colEndpoint], func(i int) bool { return nonGenerationPattern.MatchString(r.cells[i]) })
+	return slices.ContainsFunc(file.byMeaning[colEndpoint], func(i int) bool {
+		return nonGenerationPattern.MatchString(r.cells[i])
+	})
 }
 
 // mayBorrowLengths reports whether the rows of a file may borrow lengths. Published traces and the results of runs
@@ -54,14 +57,15 @@ func (r *rowReader) wasServedWithoutCounts(file *fileLayout, row *logRow, line [
 	case row.inputTokens > 0 && r.format.lenders.modelsWithoutOutput[row.model]:
 		return false
 	case row.inputTokens > 0: // without a model, an output of 0 may be that of an embedding
-		return isBlank(roleOutput) || wasAnswered && row.model != ""
+		return isBlank(roleOutput) || (wasAnswered && row.model != "")
 	case wasAnswered:
 		return true
 	}
 
 	// A JSON log may mix in lines that are about no request at all.
 	isOtherLine := file.jsonRoot != nil && row.model == "" &&
-		!bytes.Contains(bytes.ToLower(line), []byte("token")) && !file.measures.hasAnyValue(r.cells, measureLatency, measureEnd)
+		!bytes.Contains(bytes.ToLower(line), []byte("token")) &&
+		!file.measures.hasAnyValue(r.cells, measureLatency, measureEnd)
 	return isBlank(roleInput) && (row.outputTokens > 0 || !isOtherLine)
 }
 
@@ -111,7 +115,11 @@ type lenderPool struct {
 }
 
 func newLenders() lenderPool {
-	return lenderPool{samples: map[peerGroup]*reservoir{}, hasCountsByID: map[uint64]bool{}, modelsWithoutOutput: map[string]bool{}}
+	return lenderPool{
+		samples:             map[peerGroup]*reservoir{},
+		hasCountsByID:       map[uint64]bool{},
+		modelsWithoutOutput: map[string]bool{},
+	}
 }
 
 // addBorrower notes a row that will borrow.
@@ -156,7 +164,9 @@ func (f *logFormat) advanceLenderPasses(stats *logStats) {
 		f.lenders.isEmpty = len(f.lenders.samples) == 0
 		f.pendingLenders = nil
 		for _, sample := range f.lenders.samples {
-			slices.SortStableFunc(sample.counts, func(a, b tokenCounts) int { return cmp.Compare(a.input, b.input) })
+			slices.SortStableFunc(sample.counts, func(a, b tokenCounts) int {
+				return cmp.Compare(a.input, b.input)
+			})
 		}
 	}
 	f.needsReread = true
@@ -182,7 +192,9 @@ func (r *rowReader) collectOrBorrowLengths(row *logRow) {
 		f.pendingLenders.add(row, isLaterTurn)
 	case f.pendingLenders == nil && row.lacksCounts:
 		groups := peerGroupsOf(row, isLaterTurn)
-		r.borrowLengths(row, cmp.Or(f.lenders.samples[groups[0]], f.lenders.samples[groups[1]]), contextTokens)
+		r.borrowLengths(row,
+			cmp.Or(f.lenders.samples[groups[0]], f.lenders.samples[groups[1]]),
+			contextTokens)
 	}
 
 	if row.session != "" {

@@ -65,7 +65,9 @@ func (e earlyCalls) guessHistories() {
 		return
 	}
 
-	long := slices.DeleteFunc(rows.early, func(c *earlyCall) bool { return c.inputTokens <= rows.laterInputs[len(rows.laterInputs)*9/10] })
+	long := slices.DeleteFunc(rows.early, func(c *earlyCall) bool {
+		return c.inputTokens <= rows.laterInputs[len(rows.laterInputs)*9/10]
+	})
 	if 3*len(long) < len(rows.early) { // a tenth of new sessions are that long too
 		return
 	}
@@ -82,13 +84,16 @@ func (e earlyCalls) withWarmStart() earlyCalls {
 	rows := e.firstRows()
 	expectedNew := 0
 	if later := len(rows.laterInputs); later > 0 {
-		expectedNew = int(float64(later) * rows.p95ThinkMs / (e[len(e)-1].offsetMs - rows.p95ThinkMs))
+		expectedNew = int(float64(later) * rows.p95ThinkMs /
+			(e[len(e)-1].offsetMs - rows.p95ThinkMs))
 	}
 	if 2*expectedNew > len(rows.early) {
 		return e
 	}
 
-	slices.SortStableFunc(rows.early, func(a, b *earlyCall) int { return cmp.Compare(a.inputTokens, b.inputTokens) })
+	slices.SortStableFunc(rows.early, func(a, b *earlyCall) int {
+		return cmp.Compare(a.inputTokens, b.inputTokens)
+	})
 	for _, c := range rows.early[expectedNew:] {
 		c.Tokens = c.inputTokens - rows.meanAddedTokens
 	}

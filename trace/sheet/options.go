@@ -50,7 +50,10 @@ func (o *Options) validateFor(file *fileLayout) error {
 	fileName := file.headerPlace.File.Name()
 	needColumn := func(isSet bool, field, value, column string, m columnMeaning) {
 		if isSet && !file.hasMeaning(m) {
-			message := usererr.Needs(usererr.Words("%s %q", usererr.This, value), "a column "+column+", which "+fileName+" lacks").
+			message := usererr.Needs(
+				usererr.Words("%s %q", usererr.This, value),
+				"a column "+column+", which "+fileName+" lacks",
+			).
 				Remedy("Name that column with %s, or remove %s.", flagFor(meaningSettingKeys[m], "FIELD"), usererr.This)
 			problems.Add(invalid.Setting(field, value, message))
 		}
@@ -64,7 +67,8 @@ func (o *Options) validateFor(file *fileLayout) error {
 	}
 
 	if o.TimeUnit != "" && (!file.hasRole(roleArrival) || file.clock.isDate) {
-		message := usererr.New("%s applies only to times that are numbers, but %s has no such column", usererr.This, fileName).
+		message := usererr.New("%s applies only to times that are numbers, but %s has no such column",
+			usererr.This, fileName).
 			Remedy("Remove it.")
 		problems.Add(invalid.Setting("time_unit", o.TimeUnit, message))
 	}

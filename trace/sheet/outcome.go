@@ -19,8 +19,9 @@ var (
 	cancelledPattern      = regexp.MustCompile(`(?i)cancel|abort|disconnect|unfinished`)
 	failedPattern         = regexp.MustCompile(`(?i)fail|error|time[d_ -]*out|reject|exceeded|unavailable`)
 	overloadPattern       = regexp.MustCompile(`(?i)time[d_ -]*out|deadline|throttl|rate.?limit`)
-	invalidRequestPattern = regexp.MustCompile(`(?i)bad.?request|invalid.?(request|argument)|validation|unauthori|authentication|denied`)
-	noErrorValues         = []string{"0", "false", "f", "no", "none", "nil", "<nil>", "ok", "200", "{}", "[]"}
+	invalidRequestPattern = regexp.MustCompile(
+		`(?i)bad.?request|invalid.?(request|argument)|validation|unauthori|authentication|denied`)
+	noErrorValues = []string{"0", "false", "f", "no", "none", "nil", "<nil>", "ok", "200", "{}", "[]"}
 )
 
 // finishReason returns why a row's request did not complete, or "".
@@ -53,10 +54,19 @@ func (r *rowReader) leaveOutFailure(file *fileLayout, row *logRow) error {
 	}
 
 	reason := file.failureReason(r.cells)
-	isListed := reason == tasks.FailedRequest && file.options.fillsGaps() && file.resultIDColumn < 0 && file.measures.isTimed() && !math.IsNaN(row.timeMs)
+	isListed := reason == tasks.FailedRequest &&
+		file.options.fillsGaps() &&
+		file.resultIDColumn < 0 &&
+		file.measures.isTimed() &&
+		!math.IsNaN(row.timeMs)
 	if isListed && r.isFirstPass {
 		file.backdate(row, file.measures.durationMs(file, measureLatency, r.cells))
-		r.format.failures = append(r.format.failures, failedRequest{row.place, strings.Clone(row.class), row.inputTokens, r.clockMs(row)})
+		r.format.failures = append(r.format.failures, failedRequest{
+			row.place,
+			strings.Clone(row.class),
+			row.inputTokens,
+			r.clockMs(row),
+		})
 	}
 	return trace.LeaveOut(reason)
 }
@@ -64,9 +74,18 @@ func (r *rowReader) leaveOutFailure(file *fileLayout, row *logRow) error {
 // failedNodes returns the value of [trace.Report].Failed, once time 0 is known.
 func (f *logFormat) failedNodes() (nodes []trace.Node) {
 	for _, failure := range f.failures {
-		times := &trace.Recorded{StartMs: failure.clockMs - f.zeroMs(f.files[failure.place.File]), FirstTokenMs: math.NaN(), EndMs: math.NaN()}
-		nodes = append(nodes, trace.Node{ID: string(failure.place.AppendTaskID(nil)), Line: failure.place.Line, InputTokens: failure.inputTokens, Extends: -1,
-			Details: &trace.Details{Class: failure.class, Finish: trace.FinishFailed, Recorded: times}})
+		times := &trace.Recorded{
+			StartMs:      failure.clockMs - f.zeroMs(f.files[failure.place.File]),
+			FirstTokenMs: math.NaN(),
+			EndMs:        math.NaN(),
+		}
+		nodes = append(nodes, trace.Node{
+			ID:          string(failure.place.AppendTaskID(nil)),
+			Line:        failure.place.Line,
+			InputTokens: failure.inputTokens,
+			Extends:     -1,
+			Details:     &trace.Details{Class: failure.class, Finish: trace.FinishFailed, Recorded: times},
+		})
 	}
 	return nodes
 }
@@ -83,7 +102,10 @@ func (f *fileLayout) failureReason(cells []string) string {
 	isClientError := m.finishReason(cells) == trace.FinishCancelled
 	for _, column := range slices.Concat(m.columns[measureStatus], m.columns[measureError]) {
 		code := leadingStatusCode(cells[column])
-		if code == requestTimeout || code == tooManyRequests || code >= 500 || overloadPattern.MatchString(cells[column]) {
+		if code == requestTimeout ||
+			code == tooManyRequests ||
+			code >= 500 ||
+			overloadPattern.MatchString(cells[column]) {
 			return tasks.FailedRequest
 		}
 		isClientError = isClientError || code >= 400 || invalidRequestPattern.MatchString(cells[column])
@@ -104,7 +126,8 @@ func leadingStatusCode(cell string) int {
 // finishOf returns what one cell says of the end of its request.
 func finishOf(measure measureKind, cell string) string {
 	switch {
-	case slices.Contains(nullSpellings, cell), measure == measureStatus && slices.Contains([]string{"200", "success", "completed", "stop", "length"}, cell):
+	case slices.Contains(nullSpellings, cell),
+		measure == measureStatus && slices.Contains([]string{"200", "success", "completed", "stop", "length"}, cell):
 	case measure == measureCancelled && isTrue(cell):
 		return trace.FinishCancelled
 	case measure == measureSucceeded && !isTrue(cell):

@@ -33,7 +33,9 @@ type exportedRow struct {
 	export                   *fileExport
 }
 
-func (r exportedRow) place() trace.Place { return trace.Place{File: r.export.file, Line: r.line} }
+func (r exportedRow) place() trace.Place {
+	return trace.Place{File: r.export.file, Line: r.line}
+}
 
 // exportsByFile holds the exports of a trace's files, during validation.
 type exportsByFile map[*trace.Input]*fileExport
@@ -45,7 +47,12 @@ func (e exportsByFile) add(row *logRow) {
 
 	export := e[row.place.File]
 	if export == nil {
-		export = &fileExport{file: row.place.File, firstMs: row.timeMs, lastMs: row.timeMs, stepMs: clockStepsMs[0]}
+		export = &fileExport{
+			file:    row.place.File,
+			firstMs: row.timeMs,
+			lastMs:  row.timeMs,
+			stepMs:  clockStepsMs[0],
+		}
 		e[row.place.File] = export
 	}
 
@@ -53,11 +60,13 @@ func (e exportsByFile) add(row *logRow) {
 	for _, name := range []string{row.session, row.model, row.class, row.result.instance} {
 		hash = token.Chain(hash, token.Identity(name))
 	}
-	export.rows = append(export.rows, exportedRow{uint64(hash), row.requestHash, row.timeMs, row.place.Line, export})
+	export.rows = append(export.rows,
+		exportedRow{uint64(hash), row.requestHash, row.timeMs, row.place.Line, export})
 
 	// Refine the clock's step until this row's time falls on a step.
 	for _, stepMs := range clockStepsMs[1:] {
-		if export.stepMs > stepMs && math.Abs(math.Remainder(row.timeMs-export.firstMs, export.stepMs)) > 0.0005 {
+		if export.stepMs > stepMs &&
+			math.Abs(math.Remainder(row.timeMs-export.firstMs, export.stepMs)) > 0.0005 {
 			export.stepMs = stepMs
 		}
 	}
@@ -74,11 +83,15 @@ func (f *logFormat) findCopies(exports exportsByFile) {
 	for _, in := range f.inputs {
 		if export := exports[in]; export != nil {
 			files = append(files, export)
-			slices.SortFunc(export.rows, func(a, b exportedRow) int { return cmp.Compare(a.timeMs, b.timeMs) })
+			slices.SortFunc(export.rows, func(a, b exportedRow) int {
+				return cmp.Compare(a.timeMs, b.timeMs)
+			})
 		}
 	}
 
-	slices.SortStableFunc(files, func(a, b *fileExport) int { return cmp.Compare(a.stepMs, b.stepMs) })
+	slices.SortStableFunc(files, func(a, b *fileExport) int {
+		return cmp.Compare(a.stepMs, b.stepMs)
+	})
 	f.findCopiesByID(files)
 
 	for i, export := range files {
@@ -101,10 +114,14 @@ func (f *logFormat) findCopies(exports exportsByFile) {
 func (f *logFormat) findCopiesByID(files []*fileExport) {
 	var rows []exportedRow
 	for _, export := range files {
-		rows = append(rows, slices.DeleteFunc(slices.Clone(export.rows), func(r exportedRow) bool { return r.requestHash == 0 })...)
+		rows = append(rows,
+			slices.DeleteFunc(slices.Clone(export.rows), func(r exportedRow) bool { return r.requestHash == 0 })...)
 	}
 	slices.SortStableFunc(rows, func(a, b exportedRow) int {
-		return cmp.Or(cmp.Compare(a.requestHash, b.requestHash), cmp.Compare(a.timeMs, b.timeMs))
+		return cmp.Or(
+			cmp.Compare(a.requestHash, b.requestHash),
+			cmp.Compare(a.timeMs, b.timeMs),
+		)
 	})
 
 	// The rows of one request are now adjacent. Of two copies, the one with the finer clock stays.
@@ -139,8 +156,13 @@ func (e *fileExport) commonLines(other *fileExport) (lines []int32) {
 	}
 
 	// Both lists are sorted by content and time, so one merge pass finds the equal rows.
-	rows, otherRows := e.rowsBetween(fromMs-slackMs, toMs+slackMs, other), other.rowsBetween(fromMs-slackMs, toMs+slackMs, e)
-	maxMatches := min(len(e.rowsBetween(fromMs, toMs, other)), len(other.rowsBetween(fromMs, toMs, e)))
+	rows, otherRows :=
+		e.rowsBetween(fromMs-slackMs, toMs+slackMs, other),
+		other.rowsBetween(fromMs-slackMs, toMs+slackMs, e)
+	maxMatches := min(
+		len(e.rowsBetween(fromMs, toMs, other)),
+		len(other.rowsBetween(fromMs, toMs, e)),
+	)
 	contents := map[uint64]bool{}
 	for len(rows) > 0 && len(otherRows) > 0 {
 		order := cmp.Compare(rows[0].contentHash, otherRows[0].contentHash)
@@ -174,13 +196,19 @@ func (e *fileExport) commonLines(other *fileExport) (lines []int32) {
 // rowsBetween returns the rows of a period that no id tells from those of another export, sorted by content and time.
 func (e *fileExport) rowsBetween(fromMs, toMs float64, other *fileExport) []exportedRow {
 	indexAt := func(ms float64) int {
-		i, _ := slices.BinarySearchFunc(e.rows, ms, func(r exportedRow, ms float64) int { return cmp.Compare(r.timeMs, ms) })
+		i, _ := slices.BinarySearchFunc(e.rows, ms, func(r exportedRow, ms float64) int {
+			return cmp.Compare(r.timeMs, ms)
+		})
 		return i
 	}
 	rows := slices.Clone(e.rows[indexAt(fromMs):max(indexAt(fromMs), indexAt(math.Nextafter(toMs, math.Inf(1))))])
 	rows = slices.DeleteFunc(rows, func(r exportedRow) bool { return r.requestHash != 0 && other.hasIDs })
 	slices.SortFunc(rows, func(a, b exportedRow) int {
-		return cmp.Or(cmp.Compare(a.contentHash, b.contentHash), cmp.Compare(a.timeMs, b.timeMs), cmp.Compare(a.line, b.line))
+		return cmp.Or(
+			cmp.Compare(a.contentHash, b.contentHash),
+			cmp.Compare(a.timeMs, b.timeMs),
+			cmp.Compare(a.line, b.line),
+		)
 	})
 	return rows
 }

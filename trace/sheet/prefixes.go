@@ -82,7 +82,11 @@ type hitCounts struct {
 }
 
 func newPromptBuilder(s sharingRules) *promptBuilder {
-	return &promptBuilder{sharingRules: s, openSessions: map[uint64]*sessionHistory{}, commonContext: &callContext{inputTokens: s.sharedPrefixTokens, totalTokens: s.sharedPrefixTokens}}
+	return &promptBuilder{
+		sharingRules:  s,
+		openSessions:  map[uint64]*sessionHistory{},
+		commonContext: &callContext{inputTokens: s.sharedPrefixTokens, totalTokens: s.sharedPrefixTokens},
+	}
 }
 
 // fillCall sets the turn and the content of node. It takes the logged cached tokens from node.Keep.
@@ -94,7 +98,7 @@ func (b *promptBuilder) fillCall(node *trace.Node, arrivalMs float64) {
 	}
 
 	parent, keepTokens := b.commonContext, min(b.sharedPrefixTokens, node.InputTokens)
-	lacksSession := node.Session == "" || history == nil && b.madeUpSessions
+	lacksSession := node.Session == "" || (history == nil && b.madeUpSessions)
 	infersSession := b.limitsHits && b.infersSessions && lacksSession
 	source := b.sharingSource
 
@@ -133,8 +137,12 @@ func (b *promptBuilder) fillCall(node *trace.Node, arrivalMs float64) {
 
 	b.lastID++
 	context := &callContext{
-		arrivalMs: arrivalMs, parent: parent, id: b.lastID, parentBlocks: keepTokens / blockSize, inputTokens: node.InputTokens,
-		totalTokens: max(node.InputTokens, node.InputTokens+node.OutputTokens),
+		arrivalMs:    arrivalMs,
+		parent:       parent,
+		id:           b.lastID,
+		parentBlocks: keepTokens / blockSize,
+		inputTokens:  node.InputTokens,
+		totalTokens:  max(node.InputTokens, node.InputTokens+node.OutputTokens),
 	}
 	// Skip the ancestors that add nothing to the kept blocks.
 	for context.parent != nil && context.parent.parentBlocks >= context.parentBlocks {
@@ -148,7 +156,12 @@ func (b *promptBuilder) fillCall(node *trace.Node, arrivalMs float64) {
 
 	// Remember the context as a possible source of later hits.
 	if infersSession {
-		b.tips.add(&sessionTip{callContext: context, session: strings.Clone(node.Session), turn: node.Turn, timeMs: arrivalMs})
+		b.tips.add(&sessionTip{
+			callContext: context,
+			session:     strings.Clone(node.Session),
+			turn:        node.Turn,
+			timeMs:      arrivalMs,
+		})
 	}
 	if history != nil {
 		history.recent = append(history.recent[max(0, len(history.recent)+1-maxRecentContexts):], context)
@@ -163,7 +176,12 @@ func (b *promptBuilder) fillCall(node *trace.Node, arrivalMs float64) {
 // logged hit.
 func (b *promptBuilder) addEarlyCall(n *trace.Node, parent *callContext, keepTokens, cached int32, arrivalMs float64) {
 	c := earlyCall{offsetMs: arrivalMs - (b.warmFromMs - hitWindowMs), inputTokens: n.InputTokens}
-	c.History = trace.History{Tokens: keepTokens, Common: max(b.sharedPrefixTokens, b.systemPromptTokens), BeforeLog: n.Turn == 0, AgeMs: arrivalMs - parent.arrivalMs}
+	c.History = trace.History{
+		Tokens:    keepTokens,
+		Common:    max(b.sharedPrefixTokens, b.systemPromptTokens),
+		BeforeLog: n.Turn == 0,
+		AgeMs:     arrivalMs - parent.arrivalMs,
+	}
 	if c.BeforeLog {
 		c.AgeMs = c.offsetMs
 	}
@@ -232,7 +250,9 @@ func (b *promptBuilder) countLostTokens(input, cached, keepTokens int32, arrival
 // is the context of the call's session that explains the hit, or nil.
 func (b *promptBuilder) resolveHit(h *sessionHistory, sessionContext *callContext, cached int32) (*callContext, int32) {
 	if sessionContext == nil && b.limitsHits && h != nil { // the rows between are missing
-		sessionContext = latestMatching(h.recent, func(c *callContext) bool { return c.totalTokens > b.systemPromptTokens })
+		sessionContext = latestMatching(h.recent, func(c *callContext) bool {
+			return c.totalTokens > b.systemPromptTokens
+		})
 	}
 	if sessionContext != nil {
 		return sessionContext, min(cached, sessionContext.totalTokens)

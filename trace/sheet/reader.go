@@ -199,11 +199,14 @@ func (r *rowReader) readIdentity(file *fileLayout, row *logRow, slab *trace.Slab
 	if file.hasMeaning(colSession) {
 		row.session = cellAsName(file.cellFor(colSession, r.cells), slab)
 		if table.IsRounded(row.session) {
-			return row.place.Fault(file.meaningColumnName(colSession), quoteCell(row.session), table.WantDigits).Worded(table.RoundedNumber(row.session))
+			return row.place.Fault(file.meaningColumnName(colSession), quoteCell(row.session), table.WantDigits).
+				Worded(table.RoundedNumber(row.session))
 		}
 	}
 
-	if id := file.cellFor(colTraceID, r.cells); id != "" && file.exporter == genericExporter && !file.isUserNamed(meaningSettingKeys[colSession]) {
+	if id := file.cellFor(colTraceID, r.cells); id != "" &&
+		file.exporter == genericExporter &&
+		!file.isUserNamed(meaningSettingKeys[colSession]) {
 		row.traceID = token.Identity(id)
 	}
 	if file.hasMeaning(colPriority) {
@@ -218,8 +221,14 @@ func (r *rowReader) readIdentity(file *fileLayout, row *logRow, slab *trace.Slab
 
 	if id := file.cellFor(colRequestID, r.cells); id != "" {
 		row.idHash = token.Identity(id)
-		row.requestHash = uint64(token.Chain(token.Key(row.idHash), uint64(row.inputTokens)<<32|uint64(row.outputTokens)))
-		row.identityHash = uint64(token.Chain(token.Key(row.requestHash), token.Identity(file.timeText(r.cells))))
+		row.requestHash = uint64(token.Chain(
+			token.Key(row.idHash),
+			uint64(row.inputTokens)<<32|uint64(row.outputTokens),
+		))
+		row.identityHash = uint64(token.Chain(
+			token.Key(row.requestHash),
+			token.Identity(file.timeText(r.cells)),
+		))
 	}
 
 	if r.format.crossFileCopies[row.place] {
@@ -235,7 +244,8 @@ func (r *rowReader) readArrival(file *fileLayout, row *logRow) error {
 	}
 	text := file.timeText(r.cells)
 	if table.IsRounded(text) {
-		return row.place.Fault(file.roleColumnName(roleArrival), quoteCell(text), table.WantDigits).Worded(table.RoundedNumber(text))
+		return row.place.Fault(file.roleColumnName(roleArrival), quoteCell(text), table.WantDigits).
+			Worded(table.RoundedNumber(text))
 	}
 
 	// An arrival that is no number must be a date.
@@ -248,16 +258,29 @@ func (r *rowReader) readArrival(file *fileLayout, row *logRow) error {
 		row.dateOffset = t.Sub(r.format.firstDate)
 		ms, clock = float64(row.dateOffset-r.format.zeroOffset)/1e6, clockFormat{isDate: true}
 		if file.clock.isDate && row.dateOffset.Abs().Milliseconds() > maxOffsetMs { // such as 1970-01-01 for "unknown"
-			return readerkit.MixedClocks(row.place, file.roleColumnName(roleArrival), quoteCell(text), "a date within ten years of "+file.firstTimeText)
+			return readerkit.MixedClocks(
+				row.place,
+				file.roleColumnName(roleArrival),
+				quoteCell(text),
+				"a date within ten years of "+file.firstTimeText,
+			)
 		}
 	}
 
 	if file.firstTimeText == "" { // no clock: the rows above are bad too
-		message := usererr.New("%s is %s, but no row in the first MiB of the file has a valid time", usererr.This, quoteCell(text))
-		return row.place.Fault(file.roleColumnName(roleArrival), quoteCell(text), "a valid time in the first MiB of the file").Worded(message)
+		message := usererr.New("%s is %s, but no row in the first MiB of the file has a valid time",
+			usererr.This, quoteCell(text))
+		return row.place.Fault(file.roleColumnName(roleArrival), quoteCell(text),
+			"a valid time in the first MiB of the file").
+			Worded(message)
 	}
 	if clock != file.clock {
-		return readerkit.MixedClocks(row.place, file.roleColumnName(roleArrival), quoteCell(text), fmt.Sprintf("%v like %s", file.clock, file.firstTimeText))
+		return readerkit.MixedClocks(
+			row.place,
+			file.roleColumnName(roleArrival),
+			quoteCell(text),
+			fmt.Sprintf("%v like %s", file.clock, file.firstTimeText),
+		)
 	}
 	row.timeMs = ms
 	return nil
@@ -316,9 +339,17 @@ func (r *rowReader) Build(rows []logRow, task *trace.Task, slab *trace.Slab) err
 	// A response with several runs becomes a chain of calls, each of which waits for the one before.
 	for i, run := range row.modelRuns {
 		runRow := logRow{
-			place: row.place, timeMs: row.timeMs, session: row.session, class: row.class, priority: row.priority,
-			hasPriority: row.hasPriority, model: run.Model, inputTokens: run.Prompt, outputTokens: run.Output, cachedTokens: run.Cached,
-			images: row.images,
+			place:        row.place,
+			timeMs:       row.timeMs,
+			session:      row.session,
+			class:        row.class,
+			priority:     row.priority,
+			hasPriority:  row.hasPriority,
+			model:        run.Model,
+			inputTokens:  run.Prompt,
+			outputTokens: run.Output,
+			cachedTokens: run.Cached,
+			images:       row.images,
 		}
 		if i == 0 {
 			runRow.identityHash = row.identityHash

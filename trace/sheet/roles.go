@@ -54,7 +54,8 @@ func columnKeys(list string) []string {
 
 var (
 	// roleNamespace matches exporters' prefixes, as in gen_ai.usage.input_tokens.
-	roleNamespace = regexp.MustCompile(`^(span|attributes|response|body|genai|llm|usage|metadata|metrics|input|output|num|n)*$`)
+	roleNamespace = regexp.MustCompile(
+		`^(span|attributes|response|body|genai|llm|usage|metadata|metrics|input|output|num|n)*$`)
 	// timeSuffix matches the suffix of a time column's name and captures its unit.
 	timeSuffix = regexp.MustCompile(`^(?:in|unix|epoch|utc|iso(?:8601)?)*(.*)$`)
 )

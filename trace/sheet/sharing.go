@@ -32,7 +32,12 @@ type sharingRules struct {
 // chooseSharing decides on the source of shared prefixes, and states what that assumes. What the log
 // itself says and what the user chose are minor notes.
 func (s *logStats) chooseSharing(options *Options, report *trace.Report) (sharingRules, error) {
-	rules := sharingRules{sharingSource: options.Sharing, sharedPrefixTokens: int32(options.SharedPrefix), turnsBySession: countDuplicates(s.sessionHashes), fillsGaps: options.fillsGaps()}
+	rules := sharingRules{
+		sharingSource:      options.Sharing,
+		sharedPrefixTokens: int32(options.SharedPrefix),
+		turnsBySession:     countDuplicates(s.sessionHashes),
+		fillsGaps:          options.fillsGaps(),
+	}
 	if rules.sharingSource == "" {
 		rules.sharingSource = s.bestSharingSource(options, len(rules.turnsBySession) > 0, report)
 	}
@@ -50,19 +55,26 @@ func (s *logStats) chooseSharing(options *Options, report *trace.Report) (sharin
 		return rules, invalid.Setting("shared_prefix", rules.sharedPrefixTokens, message)
 	case rules.sharingSource == SharingLogged && len(rules.turnsBySession) > 0:
 		report.Summary = fmt.Sprintf("shared prefixes from logged sessions and cached tokens (%s)", hitRate)
-		addNote(report, &report.Minor, fmt.Sprintf("the logged prefix cache hit rate is %s; shared prefixes are inferred only from those hits and the sessions, "+
-			"so a better cache or router may gain more than is shown", hitRate))
+		addNote(report, &report.Minor,
+			fmt.Sprintf("the logged prefix cache hit rate is %s; shared prefixes are inferred only from those hits and the sessions, "+
+				"so a better cache or router may gain more than is shown", hitRate))
 	case rules.limitsHits:
 		report.Summary = fmt.Sprintf("shared prefixes from logged cached tokens (%s)", hitRate)
-		addNote(report, &report.Minor, fmt.Sprintf("shared prefixes reproduce the cached tokens (%s of the prompts), a lower bound on sharing", hitRate))
+		addNote(report, &report.Minor, fmt.Sprintf(
+			"shared prefixes reproduce the cached tokens (%s of the prompts), a lower bound on sharing",
+			hitRate))
 	case rules.sharingSource == SharingLogged:
-		report.Summary = fmt.Sprintf("one shared prefix from logged cached tokens (%s); without sessions, the log cannot rank routers or size caches", hitRate)
-		addNote(report, &report.Minor, fmt.Sprintf("shared prefixes reproduce the cached tokens (%s of the prompts), a lower bound on sharing; without sessions "+
-			"all hits fall on one prefix, so this log cannot rank routers or size caches: add a column session_id", hitRate))
+		report.Summary = fmt.Sprintf("one shared prefix from logged cached tokens (%s); without sessions, the log cannot rank routers or size caches",
+			hitRate)
+		addNote(report, &report.Minor,
+			fmt.Sprintf("shared prefixes reproduce the cached tokens (%s of the prompts), a lower bound on sharing; without sessions "+
+				"all hits fall on one prefix, so this log cannot rank routers or size caches: add a column session_id",
+				hitRate))
 	case rules.sharingSource == SharingSessions:
 		report.Summary = "shared prefixes assumed from logged sessions"
 		isConfirmed := options.Sharing != "" // nothing in the log bears the assumption out
-		note := "each prompt is assumed to extend the latest shorter one of its session, which overstates sharing if clients edit their history " + confirmSessionsAdvice.Text
+		note := "each prompt is assumed to extend the latest shorter one of its session, which overstates sharing if clients edit their history " +
+			confirmSessionsAdvice.Text
 		report.AddNote(trace.Note{Text: note, Advice: confirmSessionsAdvice, Minor: isConfirmed})
 		if isGuess {
 			report.Assumptions = append(report.Assumptions, trace.Assumption{Name: tasks.SessionsOnly, Note: note})

@@ -108,7 +108,12 @@ type logFormat struct {
 
 // newFormat reads the start of each file.
 func newFormat(inputs []*trace.Input, o Options) (*logFormat, error) {
-	f := &logFormat{options: o, inputs: inputs, files: map[*trace.Input]*fileLayout{}, name: Name}
+	f := &logFormat{
+		options: o,
+		inputs:  inputs,
+		files:   map[*trace.Input]*fileLayout{},
+		name:    Name,
+	}
 	for _, in := range inputs {
 		if err := f.addFile(in); err != nil {
 			return nil, err
@@ -131,7 +136,11 @@ func (f *logFormat) addFile(in *trace.Input) error {
 		return trace.Place{File: in, Line: skippedLines + 1}.Fault("", "no column names", header).Worded(message)
 	}
 
-	file := &fileLayout{columnSet: columns, headerPlace: trace.Place{File: in, Line: skippedLines + int32(max(columns.Line, 1))}, lastHeaderLine: skippedLines + int32(columns.LastLine)}
+	file := &fileLayout{
+		columnSet:      columns,
+		headerPlace:    trace.Place{File: in, Line: skippedLines + int32(max(columns.Line, 1))},
+		lastHeaderLine: skippedLines + int32(columns.LastLine),
+	}
 	f.keepIDs = f.keepIDs || columns.resultIDColumn >= 0
 	f.files[in] = file
 	if columns.jsonRoot != nil {
@@ -169,18 +178,26 @@ func (f *logFormat) addFile(in *trace.Input) error {
 	if file.firstTimeText == "" {
 		return nil
 	}
-	f.clockFile, f.dateOrder = cmp.Or(f.clockFile, file), cmp.Or(f.dateOrder, file.dateOrder)
+	f.clockFile, f.dateOrder =
+		cmp.Or(f.clockFile, file),
+		cmp.Or(f.dateOrder, file.dateOrder)
 	if file.needsDateOrder {
 		f.ambiguousDateFile = file
 	}
 	switch other := f.clockFile.clock; {
 	case file.mayBeSerialDates:
-		message := usererr.New("%s has times like %q, which may be a spreadsheet's serial dates or seconds", usererr.This, file.firstTimeText).
+		message := usererr.New("%s has times like %q, which may be a spreadsheet's serial dates or seconds",
+			usererr.This, file.firstTimeText).
 			Remedy("Name the column timestamp_days for serial dates, or timestamp_s for seconds.")
 		return file.timeColumnError("a unit", message)
 	case other.isUnix != file.clock.isUnix:
 		otherTimes := fmt.Sprintf("%v as in %s", other, f.clockFile.headerPlace.File.Name())
-		return readerkit.MixedClocks(file.headerPlace, file.roleColumnName(roleArrival), strconv.Quote(file.firstTimeText), otherTimes)
+		return readerkit.MixedClocks(
+			file.headerPlace,
+			file.roleColumnName(roleArrival),
+			strconv.Quote(file.firstTimeText),
+			otherTimes,
+		)
 	case other.isDate != file.clock.isDate:
 		f.hasMixedClocks = true
 		if file.clock.isDate {
@@ -285,8 +302,9 @@ func (f *logFormat) explainError(err error) error {
 			Remedy("Use one of the log's models: %s", f.otherModels.String())
 		return invalid.Setting("only_model", f.options.OnlyModel, message)
 	case f.spans.numChildlessSums > 0:
-		return usererr.Of(err).Remedy("Export all runs, not only the roots: the log lacks the calls below %s with their sums.",
-			human.Plural(f.spans.numChildlessSums, "row"))
+		return usererr.Of(err).
+			Remedy("Export all runs, not only the roots: the log lacks the calls below %s with their sums.",
+				human.Plural(f.spans.numChildlessSums, "row"))
 	}
 	return withRemedy(err)
 }
@@ -309,6 +327,14 @@ func (f *logFormat) NewReader() trace.RowReader[logRow] {
 	if isFirstPass {
 		f.hasFirstReader = true
 	}
-	return &rowReader{format: f, isFirstPass: isFirstPass, latestDate: math.MinInt64, sumsByFile: map[*trace.Input]*fileSums{}, seenIDs: map[uint64]bool{}, stats: newLogStats(),
-		rowSplitter: rowSplitter{discoversFields: !f.isValidated}, borrowState: borrowState{map[uint64]int32{}, map[*reservoir]int{}}}
+	return &rowReader{
+		format:      f,
+		isFirstPass: isFirstPass,
+		latestDate:  math.MinInt64,
+		sumsByFile:  map[*trace.Input]*fileSums{},
+		seenIDs:     map[uint64]bool{},
+		stats:       newLogStats(),
+		rowSplitter: rowSplitter{discoversFields: !f.isValidated},
+		borrowState: borrowState{map[uint64]int32{}, map[*reservoir]int{}},
+	}
 }

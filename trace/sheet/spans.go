@@ -39,7 +39,10 @@ func (f *fileLayout) spanID(id string, cells []string) uint64 {
 		return 0
 	}
 	// A data frame writes whole numbers as 7.0 in a column with empty cells.
-	return uint64(token.Chain(token.Key(token.Identity(f.cellFor(colTraceID, cells))), token.Identity(strings.TrimSuffix(id, ".0"))))
+	return uint64(token.Chain(
+		token.Key(token.Identity(f.cellFor(colTraceID, cells))),
+		token.Identity(strings.TrimSuffix(id, ".0")),
+	))
 }
 
 // isCallKind reports whether a row's kind is that of a model's call.
@@ -53,7 +56,10 @@ func (r *rowReader) checkSpanIsCall(file *fileLayout, row *logRow) error {
 	tree, isCall := &r.format.spans, file.isCallKind(r.cells) || r.format.options.Plain
 
 	// A row without an id is identified by its file and line.
-	id := uint64(token.Chain(token.Key(token.Identity(row.place.File.Path())), uint64(row.place.Line)))
+	id := uint64(token.Chain(
+		token.Key(token.Identity(row.place.File.Path())),
+		uint64(row.place.Line),
+	))
 	if file.spanIDColumn >= 0 && r.cells[file.spanIDColumn] != "" {
 		id = file.spanID(r.cells[file.spanIDColumn], r.cells)
 	}
@@ -81,7 +87,10 @@ func (s *spanTree) findSums() (changed bool) {
 	// Add each row's counts to its nearest ancestor that has output tokens.
 	for id, n := range s.byID {
 		ancestorID := n.parent
-		for steps := 0; n.outputTokens > 0 && ancestorID != id && s.byID[ancestorID] != nil && steps < maxAncestors; steps++ {
+		for steps := 0; n.outputTokens > 0 &&
+			ancestorID != id &&
+			s.byID[ancestorID] != nil &&
+			steps < maxAncestors; steps++ {
 			parent := s.byID[ancestorID]
 			if parent.outputTokens > 0 {
 				parent.inputBelow += int64(n.inputTokens)
@@ -105,7 +114,7 @@ func (s *spanTree) findSums() (changed bool) {
 		case !n.isCall && n.outputBelow == 0:
 			s.numChildlessSums++
 		case !n.isCall || n.outputBelow == 0:
-		case n.alwaysSums || extraInput == 0 && extraOutput == 0:
+		case n.alwaysSums || (extraInput == 0 && extraOutput == 0):
 			sumRowIDs[id] = true
 		case extraInput >= 0 && extraOutput >= 0:
 			s.numPossibleSums++
@@ -121,11 +130,13 @@ func (s *spanTree) findSums() (changed bool) {
 // warnings returns notes on the rows that may make the load wrong.
 func (s *spanTree) warnings() (notes []trace.Note) {
 	if s.numChildlessSums > 0 {
-		text := fmt.Sprintf("the log lacks the calls below %s with their sums, so the load is too low: export all runs, not only the roots", human.Plural(s.numChildlessSums, "row"))
+		text := fmt.Sprintf("the log lacks the calls below %s with their sums, so the load is too low: export all runs, not only the roots",
+			human.Plural(s.numChildlessSums, "row"))
 		notes = append(notes, trace.Note{Text: text})
 	}
 	if s.numPossibleSums > 0 {
-		text := fmt.Sprintf("the counts of %s exceed those of their children, and are taken as calls of their own: remove them if they are sums ", human.Plural(s.numPossibleSums, "parent"))
+		text := fmt.Sprintf("the counts of %s exceed those of their children, and are taken as calls of their own: remove them if they are sums ",
+			human.Plural(s.numPossibleSums, "parent"))
 		notes = append(notes, trace.Note{Text: text + confirmCallsAdvice.Text, Advice: confirmCallsAdvice})
 	}
 	return notes
@@ -134,7 +145,8 @@ func (s *spanTree) warnings() (notes []trace.Note) {
 // findSpanIDColumn returns the column of the ids by which rows name their parents, or -1.
 func (c *columnSet) findSpanIDColumn() int {
 	if c.hasMeaning(colParentID) && !c.isUserNamed(meaningSettingKeys[colRequestID]) {
-		if i := c.Column(strings.Replace(c.Keys[c.byMeaning[colParentID][0]], "parent", "", 1), "id"); i >= 0 && i != c.byMeaning[colParentID][0] {
+		if i := c.Column(strings.Replace(c.Keys[c.byMeaning[colParentID][0]], "parent", "", 1), "id"); i >= 0 &&
+			i != c.byMeaning[colParentID][0] {
 			return i
 		}
 	}

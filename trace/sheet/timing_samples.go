@@ -36,7 +36,14 @@ func (s *timingSamples) add(row *logRow) {
 	}
 
 	// An answer whose TTFT is unknown, or nearly all of its latency, counts as decoding from its start.
-	sample := timingSample{row.timeMs, 0, times.latencyMs, token.Identity(times.instance), row.inputTokens - max(0, min(row.cachedTokens, row.inputTokens)), row.outputTokens}
+	sample := timingSample{
+		row.timeMs,
+		0,
+		times.latencyMs,
+		token.Identity(times.instance),
+		row.inputTokens - max(0, min(row.cachedTokens, row.inputTokens)),
+		row.outputTokens,
+	}
 	if times.ttftMs < 0.99*times.latencyMs {
 		sample.firstMs = times.ttftMs
 	}
@@ -56,16 +63,22 @@ func (s timingSamples) suggestEndStamps() bool {
 		backdated[i].stampMs -= backdated[i].lastMs
 	}
 	asStarts, asEnds := s.correlation(), backdated.correlation()
-	return asEnds > minCorrelation && (math.Atanh(asEnds)-math.Atanh(asStarts))*math.Sqrt(float64(len(s))/2) > minZ
+	return asEnds > minCorrelation &&
+		(math.Atanh(asEnds)-math.Atanh(asStarts))*math.Sqrt(float64(len(s))/2) > minZ
 }
 
 // correlation returns Spearman's correlation of each request's time per token with the rate of the prompt
 // tokens that its instance read meanwhile, if the stamps are starts. It sorts s.
 func (s timingSamples) correlation() float64 {
 	compare := func(a timingSample, instance uint64, ms float64) int {
-		return cmp.Or(cmp.Compare(a.instance, instance), cmp.Compare(a.stampMs+a.firstMs, ms))
+		return cmp.Or(
+			cmp.Compare(a.instance, instance),
+			cmp.Compare(a.stampMs+a.firstMs, ms),
+		)
 	}
-	slices.SortStableFunc(s, func(a, b timingSample) int { return compare(a, b.instance, b.stampMs+b.firstMs) })
+	slices.SortStableFunc(s, func(a, b timingSample) int {
+		return compare(a, b.instance, b.stampMs+b.firstMs)
+	})
 
 	// Prefix sums give the uncached prompt tokens of any range of requests.
 	tokensBefore := make([]int64, len(s)+1)
@@ -75,8 +88,11 @@ func (s timingSamples) correlation() float64 {
 
 	var prefillRates, tpotsMs []float64
 	for i, sample := range s {
-		next := sort.Search(len(s), func(j int) bool { return j > i && compare(s[j], sample.instance, sample.stampMs+sample.lastMs) >= 0 })
-		prefillRates = append(prefillRates, float64(tokensBefore[next]-tokensBefore[i+1])/(sample.lastMs-sample.firstMs))
+		next := sort.Search(len(s), func(j int) bool {
+			return j > i && compare(s[j], sample.instance, sample.stampMs+sample.lastMs) >= 0
+		})
+		prefillRates = append(prefillRates,
+			float64(tokensBefore[next]-tokensBefore[i+1])/(sample.lastMs-sample.firstMs))
 		tpotsMs = append(tpotsMs, (sample.lastMs-sample.firstMs)/float64(sample.outputTokens-1))
 	}
 
@@ -94,7 +110,8 @@ func (s timingSamples) correlation() float64 {
 func centredRanks(values []float64) (ranks []int64) {
 	sorted := slices.Sorted(slices.Values(values))
 	for _, v := range values {
-		above := len(sorted) - sort.Search(len(sorted), func(i int) bool { return sorted[i] > v })
+		above := len(sorted) -
+			sort.Search(len(sorted), func(i int) bool { return sorted[i] > v })
 		ranks = append(ranks, int64(sort.SearchFloat64s(sorted, v)-above))
 	}
 	return ranks

@@ -15,12 +15,15 @@ const reasonTornLine = "the last line is cut off"
 // isTorn reports whether a malformed line is the beginning of a row.
 func (f *fileLayout) isTorn(line []byte) bool {
 	if f.jsonRoot != nil {
-		return errors.Is(json.NewDecoder(bytes.NewReader(line)).Decode(new(json.RawMessage)), io.ErrUnexpectedEOF)
+		return errors.Is(
+			json.NewDecoder(bytes.NewReader(line)).Decode(new(json.RawMessage)),
+			io.ErrUnexpectedEOF,
+		)
 	}
 
 	cells, closed := table.Split(line, f.Separator, nil)
 	holdsOtherRows := !closed && bytes.Contains(bytes.TrimSpace(line), []byte("\n"))
-	endsEarly := len(cells) < len(f.tableFields) || !closed && len(cells) == len(f.tableFields)
+	endsEarly := len(cells) < len(f.tableFields) || (!closed && len(cells) == len(f.tableFields))
 	return !holdsOtherRows && endsEarly
 }
 
@@ -28,7 +31,10 @@ func (f *fileLayout) isTorn(line []byte) bool {
 func (f *fileLayout) endsInTornDate(cells []string) bool {
 	text := cells[f.roleColumn(roleArrival)]
 	isLast := f.roleColumn(roleArrival) == len(f.tableFields)-1
-	return isLast && f.clock.isDate && len(text) < len(f.firstTimeText) && (text == "" || text[0]-'0' <= 9)
+	return isLast &&
+		f.clock.isDate &&
+		len(text) < len(f.firstTimeText) &&
+		(text == "" || text[0]-'0' <= 9)
 }
 
 // trackTornLine notes whether the file would end in a torn line if it ended here.

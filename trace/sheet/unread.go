@@ -50,7 +50,7 @@ func (c *columnSet) watchIfSuspect(column int) {
 	case hasMeaning && (c.hasMeaning(m) || c.isUserNamed(meaningSettingKeys[m]) || sharingChosen):
 	case c.origins[column] == inPath && !hasMeaning:
 	case matchesKey(c.exporter.misleadingKeys, key) || matchesKey(c.exporter.redundantKeys, key):
-	case rank >= 0 || isRoleKey(key) || look == readerkit.LikeTokens && c.isCopy(column): // it is read, or another column is in its place
+	case rank >= 0 || isRoleKey(key) || (look == readerkit.LikeTokens && c.isCopy(column)): // it is read, or another column is in its place
 	default:
 		c.suspectColumns = append(c.suspectColumns, suspectColumn{column, look})
 	}
@@ -62,7 +62,7 @@ func (c *columnSet) isCopy(column int) bool {
 	m, rank := meaningOf(key)
 	isNested := key != c.Keys[column]
 	isTotal := rank >= 0 && m == colTotal
-	return isNested && (isRoleKey(key) && c.origins[column] == inCell || isTotal)
+	return isNested && ((isRoleKey(key) && c.origins[column] == inCell) || isTotal)
 }
 
 // inspectUnreadCells looks at the unread cells of a row, during validation.
@@ -74,7 +74,9 @@ func (c *columnSet) inspectUnreadCells(cells []string) {
 	}
 
 	for _, r := range []columnRole{roleInput, roleOutput} {
-		if candidates := c.byRole[r]; len(candidates) > 1 && !c.candidatesDisagree[r] && !slices.Contains(nullSpellings, cells[candidates[1]]) {
+		if candidates := c.byRole[r]; len(candidates) > 1 &&
+			!c.candidatesDisagree[r] &&
+			!slices.Contains(nullSpellings, cells[candidates[1]]) {
 			c.candidatesDisagree[r] = cells[candidates[0]] != cells[candidates[1]]
 		}
 	}
@@ -82,7 +84,8 @@ func (c *columnSet) inspectUnreadCells(cells []string) {
 
 // usedColumns lists the columns that the reader uses or has weighed.
 func (c *columnSet) usedColumns() []int {
-	return slices.Concat(slices.Concat(c.byRole[:]...), slices.Concat(c.byMeaning[:]...), slices.Concat(c.partColumns[:]...),
+	return slices.Concat(slices.Concat(c.byRole[:]...),
+		slices.Concat(c.byMeaning[:]...), slices.Concat(c.partColumns[:]...),
 		[]int{c.dateColumn, c.resultIDColumn, c.classColumn, c.spanIDColumn}, c.measures.usedColumns())
 }
 
@@ -159,7 +162,8 @@ func (f *fileLayout) warnOfUnreadColumns(report *trace.Report) {
 	for _, field := range slices.Concat(f.tableFields, f.jsonFields) {
 		if field.malformedLine > 0 && (field.hasWantedMember || field.malformedHasCounts) && !f.options.Plain {
 			place := trace.Place{File: f.headerPlace.File, Line: field.malformedLine}
-			addNote(report, nil, fmt.Sprintf("%v: %s is no whole JSON object, so what it says of such rows may be lost", place, human.Printable(field.name)))
+			addNote(report, nil, fmt.Sprintf("%v: %s is no whole JSON object, so what it says of such rows may be lost",
+				place, human.Printable(field.name)))
 		}
 	}
 }

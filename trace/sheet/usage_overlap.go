@@ -91,10 +91,13 @@ func (o *overlapCounts) addNotes(report *trace.Report) {
 	}
 
 	if len(o.countedTwice) > 0 {
-		addNote(report, &report.Minor, fmt.Sprintf("the total of %s shows that the input or the output already holds cached or reasoning tokens: they count once", rows(o.countedTwice)))
+		addNote(report, &report.Minor, fmt.Sprintf(
+			"the total of %s shows that the input or the output already holds cached or reasoning tokens: they count once",
+			rows(o.countedTwice)))
 	}
 	if len(o.totalTooLow) > 0 {
-		text := fmt.Sprintf("the parts of the usage add up to more than the total in %s: the parts are read ", rows(o.totalTooLow))
+		text := fmt.Sprintf("the parts of the usage add up to more than the total in %s: the parts are read ",
+			rows(o.totalTooLow))
 		report.AddNote(trace.Note{Text: text + confirmPartsAdvice.Text, Advice: confirmPartsAdvice})
 	}
 }

@@ -45,9 +45,24 @@ type columnSetting struct{ key, name string }
 
 func (n Columns) settings() []columnSetting {
 	return []columnSetting{
-		{"time", n.Time}, {"date", n.Date}, {"input", n.Input}, {"output", n.Output}, {"cached", n.Cached}, {"cache_write", n.CacheWrite},
-		{"reasoning", n.Reasoning}, {"total", n.Total}, {"session", n.Session}, {"model", n.Model}, {"id", n.ID}, {"parent", n.Parent},
-		{"cache_hit", n.CacheHit}, {"warmup", n.WarmUp}, {"requests", n.Requests}, {"ttft", n.TTFT}, {"latency", n.Latency}, {"instance", n.Instance},
+		{"time", n.Time},
+		{"date", n.Date},
+		{"input", n.Input},
+		{"output", n.Output},
+		{"cached", n.Cached},
+		{"cache_write", n.CacheWrite},
+		{"reasoning", n.Reasoning},
+		{"total", n.Total},
+		{"session", n.Session},
+		{"model", n.Model},
+		{"id", n.ID},
+		{"parent", n.Parent},
+		{"cache_hit", n.CacheHit},
+		{"warmup", n.WarmUp},
+		{"requests", n.Requests},
+		{"ttft", n.TTFT},
+		{"latency", n.Latency},
+		{"instance", n.Instance},
 		{"priority", n.Priority},
 	}
 }
@@ -74,14 +89,31 @@ func (n Columns) Keys() (keys []string) {
 // The keys of [Columns] by role, meaning and measure.
 var (
 	roleSettingKeys    = [numRoles]string{roleArrival: "time", roleInput: "input", roleOutput: "output"}
-	meaningSettingKeys = [numMeanings]string{colSession: "session", colModel: "model", colCacheRead: "cached", colCacheWrite: "cache_write", colReasoning: "reasoning",
-		colTotal: "total", colRequestID: "id", colParentID: "parent", colResponseCache: "cache_hit", colWarmUp: "warmup", colRequestCount: "requests", colPriority: "priority"}
-	measureSettingKeys = [numMeasures]string{measureTTFT: "ttft", measureLatency: "latency", measureInstance: "instance"}
+	meaningSettingKeys = [numMeanings]string{
+		colSession:       "session",
+		colModel:         "model",
+		colCacheRead:     "cached",
+		colCacheWrite:    "cache_write",
+		colReasoning:     "reasoning",
+		colTotal:         "total",
+		colRequestID:     "id",
+		colParentID:      "parent",
+		colResponseCache: "cache_hit",
+		colWarmUp:        "warmup",
+		colRequestCount:  "requests",
+		colPriority:      "priority",
+	}
+	measureSettingKeys = [numMeasures]string{
+		measureTTFT:     "ttft",
+		measureLatency:  "latency",
+		measureInstance: "instance",
+	}
 )
 
 // sameName reports whether a column has the name that the user gave, apart from case and punctuation.
 func sameName(name, userName string) bool {
-	return userName != "" && (name == userName || table.Key(userName) != "" && table.Key(name) == table.Key(userName))
+	return userName != "" &&
+		(name == userName || (table.Key(userName) != "" && table.Key(name) == table.Key(userName)))
 }
 
 // namesColumn reports whether the user named a column.
@@ -163,7 +195,8 @@ func (f *fileLayout) validateUserColumns(hasAppeared func(name string) bool) err
 
 // unknownColumnError returns the error for a setting that names a column which the file lacks.
 func (f *fileLayout) unknownColumnError(field, name string) *setting.Error {
-	message := usererr.New("%s names the column %q, which %s does not have", usererr.This, name, f.headerPlace.File.Name()).
+	message := usererr.New("%s names the column %q, which %s does not have",
+		usererr.This, name, f.headerPlace.File.Name()).
 		Remedy("Use one of its columns: %s", f.nameList())
 	return invalid.Setting(field, name, message)
 }
@@ -178,13 +211,15 @@ func unitOfName(name string) *timeUnit {
 
 // roleHintPatterns match the words of names that may be those of a role, although the reader does not trust them.
 var roleHintPatterns = [numRoles]*regexp.Regexp{
-	roleArrival: regexp.MustCompile(`time|date|stamp|start|arriv|\b(t|ts|at|when|sent|received|created|epoch|offset)\b`),
-	roleInput:   regexp.MustCompile(`input|prompt|prefill|context|\b(in|it|inp|req|ctx|src)\b`),
-	roleOutput:  regexp.MustCompile(`output|completion|decode|generat|answer|\b(out|ot|res|resp|response|gen)\b`),
+	roleArrival: regexp.MustCompile(
+		`time|date|stamp|start|arriv|\b(t|ts|at|when|sent|received|created|epoch|offset)\b`),
+	roleInput:  regexp.MustCompile(`input|prompt|prefill|context|\b(in|it|inp|req|ctx|src)\b`),
+	roleOutput: regexp.MustCompile(`output|completion|decode|generat|answer|\b(out|ot|res|resp|response|gen)\b`),
 }
 
 // notTokensPattern matches names that hold something else about the input or the output.
-var notTokensPattern = regexp.MustCompile(`cost|price|cache|char|byte|latency|duration|ttft|\b(max|ms|id|time|status|code)\b`)
+var notTokensPattern = regexp.MustCompile(
+	`cost|price|cache|char|byte|latency|duration|ttft|\b(max|ms|id|time|status|code)\b`)
 
 // suggestFlags returns the flags that would name the roles that a file lacks. It guesses each from the names
 // and the first values, and writes FIELD where it cannot.

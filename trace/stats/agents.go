@@ -92,7 +92,8 @@ func (c *agentCounter) addSessions(t *trace.Task) {
 		if known {
 			c.growth.add(float64(n.InputTokens - s.lastInputTokens))
 		}
-		sessions[n.Session], depth = sessionState{s.numCalls + 1, s.depth, n.InputTokens}, max(depth, s.depth)
+		sessions[n.Session], depth = sessionState{s.numCalls + 1, s.depth, n.InputTokens},
+			max(depth, s.depth)
 	}
 
 	// A call's successors in its own session count as branches only if there are several.

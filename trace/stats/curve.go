@@ -20,7 +20,11 @@ func newCurve(slopeChanges map[int]int, blocks int) *Curve {
 	c := &Curve{blocks, []curvePoint{{slope: slopeChanges[0]}}}
 	for _, size := range slices.Sorted(maps.Keys(slopeChanges)) {
 		if p := c.points[len(c.points)-1]; size > 0 && slopeChanges[size] != 0 {
-			c.points = append(c.points, curvePoint{size, p.hits + p.slope*(size-p.size), p.slope + slopeChanges[size]})
+			c.points = append(c.points, curvePoint{
+				size,
+				p.hits + p.slope*(size-p.size),
+				p.slope + slopeChanges[size],
+			})
 		}
 	}
 	return c
@@ -36,7 +40,9 @@ func (c *Curve) At(blocks int) Cache {
 // Knee returns the smallest cache whose hit rate is within tolerance of that of an unlimited one.
 func (c *Curve) Knee(tolerance float64) Cache {
 	largest := c.At(c.points[len(c.points)-1].size)
-	return c.At(sort.Search(largest.Blocks, func(blocks int) bool { return largest.HitRate-c.At(blocks).HitRate <= tolerance }))
+	return c.At(sort.Search(largest.Blocks, func(blocks int) bool {
+		return largest.HitRate-c.At(blocks).HitRate <= tolerance
+	}))
 }
 
 // Bends simplifies the curve, from size 0 to the smallest size with the maximum hit rate. Linear

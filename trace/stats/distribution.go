@@ -82,9 +82,17 @@ func (s *sampleSet) distribution() *Distribution {
 	}
 
 	return &Distribution{
-		Count: len(v), Mean: mean, Std: math.Sqrt(squares / float64(len(v))),
-		Min: v[0], P25: percentile(v, 25), Median: percentile(v, 50), P75: percentile(v, 75),
-		P90: percentile(v, 90), P95: percentile(v, 95), P99: percentile(v, 99), Max: v[len(v)-1],
+		Count:   len(v),
+		Mean:    mean,
+		Std:     math.Sqrt(squares / float64(len(v))),
+		Min:     v[0],
+		P25:     percentile(v, 25),
+		Median:  percentile(v, 50),
+		P75:     percentile(v, 75),
+		P90:     percentile(v, 90),
+		P95:     percentile(v, 95),
+		P99:     percentile(v, 99),
+		Max:     v[len(v)-1],
 		Buckets: buckets(v),
 	}
 }

@@ -27,7 +27,9 @@ func inFlight(events []flightEvent) *InFlight {
 	}
 
 	// At equal times, tasks end before others start.
-	slices.SortFunc(events, func(a, b flightEvent) int { return cmp.Or(cmp.Compare(a.ms, b.ms), a.change-b.change) })
+	slices.SortFunc(events, func(a, b flightEvent) int {
+		return cmp.Or(cmp.Compare(a.ms, b.ms), a.change-b.change)
+	})
 	span := events[len(events)-1].ms - events[0].ms
 	f := &InFlight{FromMs: events[0].ms, WindowMs: windowLengthMs(span)}
 	f.Windows = make([]float64, int(math.Ceil(span/f.WindowMs)))

@@ -32,7 +32,11 @@ type queuedPrompt struct {
 }
 
 func (p queuedPrompt) Before(b queuedPrompt) bool {
-	return cmp.Or(cmp.Compare(p.startMs, b.startMs), cmp.Compare(p.node.Line, b.node.Line), p.traceIndex-b.traceIndex) < 0
+	return cmp.Or(
+		cmp.Compare(p.startMs, b.startMs),
+		cmp.Compare(p.node.Line, b.node.Line),
+		p.traceIndex-b.traceIndex,
+	) < 0
 }
 
 // assumedTPOTMs times the calls that have no recorded duration. If they took no time, sessions without
@@ -51,7 +55,12 @@ func (c *collector) addPrompts(t *trace.Task) {
 	// Tasks come in order of release, so the prompts that start before this release are all queued.
 	c.flushPromptsBefore(t.ReleaseMs)
 	for i, due := range tasks.ScheduleAt(t, true, assumedTPOTMs) {
-		p := queuedPrompt{t.ReleaseMs + due.StartMs, t, &t.Nodes[i], c.Calls + c.Tools + c.Waits - len(t.Nodes) + i}
+		p := queuedPrompt{
+			t.ReleaseMs + due.StartMs,
+			t,
+			&t.Nodes[i],
+			c.Calls + c.Tools + c.Waits - len(t.Nodes) + i,
+		}
 		if r := tasks.Recorded(p.node); r != nil && r.StartMs >= 0 {
 			p.startMs = r.StartMs
 		}
@@ -70,7 +79,12 @@ func (c *collector) flushPromptsBefore(ms float64) {
 
 func (c *collector) addPrompt(t *trace.Task, n *trace.Node, blockHashes []uint64) {
 	blockHashes = tasks.SaltedBlocks(n, blockHashes)
-	reused := c.sharing.addPrompt(blockHashes, int(n.InputTokens), token.Identity(t.ID), token.Identity(cmp.Or(n.Session, t.ID)))
+	reused := c.sharing.addPrompt(
+		blockHashes,
+		int(n.InputTokens),
+		token.Identity(t.ID),
+		token.Identity(cmp.Or(n.Session, t.ID)),
+	)
 	if c.agents != nil {
 		c.agents.addPrompt(n, max(n.Keep, int32(reused)))
 	}

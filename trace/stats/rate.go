@@ -43,7 +43,12 @@ func newRateCounter(r *trace.Report) *rateCounter {
 		return nil
 	}
 
-	c := &rateCounter{numTasks: r.Tasks - r.Untimed, spanMs: span, fromMs: r.FirstMs, windowMs: windowLengthMs(span)}
+	c := &rateCounter{
+		numTasks: r.Tasks - r.Untimed,
+		spanMs:   span,
+		fromMs:   r.FirstMs,
+		windowMs: windowLengthMs(span),
+	}
 	c.counts = make([]int, int(span/c.windowMs)+1)
 	return c
 }
@@ -60,7 +65,12 @@ func (c *rateCounter) result() *Rate {
 		return nil
 	}
 
-	r := &Rate{Mean: 1000 * float64(c.numTasks-1) / c.spanMs, WindowMs: c.windowMs, FromMs: c.fromMs, Peak: math.Inf(-1)}
+	r := &Rate{
+		Mean:     1000 * float64(c.numTasks-1) / c.spanMs,
+		WindowMs: c.windowMs,
+		FromMs:   c.fromMs,
+		Peak:     math.Inf(-1),
+	}
 	for i, n := range c.counts {
 		perS := 1000 * float64(n) / c.windowMs
 		if perS > r.Peak {

@@ -94,7 +94,11 @@ func Of(t trace.Trace, o Options) (*Stats, error) {
 		o.BlockSize = size
 	}
 
-	c := collector{rate: newRateCounter(t.Report()), lastMs: math.NaN(), textOnly: t.Header().TextOnly}
+	c := collector{
+		rate:     newRateCounter(t.Report()),
+		lastMs:   math.NaN(),
+		textOnly: t.Header().TextOnly,
+	}
 	c.blockHasher.Size = o.BlockSize
 	c.sharing.BlockSize = o.BlockSize
 	c.sharing.slopeChanges = map[int]int{}

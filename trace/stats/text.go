@@ -21,8 +21,12 @@ func (d *Distribution) Bars(width int) string {
 	var text strings.Builder
 	for _, b := range d.Buckets {
 		bar := renderBar(float64(b.Count)/float64(maxCount), width)
-		fmt.Fprintf(&text, "%*s – %*s  %s%s %7s  (%.1f %%)\n", edgeWidth, formatThousands(b.From), edgeWidth, formatThousands(b.To),
-			bar, strings.Repeat(" ", width-len([]rune(bar))), formatThousands(float64(b.Count)), 100*float64(b.Count)/float64(d.Count))
+		fmt.Fprintf(&text, "%*s – %*s  %s%s %7s  (%.1f %%)\n",
+			edgeWidth, formatThousands(b.From), edgeWidth, formatThousands(b.To),
+			bar,
+			strings.Repeat(" ", width-len([]rune(bar))),
+			formatThousands(float64(b.Count)),
+			100*float64(b.Count)/float64(d.Count))
 	}
 	return text.String()
 }

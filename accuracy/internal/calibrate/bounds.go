@@ -19,7 +19,11 @@ type factorBound struct {
 func (d *fitData) addUnmeasuredCells() error {
 	for _, engine := range calibratedPresets() {
 		for _, gpu := range hardware.All() {
-			for _, p := range append([]probeDeployment{{"llama-3.1-70b", "nvfp4", 1}, {"deepseek-v3", "nvfp4 attention=bf16", 1}}, probes...) {
+			for _, p := range append([]probeDeployment{
+				{"llama-3.1-70b", "nvfp4", 1},
+				{"deepseek-v3", "nvfp4 attention=bf16", 1},
+			},
+				probes...) {
 				p.tp = 1
 				s, err := p.setup(engine, gpu.Name)
 				if err != nil {
@@ -71,9 +75,13 @@ func (p *jointFit) findBounds() {
 			}
 
 			if i, ok := indexByKey[string(key)]; ok {
-				p.bounds[i].floor, p.bounds[i].ceiling = max(p.bounds[i].floor, floor), min(p.bounds[i].ceiling, ceiling)
+				p.bounds[i].floor, p.bounds[i].ceiling =
+					max(p.bounds[i].floor, floor),
+					min(p.bounds[i].ceiling, ceiling)
 			} else {
-				indexByKey[string(key)], p.bounds = len(p.bounds), append(p.bounds, factorBound{c, g, floor, ceiling})
+				indexByKey[string(key)], p.bounds =
+					len(p.bounds),
+					append(p.bounds, factorBound{c, g, floor, ceiling})
 			}
 		}
 	}
@@ -96,5 +104,9 @@ func (p *jointFit) addBarrier(e *normalEquations, b *factorBound, limit, sign fl
 	alone := groupTimes{Cell: b.cell}
 	alone.Parts[b.group] = 1 / limit
 	inside, slopes := p.lnTime(&alone, sign)
-	e.add(min(inside, 0)-barrierWidth, barrierHeight*math.Exp(-max(inside, 0)/barrierWidth)/(barrierWidth*barrierWidth), slopes)
+	e.add(
+		min(inside, 0)-barrierWidth,
+		barrierHeight*math.Exp(-max(inside, 0)/barrierWidth)/(barrierWidth*barrierWidth),
+		slopes,
+	)
 }

@@ -84,16 +84,24 @@ func (d *fitData) cellIndex(c scopeCell) int {
 }
 
 // sigmaByMetric holds the expected standard deviation of ln(time) by metric.
-var sigmaByMetric = map[string]float64{calibration.TPOT: 0.05, calibration.TTFT: 0.14, calibration.Run: 0.06, results.Saturation: 0.15}
+var sigmaByMetric = map[string]float64{
+	calibration.TPOT:   0.05,
+	calibration.TTFT:   0.14,
+	calibration.Run:    0.06,
+	results.Saturation: 0.15,
+}
 
 // simulateCases simulates cases under the given terms, with their publishers' own, and replaces their samples.
 // The first call must have all cases.
 func (d *fitData) simulateCases(cases []*accuracy.Case, terms []calibration.Term) error {
-	outcomes, err := accuracy.Predict(context.Background(), cases, accuracy.Options{Split: true, Weigh: func(c *accuracy.Case, s *roofline.Setup) {
-		scope := s.Scope()
-		scope.Source = c.Origin()
-		s.Weigh(terms, scope)
-	}})
+	outcomes, err := accuracy.Predict(context.Background(), cases, accuracy.Options{
+		Split: true,
+		Weigh: func(c *accuracy.Case, s *roofline.Setup) {
+			scope := s.Scope()
+			scope.Source = c.Origin()
+			s.Weigh(terms, scope)
+		},
+	})
 	if d.Rows == nil {
 		d.Rows = results.NewRows(outcomes)
 	}
@@ -105,7 +113,9 @@ func (d *fitData) simulateCases(cases []*accuracy.Case, terms []calibration.Term
 		}
 	}
 
-	d.Samples = slices.DeleteFunc(d.Samples, func(s timeSample) bool { return byID[d.Rows[s.Row].ID] != nil })
+	d.Samples = slices.DeleteFunc(d.Samples, func(s timeSample) bool {
+		return byID[d.Rows[s.Row].ID] != nil
+	})
 	for i := range d.Rows {
 		if o := byID[d.Rows[i].ID]; o != nil {
 			d.addSample(i, o)
@@ -126,7 +136,8 @@ func (d *fitData) driftedCases(cases []*accuracy.Case, p *jointFit) []*accuracy.
 	isFarByID := map[string]bool{}
 	for i := range d.Samples {
 		s := &d.Samples[i]
-		isFarByID[d.Rows[s.Row].ID] = s.Sigma > 0 && math.Abs(math.Log(p.predictMs(s, true)/s.SimulatedMs)) > maxLnDrift
+		isFarByID[d.Rows[s.Row].ID] = s.Sigma > 0 &&
+			math.Abs(math.Log(p.predictMs(s, true)/s.SimulatedMs)) > maxLnDrift
 	}
 
 	return slices.DeleteFunc(slices.Clone(cases), func(c *accuracy.Case) bool {
@@ -151,7 +162,9 @@ func (d *fitData) addSample(row int, o *accuracy.Outcome) {
 			parts[g] /= pool.Parts.Ms() * pool.Setup.Factors[g]
 		}
 		scope.Source = o.Case.Origin()
-		sample.Pools, sample.Powers = append(sample.Pools, d.assignToCell(pool.Setup, scope, parts[:])), append(sample.Powers, pool.Power)
+		sample.Pools, sample.Powers =
+			append(sample.Pools, d.assignToCell(pool.Setup, scope, parts[:])),
+			append(sample.Powers, pool.Power)
 	}
 	sample.Front.Cell = sample.Pools[0].Cell
 	if split.FrontMs > 0 {

@@ -17,11 +17,15 @@ func (d *fitData) recordPredictions(fitVariant int, fitOf func(*timeSample) *joi
 	var outcomes []accuracy.Outcome
 	for i := range d.Samples {
 		s := &d.Samples[i]
-		row, ratio := &d.Rows[s.Row], fitOf(s).predictMs(s, fitVariant == results.WithoutDeployment)/s.Ms
+		row, ratio := &d.Rows[s.Row],
+			fitOf(s).predictMs(s, fitVariant == results.WithoutDeployment)/s.Ms
 		if row.Rate() {
 			ratio = 1 / ratio
 		}
-		outcomes = append(outcomes, accuracy.Outcome{Value: accuracy.Value{ID: row.ID, Value: s.Value}, Predicted: ratio * s.Value})
+		outcomes = append(outcomes, accuracy.Outcome{
+			Value:     accuracy.Value{ID: row.ID, Value: s.Value},
+			Predicted: ratio * s.Value,
+		})
 	}
 	results.RecordRatios(d.Rows, fitVariant, outcomes)
 }
@@ -40,7 +44,9 @@ func (d *fitData) crossValidateDeployments(fullFit *jointFit) {
 	for fold := range fits {
 		fits[fold] = fullFit.refitWithout(func(r *results.Row) bool { return foldByDeployment[r.Group] == fold })
 	}
-	d.recordPredictions(results.WithoutDeployment, func(s *timeSample) *jointFit { return fits[foldByDeployment[d.Rows[s.Row].Group]] })
+	d.recordPredictions(results.WithoutDeployment, func(s *timeSample) *jointFit {
+		return fits[foldByDeployment[d.Rows[s.Row].Group]]
+	})
 }
 
 // crossValidatePublishers fits without each publisher in turn, and predicts that publisher's values. Those of
@@ -52,12 +58,18 @@ func (d *fitData) crossValidatePublishers(fullFit *jointFit, cases []*accuracy.C
 			fits[publisher] = fullFit.refitWithout(func(r *results.Row) bool { return r.Source == publisher })
 		}
 	}
-	d.recordPredictions(results.WithoutPublisher, func(s *timeSample) *jointFit { return fits[d.Rows[s.Row].Source] })
+	d.recordPredictions(results.WithoutPublisher, func(s *timeSample) *jointFit {
+		return fits[d.Rows[s.Row].Source]
+	})
 
-	cases = slices.DeleteFunc(slices.Clone(cases), func(c *accuracy.Case) bool { return fits[c.Origin()] == nil || c.Saturated() })
-	outcomes, err := accuracy.Predict(context.Background(), cases, accuracy.Options{Weigh: func(c *accuracy.Case, s *roofline.Setup) {
-		s.Weigh(fits[c.Origin()].terms(), s.Scope())
-	}})
+	cases = slices.DeleteFunc(slices.Clone(cases), func(c *accuracy.Case) bool {
+		return fits[c.Origin()] == nil || c.Saturated()
+	})
+	outcomes, err := accuracy.Predict(context.Background(), cases, accuracy.Options{
+		Weigh: func(c *accuracy.Case, s *roofline.Setup) {
+			s.Weigh(fits[c.Origin()].terms(), s.Scope())
+		},
+	})
 	results.RecordRatios(d.Rows, results.WithoutPublisher, outcomes)
 	return err
 }

@@ -90,9 +90,13 @@ func (p *jointFit) lnSample(s *timeSample) (float64, []cellSlopes) {
 
 // linearise makes the normal equations of priors, samples, bounds and order constraints.
 func (p *jointFit) linearise(sigmaScale float64) {
-	p.normalMatrix, p.gradient = linear.Square(len(p.unknowns)), make([]float64, len(p.unknowns))
+	p.normalMatrix, p.gradient =
+		linear.Square(len(p.unknowns)),
+		make([]float64, len(p.unknowns))
 	for i, term := range p.unknowns {
-		p.normalMatrix[i][i], p.gradient[i] = 1/(term.priorWidth*term.priorWidth), term.lnFactor/(term.priorWidth*term.priorWidth)
+		p.normalMatrix[i][i], p.gradient[i] =
+			1/(term.priorWidth*term.priorWidth),
+			term.lnFactor/(term.priorWidth*term.priorWidth)
 	}
 
 	// A sample is reweighted as under Student's t: the larger its residual, the less it counts.
@@ -101,7 +105,11 @@ func (p *jointFit) linearise(sigmaScale float64) {
 		ln, slopes := p.lnSample(s)
 		residual := ln - math.Log(s.Ms)
 		z := residual / s.Sigma / sigmaScale
-		e.add(residual, p.weights[i]*(degreesOfFreedom+1)/(degreesOfFreedom+z*z)/(s.Sigma*s.Sigma), slopes...)
+		e.add(
+			residual,
+			p.weights[i]*(degreesOfFreedom+1)/(degreesOfFreedom+z*z)/(s.Sigma*s.Sigma),
+			slopes...,
+		)
 	}
 
 	for i := range p.bounds {

@@ -28,7 +28,8 @@ const (
 func main() {
 	rounds := flag.Int("rounds", 2, "how often to fit")
 	cache := flag.String("cache", "", "`FILE` that keeps the simulations, and replaces the first round's if it exists")
-	quick := flag.Bool("quick", false, "price the recorded parts of a publisher who is left out, instead of simulating again")
+	quick := flag.Bool("quick", false,
+		"price the recorded parts of a publisher who is left out, instead of simulating again")
 	fewer := flag.Bool("fewer", false, "fit even if some runs of the last fit are missing")
 	unseen := flag.String("unseen", "", "`PUBLISHERS`, separated by commas, whose runs are only predicted")
 	flag.Parse()
@@ -80,7 +81,9 @@ func run(d *fitData, rounds int, cache string, quick, allowMissing bool) error {
 
 // fit records all cases under the terms, unless the cache has them, and fits. Each further round
 // simulates the cases that have drifted, and fits again.
-func (d *fitData) fit(cases []*accuracy.Case, priors []prior, terms []calibration.Term, rounds int, cache string) (fullFit *jointFit, err error) {
+func (d *fitData) fit(
+	cases []*accuracy.Case, priors []prior, terms []calibration.Term, rounds int, cache string,
+) (fullFit *jointFit, err error) {
 	err = d.loadCache(cache)
 	if err == nil && d.Rows == nil {
 		err = d.simulateCases(cases, terms)

@@ -28,8 +28,16 @@ func (p probeDeployment) setup(engine, gpu string) (roofline.Setup, error) {
 var engines = []string{"vllm", "sglang", "trtllm"}
 
 var probes = []probeDeployment{
-	{"llama-3.1-8b", "bf16", 1}, {"llama-3.1-8b", "bf16", 8}, {"llama-3.1-70b", "bf16", 8}, {"llama-3.1-8b", "fp8", 1}, {"llama-3.1-70b", "fp8", 4},
-	{"qwen3-30b-a3b", "bf16", 1}, {"qwen3-235b-a22b", "fp8-block", 8}, {"deepseek-v3", "", 8}, {"gpt-oss-120b", "", 2}, {"qwen3.5-397b-a17b", "fp8-block", 8},
+	{"llama-3.1-8b", "bf16", 1},
+	{"llama-3.1-8b", "bf16", 8},
+	{"llama-3.1-70b", "bf16", 8},
+	{"llama-3.1-8b", "fp8", 1},
+	{"llama-3.1-70b", "fp8", 4},
+	{"qwen3-30b-a3b", "bf16", 1},
+	{"qwen3-235b-a22b", "fp8-block", 8},
+	{"deepseek-v3", "", 8},
+	{"gpt-oss-120b", "", 2},
+	{"qwen3.5-397b-a17b", "fp8-block", 8},
 	{"minimax-m2.5", "", 4},
 }
 
@@ -54,7 +62,11 @@ func (d *fitData) addOrderConstraints(terms []calibration.Term) (err error) {
 		// The first three probes are the dense models in bf16.
 		for _, p := range probes[:3] {
 			for _, gpu := range []string{"h200-sxm", "b200-sxm"} {
-				d.constrainRatio(times(probeDeployment{p.model, "fp8", p.tp}, gpu), times(p, gpu), 1.15)
+				d.constrainRatio(
+					times(probeDeployment{p.model, "fp8", p.tp}, gpu),
+					times(p, gpu),
+					1.15,
+				)
 			}
 		}
 	}
@@ -67,7 +79,10 @@ func (d *fitData) constrainNearEngine(times []groupTimes) {
 		c := d.Cells[fullyCalibrated.Cell]
 		c.Kind, c.Format = "", ""
 		engineOnly := groupTimes{d.cellIndex(c), fullyCalibrated.Parts}
-		d.orderConstraints = append(d.orderConstraints, orderConstraint{fullyCalibrated, engineOnly, 1.25}, orderConstraint{engineOnly, fullyCalibrated, 1.25})
+		d.orderConstraints = append(d.orderConstraints,
+			orderConstraint{fullyCalibrated, engineOnly, 1.25},
+			orderConstraint{engineOnly, fullyCalibrated, 1.25},
+		)
 	}
 }
 
@@ -78,7 +93,9 @@ func (d *fitData) constrainRatio(fast, slow []groupTimes, maxRatio float64) {
 }
 
 // probePassTimes returns the times of a prompt, one decode and 32 decodes at four lengths.
-func (d *fitData) probePassTimes(terms []calibration.Term, engine, gpu string, p probeDeployment) (list []groupTimes, err error) {
+func (d *fitData) probePassTimes(
+	terms []calibration.Term, engine, gpu string, p probeDeployment,
+) (list []groupTimes, err error) {
 	s, err := p.setup(engine, gpu)
 	if err != nil {
 		return nil, err
@@ -91,7 +108,12 @@ func (d *fitData) probePassTimes(terms []calibration.Term, engine, gpu string, p
 
 	for _, length := range []int64{1 << 10, 1 << 13, 1 << 15, 1 << 17} {
 		for _, numDecodes := range []int64{0, 1, 32} {
-			pass := latency.Pass{DecodeSeqs: numDecodes, DecodeNew: numDecodes, DecodeContext: numDecodes * length, Sampled: max(numDecodes, 1)}
+			pass := latency.Pass{
+				DecodeSeqs:    numDecodes,
+				DecodeNew:     numDecodes,
+				DecodeContext: numDecodes * length,
+				Sampled:       max(numDecodes, 1),
+			}
 			if numDecodes == 0 {
 				pass.AddPrefill(length, 0)
 			}

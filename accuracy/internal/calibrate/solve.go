@@ -47,7 +47,9 @@ func solve(d *fitData, priors []prior) *jointFit {
 	for _, prior := range priors {
 		for c := range d.Cells {
 			scope, ok := prior.scope(d.Cells[c].Pooled(groupName(prior.group)))
-			if term := (fitTerm{prior.group, scope, prior.width, 0}); ok && hasTime[c][term.group] && !slices.Contains(p.unknowns, term) {
+			if term := (fitTerm{prior.group, scope, prior.width, 0}); ok &&
+				hasTime[c][term.group] &&
+				!slices.Contains(p.unknowns, term) {
 				p.unknowns = append(p.unknowns, term)
 			}
 		}
@@ -55,7 +57,9 @@ func solve(d *fitData, priors []prior) *jointFit {
 
 	p.confineToPublisher(func(*fitTerm) bool { return true })
 	p.descend(4, 12)
-	p.unknowns = slices.DeleteFunc(p.unknowns, func(term fitTerm) bool { return math.Abs(term.lnFactor) < min(minTerm, term.priorWidth/8) })
+	p.unknowns = slices.DeleteFunc(p.unknowns, func(term fitTerm) bool {
+		return math.Abs(term.lnFactor) < min(minTerm, term.priorWidth/8)
+	})
 	p.descend(1, 24)
 	return p
 }
@@ -87,7 +91,9 @@ func (p *jointFit) refitWithout(leftOut func(*results.Row) bool) *jointFit {
 func (p *jointFit) selectSamples(leftOut func(*results.Row) bool) [][numGroups]bool {
 	hasTime := make([][numGroups]bool, len(p.Cells))
 	for i := range p.Samples {
-		if s := &p.Samples[i]; s.Sigma > 0 && !leftOut(&p.Rows[s.Row]) && !slices.Contains(p.heldOutPublishers, p.Rows[s.Row].Source) {
+		if s := &p.Samples[i]; s.Sigma > 0 &&
+			!leftOut(&p.Rows[s.Row]) &&
+			!slices.Contains(p.heldOutPublishers, p.Rows[s.Row].Source) {
 			p.usedSamples = append(p.usedSamples, s)
 			for _, t := range append([]groupTimes{s.Front}, s.Pools...) {
 				for g, ms := range t.Parts {
@@ -107,7 +113,8 @@ func (p *jointFit) weighSamples() {
 		points[[2]string{p.Rows[s.Row].Group, p.Rows[s.Row].Figure}]++
 	}
 	for _, s := range p.usedSamples {
-		p.weights = append(p.weights, 1/math.Sqrt(points[[2]string{p.Rows[s.Row].Group, p.Rows[s.Row].Figure}]))
+		p.weights = append(p.weights, 1/
+			math.Sqrt(points[[2]string{p.Rows[s.Row].Group, p.Rows[s.Row].Figure}]))
 	}
 }
 
@@ -181,7 +188,11 @@ func (p *jointFit) predictMs(s *timeSample, knownPublisher bool) float64 {
 
 func (p *jointFit) terms() (list []calibration.Term) {
 	for _, term := range p.unknowns {
-		list = append(list, calibration.Term{Group: groupName(term.group), Scope: term.scope, Factor: math.Exp(term.lnFactor)})
+		list = append(list, calibration.Term{
+			Group:  groupName(term.group),
+			Scope:  term.scope,
+			Factor: math.Exp(term.lnFactor),
+		})
 	}
 	return list
 }
@@ -197,7 +208,9 @@ group,%s,factor,told,widths
 		unit, term := make([]float64, len(p.unknowns)), p.unknowns[i]
 		unit[i] = 1
 		deviation := math.Sqrt(linear.Cholesky(p.normalMatrix).Solve(unit)[i])
-		text = fmt.Appendf(text, "%s,%s,%.3f,%.2f,%.1f\n", t.Group, t.Cells(), t.Factor, deviation/term.priorWidth, math.Abs(term.lnFactor)/term.priorWidth)
+		text = fmt.Appendf(text, "%s,%s,%.3f,%.2f,%.1f\n",
+			t.Group, t.Cells(), t.Factor, deviation/term.priorWidth,
+			math.Abs(term.lnFactor)/term.priorWidth)
 	}
 	return text
 }

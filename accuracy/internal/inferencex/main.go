@@ -51,7 +51,8 @@ func (r *benchmarkResult) csvCells() string {
 	}
 	return fmt.Sprintf("ix-%s-%s-tp%d-%s,inferencex-amd,B,%[1]s,%[3]d,deepseek-ai/DeepSeek-R1,sglang,%[4]s,agg,%s,fp8,%[3]d,1,1,%[6]d,"+
 		`closed-loop,%d,%d,"uniform[0.8,1.0]",%d,%d,0.8,engine.sglang.max_prefill_tokens=131072`,
-		r.Hardware, r.Precision, r.TP, version, strings.Replace(r.Precision, "fp4", "mxfp4", 1), r.EP, r.ISL, r.OSL, r.Conc, chunkTokens)
+		r.Hardware, r.Precision, r.TP, version, strings.Replace(r.Precision, "fp4", "mxfp4", 1),
+		r.EP, r.ISL, r.OSL, r.Conc, chunkTokens)
 }
 
 func convert(in io.Reader, out io.Writer) error {
@@ -64,7 +65,8 @@ func convert(in io.Reader, out io.Writer) error {
 	for _, r := range results {
 		for _, metric := range []string{"ttft", "tpot"} {
 			if r.isWanted() {
-				lines = append(lines, fmt.Sprintf("ia%04d,%s,%s,median,%.4g,ms,%s", len(lines)-1, r.csvCells(), metric, 1000*r.Metrics["median_"+metric], r.Date))
+				lines = append(lines, fmt.Sprintf("ia%04d,%s,%s,median,%.4g,ms,%s",
+					len(lines)-1, r.csvCells(), metric, 1000*r.Metrics["median_"+metric], r.Date))
 			}
 		}
 	}

@@ -58,10 +58,14 @@ func printTableErrors(path string) error {
 		return err
 	}
 	for _, e := range errors {
-		fmt.Printf("%s,%s,%s,%s,%s,%s\n", name, e.Format, errorCells(&e.Shapes), errorCells(&e.Points), errorCells(&e.Law), errorCells(&e.LongLaw))
+		fmt.Printf("%s,%s,%s,%s,%s,%s\n",
+			name, e.Format, errorCells(&e.Shapes), errorCells(&e.Points),
+			errorCells(&e.Law), errorCells(&e.LongLaw))
 	}
 	return nil
 }
 
 // errorCells formats the count, median and P90 of the errors, in %.
-func errorCells(e *fit.Errors) string { return fmt.Sprintf("%d,%.1f,%.1f", e.Count, e.Median, e.P90) }
+func errorCells(e *fit.Errors) string {
+	return fmt.Sprintf("%d,%.1f,%.1f", e.Count, e.Median, e.P90)
+}

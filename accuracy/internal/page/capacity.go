@@ -35,7 +35,11 @@ func (c candidate) capacities(metric string) (list []sloCapacity) {
 		predicted := 1 / c.predictedCurve.minCostAt(speed)
 		targetLimitsLoad := slices.ContainsFunc(c.predictedCurve, func(p curvePoint) bool { return p.speed < speed })
 		if predicted > 0 && targetLimitsLoad {
-			list = append(list, sloCapacity{1 / c.measuredCurve.minCostAt(speed), predicted, 1 / (slowdownFactor * c.predictedCurve.minCostAt(slowdownFactor*speed))})
+			list = append(list, sloCapacity{
+				1 / c.measuredCurve.minCostAt(speed),
+				predicted,
+				1 / (slowdownFactor * c.predictedCurve.minCostAt(slowdownFactor*speed)),
+			})
 		}
 	}
 	return list
@@ -71,7 +75,9 @@ func (t *loopTimes) point(clients int, metric string) curvePoint {
 }
 
 // metricOf returns the measured and the held-out value of a metric of a run, with its row, or zeros.
-func metricOf(c *accuracy.Case, rowsByID map[string]*results.Row, metric string) (measured, predicted float64, row *results.Row) {
+func metricOf(
+	c *accuracy.Case, rowsByID map[string]*results.Row, metric string,
+) (measured, predicted float64, row *results.Row) {
 	for _, v := range c.Values {
 		if r := rowsByID[v.ID]; r != nil && r.Figure == metric {
 			return v.Value, v.Value * r.Ratios[results.WithoutPublisher], r

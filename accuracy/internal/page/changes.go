@@ -35,13 +35,21 @@ func scoreChanges(pairs []runPair) changeScore {
 			directions = append(directions, publisherValue{p.publisher, oneIf(measured*predicted > 0)})
 		}
 		for side := range p.measured {
-			singleRunErrors = append(singleRunErrors, publisherValue{p.publisher, math.Abs(p.predicted[side]/p.measured[side] - 1)})
+			singleRunErrors = append(singleRunErrors, publisherValue{
+				p.publisher,
+				math.Abs(p.predicted[side]/p.measured[side] - 1),
+			})
 		}
 	}
 
 	return changeScore{
-		numPairs: len(pairs), numPublishers: len(publisherWeights(errors)), numClear: len(directions), rightFraction: meanByPublisher(directions),
-		median: quantileByPublisher(errors, 0.5), p90: quantileByPublisher(errors, 0.9), singleRunError: quantileByPublisher(singleRunErrors, 0.5),
+		numPairs:       len(pairs),
+		numPublishers:  len(publisherWeights(errors)),
+		numClear:       len(directions),
+		rightFraction:  meanByPublisher(directions),
+		median:         quantileByPublisher(errors, 0.5),
+		p90:            quantileByPublisher(errors, 0.9),
+		singleRunError: quantileByPublisher(singleRunErrors, 0.5),
 	}
 }
 
@@ -50,7 +58,9 @@ func (s changeScore) tableRow(name string) string {
 	if s.numClear > 0 {
 		direction = formatPercent(s.rightFraction)
 	}
-	return fmt.Sprintf("| %s | %d | %d | %s | %s | %s | %s |", name, s.numPairs, s.numPublishers, direction, formatPercent(s.median), formatPercent(s.p90), formatPercent(s.singleRunError))
+	return fmt.Sprintf("| %s | %d | %d | %s | %s | %s | %s |",
+		name, s.numPairs, s.numPublishers, direction, formatPercent(s.median),
+		formatPercent(s.p90), formatPercent(s.singleRunError))
 }
 
 // splitByMetric returns each pair's first throughput or TPOT, and all TTFTs.
@@ -70,13 +80,24 @@ func splitByMetric(pairs []runPair) (speeds, ttfts []runPair) {
 
 // kindNames spells out the short values of the column kind.
 var kindNames = map[string]string{
-	"budget": "token budget", "gpu": "GPU", "graphs": "CUDA graphs", "kv": "KV cache format", "layout": "parallelism",
-	"max_num_seqs": "`max_num_seqs`", "prefix": "prefix caching", "speculation": "speculative decoding", "weights": "weight format",
+	"budget":       "token budget",
+	"gpu":          "GPU",
+	"graphs":       "CUDA graphs",
+	"kv":           "KV cache format",
+	"layout":       "parallelism",
+	"max_num_seqs": "`max_num_seqs`",
+	"prefix":       "prefix caching",
+	"speculation":  "speculative decoding",
+	"weights":      "weight format",
 }
 
 // addChanges adds the errors on the published pairs of runs.
 func addChanges(parts map[string]string) error {
-	pairs, err := simulatePairs(filepath.Join(externaldata.Folder(externaldata.MeasurementsVariable), "changes", "pairs.csv"))
+	pairs, err := simulatePairs(filepath.Join(
+		externaldata.Folder(externaldata.MeasurementsVariable),
+		"changes",
+		"pairs.csv",
+	))
 	if err != nil {
 		return err
 	}
@@ -100,7 +121,8 @@ func addChanges(parts map[string]string) error {
 	heldOut := scoreChanges(speeds)
 	lines = append(lines, heldOut.tableRow("**held-out pairs**"))
 
-	parts["Changes"] = markdownTable("| what changed | pairs | sources | right direction | ratio: median error | ratio: P90 | one run: median error |", lines)
+	parts["Changes"] = markdownTable("| what changed | pairs | sources | right direction | ratio: median error | ratio: P90 | one run: median error |",
+		lines)
 	parts["ChangeDirection"] = formatPercent(heldOut.rightFraction)
 	parts["ChangeError"] = formatPercent(heldOut.median)
 	return nil

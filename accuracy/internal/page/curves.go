@@ -12,7 +12,14 @@ import (
 )
 
 // usdPerGPUHour holds assumed, round prices by GPU type. Only their ratios count.
-var usdPerGPUHour = map[string]float64{"h100-sxm": 2.5, "h200-sxm": 3.2, "b200-sxm": 5, "b300-sxm": 6, "gb200": 6, "gb300": 7}
+var usdPerGPUHour = map[string]float64{
+	"h100-sxm": 2.5,
+	"h200-sxm": 3.2,
+	"b200-sxm": 5,
+	"b300-sxm": 6,
+	"gb200":    6,
+	"gb300":    7,
+}
 
 // workload is what one publisher sent to several deployments.
 type workload struct {

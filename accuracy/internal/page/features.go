@@ -12,10 +12,18 @@ import (
 
 // featureNames names the rows of the table of features.
 var featureNames = map[string]string{
-	"agents": "agents", "kv-routing": "KV-aware routing", "offload": "CPU offload", "storage": "a shared KV store", "speculation": "speculative decoding",
-	"pd": "P/D disaggregation, tensor-parallel decode", "pd-attention-dp": "P/D disaggregation, up to 8 decode DP ranks", "pd-wide-ep": "P/D disaggregation, 16 or more decode DP ranks",
-	"dcp": "decode context parallelism", "sparse": "sparse attention, with its indexer split across GPUs",
-	"attention-dp": "attention data parallelism", "wide-ep": "experts on 32 and 72 GPUs, over InfiniBand",
+	"agents":          "agents",
+	"kv-routing":      "KV-aware routing",
+	"offload":         "CPU offload",
+	"storage":         "a shared KV store",
+	"speculation":     "speculative decoding",
+	"pd":              "P/D disaggregation, tensor-parallel decode",
+	"pd-attention-dp": "P/D disaggregation, up to 8 decode DP ranks",
+	"pd-wide-ep":      "P/D disaggregation, 16 or more decode DP ranks",
+	"dcp":             "decode context parallelism",
+	"sparse":          "sparse attention, with its indexer split across GPUs",
+	"attention-dp":    "attention data parallelism",
+	"wide-ep":         "experts on 32 and 72 GPUs, over InfiniBand",
 }
 
 // featureName names the row that a value belongs to in the tables of features, or returns "".
@@ -52,7 +60,8 @@ func featureTable(rows []results.Row) string {
 			worst = max(worst, r.Ratios[results.Shipped], 1/r.Ratios[results.Shipped])
 		}
 		ratioOf := func(r *results.Row, fitVariant int) float64 { return r.Ratios[fitVariant] }
-		return fmt.Sprintf("%d | %s | %s | %.2f times", len(scored), medianCells(scored, ratioOf), medianCells(ttfts, ratioOf), worst)
+		return fmt.Sprintf("%d | %s | %s | %.2f times",
+			len(scored), medianCells(scored, ratioOf), medianCells(ttfts, ratioOf), worst)
 	}))
 }
 
@@ -60,7 +69,9 @@ func featureTable(rows []results.Row) string {
 // without such pairs has no row.
 func gainTable(rows []results.Row) string {
 	rowsByID := indexByID(rows)
-	unpaired := func(r *results.Row) bool { return rowsByID[r.Baseline] == nil || rowsByID[r.Baseline].LeftOut != "" }
+	unpaired := func(r *results.Row) bool {
+		return rowsByID[r.Baseline] == nil || rowsByID[r.Baseline].LeftOut != ""
+	}
 	gain := func(r *results.Row, fitVariant int) float64 {
 		return rowsByID[r.Baseline].Slower(fitVariant) / r.Slower(fitVariant)
 	}
@@ -109,5 +120,6 @@ func directionCells(pairs []*results.Row) string {
 	if numClear == 0 {
 		return "– | –"
 	}
-	return fmt.Sprintf("%d of %d pairs | %d of %d pairs", numRight[results.Shipped], numClear, numRight[results.WithoutPublisher], numClear)
+	return fmt.Sprintf("%d of %d pairs | %d of %d pairs",
+		numRight[results.Shipped], numClear, numRight[results.WithoutPublisher], numClear)
 }

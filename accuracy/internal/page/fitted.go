@@ -25,7 +25,8 @@ func addFitted(parts map[string]string) error {
 	parts["Fitted"] = "| predicted after the fit | sweeps | sources | median error | P90 |\n|---|--:|--:|--:|--:|"
 	for r := range rows.Rows() {
 		median := r.Number("median_percent")
-		parts["Fitted"] += fmt.Sprintf("\n| %s | %d | %d | %.1f %% | %.0f %% |", r.Text("question"), r.Int("sweeps"), r.Int("publishers"), median, r.Number("p90_percent"))
+		parts["Fitted"] += fmt.Sprintf("\n| %s | %d | %d | %.1f %% | %.0f %% |",
+			r.Text("question"), r.Int("sweeps"), r.Int("publishers"), median, r.Number("p90_percent"))
 		if r.Text("question") == "capacity" {
 			parts["FittedCapacity"] = fmt.Sprintf("%.0f %%", median)
 		}

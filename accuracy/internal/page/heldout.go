@@ -39,7 +39,11 @@ func bundledOutcomes(cases []*accuracy.Case, rows []results.Row) (outcomes []acc
 // summaryRowName names the row of the summary that a value belongs to.
 func summaryRowName(r *results.Row) string {
 	models := map[string]string{calibration.Dense: "dense", calibration.MoE: "MoE"}[r.Kind]
-	name, served := map[string]string{calibration.TPOT: "TPOT", calibration.TTFT: "TTFT", calibration.Run: "duration of a benchmark"}[r.Figure]
+	name, served := map[string]string{
+		calibration.TPOT: "TPOT",
+		calibration.TTFT: "TTFT",
+		calibration.Run:  "duration of a benchmark",
+	}[r.Figure]
 	switch {
 	case !served:
 		return "maximum throughput, " + models
@@ -52,7 +56,9 @@ func summaryRowName(r *results.Row) string {
 }
 
 // groupedLines formats a line for each name that some rows have. The name "" drops a row, and empty cells drop a line.
-func groupedLines(rows []results.Row, name func(*results.Row) string, cells func([]*results.Row) string) (lines []string) {
+func groupedLines(
+	rows []results.Row, name func(*results.Row) string, cells func([]*results.Row) string,
+) (lines []string) {
 	groups := map[string][]*results.Row{}
 	for i := range rows {
 		groups[name(&rows[i])] = append(groups[name(&rows[i])], &rows[i])
@@ -87,7 +93,8 @@ func heldOutCells(rows []*results.Row) string {
 		return fmt.Sprintf("%.0f %% (mean %.0f %%)", e.Median, e.MAPE)
 	}
 	count, bias := errorsOf(rows, results.Shipped).Count, errorsOf(rows, results.WithoutPublisher).Bias
-	return fmt.Sprintf("%d | %s | %s | %s | %+.0f %%", count, cell(results.Shipped), cell(results.WithoutDeployment), cell(results.WithoutPublisher), bias)
+	return fmt.Sprintf("%d | %s | %s | %s | %+.0f %%",
+		count, cell(results.Shipped), cell(results.WithoutDeployment), cell(results.WithoutPublisher), bias)
 }
 
 // heldOutTable formats the errors, grouped by name.
@@ -125,14 +132,17 @@ func coverageCells(heldOut []results.Row, metric string) string {
 		inside = inside + n[1]
 		fractions = append(fractions, float64(n[1])/float64(n[0]))
 	}
-	return fmt.Sprintf("%d | %.0f %% | %d | %.0f %%", total, 100*float64(inside)/float64(total), len(fractions), 100*accuracy.Mean(fractions))
+	return fmt.Sprintf("%d | %.0f %% | %d | %.0f %%",
+		total, 100*float64(inside)/float64(total), len(fractions), 100*accuracy.Mean(fractions))
 }
 
 // rankingAccuracy describes how many pairs of bundled configurations the model ranks correctly. A pair
 // shares engine, model and load, differs in GPU, format or layout, and has TPOTs over 5 % apart.
 func rankingAccuracy(outcomes []accuracy.Outcome, heldOut []results.Row) string {
 	rowsByID, outcomesByLoad := indexByID(heldOut), map[string][]*accuracy.Outcome{}
-	setup := func(c *accuracy.Case) string { return fmt.Sprint(c.Hardware, c.Weights, c.TP, c.DP, c.PP, c.ExpertEP) }
+	setup := func(c *accuracy.Case) string {
+		return fmt.Sprint(c.Hardware, c.Weights, c.TP, c.DP, c.PP, c.ExpertEP)
+	}
 	var numPairs float64
 	var numRight [results.NumFitVariants]float64
 
@@ -159,5 +169,6 @@ func rankingAccuracy(outcomes []accuracy.Outcome, heldOut []results.Row) string 
 		outcomesByLoad[key] = append(outcomesByLoad[key], a)
 	}
 
-	return fmt.Sprintf("%.1f %% of %.0f pairs (%.1f %% with the source left out)", 100*numRight[results.Shipped]/numPairs, numPairs, 100*numRight[results.WithoutPublisher]/numPairs)
+	return fmt.Sprintf("%.1f %% of %.0f pairs (%.1f %% with the source left out)",
+		100*numRight[results.Shipped]/numPairs, numPairs, 100*numRight[results.WithoutPublisher]/numPairs)
 }

@@ -35,7 +35,9 @@ func (m *imageMetric) medianError() float64 {
 
 // countNear counts the predictions within a factor of 1.5.
 func (m *imageMetric) countNear() int {
-	return len(slices.DeleteFunc(slices.Clone(m.ratios), func(r float64) bool { return max(r, 1/r) > 1.5 }))
+	return len(slices.DeleteFunc(slices.Clone(m.ratios), func(r float64) bool {
+		return max(r, 1/r) > 1.5
+	}))
 }
 
 // imageMetrics simulates the runs of images/runs.csv. With asText, their images are only tokens.
@@ -47,9 +49,21 @@ func imageMetrics(asText bool) ([]*imageMetric, error) {
 	}
 
 	compared := []*imageMetric{
-		{name: "mean TTFT", column: "ttft_mean_ms", fromSummary: func(summary *metrics.Summary) float64 { return summary.Latencies.TTFT.Mean }},
-		{name: "mean TPOT under load", column: "tpot_mean_ms", fromSummary: func(summary *metrics.Summary) float64 { return summary.Latencies.TPOT.Mean }},
-		{name: "throughput", column: "throughput_rps", fromSummary: func(summary *metrics.Summary) float64 { return summary.RequestRate }},
+		{
+			name:        "mean TTFT",
+			column:      "ttft_mean_ms",
+			fromSummary: func(summary *metrics.Summary) float64 { return summary.Latencies.TTFT.Mean },
+		},
+		{
+			name:        "mean TPOT under load",
+			column:      "tpot_mean_ms",
+			fromSummary: func(summary *metrics.Summary) float64 { return summary.Latencies.TPOT.Mean },
+		},
+		{
+			name:        "throughput",
+			column:      "throughput_rps",
+			fromSummary: func(summary *metrics.Summary) float64 { return summary.RequestRate },
+		},
 	}
 
 	for r := range t.Rows() {
@@ -72,15 +86,22 @@ func imageMetrics(asText bool) ([]*imageMetric, error) {
 
 // imageOptions holds the setting that each word of the column options stands for, up to its value.
 var imageOptions = strings.NewReplacer("cuda_ipc", "latency.mm_feature_transport=cuda_ipc",
-	"budget=", "engine.max_num_batched_tokens=", "seqs=", "engine.max_num_seqs=", "memory=", "engine.gpu_memory_utilization=")
+	"budget=", "engine.max_num_batched_tokens=", "seqs=", "engine.max_num_seqs=",
+	"memory=", "engine.gpu_memory_utilization=")
 
 // simulateImages runs a row under the rules of the engines of its time.
 func simulateImages(r *table.Row, asText bool) (*metrics.Summary, error) {
 	set := strings.Fields(imageOptions.Replace(r.Word("options")))
-	set = append(set, "engine.rules="+map[string]string{"vllm": "vllm-0.32", "sglang": "sglang-0.5"}[r.Word("engine")])
+	set = append(set,
+		"engine.rules="+map[string]string{"vllm": "vllm-0.32", "sglang": "sglang-0.5"}[r.Word("engine")])
 	for _, k := range [][2]string{
-		{"engine", "engine.backend"}, {"tp", "engine.tensor_parallel_size"}, {"gpu", "latency.gpu"}, {"model", "latency.model_name"},
-		{"weights", "latency.weights"}, {"concurrency", "arrival.concurrency"}, {"rate_rps", "arrival.rate"},
+		{"engine", "engine.backend"},
+		{"tp", "engine.tensor_parallel_size"},
+		{"gpu", "latency.gpu"},
+		{"model", "latency.model_name"},
+		{"weights", "latency.weights"},
+		{"concurrency", "arrival.concurrency"},
+		{"rate_rps", "arrival.rate"},
 	} {
 		if value := r.Word(k[0]); value != "" {
 			set = append(set, k[1]+"="+value)
@@ -96,7 +117,11 @@ func simulateSummary(sources config.Sources, t trace.Trace, row func(*metrics.Ro
 		return nil, err
 	}
 
-	s, err := config.Prepare(context.Background(), c, config.Options{Trace: t, Workers: 1, Row: row})
+	s, err := config.Prepare(context.Background(), c, config.Options{
+		Trace:   t,
+		Workers: 1,
+		Row:     row,
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -118,16 +143,25 @@ func imageRequests(r *table.Row, asText bool) trace.Trace {
 		for i := range shuffled {
 			k := random.Below(uint64(i + 1))
 			shuffled[i] = shuffled[k]
-			shuffled[k] = int32(max(1, math.Round(r.Number(column)*(1+float64(spread*(float64(2*i+1)/float64(count)-1))))))
+			shuffled[k] = int32(max(1, math.Round(r.Number(column)*
+				(1+float64(spread*(float64(2*i+1)/float64(count)-1))))))
 		}
 		return shuffled
 	}
 
-	images := &trace.Details{Images: int32(r.Int("images")), ImageTokens: int32(r.Int("images") * r.Int("image_tokens"))}
+	images := &trace.Details{
+		Images:      int32(r.Int("images")),
+		ImageTokens: int32(r.Int("images") * r.Int("image_tokens")),
+	}
 	outputs := lengths("output_tokens")
 	var tasks []*trace.Task
 	for i, textTokens := range lengths("text_tokens") {
-		n := trace.Node{ID: fmt.Sprint(i), InputTokens: textTokens + images.ImageTokens, OutputTokens: outputs[i], Extends: -1}
+		n := trace.Node{
+			ID:           fmt.Sprint(i),
+			InputTokens:  textTokens + images.ImageTokens,
+			OutputTokens: outputs[i],
+			Extends:      -1,
+		}
 		if !asText {
 			n.Details = images
 		}
@@ -146,9 +180,16 @@ func imageTable() (string, error) {
 	var lines []string
 	for i, metric := range withImages {
 		lines = append(lines, fmt.Sprintf("| %s | %d | %.0f %% | %d | %.2f to %.2f | %.0f %% |",
-			metric.name, len(metric.ratios), 100*metric.medianError(), metric.countNear(), slices.Min(metric.ratios), slices.Max(metric.ratios), 100*asText[i].medianError()))
+			metric.name,
+			len(metric.ratios),
+			100*metric.medianError(),
+			metric.countNear(),
+			slices.Min(metric.ratios),
+			slices.Max(metric.ratios),
+			100*asText[i].medianError()))
 	}
-	return markdownTable("| figure | runs | median error | within a factor of 1.5 | predicted / measured | median error with images as text |", lines), err
+	return markdownTable("| figure | runs | median error | within a factor of 1.5 | predicted / measured | median error with images as text |",
+		lines), err
 }
 
 // readTable reads a file of published measurements.

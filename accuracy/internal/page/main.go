@@ -55,7 +55,10 @@ func run(dir string, check bool) error {
 		}
 	}
 
-	variables := []string{externaldata.DataVariable, externaldata.MeasurementsVariable, externaldata.HeldOutVariable, externaldata.TimedRunsVariable}
+	variables := []string{
+		externaldata.DataVariable, externaldata.MeasurementsVariable,
+		externaldata.HeldOutVariable, externaldata.TimedRunsVariable,
+	}
 	if unset := slices.DeleteFunc(variables, func(name string) bool { return externaldata.Folder(name) != "" }); len(unset) > 0 {
 		why := "the page needs the folders of published runs: set " + strings.Join(unset, ", ")
 		if !check {
@@ -137,7 +140,10 @@ func withStandIns(rows []results.Row) ([]results.Row, error) {
 	}
 
 	renewed := indexByID(fresh)
-	return append(slices.DeleteFunc(rows, func(r results.Row) bool { return renewed[r.ID] != nil }), fresh...), err
+	return append(
+		slices.DeleteFunc(rows, func(r results.Row) bool { return renewed[r.ID] != nil }),
+		fresh...,
+	), err
 }
 
 // The check takes every few cases, and none with many clients or pipeline stages, so that it needs well under a minute.
@@ -157,7 +163,8 @@ func checkSample(rows []results.Row) error {
 
 	for i := range rows {
 		if oldRatio, newRatio := rows[i].Ratios[results.Shipped], resimulated[i].Ratios[results.Shipped]; oldRatio != newRatio {
-			return fmt.Errorf("%s is not up to date: %s is predicted at %g times its value, not %g: make accuracy", results.File, rows[i].ID, newRatio, oldRatio)
+			return fmt.Errorf("%s is not up to date: %s is predicted at %g times its value, not %g: make accuracy",
+				results.File, rows[i].ID, newRatio, oldRatio)
 		}
 	}
 	return nil

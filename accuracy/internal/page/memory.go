@@ -82,13 +82,15 @@ func scoreMemory(folder string, knowsSizes bool) (*memoryScore, error) {
 
 // planStart predicts a row from what a user would give. dir holds the radeonFile.
 func planStart(r *table.Row, dir string, knowsSizes bool) (plannedStart, error) {
-	sources, err := parseSimulateArgs(strings.Replace(r.Text("args"), radeonFile, strconv.Quote(filepath.Join(dir, radeonFile)), 1))
+	sources, err := parseSimulateArgs(strings.Replace(
+		r.Text("args"), radeonFile, strconv.Quote(filepath.Join(dir, radeonFile)), 1))
 	if err != nil {
 		return plannedStart{}, fmt.Errorf("args: %w", err)
 	}
 	sources.Traceless = true
 	if knowsSizes {
-		sources.Set = append(sources.Set, fmt.Sprintf("latency.checkpoint_bytes=%.0f", r.Optional("checkpoint_gib")*gib))
+		sources.Set = append(sources.Set,
+			fmt.Sprintf("latency.checkpoint_bytes=%.0f", r.Optional("checkpoint_gib")*gib))
 	}
 
 	c, err := config.Load(sources)
@@ -146,10 +148,14 @@ func (s *memoryScore) add(r *table.Row, planned plannedStart) {
 
 func (s *memoryScore) tableRow(label string) string {
 	text := "| " + label
-	for _, absErrors := range [][]float64{s.weightErrors, s.cacheErrorsGiB, s.cacheErrors, s.smallCacheErrors, s.tokenErrors} {
-		text += fmt.Sprintf(" | %v / %v", twoDigits(fit.Quantile(absErrors, 0.5)), twoDigits(fit.Quantile(absErrors, 0.9)))
+	for _, absErrors := range [][]float64{
+		s.weightErrors, s.cacheErrorsGiB, s.cacheErrors, s.smallCacheErrors, s.tokenErrors,
+	} {
+		text += fmt.Sprintf(" | %v / %v",
+			twoDigits(fit.Quantile(absErrors, 0.5)), twoDigits(fit.Quantile(absErrors, 0.9)))
 	}
-	return text + fmt.Sprintf(" | %d of %d | %d of %d |", s.falseStarts, s.numFailed, s.falseRefusals, s.numServers-s.numFailed)
+	return text + fmt.Sprintf(" | %d of %d | %d of %d |",
+		s.falseStarts, s.numFailed, s.falseRefusals, s.numServers-s.numFailed)
 }
 
 func twoDigits(v float64) float64 {
@@ -168,7 +174,11 @@ func addMemory(parts map[string]string) error {
 	}
 
 	parts["Memory"] = markdownTable("| given | weights, % | cache, GiB | cache, % | caches below 10 GiB, % | tokens, % | false starts | false refusals |",
-		[]string{named.tableRow("the model's name"), sized.tableRow("also its size, where logged"), heldOut.tableRow("**held-out starts**, the model's name")})
+		[]string{
+			named.tableRow("the model's name"),
+			sized.tableRow("also its size, where logged"),
+			heldOut.tableRow("**held-out starts**, the model's name"),
+		})
 	parts["Starts"] = fmt.Sprintf("%d starts from %d publishers", named.numServers, len(named.publishers))
 	parts["HeldStarts"] = fmt.Sprintf("%d starts from %d publishers", heldOut.numServers, len(heldOut.publishers))
 	parts["UnknownStarts"] = fmt.Sprint(named.numUnknownModel + heldOut.numUnknownModel)

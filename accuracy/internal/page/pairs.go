@@ -28,7 +28,12 @@ func simulatePairs(path string) (pairs []runPair, err error) {
 
 	summaryByArgs := map[string][]byte{}
 	for r := range t.Rows() {
-		pair := runPair{name: r.Text("pair"), publisher: r.Text("publisher"), kind: r.Text("kind"), metric: r.Text("figure")}
+		pair := runPair{
+			name:      r.Text("pair"),
+			publisher: r.Text("publisher"),
+			kind:      r.Text("kind"),
+			metric:    r.Text("figure"),
+		}
 		for i, side := range []string{"a", "b"} {
 			args := r.Text("load") + " " + r.Text(side)
 			pair.measured[i] = r.Number("measured_" + side)

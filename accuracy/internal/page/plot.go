@@ -47,26 +47,39 @@ func drawPanel(b *bytes.Buffer, engine string, experts bool, outcomes []accuracy
 
 	// The diagonal marks exact predictions, and the shaded band around it spans the P90 error.
 	line := func(from, to, dx, dy float64) string {
-		return fmt.Sprintf("%.1f,%.1f %.1f,%.1f", axisPosition(from*dx), panelSize-axisPosition(from*dy), axisPosition(to*dx), panelSize-axisPosition(to*dy))
+		return fmt.Sprintf("%.1f,%.1f %.1f,%.1f",
+			axisPosition(from*dx),
+			panelSize-axisPosition(from*dy),
+			axisPosition(to*dx),
+			panelSize-axisPosition(to*dy))
 	}
-	fmt.Fprintf(b, `<polygon points="%s %s" fill="#dbe7f5"/>`+"\n", line(lowMs, highMs/band, 1, band), line(highMs, lowMs*band, 1, 1/band))
+	fmt.Fprintf(b, `<polygon points="%s %s" fill="#dbe7f5"/>`+"\n",
+		line(lowMs, highMs/band, 1, band), line(highMs, lowMs*band, 1, 1/band))
 	fmt.Fprintf(b, `<polyline points="%s" stroke="#555" fill="none"/>`+"\n", line(lowMs, highMs, 1, 1))
 
 	numPoints := 0
 	for i := range outcomes {
 		o := &outcomes[i]
-		if o.LeftOut != "" || o.Experts != experts || o.Case.Engine != engine || o.Value.Name() != "tpot mean" {
+		if o.LeftOut != "" ||
+			o.Experts != experts ||
+			o.Case.Engine != engine ||
+			o.Value.Name() != "tpot mean" {
 			continue
 		}
 		numPoints++
-		fmt.Fprintf(b, `<circle cx="%.1f" cy="%.1f" r="1.6" fill="#1f5fa8" fill-opacity="0.45"/>`+"\n", axisPosition(o.Value.Value), panelSize-axisPosition(o.Predicted))
+		fmt.Fprintf(b, `<circle cx="%.1f" cy="%.1f" r="1.6" fill="#1f5fa8" fill-opacity="0.45"/>`+"\n",
+			axisPosition(o.Value.Value), panelSize-axisPosition(o.Predicted))
 	}
 
 	// Label the axes and the panel.
 	for _, ms := range []float64{1, 10, 100, 1000} {
-		fmt.Fprintf(b, `<text x="%.1f" y="%.1f" text-anchor="middle">%.0f</text>`+"\n", axisPosition(ms), panelSize+14, ms)
+		fmt.Fprintf(b, `<text x="%.1f" y="%.1f" text-anchor="middle">%.0f</text>`+"\n",
+			axisPosition(ms), panelSize+14, ms)
 		fmt.Fprintf(b, `<text x="-4" y="%.1f" text-anchor="end">%.0f</text>`+"\n", panelSize-axisPosition(ms)+4, ms)
 	}
-	fmt.Fprintf(b, `<text x="%.1f" y="-8" text-anchor="middle" font-weight="bold">%s: %d runs, held-out P90 %.0f %%</text>`+"\n", panelSize/2, engine, numPoints, 100*(band-1))
-	fmt.Fprintf(b, `<text x="%.1f" y="%.1f" text-anchor="middle">measured, ms; upwards: predicted</text>`+"\n", panelSize/2, panelSize+30)
+	fmt.Fprintf(b,
+		`<text x="%.1f" y="-8" text-anchor="middle" font-weight="bold">%s: %d runs, held-out P90 %.0f %%</text>`+"\n",
+		panelSize/2, engine, numPoints, 100*(band-1))
+	fmt.Fprintf(b, `<text x="%.1f" y="%.1f" text-anchor="middle">measured, ms; upwards: predicted</text>`+"\n",
+		panelSize/2, panelSize+30)
 }

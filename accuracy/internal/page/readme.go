@@ -46,7 +46,9 @@ func addHeadlines(parts map[string]string, plain []results.Row) {
 
 	for name, source := range map[string]string{"LongSpotChecks": "vllm-spot-checks", "LongGPUStack": "gpustack"} {
 		var ratios []float64
-		for _, r := range filterRows(plain, func(r *results.Row) bool { return summaryRowName(r) == "prompts above 8,192 tokens: TTFT" }) {
+		for _, r := range filterRows(plain, func(r *results.Row) bool {
+			return summaryRowName(r) == "prompts above 8,192 tokens: TTFT"
+		}) {
 			if r.Source == source && r.Kind == calibration.MoE && r.Generation == "hopper" {
 				ratios = append(ratios, r.Slower(results.WithoutPublisher))
 			}

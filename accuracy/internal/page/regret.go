@@ -92,7 +92,8 @@ func (c deploymentChoice) regret(rivals []candidate, speed float64) (regret floa
 		numFastEnough++
 		stacks[r.servingStack] = true
 		minCost = min(minCost, cost)
-		speedLimitsLoad = speedLimitsLoad || slices.ContainsFunc(r.measuredCurve, func(p curvePoint) bool { return p.speed < speed })
+		speedLimitsLoad = speedLimitsLoad ||
+			slices.ContainsFunc(r.measuredCurve, func(p curvePoint) bool { return p.speed < speed })
 	}
 
 	onlyLayout := !c.gpu && !c.engine && !c.format
@@ -125,11 +126,19 @@ func regretTable(cases []*accuracy.Case, rows []results.Row) (table, headline st
 		numBest, _ := slices.BinarySearch(heldOutRegrets, math.SmallestNonzeroFloat64)
 		bestPercent := 100 * float64(numBest) / float64(len(heldOutRegrets))
 
-		lines = append(lines, fmt.Sprintf("| %s | %d | %s | %.0f %% | %s | %s |", c.name, len(shippedRegrets), formatPercent(percentile(shippedRegrets, 0.9)),
-			bestPercent, formatPercent(percentile(heldOutRegrets, 0.5)), formatPercent(percentile(heldOutRegrets, 0.9))))
+		lines = append(lines,
+			fmt.Sprintf("| %s | %d | %s | %.0f %% | %s | %s |",
+				c.name, len(shippedRegrets), formatPercent(percentile(shippedRegrets, 0.9)),
+				bestPercent,
+				formatPercent(percentile(heldOutRegrets, 0.5)),
+				formatPercent(percentile(heldOutRegrets, 0.9))))
 		if c.gpu && !c.engine {
-			headline = fmt.Sprintf("%.0f %% of the cases, and in one case of 10 its choice costs over %s more than that", bestPercent, formatPercent(percentile(heldOutRegrets, 0.9)))
+			headline = fmt.Sprintf(
+				"%.0f %% of the cases, and in one case of 10 its choice costs over %s more than that",
+				bestPercent, formatPercent(percentile(heldOutRegrets, 0.9)))
 		}
 	}
-	return markdownTable("| what is chosen | questions | P90 as shipped | source left out: best chosen | median | P90 |", lines), headline
+	return markdownTable(
+		"| what is chosen | questions | P90 as shipped | source left out: best chosen | median | P90 |",
+		lines), headline
 }

@@ -38,16 +38,23 @@ func templateParts(rows []results.Row, outcomes []accuracy.Outcome) (map[string]
 	inRegion, _ := results.SplitByRegion(rows)
 	plain := slices.DeleteFunc(slices.Clone(heldOut), func(r results.Row) bool { return r.Feature != "" })
 	parts := map[string]string{
-		"HeldOut": summaryTable(plain), "Ordered": rankingAccuracy(outcomes, heldOut), "Features": featureTable(rows), "Gains": gainTable(rows),
-		"Sources": heldOutTable(plain, "source | figure", func(r *results.Row) string { return r.Source + " | " + summaryRowName(r) }),
+		"HeldOut":  summaryTable(plain),
+		"Ordered":  rankingAccuracy(outcomes, heldOut),
+		"Features": featureTable(rows),
+		"Gains":    gainTable(rows),
+		"Sources": heldOutTable(plain, "source | figure", func(r *results.Row) string {
+			return r.Source + " | " + summaryRowName(r)
+		}),
 		"Classes": heldOutTable(heldOut, "runs | figure", func(r *results.Row) string {
 			if r.Figure != calibration.TPOT && r.Figure != calibration.TTFT {
 				return ""
 			}
 			return r.Class().String() + " | " + strings.ToUpper(r.Figure)
 		}),
-		"CoveredTPOT": coverageCells(inRegion, calibration.TPOT), "CoveredTTFT": coverageCells(inRegion, calibration.TTFT),
-		"Totals": totalTable(report.Totals), "LeftOut": leftOutTable(report.LeftOut),
+		"CoveredTPOT": coverageCells(inRegion, calibration.TPOT),
+		"CoveredTTFT": coverageCells(inRegion, calibration.TTFT),
+		"Totals":      totalTable(report.Totals),
+		"LeftOut":     leftOutTable(report.LeftOut),
 	}
 
 	addHeadlines(parts, plain)
@@ -55,8 +62,12 @@ func templateParts(rows []results.Row, outcomes []accuracy.Outcome) (map[string]
 		return nil, err
 	}
 
-	for name, folder := range map[string]string{"RTX4090": "rtx4090-llama-3.1-8b", "RTXPRO6000": "rtxpro6000-qwen3-32b-tp2"} {
-		outcomes, err := accuracy.Recorded(filepath.Join(externaldata.Folder(externaldata.DataVariable), "accuracy", "testdata", folder))
+	for name, folder := range map[string]string{
+		"RTX4090":    "rtx4090-llama-3.1-8b",
+		"RTXPRO6000": "rtxpro6000-qwen3-32b-tp2",
+	} {
+		outcomes, err := accuracy.Recorded(filepath.Join(
+			externaldata.Folder(externaldata.DataVariable), "accuracy", "testdata", folder))
 		if err != nil {
 			return nil, err
 		}
@@ -96,7 +107,8 @@ func totalTable(list []accuracy.Group) string {
 	var lines []string
 	for i := range list {
 		g := &list[i]
-		lines = append(lines, fmt.Sprintf("| %s | %s | %s | %s | %s |", g.Metric, g.Source, modelKind(g.Experts), g.Trust, errorCells(&g.Errors)))
+		lines = append(lines, fmt.Sprintf("| %s | %s | %s | %s | %s |",
+			g.Metric, g.Source, modelKind(g.Experts), g.Trust, errorCells(&g.Errors)))
 	}
 	return markdownTable("| figure | source | models | trust | figures | mean % | median % | P90 % | bias % |", lines)
 }
@@ -106,7 +118,8 @@ func recordedTable(outcomes []accuracy.Outcome) string {
 	var lines []string
 	for i := range outcomes {
 		o := &outcomes[i]
-		lines = append(lines, fmt.Sprintf("| %s | %.1f | %.1f | %+.1f |", o.Value.Name(), o.Value.Value, o.Predicted, 100*o.Error()))
+		lines = append(lines, fmt.Sprintf("| %s | %.1f | %.1f | %+.1f |",
+			o.Value.Name(), o.Value.Value, o.Predicted, 100*o.Error()))
 	}
 	return markdownTable("| figure | measured, ms | simulated, ms | error % |", lines)
 }
@@ -132,7 +145,9 @@ func kernelTable(leaveOut []byte) (table, long string, err error) {
 		}
 		lines = append(lines, "| "+strings.Join(cells, " | ")+" |")
 	}
-	return markdownTable("| table | format | without the shape | without the point | formula | formula, from 8,192 tokens |", lines), describeLongKernels(records[1:]), nil
+	return markdownTable(
+		"| table | format | without the shape | without the point | formula | formula, from 8,192 tokens |",
+		lines), describeLongKernels(records[1:]), nil
 }
 
 func describeLongKernels(records [][]string) string {
@@ -146,7 +161,8 @@ func describeLongKernels(records [][]string) string {
 			medians = append(medians, v)
 		}
 	}
-	return fmt.Sprintf("Their median error is %.0f to %.0f %%, depending on the table", slices.Min(medians), slices.Max(medians))
+	return fmt.Sprintf("Their median error is %.0f to %.0f %%, depending on the table",
+		slices.Min(medians), slices.Max(medians))
 }
 
 func leftOutTable(list []accuracy.LeftOut) string {

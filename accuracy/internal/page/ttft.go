@@ -68,20 +68,29 @@ func timedErrors(folder string) (map[string][]float64, error) {
 
 	errors := map[string][]float64{}
 	for r := range t.Rows() {
-		sources := config.Sources{ServerCommand: r.Text("server_command"), Set: []string{"latency.gpu=" + r.Text("gpu"), "engine.rules=vllm-0.32"}, Traceless: true}
+		sources := config.Sources{
+			ServerCommand: r.Text("server_command"),
+			Set:           []string{"latency.gpu=" + r.Text("gpu"), "engine.rules=vllm-0.32"},
+			Traceless:     true,
+		}
 		if clients := r.Word("clients"); clients != "" {
 			sources.Set = append(sources.Set, "arrival.mode=concurrency", "arrival.concurrency="+clients)
 		}
 
 		var ttfts []float64 // the published medians are interpolated, unlike the summary's
 		collectTTFT := func(row *metrics.Row) { ttfts = append(ttfts, row.TTFTMs()) }
-		_, err := simulateSummary(sources, trace.Of(trace.Header{}, requests[r.Text("run")]...), collectTTFT)
+		_, err := simulateSummary(
+			sources,
+			trace.Of(trace.Header{}, requests[r.Text("run")]...),
+			collectTTFT,
+		)
 		if err != nil {
 			return nil, fmt.Errorf("%s:%d: %w", path, r.Line(), err)
 		}
 
 		source := r.Text("source")
-		errors[source] = append(errors[source], 100*math.Abs(fit.Median(ttfts)/r.Number("median_ttft_ms")-1))
+		errors[source] = append(errors[source],
+			100*math.Abs(fit.Median(ttfts)/r.Number("median_ttft_ms")-1))
 	}
 	return errors, t.Err()
 }
@@ -95,8 +104,17 @@ func timedRequests(path string) (map[string][]*trace.Task, error) {
 
 	runs := map[string][]*trace.Task{}
 	for r := range t.Rows() {
-		n := trace.Node{ID: fmt.Sprint(r.Line()), InputTokens: int32(r.Int("input")), OutputTokens: int32(r.Int("output")), Extends: -1}
-		runs[r.Text("run")] = append(runs[r.Text("run")], &trace.Task{ID: n.ID, ReleaseMs: r.Optional("start_ms"), Nodes: []trace.Node{n}})
+		n := trace.Node{
+			ID:           fmt.Sprint(r.Line()),
+			InputTokens:  int32(r.Int("input")),
+			OutputTokens: int32(r.Int("output")),
+			Extends:      -1,
+		}
+		runs[r.Text("run")] = append(runs[r.Text("run")], &trace.Task{
+			ID:        n.ID,
+			ReleaseMs: r.Optional("start_ms"),
+			Nodes:     []trace.Node{n},
+		})
 	}
 	return runs, t.Err()
 }

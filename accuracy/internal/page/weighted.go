@@ -36,7 +36,9 @@ func meanByPublisher(list []publisherValue) (mean float64) {
 // quantileByPublisher returns the smallest value up to which the weights add up to q, or NaN without values.
 func quantileByPublisher(list []publisherValue, q float64) float64 {
 	weights := publisherWeights(list)
-	for _, v := range slices.SortedStableFunc(slices.Values(list), func(a, b publisherValue) int { return cmp.Compare(a.value, b.value) }) {
+	for _, v := range slices.SortedStableFunc(slices.Values(list), func(a, b publisherValue) int {
+		return cmp.Compare(a.value, b.value)
+	}) {
 		q -= weights[v.publisher]
 		if q < 1e-9 {
 			return v.value

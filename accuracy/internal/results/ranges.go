@@ -29,7 +29,9 @@ func SplitByRegion(rows []Row) (inside, outside []Row) {
 
 	deployments := slices.Collect(maps.Keys(isOutside))
 	for _, d := range deployments {
-		others := slices.DeleteFunc(slices.Clone(deployments), func(o calibration.Deployment) bool { return o.Source == d.Source })
+		others := slices.DeleteFunc(slices.Clone(deployments), func(o calibration.Deployment) bool {
+			return o.Source == d.Source
+		})
 		isOutside[d] = calibration.Region(others).Lacks(d) != ""
 	}
 
@@ -99,19 +101,29 @@ func OutsideRange(rows []Row, metric string) calibration.Range {
 		}
 	}
 	low, high := ratioRange(ratios, 0.1)
-	return calibration.Range{Figure: metric, Class: calibration.Outside, Low: low, High: high, Publishers: len(ratios), Like: "setups of one benchmark source"}
+	return calibration.Range{
+		Figure:     metric,
+		Class:      calibration.Outside,
+		Low:        low,
+		High:       high,
+		Publishers: len(ratios),
+		Like:       "setups of one benchmark source",
+	}
 }
 
 // countsFor reports whether a row's error counts for a metric. TPOT decides the time of a whole run, unless
 // that is at saturation or tests a feature such as a router.
 func (r *Row) countsFor(metric string) bool {
 	followsTPOT := r.Figure == calibration.Run && r.Feature == ""
-	return r.Figure == metric || metric == calibration.TPOT && followsTPOT
+	return r.Figure == metric || (metric == calibration.TPOT && followsTPOT)
 }
 
 func isSubclass(c, wider calibration.Class) bool {
 	matches := func(want, have string) bool { return want == "" || want == have }
-	return matches(wider.Vendor, c.Vendor) && matches(wider.Kind, c.Kind) && matches(wider.Layout, c.Layout) && wider.Long == c.Long
+	return matches(wider.Vendor, c.Vendor) &&
+		matches(wider.Kind, c.Kind) &&
+		matches(wider.Layout, c.Layout) &&
+		wider.Long == c.Long
 }
 
 // ratioRange returns the quantiles tail and 1 − tail of the ratios. Each publisher has the same weight, unless it has

@@ -46,7 +46,9 @@ func Cases() ([]*accuracy.Case, error) {
 	for _, c := range cases {
 		isBundled[c.Values[0].ID] = true
 	}
-	return append(cases, slices.DeleteFunc(external, func(c *accuracy.Case) bool { return isBundled[c.Values[0].ID] })...), err
+	return append(cases, slices.DeleteFunc(external, func(c *accuracy.Case) bool {
+		return isBundled[c.Values[0].ID]
+	})...), err
 }
 
 // DescribeMissing says which predicted values of the rows are not among the cases, or returns "" if all are.
@@ -71,7 +73,8 @@ func DescribeMissing(rows []Row, cases []*accuracy.Case) string {
 	for _, source := range slices.Sorted(maps.Keys(missingByTable)) {
 		list = append(list, fmt.Sprintf("%s (%d)", source, missingByTable[source]))
 	}
-	return fmt.Sprintf("%s lacks the values of %s, whose sources NOTICE names", externaldata.MeasurementsVariable, strings.Join(list, ", "))
+	return fmt.Sprintf("%s lacks the values of %s, whose sources NOTICE names",
+		externaldata.MeasurementsVariable, strings.Join(list, ", "))
 }
 
 // The fit variants: the ways to predict a value.
@@ -162,7 +165,8 @@ func representedMetric(c *accuracy.Case, v *accuracy.Value) string {
 	// A throughput or an end-to-end time stands for the whole run only if the case has neither a TPOT nor a run time.
 	tpot, wholeRun := firstMeasured("tpot mean", "itl mean", "tpot median"), firstMeasured("run_time total")
 	if tpot == "" && wholeRun == "" {
-		wholeRun = firstMeasured("output_throughput total", "output_throughput_per_gpu total", "input_throughput total", "total_throughput value", "request_latency mean", "task_time mean")
+		wholeRun = firstMeasured("output_throughput total", "output_throughput_per_gpu total",
+			"input_throughput total", "total_throughput value", "request_latency mean", "task_time mean")
 	}
 
 	switch v.Name() {
@@ -189,7 +193,9 @@ func RecordRatios(rows []Row, fitVariant int, outcomes []accuracy.Outcome) {
 		if o == nil || o.Value.Value == 0 { // a measured 0 has no ratio
 			continue
 		}
-		r.Ratios[fitVariant], r.Verdicts[fitVariant] = math.Round(1000*o.Predicted/o.Value.Value)/1000, 0
+		r.Ratios[fitVariant], r.Verdicts[fitVariant] =
+			math.Round(1000*o.Predicted/o.Value.Value)/1000,
+			0
 		if base := byID[r.Baseline]; base != nil && base.Predicted > 0 && o.Predicted > 0 {
 			r.Verdicts[fitVariant] = directionVerdict(o.Value.Value/base.Value.Value, o.Predicted/base.Predicted)
 		}
@@ -246,7 +252,10 @@ func Format(rows []Row) []byte {
 	fmt.Fprintln(w, ",left_out")
 
 	for _, r := range rows {
-		fmt.Fprint(w, strings.Join([]string{r.ID, r.Table, r.Group, r.Metric, r.Trust, r.Cells(), r.Figure, r.Feature, r.Baseline}, ","))
+		fmt.Fprint(w, strings.Join(
+			[]string{r.ID, r.Table, r.Group, r.Metric, r.Trust, r.Cells(), r.Figure, r.Feature, r.Baseline},
+			",",
+		))
 		for fitVariant := range NumFitVariants {
 			fmt.Fprintf(w, ",%g,%d", r.Ratios[fitVariant], r.Verdicts[fitVariant])
 		}
@@ -270,12 +279,21 @@ func Read(path string) (rows []Row, err error) {
 
 	for r := range t.Rows() {
 		row := Row{
-			ID: r.Text("id"), Table: r.Text("table"), Group: r.Text("group"), Metric: r.Text("metric"),
-			Trust: r.Text("trust"), Deployment: calibration.ReadDeployment(r),
-			Figure: r.Text("figure"), Feature: r.Text("feature"), Baseline: r.Text("baseline"), LeftOut: r.Text("left_out"),
+			ID:         r.Text("id"),
+			Table:      r.Text("table"),
+			Group:      r.Text("group"),
+			Metric:     r.Text("metric"),
+			Trust:      r.Text("trust"),
+			Deployment: calibration.ReadDeployment(r),
+			Figure:     r.Text("figure"),
+			Feature:    r.Text("feature"),
+			Baseline:   r.Text("baseline"),
+			LeftOut:    r.Text("left_out"),
 		}
 		for fitVariant, name := range fitVariantColumns {
-			row.Ratios[fitVariant], row.Verdicts[fitVariant] = r.Number(name), cmp.Compare(r.Number(name+"_verdict"), 0)
+			row.Ratios[fitVariant], row.Verdicts[fitVariant] =
+				r.Number(name),
+				cmp.Compare(r.Number(name+"_verdict"), 0)
 		}
 		rows = append(rows, row)
 	}

@@ -148,7 +148,14 @@ func (n *Network) Enqueue(l *Load, nowMs float64) {
 	}
 
 	for i, s := range l.Sources {
-		m := &Move{sourceIndex: i, Load: l, Source: s, AskedMs: nowMs, holder: s.Holder(l.Target), seq: n.nextSeq}
+		m := &Move{
+			sourceIndex: i,
+			Load:        l,
+			Source:      s,
+			AskedMs:     nowMs,
+			holder:      s.Holder(l.Target),
+			seq:         n.nextSeq,
+		}
 		n.nextSeq++
 		_, to := n.lanesOf(m)
 		to.queue = append(to.queue, m)
@@ -185,7 +192,9 @@ func (n *Network) Start(nowMs float64) {
 
 	// Stop watching the targets whose queues are all empty.
 	n.waitingTargets = slices.DeleteFunc(n.waitingTargets, func(target int32) bool {
-		return !slices.ContainsFunc(n.lanes[target][:], func(p lane) bool { return len(p.queue) > 0 })
+		return !slices.ContainsFunc(n.lanes[target][:], func(p lane) bool {
+			return len(p.queue) > 0
+		})
 	})
 }
 
@@ -227,7 +236,8 @@ func (n *Network) startMove(m *Move, nowMs float64) {
 		return
 	}
 
-	m.Moved = n.Routes[s.Tier()].Holds(m.holder, l.Hashes, s.From, s.From+s.Blocks, nowMs)
+	m.Moved = n.Routes[s.Tier()].Holds(
+		m.holder, l.Hashes, s.From, s.From+s.Blocks, nowMs)
 	m.EndMs = n.endMs(m, max(nowMs, n.HangEndMs(l.Target), n.HangEndMs(m.holder)))
 	if m.Moved < s.Blocks {
 		n.cutShort(m, s.Blocks-m.Moved)
@@ -274,7 +284,11 @@ func (n *Network) Finish(nowMs float64, onDone func(*Load)) {
 	})
 
 	slices.SortFunc(ending, func(a, b *Move) int {
-		return cmp.Or(cmp.Compare(a.Load.Target, b.Load.Target), cmp.Compare(a.Load.Row, b.Load.Row), cmp.Compare(a.seq, b.seq))
+		return cmp.Or(
+			cmp.Compare(a.Load.Target, b.Load.Target),
+			cmp.Compare(a.Load.Row, b.Load.Row),
+			cmp.Compare(a.seq, b.seq),
+		)
 	})
 
 	for _, m := range ending {

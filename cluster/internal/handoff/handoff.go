@@ -74,7 +74,9 @@ func (s *State) Record(e Event) (Action, bool) {
 	s.events |= e
 	for _, rules := range [...][]rule{firstRules[s.First][:], commonRules[:]} {
 		for _, r := range rules {
-			if s.issuedActions&r.action == 0 && s.events&r.after == r.after && !s.Reached(r.unless) {
+			if s.issuedActions&r.action == 0 &&
+				s.events&r.after == r.after &&
+				!s.Reached(r.unless) {
 				s.issuedActions |= r.action
 				return r.action, true
 			}

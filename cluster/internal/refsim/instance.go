@@ -77,7 +77,15 @@ type instance struct {
 
 func newInstance(s *Settings, b *bucket, id int) *instance {
 	// As in vLLM, one block is the null block, which no request can use.
-	in := &instance{settings: s, bucket: b, id: id, lastPass: &pass{}, pool: newBlockPool(s.Engine.NumGPUBlocks - 1), maxInFlight: 1, endMs: -inf}
+	in := &instance{
+		settings:    s,
+		bucket:      b,
+		id:          id,
+		lastPass:    &pass{},
+		pool:        newBlockPool(s.Engine.NumGPUBlocks - 1),
+		maxInFlight: 1,
+		endMs:       -inf,
+	}
 	if s.Engine.VLLM.AsyncScheduling {
 		in.maxInFlight = 2
 	}
@@ -163,7 +171,9 @@ func (in *instance) schedule() (p *pass, changed bool) {
 	}
 
 	// Requests whose loads have ended are admitted before the waiting ones.
-	for p.tokenBudget > 0 && len(in.waiting)+len(in.finishedLoads) > 0 && len(in.running) < in.settings.maxSeqs() {
+	for p.tokenBudget > 0 &&
+		len(in.waiting)+len(in.finishedLoads) > 0 &&
+		len(in.running) < in.settings.maxSeqs() {
 		if len(in.finishedLoads) > 0 {
 			if !in.admitLoaded(p) {
 				break
@@ -215,7 +225,10 @@ func (in *instance) pickVictim() *request {
 		return in.running[len(in.running)-1]
 	}
 	return slices.MaxFunc(in.running, func(a, b *request) int {
-		return cmp.Or(cmp.Compare(a.call.Priority, b.call.Priority), cmp.Compare(a.call.Arrival, b.call.Arrival))
+		return cmp.Or(
+			cmp.Compare(a.call.Priority, b.call.Priority),
+			cmp.Compare(a.call.Arrival, b.call.Arrival),
+		)
 	})
 }
 
@@ -262,7 +275,11 @@ func (in *instance) enqueue(req *request, index int) {
 func (q *request) comparePriority(other *request) int {
 	a := q.call
 	b := other.call
-	return cmp.Or(cmp.Compare(a.Priority, b.Priority), cmp.Compare(a.Arrival, b.Arrival), cmp.Compare(a.ID, b.ID))
+	return cmp.Or(
+		cmp.Compare(a.Priority, b.Priority),
+		cmp.Compare(a.Arrival, b.Arrival),
+		cmp.Compare(a.ID, b.ID),
+	)
 }
 
 // scheduleTokens lets a running request compute n more tokens.
@@ -384,7 +401,8 @@ func (in *instance) admit(p *pass, req *request, cached, n int) {
 // failStuck fails a request that cannot be admitted even on an idle engine. The real schedulers would
 // let it wait forever.
 func (in *instance) failStuck() bool {
-	if len(in.passesInFlight)+len(in.running)+len(in.activeLoads) > 0 || len(in.waiting)+len(in.finishedLoads) == 0 {
+	if len(in.passesInFlight)+len(in.running)+len(in.activeLoads) > 0 ||
+		len(in.waiting)+len(in.finishedLoads) == 0 {
 		return false
 	}
 
@@ -412,8 +430,10 @@ func (in *instance) endRequest(req *request, status string, atMs float64) {
 // engineLoad returns the load that routers see (docs/design/buckets.md 3, 5).
 func (in *instance) engineLoad() engine.Load {
 	l := engine.Load{
-		Waiting: len(in.waiting) + len(in.activeLoads) + len(in.finishedLoads), Running: len(in.running),
-		BlocksUsed: in.pool.numUsed(), BlocksTotal: in.pool.capacity,
+		Waiting:     len(in.waiting) + len(in.activeLoads) + len(in.finishedLoads),
+		Running:     len(in.running),
+		BlocksUsed:  in.pool.numUsed(),
+		BlocksTotal: in.pool.capacity,
 	}
 
 	for _, req := range in.waiting {

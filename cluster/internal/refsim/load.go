@@ -71,7 +71,7 @@ func (in *instance) findRuns(hashes []string, from int) []*blockRun {
 			r.owner, r.numBlocks = in.pickOwner(hashes[offset:])
 		}
 
-		if r.numBlocks == 0 || in.settings.Cheaper && !in.isCheaperToLoad(r) {
+		if r.numBlocks == 0 || (in.settings.Cheaper && !in.isCheaperToLoad(r)) {
 			break
 		}
 		runs = append(runs, r)
@@ -99,7 +99,9 @@ func (in *instance) pickOwner(hashes []string) (owner, longest int) {
 			continue
 		}
 		n := 0
-		for n < len(hashes) && b.metaStore.visible(hashes[n], other.id, b.nowMs) && !(in.settings.hostOn() && in.host.has(hashes[n])) {
+		for n < len(hashes) &&
+			b.metaStore.visible(hashes[n], other.id, b.nowMs) &&
+			!(in.settings.hostOn() && in.host.has(hashes[n])) {
 			n++
 		}
 
@@ -140,7 +142,14 @@ func (in *instance) reservedBlocks() int {
 func (in *instance) beginLoad(req *request, hits []*block, runs []*blockRun) {
 	b := in.bucket
 	last := runs[len(runs)-1]
-	l := &blockLoad{request: req, instance: in, hitBlocks: len(hits), runs: runs, usableBlocks: last.from + last.numBlocks, beganMs: b.nowMs}
+	l := &blockLoad{
+		request:      req,
+		instance:     in,
+		hitBlocks:    len(hits),
+		runs:         runs,
+		usableBlocks: last.from + last.numBlocks,
+		beganMs:      b.nowMs,
+	}
 	l.hashes = req.hashes[:l.usableBlocks]
 	req.lastLoad = l
 
@@ -198,7 +207,8 @@ func (l *blockLoad) finish() {
 	}
 
 	for _, r := range slices.Backward(l.runs) {
-		for i := min(r.from+r.numBlocks, l.usableBlocks) - 1; i >= r.from && !r.fromHost && in.host.capacity > 0; i-- {
+		for i := min(r.from+r.numBlocks, l.usableBlocks) - 1; i >= r.from &&
+			!r.fromHost && in.host.capacity > 0; i-- {
 			in.host.put(l.hashes[i])
 		}
 	}
@@ -227,7 +237,9 @@ func (b *bucket) backlogMs(owner int) float64 {
 func (b *bucket) startTransfers() bool {
 	changed := false
 	for {
-		index := slices.IndexFunc(b.runs, func(r *blockRun) bool { return r.state == runQueued && b.mayStart(r) })
+		index := slices.IndexFunc(b.runs, func(r *blockRun) bool {
+			return r.state == runQueued && b.mayStart(r)
+		})
 		if index < 0 {
 			return changed
 		}
@@ -256,7 +268,8 @@ func (b *bucket) mayStart(r *blockRun) bool {
 func (b *bucket) countArrived(r *blockRun) (n int) {
 	l := r.load
 	for _, hash := range l.hashes[r.from : r.from+r.numBlocks] {
-		if !l.instance.pool.hasComputed(hash) || b.metaStore.entries[hash][l.instance.id].publishedMs < l.beganMs {
+		if !l.instance.pool.hasComputed(hash) ||
+			b.metaStore.entries[hash][l.instance.id].publishedMs < l.beganMs {
 			break
 		}
 		n++
@@ -283,7 +296,9 @@ func (b *bucket) startTransfer(r *blockRun) {
 		owner := b.instances[r.owner]
 		l := r.load
 		r.numMoved = 0
-		for r.numMoved < n && (owner.pool.hasComputed(l.hashes[from+r.numMoved]) || owner.host.has(l.hashes[from+r.numMoved])) {
+		for r.numMoved < n &&
+			(owner.pool.hasComputed(l.hashes[from+r.numMoved]) ||
+				owner.host.has(l.hashes[from+r.numMoved])) {
 			r.numMoved++
 		}
 		if r.numMoved < n {
@@ -299,8 +314,16 @@ func (b *bucket) startTransfer(r *blockRun) {
 
 	r.endMs = r.startMs + r.transferMs(r.numMoved)
 	b.Transfers = append(b.Transfers, Transfer{
-		Row: r.load.request.call.Row, Instance: r.load.instance.id, Host: r.fromHost, Owner: r.owner, From: from, Blocks: n, Moved: r.numMoved,
-		AskedMs: r.queuedMs, StartMs: r.startMs, EndMs: r.endMs,
+		Row:      r.load.request.call.Row,
+		Instance: r.load.instance.id,
+		Host:     r.fromHost,
+		Owner:    r.owner,
+		From:     from,
+		Blocks:   n,
+		Moved:    r.numMoved,
+		AskedMs:  r.queuedMs,
+		StartMs:  r.startMs,
+		EndMs:    r.endMs,
 	})
 }
 
@@ -335,7 +358,11 @@ func (b *bucket) endTransfers() bool {
 		}
 	}
 	slices.SortFunc(ending, func(a, c *blockRun) int {
-		return cmp.Or(cmp.Compare(a.load.instance.id, c.load.instance.id), cmp.Compare(a.load.request.call.Row, c.load.request.call.Row), cmp.Compare(a.seq, c.seq))
+		return cmp.Or(
+			cmp.Compare(a.load.instance.id, c.load.instance.id),
+			cmp.Compare(a.load.request.call.Row, c.load.request.call.Row),
+			cmp.Compare(a.seq, c.seq),
+		)
 	})
 
 	for _, r := range ending {

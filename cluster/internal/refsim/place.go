@@ -12,13 +12,31 @@ import (
 func (v *Service) place(c *Call) error {
 	row := &v.Rows[c.Row]
 	nan := math.NaN()
-	*row = Row{Bucket: -1, Instance: -1, SubmitMs: nan, AdmitMs: nan, EndMs: nan, Predicted: -1, L0: -1, L1: -1, Remote: -1, Miss: -1}
+	*row = Row{
+		Bucket:    -1,
+		Instance:  -1,
+		SubmitMs:  nan,
+		AdmitMs:   nan,
+		EndMs:     nan,
+		Predicted: -1,
+		L0:        -1,
+		L1:        -1,
+		Remote:    -1,
+		Miss:      -1,
+	}
 
 	decision := &routing.Decision{
 		TimeMs: v.nowMs, RequestID: c.ID, SessionID: c.Session, InputLength: int32(c.Prompt),
 		GlobalMode: v.settings.Global.Mode, LocalMode: v.settings.Local.Mode,
 	}
-	r := &routing.Request{Row: int32(c.Row), InputTokens: int32(c.Prompt), Session: c.Session, Prompt: c.Content, Rank: -1, Decision: decision}
+	r := &routing.Request{
+		Row:         int32(c.Row),
+		InputTokens: int32(c.Prompt),
+		Session:     c.Session,
+		Prompt:      c.Content,
+		Rank:        -1,
+		Decision:    decision,
+	}
 	req := v.settings.newRequest(c, row)
 
 	var views []routing.BucketView

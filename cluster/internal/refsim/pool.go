@@ -19,7 +19,11 @@ type blockPool struct {
 }
 
 func newBlockPool(size int) *blockPool {
-	p := &blockPool{copiesByHash: map[string][]*block{}, isComputed: map[string]bool{}, capacity: size}
+	p := &blockPool{
+		copiesByHash: map[string][]*block{},
+		isComputed:   map[string]bool{},
+		capacity:     size,
+	}
 	for range size {
 		p.freeQueue = append(p.freeQueue, &block{})
 	}

@@ -154,12 +154,19 @@ func New(s *Settings) *Service {
 	v := &Service{settings: s, router: routing.NewGlobal(s.Global)}
 	for i, n := range s.Sizes {
 		b := &bucket{
-			Bucket: s.Buckets[i], settings: s, placement: routing.New(s.Local, s.Seed), Account: Account{Passes: make([][]float64, n)},
+			Bucket:    s.Buckets[i],
+			settings:  s,
+			placement: routing.New(s.Local, s.Seed),
+			Account:   Account{Passes: make([][]float64, n)},
 			metaStore: &metaStore{s.TTLMs, s.WithdrawMs, map[string]map[int]metaEntry{}},
 		}
 		for k := range n {
 			b.instances = append(b.instances, newInstance(s, b, k))
-			b.placement.Topology(routing.Change{State: routing.Ready, Worker: int32(k), Targets: []int32{int32(k)}}, 0, nil)
+			b.placement.Topology(
+				routing.Change{State: routing.Ready, Worker: int32(k), Targets: []int32{int32(k)}},
+				0,
+				nil,
+			)
 		}
 		b.placement.Settled(0, nil)
 		v.buckets = append(v.buckets, b)

@@ -18,7 +18,9 @@ type Limit struct {
 	Source string  // what sets it
 }
 
-func (l Limit) String() string { return fmt.Sprintf("%s leaves %.1f GiB", l.Source, l.Bytes/(1<<30)) }
+func (l Limit) String() string {
+	return fmt.Sprintf("%s leaves %.1f GiB", l.Source, l.Bytes/(1<<30))
+}
 
 // Available returns the limit as it was when it was first asked for.
 var Available = sync.OnceValue(func() Limit { return readLimit(os.DirFS("/")) })
@@ -47,7 +49,8 @@ func readLimit(root fs.FS) (lowest Limit) {
 	// With cgroup v2, the limits of the process's cgroup and of all its ancestors apply.
 	cgroups, _ := fs.ReadFile(root, "proc/self/cgroup")
 	_, cgroupPath, _ := strings.Cut(string(cgroups), "0::")
-	for dir := path.Join("sys/fs/cgroup", strings.TrimSpace(cgroupPath)); strings.HasPrefix(dir, "sys/fs/cgroup"); dir = path.Dir(dir) {
+	for dir := path.Join("sys/fs/cgroup",
+		strings.TrimSpace(cgroupPath)); strings.HasPrefix(dir, "sys/fs/cgroup"); dir = path.Dir(dir) {
 		consider(numberAfter(dir+"/memory.max", ""), "the memory limit of the cgroup")
 	}
 

@@ -34,10 +34,14 @@ func (h *Of[T]) Fix(i int) { heap.Fix((*heapAdapter[T])(h), i) }
 // heapAdapter implements [heap.Interface]. No item passes through its Push and Pop, because that would allocate.
 type heapAdapter[T Item[T]] []T
 
-func (h *heapAdapter[T]) Len() int           { return len(*h) }
-func (h *heapAdapter[T]) Less(i, j int) bool { return (*h)[i].Before((*h)[j]) }
-func (h *heapAdapter[T]) Swap(i, j int)      { (*h)[i], (*h)[j] = (*h)[j], (*h)[i] }
-func (h *heapAdapter[T]) Push(item any)      { *h = append(*h, item.(T)) }
+func (h *heapAdapter[T]) Len() int { return len(*h) }
+func (h *heapAdapter[T]) Less(i, j int) bool {
+	return (*h)[i].Before((*h)[j])
+}
+func (h *heapAdapter[T]) Swap(i, j int) {
+	(*h)[i], (*h)[j] = (*h)[j], (*h)[i]
+}
+func (h *heapAdapter[T]) Push(item any) { *h = append(*h, item.(T)) }
 
 func (h *heapAdapter[T]) Pop() any {
 	*h = slices.Delete(*h, len(*h)-1, len(*h))

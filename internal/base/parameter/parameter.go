@@ -35,7 +35,8 @@ func Of(v any) (list []Parameter) {
 		f := s.Type().Field(i)
 		name, _, _ := strings.Cut(f.Tag.Get("yaml"), ",")
 		if name == "" || !f.IsExported() || !slices.Contains(supportedKinds, f.Type.Kind()) {
-			panic(fmt.Sprintf("Parameters: %T.%s must be an exported float64, int, bool or string with a yaml tag", v, f.Name))
+			panic(fmt.Sprintf("Parameters: %T.%s must be an exported float64, int, bool or string with a yaml tag",
+				v, f.Name))
 		}
 		list = append(list, Parameter{name, s.Field(i).Interface()})
 	}
@@ -62,7 +63,11 @@ func Section(list []Parameter) any {
 	for i, p := range list {
 		if Find(list[:i], p.Name) == nil {
 			tag := fmt.Sprintf("yaml:%q json:%[1]q", p.Name)
-			fields = append(fields, reflect.StructField{Name: fmt.Sprint("Key", i), Type: reflect.TypeOf(p.Value), Tag: reflect.StructTag(tag)})
+			fields = append(fields, reflect.StructField{
+				Name: fmt.Sprint("Key", i),
+				Type: reflect.TypeOf(p.Value),
+				Tag:  reflect.StructTag(tag),
+			})
 		}
 	}
 

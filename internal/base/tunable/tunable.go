@@ -80,7 +80,9 @@ var settings = []Setting{
 
 // Lookup returns the names of a key for all pools, or of the rest that [Split] returns. Most keys have none.
 func Lookup(key string) Setting {
-	i := slices.IndexFunc(settings, func(s Setting) bool { return s.Key == key || s.Key == "cluster."+key })
+	i := slices.IndexFunc(settings, func(s Setting) bool {
+		return s.Key == key || s.Key == "cluster."+key
+	})
 	if i < 0 {
 		return Setting{Key: key}
 	}

@@ -89,7 +89,10 @@ type Set struct {
 
 // New starts the set of the file at path. It removes what a killed process has left of one.
 func New(path string) (*Set, error) {
-	s := &Set{path: path, dir: filepath.Join(filepath.Dir(path), "."+filepath.Base(path)+".draft")}
+	s := &Set{
+		path: path,
+		dir:  filepath.Join(filepath.Dir(path), "."+filepath.Base(path)+".draft"),
+	}
 	_ = os.RemoveAll(s.dir) // if this fails, so does Mkdir
 	if err := os.Mkdir(s.dir, 0o700); err != nil {
 		return nil, &fs.PathError{Op: "open", Path: path, Err: errors.Unwrap(err)}

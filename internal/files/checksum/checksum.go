@@ -71,7 +71,7 @@ func (c *Verifier) Cut() bool { return c.numLines-1 < c.Rows }
 // no problem.
 func (c *Verifier) Problem() string {
 	switch rows := c.numLines - 1; {
-	case c.checksumMatches || c.Rows == 0 && !c.hasChecksum:
+	case c.checksumMatches || (c.Rows == 0 && !c.hasChecksum):
 		return ""
 	case c.Cut():
 		return fmt.Sprintf("has %d of the %s that were recorded", rows, human.Plural(c.Rows, "row"))

@@ -48,7 +48,8 @@ func writeFolderDigests(w io.Writer, dir string) error {
 
 	for _, e := range entries {
 		path := filepath.Join(dir, e.Name())
-		ignored := e.Name()[0] == '.' || slices.Contains(weightExtensions, strings.ToLower(filepath.Ext(path)))
+		ignored := e.Name()[0] == '.' ||
+			slices.Contains(weightExtensions, strings.ToLower(filepath.Ext(path)))
 		if info, err := Stat(path); ignored || err != nil || !info.Mode().IsRegular() { // a model's folder may hold links
 			continue
 		}

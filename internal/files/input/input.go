@@ -62,7 +62,10 @@ func readOnce[T any](cache *sync.Map, path string, read func(string) (T, error))
 	if path == "" { // filepath.Clean would turn it into "."
 		return read(path)
 	}
-	result, _ := cache.LoadOrStore(filepath.Clean(path), sync.OnceValues(func() (T, error) { return read(path) }))
+	result, _ := cache.LoadOrStore(
+		filepath.Clean(path),
+		sync.OnceValues(func() (T, error) { return read(path) }),
+	)
 	return result.(func() (T, error))()
 }
 

@@ -29,14 +29,18 @@ func (s Stamp) Changed() bool {
 	if before == nil || now == nil {
 		return (before == nil) != (now == nil)
 	}
-	return !os.SameFile(before, now) || before.Size() != now.Size() || !before.ModTime().Equal(now.ModTime())
+	return !os.SameFile(before, now) ||
+		before.Size() != now.Size() ||
+		!before.ModTime().Equal(now.ModTime())
 }
 
 // Watch makes [CheckUnchanged] compare the file with the stamp, unless it is watched already. It does nothing
 // without [Freeze].
 func (s Stamp) Watch() {
 	if snapshot := currentSnapshot(); snapshot != nil {
-		_, _ = readOnce(&snapshot.stamps, s.Path, func(string) (Stamp, error) { return s, nil })
+		_, _ = readOnce(&snapshot.stamps, s.Path, func(string) (Stamp, error) {
+			return s, nil
+		})
 	}
 }
 

@@ -38,7 +38,10 @@ type jsonPosition struct {
 
 // typeErrorFor returns the type error that a value causes here, or nil.
 func (p jsonPosition) typeErrorFor(value string) *json.UnmarshalTypeError {
-	err := json.Unmarshal([]byte(p.before+value+p.after), reflect.New(p.rootType).Interface())
+	err := json.Unmarshal(
+		[]byte(p.before+value+p.after),
+		reflect.New(p.rootType).Interface(),
+	)
 	typeErr, _ := errors.AsType[*json.UnmarshalTypeError](err)
 	return typeErr
 }

@@ -48,7 +48,11 @@ func (d Damage) String() string {
 		return ""
 	}
 
-	list := strings.ReplaceAll(strings.Trim(fmt.Sprint(d.Lines[:min(maxListed, len(d.Lines))]), "[]"), " ", ", ")
+	list := strings.ReplaceAll(
+		strings.Trim(fmt.Sprint(d.Lines[:min(maxListed, len(d.Lines))]), "[]"),
+		" ",
+		", ",
+	)
 	if len(d.Lines) > maxListed {
 		list += ", …"
 	}
@@ -86,7 +90,7 @@ func Scan(r io.Reader, accept func(object []byte, offset int64, verified bool) b
 
 		// A line that was not accepted in full is damaged, or merely incomplete if the file ends inside it.
 		switch {
-		case acceptedBytes == len(line) || objects == nil && accept(line, lineOffset, false):
+		case acceptedBytes == len(line) || (objects == nil && accept(line, lineOffset, false)):
 		case err == io.EOF:
 			damage.Cut, damage.CutAt = true, lineOffset
 		default:
@@ -123,7 +127,9 @@ func intactObjects(line []byte) (objects [][]byte) {
 
 		// The 16 hex digits hold the length of the object's body, and then its checksum.
 		sizeAndCRC, err := strconv.ParseUint(string(line[bodyEnd+len(crcPrefix):][:16]), 16, 64)
-		if size := sizeAndCRC >> 32; err == nil && size <= uint64(bodyEnd) && Checksum(line[bodyEnd-int(size):bodyEnd]) == uint32(sizeAndCRC) {
+		if size := sizeAndCRC >> 32; err == nil &&
+			size <= uint64(bodyEnd) &&
+			Checksum(line[bodyEnd-int(size):bodyEnd]) == uint32(sizeAndCRC) {
 			end -= int(size)
 			objects = append(objects, line[end:bodyEnd+Overhead])
 		}

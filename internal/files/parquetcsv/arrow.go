@@ -14,7 +14,9 @@ type flatTable struct {
 	offset int
 }
 
-func (t flatTable) uint16(offset int) int { return int(binary.LittleEndian.Uint16(t.data[offset:])) }
+func (t flatTable) uint16(offset int) int {
+	return int(binary.LittleEndian.Uint16(t.data[offset:]))
+}
 func (t flatTable) int32(offset int) int {
 	return int(int32(binary.LittleEndian.Uint32(t.data[offset:])))
 }

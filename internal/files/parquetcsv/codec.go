@@ -20,7 +20,9 @@ func (c emptyPageCodec) Decode(dst, src []byte) ([]byte, error) {
 // codecOption returns the option that makes every codec aware of empty pages.
 func codecOption() parquet.FileOption {
 	var codecs []compress.Codec
-	for _, kind := range []format.CompressionCodec{format.Snappy, format.Gzip, format.Brotli, format.Lz4, format.Zstd, format.Lz4Raw} {
+	for _, kind := range []format.CompressionCodec{
+		format.Snappy, format.Gzip, format.Brotli, format.Lz4, format.Zstd, format.Lz4Raw,
+	} {
 		codecs = append(codecs, emptyPageCodec{parquet.LookupCompressionCodec(kind)})
 	}
 	return parquet.FileCompressionCodecs(codecs...)

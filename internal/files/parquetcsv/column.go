@@ -40,11 +40,20 @@ func columnsOf(record *parquet.Column, prefix string) (columns []*columnReader) 
 		// A value, a flat list or a flat map is one column, and a record is flattened. Any other type gets empty cells.
 		switch depth := leaf.MaxRepetitionLevel(); {
 		case leaf.Leaf() && depth <= 1:
-			columns = append(columns, &columnReader{name: name, pages: leaf.Pages(), isList: depth == 1, format: formatterOf(leaf.Type())})
+			columns = append(columns, &columnReader{
+				name:   name,
+				pages:  leaf.Pages(),
+				isList: depth == 1,
+				format: formatterOf(leaf.Type()),
+			})
 		case depth == 1 && isMapEntry(leaf):
 			keys, values := leaf.Columns()[0], leaf.Columns()[1]
-			columns = append(columns, &columnReader{name: name, pages: keys.Pages(), format: formatterOf(keys.Type()),
-				mapValues: &columnReader{pages: values.Pages(), format: formatterOf(values.Type())}})
+			columns = append(columns, &columnReader{
+				name:      name,
+				pages:     keys.Pages(),
+				format:    formatterOf(keys.Type()),
+				mapValues: &columnReader{pages: values.Pages(), format: formatterOf(values.Type())},
+			})
 		case leaf == field && !field.Repeated():
 			columns = append(columns, columnsOf(field, name+".")...)
 		default:
@@ -58,7 +67,9 @@ func columnsOf(record *parquet.Column, prefix string) (columns []*columnReader) 
 func isMapEntry(group *parquet.Column) bool {
 	pair := group.Columns()
 	return len(pair) == 2 && pair[0].Name() == "key" && pair[1].Name() == "value" &&
-		!slices.ContainsFunc(pair, func(c *parquet.Column) bool { return !c.Leaf() || c.Repeated() })
+		!slices.ContainsFunc(pair, func(c *parquet.Column) bool {
+			return !c.Leaf() || c.Repeated()
+		})
 }
 
 // loadValues makes the next values available. It returns io.EOF after the last one.

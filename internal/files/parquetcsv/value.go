@@ -101,7 +101,11 @@ func appendPlain(text []byte, v *parquet.Value) []byte {
 		return strconv.AppendBool(text, v.Boolean())
 	case parquet.Int96: // the timestamps of Spark and Impala: nanoseconds of a Julian day
 		i := v.Int96()
-		return time.Unix((int64(i[2])-julian1970)*86400, int64(i[1])<<32|int64(i[0])).UTC().AppendFormat(text, time.RFC3339Nano)
+		return time.Unix(
+			(int64(i[2])-julian1970)*86400,
+			int64(i[1])<<32|int64(i[0]),
+		).
+			UTC().AppendFormat(text, time.RFC3339Nano)
 	case parquet.ByteArray:
 		if utf8.Valid(v.ByteArray()) {
 			return appendText(text, v.ByteArray())

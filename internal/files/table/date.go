@@ -19,8 +19,9 @@ const (
 
 var (
 	// dateTimePattern splits a cell into day, hour, minute, second, fraction, AM or PM, and zone.
-	dateTimePattern = regexp.MustCompile(`(?i)^\[?(.+?\d)(?:T|:|,? +(?:@ |at )?)(\d\d?):(\d\d)(?::(\d\d)(?:[.,](\d+))?)?[ \x{202f}]?([AP]M)? ?` +
-		`(?:Z|UTC|GMT)?(?:([+-])(\d\d?):?(\d\d)?(?: [A-Z]+)?)?\]?$`)
+	dateTimePattern = regexp.MustCompile(
+		`(?i)^\[?(.+?\d)(?:T|:|,? +(?:@ |at )?)(\d\d?):(\d\d)(?::(\d\d)(?:[.,](\d+))?)?[ \x{202f}]?([AP]M)? ?` +
+			`(?:Z|UTC|GMT)?(?:([+-])(\d\d?):?(\d\d)?(?: [A-Z]+)?)?\]?$`)
 	// yearLastPattern matches the dates whose order of day and month differs between countries.
 	yearLastPattern = regexp.MustCompile(`^\[?(\d\d?)[/-](\d\d?)[/-](\d{4}|\d\d)\b`)
 )
@@ -64,7 +65,7 @@ func Date(cell string, order DateOrder) (time.Time, bool) {
 	second := atoi(match[4])
 	hasAMPM, offsetHours := match[6] != "", atoi(match[8])
 	isTimeOfDay := hour <= 23 && minute <= 59 && second <= 60 // 60 is a leap second
-	if !ok || !isTimeOfDay || hasAMPM && hour > 12 || offsetHours > 14 {
+	if !ok || !isTimeOfDay || (hasAMPM && hour > 12) || offsetHours > 14 {
 		return time.Time{}, false
 	}
 
@@ -84,7 +85,7 @@ func Date(cell string, order DateOrder) (time.Time, bool) {
 // parseISODate is the fast path for RFC 3339, also with a space for the T or without a zone.
 func parseISODate(cell string) (time.Time, bool) {
 	const length = len(time.DateTime)
-	if len(cell) < length || cell[4] != '-' || cell[10] != ' ' && cell[10] != 'T' {
+	if len(cell) < length || cell[4] != '-' || (cell[10] != ' ' && cell[10] != 'T') {
 		return time.Time{}, false
 	}
 

@@ -68,7 +68,7 @@ func FindHeader(head []byte, known func(key string) bool) *Header {
 	bestScore, numRecords := 0, 0
 	for line, record := range Records(head) {
 		isCommentLine := record[0] == '#'
-		if isCommentLine && known == nil || textfile.IsFence(record) {
+		if (isCommentLine && known == nil) || textfile.IsFence(record) {
 			continue
 		}
 
@@ -76,7 +76,7 @@ func FindHeader(head []byte, known func(key string) bool) *Header {
 		if !isCommentLine {
 			numRecords++
 			isConvincing := best != nil && (bestScore > 1 || len(best.Names) == 1)
-			if numRecords > maxPreamble || isConvincing && best.isData(record) {
+			if numRecords > maxPreamble || (isConvincing && best.isData(record)) {
 				break
 			}
 		}
@@ -85,7 +85,8 @@ func FindHeader(head []byte, known func(key string) bool) *Header {
 			h := newHeader(record, line, separator)
 			score := h.countNames(known)
 			isTie := score > 0 && score == bestScore // in a tie, a header in a comment yields to a later line
-			if score > bestScore || isTie && strings.HasPrefix(best.Names[0], "#") && h.Line > best.Line {
+			if score > bestScore ||
+				(isTie && strings.HasPrefix(best.Names[0], "#") && h.Line > best.Line) {
 				best, bestScore = h, score
 			}
 		}
@@ -143,7 +144,8 @@ func (h *Header) countNames(known func(string) bool) (n int) {
 // isData reports whether a record is a well-filled row of h with a number in it.
 func (h *Header) isData(record []byte) bool {
 	cells, _ := Split(record, h.Separator, nil)
-	return len(cells) == len(h.Names) && slices.ContainsFunc(cells, looksNumeric) && 2*h.countNames(nil) > len(cells) &&
+	return len(cells) == len(h.Names) && slices.ContainsFunc(cells, looksNumeric) &&
+		2*h.countNames(nil) > len(cells) &&
 		!strings.HasSuffix(cells[0], ":")
 }
 
@@ -270,14 +272,18 @@ func allBlank(cells []string) bool {
 }
 
 // totalLabels are the labels that spreadsheets put in front of a row of sums.
-var totalLabels = []string{"total", "totals", "grand total", "subtotal", "sum", "summe", "gesamt", "ergebnis", "suma", "razem", "итого", "合计", "总计", "合計"}
+var totalLabels = []string{
+	"total", "totals", "grand total", "subtotal", "sum", "summe", "gesamt",
+	"ergebnis", "suma", "razem", "итого", "合计", "总计", "合計",
+}
 
 // IsTotal reports whether the first filled cell of a row labels it as a sum.
 func IsTotal(cells []string) bool {
 	for _, cell := range cells {
 		if cell != "" {
 			cell = strings.TrimSuffix(cell, ":")
-			return cell > "A" && slices.ContainsFunc(totalLabels, func(label string) bool { return strings.EqualFold(label, cell) })
+			return cell > "A" &&
+				slices.ContainsFunc(totalLabels, func(label string) bool { return strings.EqualFold(label, cell) })
 		}
 	}
 	return false

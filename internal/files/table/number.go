@@ -29,7 +29,10 @@ func looksNumeric(cell string) bool {
 func ambiguousMark(cell string) byte {
 	markIndex := len(cell) - 4
 	hasMark := markIndex >= 1 && markIndex <= 3 && (cell[markIndex] == '.' || cell[markIndex] == ',')
-	if !hasMark || cell[0] == '0' || !allDigits(cell[:markIndex]) || !allDigits(cell[markIndex+1:]) {
+	if !hasMark ||
+		cell[0] == '0' ||
+		!allDigits(cell[:markIndex]) ||
+		!allDigits(cell[markIndex+1:]) {
 		return 0
 	}
 	return cell[markIndex]
@@ -58,10 +61,13 @@ func (h *Header) findDecimal(head []byte) {
 			if !looksNumeric(cell) {
 				continue
 			}
-			unpadded[i] = unpadded[i] || !strings.HasSuffix(cell, ".000") && !strings.HasSuffix(cell, ",000")
+			unpadded[i] = unpadded[i] ||
+				(!strings.HasSuffix(cell, ".000") && !strings.HasSuffix(cell, ",000"))
 
 			// A number votes for its last mark, if that mark occurs only once and cannot separate thousands.
-			if markIndex := strings.LastIndexAny(cell, ".,"); markIndex >= 0 && ambiguousMark(cell) == 0 && strings.IndexByte(cell, cell[markIndex]) == markIndex {
+			if markIndex := strings.LastIndexAny(cell, ".,"); markIndex >= 0 &&
+				ambiguousMark(cell) == 0 &&
+				strings.IndexByte(cell, cell[markIndex]) == markIndex {
 				votes[cell[markIndex]]++
 				hasFractions[i] = true
 			}
@@ -108,7 +114,8 @@ func (h *Header) Plain(cell string) string {
 		if h.Decimal == 0 || h.Decimal == mark {
 			return strings.Replace(cell, ",", ".", 1)
 		}
-	} else if integer, fraction, hasPoint := cutByte(cell, '.'); allDigits(integer) && (!hasPoint || allDigits(fraction)) {
+	} else if integer, fraction, hasPoint := cutByte(cell, '.'); allDigits(integer) &&
+		(!hasPoint || allDigits(fraction)) {
 		return cell
 	}
 
@@ -166,7 +173,11 @@ func (h *Header) Whole(cell string, column int) (int64, bool) {
 // saved as it displayed it, like 1.70001E+12.
 func IsRounded(cell string) bool {
 	exponentStart := len(cell) - len("E+12")
-	return exponentStart > 0 && exponentStart <= len("1.23457") && cell[exponentStart:exponentStart+2] == "E+" && cell[exponentStart+2:] >= "09" && looksNumeric(cell)
+	return exponentStart > 0 &&
+		exponentStart <= len("1.23457") &&
+		cell[exponentStart:exponentStart+2] == "E+" &&
+		cell[exponentStart+2:] >= "09" &&
+		looksNumeric(cell)
 }
 
 // WantDigits is the expectation to report for a cell that [IsRounded].
@@ -175,7 +186,8 @@ const WantDigits = "a number with all its digits"
 // RoundedNumber is the error for a cell that [IsRounded], whose column is [usererr.This].
 func RoundedNumber(cell string) *usererr.Error {
 	return usererr.New("%s is %.40q, which a spreadsheet has rounded", usererr.This, cell).
-		Remedy("Use the original file, or format the column as a number before saving, so that it keeps all its digits.")
+		Remedy(
+			"Use the original file, or format the column as a number before saving, so that it keeps all its digits.")
 }
 
 // WantUnambiguous is the expectation to report for a cell that is [Header.Ambiguous].

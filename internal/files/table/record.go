@@ -15,7 +15,9 @@ func RecordEnd(text []byte) int {
 	end := bytes.IndexByte(text, '\n')
 
 	// The record ends with its first line if that line has no quotes, or is a comment, whose quotes need not match.
-	if end < 0 || bytes.IndexByte(text[:end], '"') < 0 || bytes.HasPrefix(text, []byte("# ")) {
+	if end < 0 ||
+		bytes.IndexByte(text[:end], '"') < 0 ||
+		bytes.HasPrefix(text, []byte("# ")) {
 		return end
 	}
 

@@ -80,7 +80,8 @@ func (t *ResavedReader) Next() ([]string, error) {
 			return nil, err
 		case err != nil:
 			return nil, fmt.Errorf("%s: %w", t.file, err)
-		case allBlank(cells), len(cells) == 1 && strings.TrimSpace(cells[0]) == "", slices.Equal(cells, t.Names):
+		case allBlank(cells), len(cells) == 1 && strings.TrimSpace(cells[0]) == "",
+			slices.Equal(cells, t.Names):
 		case IsTotal(cells) && len(cells) > 1 && cells[1] == "": // the row of a request has its task in the second cell
 		case len(cells) >= numColumns && allBlank(cells[numColumns:]):
 			line, _ := t.csvReader.FieldPos(numColumns - 1)
@@ -101,7 +102,10 @@ func (t *ResavedReader) NextBytes() ([][]byte, error) {
 		cells := splitCells(t.cells[:0], bytes.TrimSuffix(line, []byte("\r")), t.Separator)
 		// Every full row that Next skips has an empty second cell or repeats the header.
 		t.cells = cells
-		if len(cells) == len(t.Names) && len(cells) > 1 && len(cells[1]) > 0 && string(cells[0]) != t.Names[0] {
+		if len(cells) == len(t.Names) &&
+			len(cells) > 1 &&
+			len(cells[1]) > 0 &&
+			string(cells[0]) != t.Names[0] {
 			t.text.Discard(len(line) + 1)
 			t.lastRowWasPlain, t.plainLines = true, t.plainLines+1
 			return cells, nil
@@ -149,8 +153,10 @@ func (t *ResavedReader) LineOf(cell int) int {
 
 // localizedBools maps localized spreadsheet booleans to "true" and "false".
 var localizedBools = map[string]string{
-	"TRUE": "true", "WAHR": "true", "VRAI": "true", "VERDADERO": "true", "VERO": "true", "WAAR": "true", "PRAWDA": "true", "VERDADEIRO": "true", "ИСТИНА": "true",
-	"FALSE": "false", "FALSCH": "false", "FAUX": "false", "FALSO": "false", "ONWAAR": "false", "FAŁSZ": "false", "ЛОЖЬ": "false",
+	"TRUE": "true", "WAHR": "true", "VRAI": "true", "VERDADERO": "true", "VERO": "true",
+	"WAAR": "true", "PRAWDA": "true", "VERDADEIRO": "true", "ИСТИНА": "true",
+	"FALSE": "false", "FALSCH": "false", "FAUX": "false", "FALSO": "false",
+	"ONWAAR": "false", "FAŁSZ": "false", "ЛОЖЬ": "false",
 }
 
 // NormalizeBool returns "true" or "false" for a spreadsheet's spelling of them, and any other cell unchanged.

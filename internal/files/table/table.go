@@ -58,13 +58,19 @@ func Read(file string, r io.Reader) (*Table, error) {
 			Remedy("Write the column names in the first line, and the rows below it.")
 	}
 
-	t := &Table{file: file, header: h, indexByColumn: map[string]int{}, reportedMissing: map[string]bool{}, lastBadCell: cellRef{row: -1}}
+	t := &Table{
+		file:            file,
+		header:          h,
+		indexByColumn:   map[string]int{},
+		reportedMissing: map[string]bool{},
+		lastBadCell:     cellRef{row: -1},
+	}
 	if err := t.nameColumns(); err != nil {
 		return nil, err
 	}
 
 	for line, record := range Records(text) {
-		if line <= h.LastLine || record[0] == '#' && !errorCell.Match(record) {
+		if line <= h.LastLine || (record[0] == '#' && !errorCell.Match(record)) {
 			continue
 		}
 		row, mismatch := h.Cells(record, make([]string, 0, len(h.Names)))
@@ -85,7 +91,9 @@ func Read(file string, r io.Reader) (*Table, error) {
 // nameColumns normalizes the column names to snake_case.
 func (t *Table) nameColumns() error {
 	for i, name := range t.header.Names {
-		words := strings.FieldsFunc(strings.ToLower(name), func(r rune) bool { return strings.ContainsRune(" \u00a0\n()[]", r) })
+		words := strings.FieldsFunc(strings.ToLower(name), func(r rune) bool {
+			return strings.ContainsRune(" \u00a0\n()[]", r)
+		})
 		name = strings.Join(words, "_")
 		if name == "" {
 			continue
@@ -183,7 +191,8 @@ func (r *Row) Number(column string) float64 {
 	switch {
 	case !ok:
 		r.Fail(column, strconv.Quote(text), "a finite number")
-	case h.Ambiguous(text, r.table.columnIndex(column)) && (h.Separator == ';') == strings.Contains(text, "."):
+	case h.Ambiguous(text, r.table.columnIndex(column)) &&
+		(h.Separator == ';') == strings.Contains(text, "."):
 		r.Refuse(column, AmbiguousNumber(text))
 	case h.Units != nil && isOtherTimeUnit(h.Units[r.table.columnIndex(column)], column):
 		unit := h.Units[r.table.columnIndex(column)]
@@ -197,7 +206,8 @@ func (r *Row) Number(column string) float64 {
 
 // isOtherTimeUnit reports whether unit is a unit of time that the column's name does not state.
 func isOtherTimeUnit(unit, column string) bool {
-	return slices.Contains([]string{"s", "ms", "us", "ns"}, unit) && !slices.Contains(strings.Split(column, "_"), unit)
+	return slices.Contains([]string{"s", "ms", "us", "ns"}, unit) &&
+		!slices.Contains(strings.Split(column, "_"), unit)
 }
 
 // Optional is like Number, but returns 0 for an empty cell or a missing column.
@@ -256,7 +266,8 @@ func (r *Row) Refuse(column string, message *usererr.Error) {
 
 	r.table.lastBadCell = cell
 	if len(r.table.errs) < maxErrors {
-		r.table.errs = append(r.table.errs, message.ForSetting(column).At(fileLine(r.table.file, r.Line())))
+		r.table.errs = append(r.table.errs,
+			message.ForSetting(column).At(fileLine(r.table.file, r.Line())))
 	}
 }
 

@@ -57,7 +57,8 @@ func (c Compression) explainError(err error) error {
 		message = message.Because("it ends too early")
 	case errors.Is(err, gzip.ErrHeader), errors.Is(err, zstd.ErrMagicMismatch):
 		message = message.Because("a part of the file is in another format")
-	case errors.Is(err, gzip.ErrChecksum), errors.Is(err, zstd.ErrCRCMismatch), errors.As(err, new(flate.CorruptInputError)):
+	case errors.Is(err, gzip.ErrChecksum), errors.Is(err, zstd.ErrCRCMismatch),
+		errors.As(err, new(flate.CorruptInputError)):
 		message = message.Because("it is damaged")
 	default:
 		message = usererr.New("%v (%v)", message, err)

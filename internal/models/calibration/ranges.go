@@ -45,7 +45,13 @@ func (d Deployment) Class() Class {
 func Classes() (list []Class) {
 	for _, vendor := range []string{NVIDIA, AMD} {
 		for _, kind := range []string{Dense, MoE} {
-			for _, layout := range []string{Tensor, AttentionDP, Pipeline, Disaggregated.String(), Speculative.String()} {
+			for _, layout := range []string{
+				Tensor,
+				AttentionDP,
+				Pipeline,
+				Disaggregated.String(),
+				Speculative.String(),
+			} {
 				list = append(list, Class{vendor, kind, layout, false}, Class{vendor, kind, layout, true})
 			}
 		}
@@ -88,7 +94,12 @@ type Range struct {
 var rangeRows []byte
 
 var builtinRanges = table.Embedded("ranges.csv", rangeRows, readRows(func(r *table.Row) Range {
-	class := Class{r.Text("vendor"), r.Text("kind"), r.Text("layout"), r.Text("long") == "true"}
+	class := Class{
+		r.Text("vendor"),
+		r.Text("kind"),
+		r.Text("layout"),
+		r.Text("long") == "true",
+	}
 	return Range{r.Text("figure"), class, r.Number("low"), r.Number("high"), r.Int("publishers"), r.Text("like")}
 }))
 
@@ -123,8 +134,11 @@ func (d Deployment) Range(metric string) Range {
 
 	outside := rangeOf(metric, Outside)
 	return Range{
-		Figure: metric, Class: class, Low: min(classRange.Low, outside.Low) / margin, High: max(classRange.High, outside.High) * margin,
-		Like: "an estimate, since " + reason,
+		Figure: metric,
+		Class:  class,
+		Low:    min(classRange.Low, outside.Low) / margin,
+		High:   max(classRange.High, outside.High) * margin,
+		Like:   "an estimate, since " + reason,
 	}
 }
 

@@ -26,9 +26,15 @@ const (
 
 // displayNames holds the names of vendors, kinds and layouts in a sentence.
 var displayNames = map[string]string{
-	NVIDIA: "NVIDIA GPUs", AMD: "AMD GPUs", Dense: "dense models", MoE: "MoE models",
-	Tensor: "tensor parallelism", MultiNode: "tensor parallelism across nodes", AttentionDP: "attention data parallelism",
-	WideEP: "wide expert parallelism", Pipeline: "pipeline parallelism",
+	NVIDIA:      "NVIDIA GPUs",
+	AMD:         "AMD GPUs",
+	Dense:       "dense models",
+	MoE:         "MoE models",
+	Tensor:      "tensor parallelism",
+	MultiNode:   "tensor parallelism across nodes",
+	AttentionDP: "attention data parallelism",
+	WideEP:      "wide expert parallelism",
+	Pipeline:    "pipeline parallelism",
 }
 
 // Traits is a set of features of a deployment or its model.
@@ -88,7 +94,11 @@ func (d Deployment) Cells() string {
 
 // ReadDeployment reads the columns of a deployment.
 func ReadDeployment(r *table.Row) Deployment {
-	d := Deployment{Scope: ReadScope(r), GPUs: r.OptionalInt("gpus"), Prompt: int64(r.OptionalInt("prompt"))}
+	d := Deployment{
+		Scope:  ReadScope(r),
+		GPUs:   r.OptionalInt("gpus"),
+		Prompt: int64(r.OptionalInt("prompt")),
+	}
 	names := strings.Split(r.Word("traits"), "+")
 	for i, w := range traitNames {
 		if slices.Contains(names, w[0]) {
@@ -156,7 +166,8 @@ func (r Region) gaps(d Deployment) []string {
 	if maxGPUs, _ := r.extent(Scope{Generation: d.Generation, Kind: d.Kind, Layout: d.Layout}, 0); maxGPUs == 0 {
 		missing = append(missing, displayNames[d.Layout]+" for "+modelsOnGPUs)
 	} else if d.GPUs > maxGPUs {
-		missing = append(missing, fmt.Sprintf("%s over %d GPUs (measured only up to %d for %s)", displayNames[d.Layout], d.GPUs, maxGPUs, modelsOnGPUs))
+		missing = append(missing, fmt.Sprintf("%s over %d GPUs (measured only up to %d for %s)",
+			displayNames[d.Layout], d.GPUs, maxGPUs, modelsOnGPUs))
 	}
 
 	// The traits from Linear on, which are kinds of attention, count as measured with any kind of model.
@@ -166,13 +177,16 @@ func (r Region) gaps(d Deployment) []string {
 			missing = append(missing, names[1])
 		case trait >= Linear && !r.hasMeasurements(Scope{Vendor: d.Vendor}, trait):
 			missing = append(missing, fmt.Sprintf("models with %s on %s", names[1], displayNames[d.Vendor]))
-		case trait != 0 && trait < Linear && !r.hasMeasurements(Scope{Vendor: d.Vendor, Kind: d.Kind}, trait):
+		case trait != 0 &&
+			trait < Linear &&
+			!r.hasMeasurements(Scope{Vendor: d.Vendor, Kind: d.Kind}, trait):
 			missing = append(missing, fmt.Sprintf("%s for %s on %s", names[1], models, displayNames[d.Vendor]))
 		}
 	}
 
 	if _, longest := r.extent(generation, 0); d.Prompt > longest+longest/4 {
-		missing = append(missing, fmt.Sprintf("prompts of %d tokens (measured only up to %d for %s)", d.Prompt, longest, modelsOnGPUs))
+		missing = append(missing, fmt.Sprintf("prompts of %d tokens (measured only up to %d for %s)",
+			d.Prompt, longest, modelsOnGPUs))
 	}
 	return missing
 }

@@ -60,8 +60,10 @@ func (s Scope) Version() int {
 // Covers reports whether a deployment lies in the scope.
 func (s Scope) Covers(d Scope) bool {
 	matches := func(want, have string) bool { return want == "" || want == have }
-	return matches(s.Source, d.Source) && matches(s.Vendor, d.Vendor) && matches(s.Generation, d.Generation) && matches(s.GPU, d.GPU) &&
-		matches(s.Format, d.Format) && matches(s.Kind, d.Kind) && matches(s.Layout, d.Layout) &&
+	return matches(s.Source, d.Source) && matches(s.Vendor, d.Vendor) &&
+		matches(s.Generation, d.Generation) && matches(s.GPU, d.GPU) &&
+		matches(s.Format, d.Format) && matches(s.Kind, d.Kind) &&
+		matches(s.Layout, d.Layout) &&
 		s.coversEngine(d)
 }
 
@@ -114,19 +116,33 @@ var termRows []byte
 var Terms = table.Embedded("terms.csv", termRows, ReadTerms)
 
 // ReadTerms reads a file in the format of terms.csv.
-var ReadTerms = readRows(func(r *table.Row) Term { return Term{r.Text("group"), ReadScope(r), r.Number("factor")} })
+var ReadTerms = readRows(func(r *table.Row) Term {
+	return Term{r.Text("group"), ReadScope(r), r.Number("factor")}
+})
 
 // ScopeColumns is the header of [Scope.Cells].
 const ScopeColumns = "engine,vendor,generation,gpu,format,kind,layout,source"
 
 // Cells returns the scope as part of a row.
 func (s Scope) Cells() string {
-	return strings.Join([]string{s.Engine, s.Vendor, s.Generation, s.GPU, s.Format, s.Kind, s.Layout, s.Source}, ",")
+	return strings.Join(
+		[]string{s.Engine, s.Vendor, s.Generation, s.GPU, s.Format, s.Kind, s.Layout, s.Source},
+		",",
+	)
 }
 
 // ReadScope reads the columns of a scope; missing ones are empty.
 func ReadScope(r *table.Row) Scope {
-	return Scope{r.Word("engine"), r.Word("vendor"), r.Word("generation"), r.Word("gpu"), r.Word("format"), r.Word("kind"), r.Word("layout"), r.Word("source")}
+	return Scope{
+		r.Word("engine"),
+		r.Word("vendor"),
+		r.Word("generation"),
+		r.Word("gpu"),
+		r.Word("format"),
+		r.Word("kind"),
+		r.Word("layout"),
+		r.Word("source"),
+	}
 }
 
 // readRows reads a table with a function for one row.

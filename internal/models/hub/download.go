@@ -101,7 +101,9 @@ func (c *repoClient) hideToken(text string) string {
 // would also pass it to subdomains and to other ports.
 func (c *repoClient) authorize(r *http.Request) {
 	r.Header.Del("Authorization")
-	if c.token != "" && r.URL.Scheme == c.endpoint.Scheme && r.URL.Host == c.endpoint.Host {
+	if c.token != "" &&
+		r.URL.Scheme == c.endpoint.Scheme &&
+		r.URL.Host == c.endpoint.Host {
 		r.Header.Set("Authorization", "Bearer "+c.token)
 	}
 }
@@ -118,7 +120,8 @@ func (c *repoClient) get(ctx context.Context, name string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
 
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, c.endpoint.JoinPath(c.id, "resolve", "main", name).String(), nil)
+	request, err := http.NewRequestWithContext(
+		ctx, http.MethodGet, c.endpoint.JoinPath(c.id, "resolve", "main", name).String(), nil)
 	if err != nil {
 		return nil, c.networkError(err)
 	}
@@ -139,7 +142,8 @@ func (c *repoClient) get(ctx context.Context, name string) ([]byte, error) {
 		return nil, c.networkError(err)
 	}
 	if len(text) > maxFileBytes && name != IndexFile {
-		return nil, usererr.New("the file has more than %d MiB, which is too large for a model's configuration", maxFileBytes>>20)
+		return nil, usererr.New("the file has more than %d MiB, which is too large for a model's configuration",
+			maxFileBytes>>20)
 	}
 	return text, nil
 }
@@ -167,14 +171,20 @@ func (c *repoClient) statusError(r *http.Response) error {
 	}
 
 	switch code := r.Header.Get("X-Error-Code"); {
-	case code == "" && r.StatusCode == http.StatusUnauthorized && r.Header.Get("X-Error-Message") == "Invalid credentials in Authorization header":
-		return usererr.New("your token was rejected").Remedy("Set HF_TOKEN to a valid one, or %s=1 for a public model.", disableTokenEnv)
+	case code == "" &&
+		r.StatusCode == http.StatusUnauthorized &&
+		r.Header.Get("X-Error-Message") == "Invalid credentials in Authorization header":
+		return usererr.New("your token was rejected").
+			Remedy("Set HF_TOKEN to a valid one, or %s=1 for a public model.", disableTokenEnv)
 	case code == "GatedRepo", r.StatusCode == http.StatusForbidden:
-		return usererr.New("the model is gated, or access is denied").Remedy("Accept its terms on its page, and %s.", accessHint)
+		return usererr.New("the model is gated, or access is denied").
+			Remedy("Accept its terms on its page, and %s.", accessHint)
 	case code == "RepoNotFound", r.StatusCode == http.StatusUnauthorized:
-		return usererr.New("there is no such model, or it is private or gated").Remedy("Check its name, or %s.", accessHint)
+		return usererr.New("there is no such model, or it is private or gated").
+			Remedy("Check its name, or %s.", accessHint)
 	case r.StatusCode == http.StatusNotFound:
 		return usererr.New("the %w", os.ErrNotExist).Remedy("Check the name. For a LoRA adapter, give its base model.")
 	}
-	return usererr.New("%w with status %d %s", ErrUnavailable, r.StatusCode, http.StatusText(r.StatusCode)).Remedy("Try again later.")
+	return usererr.New("%w with status %d %s", ErrUnavailable, r.StatusCode, http.StatusText(r.StatusCode)).
+		Remedy("Try again later.")
 }

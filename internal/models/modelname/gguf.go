@@ -14,7 +14,14 @@ var (
 
 // ggufBits holds the mean bits of a weight with its scales. Q3 to Q6 agree with the table for Llama 2 7B in the
 // README of llama.cpp's quantize tool.
-var ggufBits = map[string]float64{"2": 3, "3": 3.9, "4": 4.85, "5": 5.7, "6": 6.6, "8": 8.5}
+var ggufBits = map[string]float64{
+	"2": 3,
+	"3": 3.9,
+	"4": 4.85,
+	"5": 5.7,
+	"6": 6.6,
+	"8": 8.5,
+}
 
 // iQuantSaving is how many bits fewer a type such as IQ4_XS has.
 const iQuantSaving = 0.55

@@ -30,7 +30,8 @@ var (
 	// recipePattern matches a way to quantize, and captures the format after it, which alone decides size and speed.
 	recipePattern = lazyRegexp(`-(?:smoothquant|autoround)(-(?:int\d|w\da\d|awq|gptq|(?:nv|mx)?fp[48]))`)
 	// pathNoisePattern matches what training, building and caching add to a path.
-	pathNoisePattern = lazyRegexp(`\b((checkpoint|ckpt|step|epoch|iter)-?\d+|(tp|pp|bs?|in|out)\d+|kv(fp|bf)16|[0-9a-f]{40})\b`)
+	pathNoisePattern = lazyRegexp(
+		`\b((checkpoint|ckpt|step|epoch|iter)-?\d+|(tp|pp|bs?|in|out)\d+|kv(fp|bf)16|[0-9a-f]{40})\b`)
 )
 
 const (
@@ -65,7 +66,12 @@ type spelling struct{ name, digitSeparators string }
 
 // NewIndex indexes lower-case names. suffix matches an ending that may follow any of them.
 func NewIndex(names []string, suffix *regexp.Regexp) *Index {
-	x := &Index{names: names, spellings: map[string][]spelling{}, significantWords: map[string]bool{}, suffix: suffix}
+	x := &Index{
+		names:            names,
+		spellings:        map[string][]spelling{},
+		significantWords: map[string]bool{},
+		suffix:           suffix,
+	}
 	for _, name := range names {
 		// A MoE model may also be written without its active size, such as the a3b of 30b-a3b.
 		for _, written := range []string{name, activeSizePattern().ReplaceAllString(name, "$1")} {
@@ -98,7 +104,9 @@ const (
 
 // stripSeparators returns a dashed name without its separators, and what stood between each two digits.
 func stripSeparators(name string) (letters, digitSeparators string) {
-	name = sizePattern().ReplaceAllStringFunc(name, func(s string) string { return strings.Replace(s, ".", string(sizeDot), 1) })
+	name = sizePattern().ReplaceAllStringFunc(name, func(s string) string {
+		return strings.Replace(s, ".", string(sizeDot), 1)
+	})
 
 	var stripped, between []byte
 	separator := byte(noSeparator)
@@ -222,7 +230,9 @@ func foldersAgree(parts []string, name string) bool {
 	text := pathNoisePattern().ReplaceAllString(strings.Join(parts, "/"), "")
 	nameTokens := splitTokens(name + " " + strings.ReplaceAll(name, ".", "-"))
 	otherSize := func(s string) bool { return strings.HasSuffix(s, "b") && !slices.Contains(nameTokens, s) } // 4t is a disk
-	otherFormat := func(f string) bool { return !Quantized(name) || isDigit(f[len(f)-1]) && !strings.Contains(name, f) }
+	otherFormat := func(f string) bool {
+		return !Quantized(name) || (isDigit(f[len(f)-1]) && !strings.Contains(name, f))
+	}
 	return !slices.ContainsFunc(sizePattern().FindAllString(text, -1), otherSize) &&
 		!slices.ContainsFunc(quantizedPattern().FindAllString(text, -1), otherFormat)
 }
@@ -231,7 +241,7 @@ func foldersAgree(parts []string, name string) bool {
 func (x *Index) Agrees(checkpoint, name string) bool {
 	parts := splitPath(checkpoint)
 	last := len(parts) - 1
-	return last < 0 || x.isCoveredBy(parts[last], name) && foldersAgree(parts[:last], name)
+	return last < 0 || (x.isCoveredBy(parts[last], name) && foldersAgree(parts[:last], name))
 }
 
 // Nearest returns up to five names that share the most words with a text. A family counts most, and then a size.
@@ -263,7 +273,9 @@ func (x *Index) Nearest(text string) []string {
 		}
 	}
 
-	slices.SortStableFunc(related, func(a, b string) int { return cmp.Compare(scores[b], scores[a]) })
+	slices.SortStableFunc(related, func(a, b string) int {
+		return cmp.Compare(scores[b], scores[a])
+	})
 	return related[:min(5, len(related))]
 }
 

@@ -26,12 +26,18 @@ func moveEndings(name string, first int) string {
 		return -1
 	}
 	words := strings.Split(name, "-")
-	slices.SortStableFunc(words, func(a, b string) int { return cmp.Compare(rank(a), rank(b)) })
+	slices.SortStableFunc(words, func(a, b string) int {
+		return cmp.Compare(rank(a), rank(b))
+	})
 	return strings.Join(words, "-")
 }
 
 // respellInAnyOrder is [Index.respell] for a name whose endings may stand anywhere.
 func (x *Index) respellInAnyOrder(name string) string {
 	respell := func(text string) string { return x.respell(recipePattern().ReplaceAllString(text, "$1")) }
-	return cmp.Or(respell(name), respell(moveEndings(name, firstFormatGroup)), respell(moveEndings(name, firstEndingGroup)))
+	return cmp.Or(
+		respell(name),
+		respell(moveEndings(name, firstFormatGroup)),
+		respell(moveEndings(name, firstEndingGroup)),
+	)
 }

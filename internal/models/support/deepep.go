@@ -20,6 +20,6 @@ func FitsDeepEP(m *arch.Model, backend string) bool {
 	f := m.Routed()
 	next, exact := slices.BinarySearch(hiddenSizes, f.ExpertInput(m.Hidden))
 	pads := backend != "sglang" || m.Type == "gpt_oss"
-	hasKernel := exact || pads && next < len(hiddenSizes)
+	hasKernel := exact || (pads && next < len(hiddenSizes))
 	return f.TopK <= maxActiveExperts && hasKernel
 }

@@ -12,7 +12,10 @@ const firstAsyncVersion = 14
 // VLLMVersion returns a version as 1000 × major + minor: the server's own, such as 0.9.2, or else that of a preset or of
 // rules, such as vllm-0.12. It is 0 if neither has one.
 func VLLMVersion(serverVersion, preset string) int {
-	return cmp.Or(versionNumber(strings.TrimPrefix(serverVersion, "v")), versionNumber(strings.TrimPrefix(preset, "vllm-")))
+	return cmp.Or(
+		versionNumber(strings.TrimPrefix(serverVersion, "v")),
+		versionNumber(strings.TrimPrefix(preset, "vllm-")),
+	)
 }
 
 // SchedulesSynchronously reports whether the version that [VLLMVersion] returns schedules synchronously by default.

@@ -55,7 +55,8 @@ func (t Terms) Times(factor float64) Terms {
 
 // String returns a clause that names the terms.
 func (t Terms) String() string {
-	return fmt.Sprintf("the lightest forward pass takes %.2f times as long as predicted, further decode work %.2f times, and prefill %.2f times", t[Base], t[Decodes], t[Prompts])
+	return fmt.Sprintf("the lightest forward pass takes %.2f times as long as predicted, further decode work %.2f times, and prefill %.2f times",
+		t[Base], t[Decodes], t[Prompts])
 }
 
 // Model is a corrected roofline.
@@ -91,7 +92,10 @@ func (m *Model) correctMs(ms float64, termIndex int) float64 {
 
 // correctDuration corrects a predicted duration. The roofline gives the whole of a pass with prompts as PrefillMs.
 func (m *Model) correctDuration(d latency.Duration, err error) (latency.Duration, error) {
-	return latency.Duration{PrefillMs: m.correctMs(d.PrefillMs, Prompts), DecodeMs: m.correctMs(d.DecodeMs, Decodes)}, err
+	return latency.Duration{
+		PrefillMs: m.correctMs(d.PrefillMs, Prompts),
+		DecodeMs:  m.correctMs(d.DecodeMs, Decodes),
+	}, err
 }
 
 func (m *Model) correctDecodes(ms []float64, err error) error {

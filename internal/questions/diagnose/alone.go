@@ -20,7 +20,9 @@ import (
 // prefix that the call could reuse. A call that misses even there needs faster instances, not more of them.
 func (d *diagnoser) runAlone(sample []*misses.Miss) error {
 	plan := d.runPoint.Plan
-	usesRecordedDrafts := func(p run.Pool) bool { return p.Engine.Speculative != nil && p.Engine.Speculative.Acceptance.Recorded }
+	usesRecordedDrafts := func(p run.Pool) bool {
+		return p.Engine.Speculative != nil && p.Engine.Speculative.Acceptance.Recorded
+	}
 	if slices.ContainsFunc(plan.Pools, usesRecordedDrafts) { // A synthetic call has no recorded drafts to accept.
 		return nil
 	}
@@ -42,12 +44,15 @@ func (d *diagnoser) runAlone(sample []*misses.Miss) error {
 		idle, err := idlePlan(plan, bucket)
 		if err == nil {
 			lone := trace.Of(trace.Header{Depth: trace.Blocks}, tasks...)
-			_, err = run.Rows(context.Background(), idle, lone, run.Options{Workers: 1, Row: func(r *metrics.Row) {
-				if m := missByID[r.Request]; m != nil && r.Status == metrics.Completed {
-					m.LoneTTFTMs = r.TTFTMs()
-					m.LoneTPOTMs = r.TPOTMs()
-				}
-			}})
+			_, err = run.Rows(context.Background(), idle, lone, run.Options{
+				Workers: 1,
+				Row: func(r *metrics.Row) {
+					if m := missByID[r.Request]; m != nil && r.Status == metrics.Completed {
+						m.LoneTTFTMs = r.TTFTMs()
+						m.LoneTPOTMs = r.TPOTMs()
+					}
+				},
+			})
 		}
 		if err != nil {
 			return usererr.New("the calls cannot be simulated one at a time: %w", err)
@@ -64,21 +69,31 @@ func (d *diagnoser) runAlone(sample []*misses.Miss) error {
 // earlier call puts that prefix into the cache.
 func loneTask(id string, m *misses.Miss) *trace.Task {
 	const settleMs = 100 // so that no pass of an earlier call is in flight
-	prompt, onFirstRank := token.Stream(token.Identity(id), int(m.Input)), &trace.Details{DPRank: new(int32(0))}
+	prompt, onFirstRank :=
+		token.Stream(token.Identity(id), int(m.Input)),
+		&trace.Details{DPRank: new(int32(0))}
 	call := trace.Node{
 		ID: id, Input: prompt, InputTokens: m.Input, OutputTokens: max(m.Output, 1),
 		Extends: -1, NotBeforeMs: settleMs, Details: onFirstRank,
 	}
 	if m.Images != nil {
-		call.Details = &trace.Details{DPRank: onFirstRank.DPRank, Images: m.Images.Count, ImageTokens: m.Images.Tokens}
+		call.Details = &trace.Details{
+			DPRank:      onFirstRank.DPRank,
+			Images:      m.Images.Count,
+			ImageTokens: m.Images.Tokens,
+		}
 	}
 
 	t := &trace.Task{ID: id, ReleaseMs: trace.Untimed()}
 
 	if prefixTokens := m.Reusable(); prefixTokens > 0 && prefixTokens < m.Input {
 		t.Nodes = []trace.Node{{
-			ID: "before " + id, Input: prompt.Extend(int(prefixTokens)+1, nil), InputTokens: prefixTokens + 1, OutputTokens: 1,
-			Extends: -1, Details: onFirstRank,
+			ID:           "before " + id,
+			Input:        prompt.Extend(int(prefixTokens)+1, nil),
+			InputTokens:  prefixTokens + 1,
+			OutputTokens: 1,
+			Extends:      -1,
+			Details:      onFirstRank,
 		}}
 		call.After = []trace.Edge{{From: 0, DelayMs: settleMs}}
 	}

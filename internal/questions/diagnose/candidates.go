@@ -78,8 +78,12 @@ func (d *diagnoser) pools() (pools []*tunablePool) {
 // counts if it delayed a tenth of the misses. If calls were lost, every pool counts.
 func (d *diagnoser) bottlenecks(pools []*tunablePool) []*tunablePool {
 	const minMissFraction, maxPools = 0.1, 4
-	list := slices.DeleteFunc(slices.Clone(pools), func(p *tunablePool) bool { return p.missFraction < minMissFraction && !d.Has(misses.Lost) })
-	slices.SortStableFunc(list, func(a, b *tunablePool) int { return cmp.Compare(b.missFraction, a.missFraction) })
+	list := slices.DeleteFunc(slices.Clone(pools), func(p *tunablePool) bool {
+		return p.missFraction < minMissFraction && !d.Has(misses.Lost)
+	})
+	slices.SortStableFunc(list, func(a, b *tunablePool) int {
+		return cmp.Compare(b.missFraction, a.missFraction)
+	})
 	return list[:min(len(list), maxPools)]
 }
 
@@ -95,7 +99,8 @@ func (d *diagnoser) candidates() (list []candidate) {
 	}
 
 	for _, p := range bottlenecks {
-		add(p, slices.Concat(p.routerCandidates(), p.schedulerCandidates(), p.kvCacheCandidates(), p.cudaGraphCandidates(), p.tpCandidates(), p.sizeCandidates(), p.rebalanceCandidates(pools)))
+		add(p, slices.Concat(p.routerCandidates(), p.schedulerCandidates(), p.kvCacheCandidates(),
+			p.cudaGraphCandidates(), p.tpCandidates(), p.sizeCandidates(), p.rebalanceCandidates(pools)))
 	}
 
 	// Also resize the other pool of a bottleneck's bucket, so that the table shows whether prefill or decode is short.
@@ -106,7 +111,8 @@ func (d *diagnoser) candidates() (list []candidate) {
 		}
 	}
 
-	return slices.Concat(list, d.priorityCandidates(pools), d.contextCandidates(pools), d.tierCandidates(), d.transferCandidates())
+	return slices.Concat(list, d.priorityCandidates(pools),
+		d.contextCandidates(pools), d.tierCandidates(), d.transferCandidates())
 }
 
 // routerCandidates tries least_loaded and cache_aware if there are several ranks to choose from. A decode pool computes
@@ -159,7 +165,10 @@ func (p *tunablePool) schedulerCandidates() (list []candidate) {
 	if chunk := max(minChunk, p.TokenBudget()/4); p.UnderVLLM() && chunk < p.TokenBudget() {
 		list = append(list, newCandidate(newSetting(p.scopedKey("engine.vllm.long_prefill_token_threshold"), chunk)))
 	}
-	if engine.Backend == "sglang" && !engine.SGLang.MixedChunk && p.Role == metrics.Aggregated && engine.Speculative == nil {
+	if engine.Backend == "sglang" &&
+		!engine.SGLang.MixedChunk &&
+		p.Role == metrics.Aggregated &&
+		engine.Speculative == nil {
 		list = append(list, newCandidate(newSetting(p.scopedKey("engine.sglang.enable_mixed_chunk"), true)))
 	}
 	return list
@@ -211,7 +220,11 @@ const fp8Tradeoff = "an FP8 KV cache can change outputs"
 
 // fp8HalvesCache reports whether an fp8 KV cache is possible, and smaller than the pool's.
 func (p *tunablePool) fp8HalvesCache() bool {
-	return p.UsesRoofline() && p.GPU != nil && p.GPU.FP8 > 0 && p.Sharded != nil && slices.Contains([]string{"bf16", "fp16"}, p.Sharded.Cache.Name)
+	return p.UsesRoofline() &&
+		p.GPU != nil &&
+		p.GPU.FP8 > 0 &&
+		p.Sharded != nil &&
+		slices.Contains([]string{"bf16", "fp16"}, p.Sharded.Cache.Name)
 }
 
 // tpCandidates doubles and halves the tensor parallelism, on the same GPUs if possible: 4 instances at TP 2 become 2 at
@@ -279,7 +292,8 @@ func (p *tunablePool) plannerFloor(n int) candidate {
 	role := map[metrics.Pool]string{metrics.PrefillPool: "prefill_", metrics.DecodePool: "decode_"}[p.Role]
 	c := newCandidate(newSetting(section+role+"min_endpoint", n))
 	if budget := p.Scaling.Planner.MaxGPUBudget; budget >= 0 && n > p.peakInstances {
-		c.settings = append(c.settings, newSetting(section+"max_gpu_budget", budget+(n-p.peakInstances)*int(p.GPUs())))
+		c.settings = append(c.settings,
+			newSetting(section+"max_gpu_budget", budget+(n-p.peakInstances)*int(p.GPUs())))
 	}
 	return c
 }
@@ -291,18 +305,30 @@ func (p *tunablePool) rebalanceCandidates(pools []*tunablePool) (list []candidat
 	const donorMissLimit = 0.1
 	spareGPUs := func(o *tunablePool) int64 { return int64(o.Instances-1) * o.GPUs() }
 	donors := slices.DeleteFunc(slices.Clone(pools), func(o *tunablePool) bool {
-		return o == p || o.missFraction >= donorMissLimit || o.isAutoscaled() || o.GPUName() != p.GPUName() || spareGPUs(o) < p.GPUs()
+		return o == p ||
+			o.missFraction >= donorMissLimit ||
+			o.isAutoscaled() ||
+			o.GPUName() != p.GPUName() ||
+			spareGPUs(o) < p.GPUs()
 	})
 	if p.isAutoscaled() || len(donors) == 0 {
 		return nil
 	}
 
-	donor := slices.MaxFunc(donors, func(a, b *tunablePool) int { return cmp.Compare(spareGPUs(a), spareGPUs(b)) })
+	donor := slices.MaxFunc(donors, func(a, b *tunablePool) int {
+		return cmp.Compare(spareGPUs(a), spareGPUs(b))
+	})
 	maxAdded := int(spareGPUs(donor) / p.GPUs())
-	for _, added := range slices.Compact([]int{min(quarterMore(p.Instances)-p.Instances, (maxAdded+1)/2), min(p.Instances, maxAdded)}) {
+	for _, added := range slices.Compact([]int{
+		min(quarterMore(p.Instances)-p.Instances, (maxAdded+1)/2),
+		min(p.Instances, maxAdded),
+	}) {
 		// The donor gives up whole instances, so round up.
 		removed := int((int64(added)*p.GPUs() + donor.GPUs() - 1) / donor.GPUs())
-		list = append(list, newCandidate(newSetting(p.scopedKey(tunable.Instances), p.Instances+added), newSetting(donor.scopedKey(tunable.Instances), donor.Instances-removed)))
+		list = append(list, newCandidate(
+			newSetting(p.scopedKey(tunable.Instances), p.Instances+added),
+			newSetting(donor.scopedKey(tunable.Instances), donor.Instances-removed),
+		))
 	}
 	return list
 }
@@ -365,9 +391,11 @@ func (d *diagnoser) transferCandidates() (list []candidate) {
 		return list
 	}
 	if gbps := d.runPoint.Plan.Transfer.GBps; gbps != nil {
-		list = append(list, newCandidate(newSetting("cluster.transfer.gbps", linkSpeedup**gbps)).withTradeoff("links that are four times as fast"))
+		list = append(list, newCandidate(newSetting("cluster.transfer.gbps", linkSpeedup**gbps)).
+			withTradeoff("links that are four times as fast"))
 		if d.runPoint.Plan.Pools[0].GPU != nil {
-			list = append(list, newCandidate(newSetting("cluster.transfer.gbps", "null")).withTradeoff("KV moves over the network cards of all GPUs"))
+			list = append(list, newCandidate(newSetting("cluster.transfer.gbps", "null")).
+				withTradeoff("KV moves over the network cards of all GPUs"))
 		}
 	}
 	return list

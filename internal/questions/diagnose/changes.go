@@ -80,7 +80,8 @@ func (d *diagnoser) setBaseline(unchanged *Change) {
 
 	const noticeable = 0.005
 	if math.Abs(unchanged.Lowest-d.baselineAttainment) > noticeable {
-		d.addNote("Simulated again, the run has an SLO attainment of %s, which is the baseline for the changes.", human.Attainment(unchanged.Lowest))
+		d.addNote("Simulated again, the run has an SLO attainment of %s, which is the baseline for the changes.",
+			human.Attainment(unchanged.Lowest))
 	}
 
 	d.baselineAttainment = unchanged.Lowest
@@ -195,7 +196,10 @@ func (d *diagnoser) resolveRepaired(settings []setting) (*sweep.Point, []setting
 	// The point is nil while the settings are impossible, but the repair may still make them possible.
 	for i, before := range d.pools() {
 		if point != nil {
-			apply(d.refitBlocks(&tunablePool{Pool: &point.Plan.Pools[i], section: before.section}, before))
+			apply(d.refitBlocks(
+				&tunablePool{Pool: &point.Plan.Pools[i], section: before.section},
+				before,
+			))
 		}
 		if startablePool(point, i) == nil {
 			apply(d.repairSettings(settings, i, before))
@@ -220,7 +224,10 @@ func startablePool(point *sweep.Point, i int) *run.Pool {
 // refitBlocks gives a changed pool the number of KV blocks that now fits. The run.json of an older version does
 // not mark that number as derived, so a new layout would otherwise keep the old one.
 func (d *diagnoser) refitBlocks(after, before *tunablePool) []setting {
-	if d.run.Info.Derived != nil || after.Memory == nil || before.Memory == nil || after.Describe() == before.Describe() {
+	if d.run.Info.Derived != nil ||
+		after.Memory == nil ||
+		before.Memory == nil ||
+		after.Describe() == before.Describe() {
 		return nil
 	}
 	return []setting{newSetting(after.scopedKey(tunable.Blocks), after.Memory.Blocks)}
@@ -243,7 +250,11 @@ func (d *diagnoser) repairSettings(settings []setting, i int, p *tunablePool) []
 		return slices.ContainsFunc(settings, func(s setting) bool { return s.key == p.scopedKey(key) })
 	}
 
-	r := sweep.Repair{FixedSequences: setsKey(tunable.MaxNumSeqs), Context: p.modelContextLen(), LongestCall: d.maxTokensByBucket[p.Bucket]}
+	r := sweep.Repair{
+		FixedSequences: setsKey(tunable.MaxNumSeqs),
+		Context:        p.modelContextLen(),
+		LongestCall:    d.maxTokensByBucket[p.Bucket],
+	}
 	if p.Engine.MaxModelLen != nil && !setsKey(tunable.MaxModelLen) {
 		r.Context = *p.Engine.MaxModelLen
 	}
@@ -316,7 +327,9 @@ func (c *Change) recordTrial(t *study.Trial, target *study.Target) {
 // GPUs first. At equal GPUs, a change that costs something else comes later, and then the higher attainment wins.
 // The others follow by attainment, and then by cost. Ties keep the order of the candidates.
 func rankChanges(changes []*Change) []*Change {
-	list := slices.DeleteFunc(append([]*Change{}, changes...), func(c *Change) bool { return !c.hasOutcome })
+	list := slices.DeleteFunc(append([]*Change{}, changes...), func(c *Change) bool {
+		return !c.hasOutcome
+	})
 	lastIf := func(cond bool) int {
 		if cond {
 			return 1
@@ -325,8 +338,14 @@ func rankChanges(changes []*Change) []*Change {
 	}
 
 	slices.SortStableFunc(list, func(a, b *Change) int {
-		byAttainment := cmp.Or(cmp.Compare(b.Lowest, a.Lowest), cmp.Compare(b.Attainment, a.Attainment))
-		byCost := cmp.Or(cmp.Compare(a.GPUs, b.GPUs), lastIf(a.Price != "")-lastIf(b.Price != ""))
+		byAttainment := cmp.Or(
+			cmp.Compare(b.Lowest, a.Lowest),
+			cmp.Compare(b.Attainment, a.Attainment),
+		)
+		byCost := cmp.Or(
+			cmp.Compare(a.GPUs, b.GPUs),
+			lastIf(a.Price != "")-lastIf(b.Price != ""),
+		)
 		if a.Meets && b.Meets {
 			return cmp.Or(byCost, byAttainment)
 		}

@@ -97,7 +97,12 @@ func Run(ctx context.Context, dir string, opts Options) (*Diagnosis, error) {
 		runSLO = &g.SLA
 	}
 	d := &diagnoser{options: opts, run: r, Diagnosis: &Diagnosis{
-		Target: r.Target, Attain: cmp.Or(opts.Attain, runSLO.Share()), Changes: []*Change{}, Pairs: []*Change{}, Notes: []string{}, runDir: dir,
+		Target:  r.Target,
+		Attain:  cmp.Or(opts.Attain, runSLO.Share()),
+		Changes: []*Change{},
+		Pairs:   []*Change{},
+		Notes:   []string{},
+		runDir:  dir,
 	}}
 	d.Findings.Join(r.Summary.Findings...)
 	d.setAdviceFlags()
@@ -110,7 +115,8 @@ func Run(ctx context.Context, dir string, opts Options) (*Diagnosis, error) {
 	switch offered := r.Summary.Accounting.Offered; {
 	case d.Cause == nil || !d.hasTrace || ctx.Err() != nil:
 	case opts.MostCalls > 0 && offered > opts.MostCalls:
-		d.addNote("The run has more than %s requests, so no change was tried: reprise explain %s does that.", human.Count(float64(opts.MostCalls)), dir)
+		d.addNote("The run has more than %s requests, so no change was tried: reprise explain %s does that.",
+			human.Count(float64(opts.MostCalls)), dir)
 	default:
 		err = d.tryChanges(ctx)
 		d.preferSameGPUs()
@@ -126,7 +132,7 @@ func Run(ctx context.Context, dir string, opts Options) (*Diagnosis, error) {
 
 // setVerdict decides whether the run meets an SLO that the user gave, and opens the text with the reason.
 func (d *diagnoser) setVerdict() {
-	if s := d.options.setupRun; d.run.Assumed() || s != nil && !s.hasSLO {
+	if s := d.options.setupRun; d.run.Assumed() || (s != nil && !s.hasSLO) {
 		return
 	}
 
@@ -164,9 +170,12 @@ func (d *diagnoser) preferSameGPUs() {
 	}
 
 	changes := slices.Concat(d.Changes, d.Pairs)
-	i := slices.IndexFunc(changes, func(c *Change) bool { return c.Meets && c.GPUs <= *d.GPUs })
+	i := slices.IndexFunc(changes, func(c *Change) bool {
+		return c.Meets && c.GPUs <= *d.GPUs
+	})
 	if i >= 0 {
-		d.Text = fmt.Sprintf("The SLO can be met without more GPUs, with %s. As the fleet is now, %s", changes[i].Flags, d.Text)
+		d.Text = fmt.Sprintf("The SLO can be met without more GPUs, with %s. As the fleet is now, %s",
+			changes[i].Flags, d.Text)
 	}
 }
 
@@ -238,7 +247,8 @@ func (d *diagnoser) findCause(ctx context.Context) error {
 // addVerdictNotes adds the notes that qualify the verdict.
 func (d *diagnoser) addVerdictNotes() {
 	if n := d.run.Unjudged(); n > 0 && !d.run.Assumed() {
-		d.addNote("The log lacks a time that the SLO limits for %s, so that part of the SLO is not judged there.", human.Plural(n, "request"))
+		d.addNote("The log lacks a time that the SLO limits for %s, so that part of the SLO is not judged there.",
+			human.Plural(n, "request"))
 	}
 	if d.run.Logged() {
 		d.addNote("A log shows no settings, so no change was tried. For that, describe the servers with --gpu and --server-command.")
@@ -276,15 +286,26 @@ func (d *diagnoser) restoreRun(ctx context.Context) (played run.PlayedWorkload, 
 // limits of each pool to the checks for causes. If the run cannot be repeated, d.runPoint stays nil.
 func (d *diagnoser) loadConfig() {
 	if d.run.Info.Policy != nil {
-		d.addNote("No change was tried, because that needs the run's policy program. To try one, add it to: reprise simulate %s --policy COMMAND", d.runDir)
+		d.addNote("No change was tried, because that needs the run's policy program. To try one, add it to: reprise simulate %s --policy COMMAND",
+			d.runDir)
 		return
 	}
 
 	// Clear the run's SLO first, so that none of its limits is merged into the new one.
 	target, _ := json.Marshal(d.Target) // its bounds are finite
-	sources := config.Sources{File: filepath.Join(d.runDir, rundir.InfoFile), Trace: d.options.Trace, Traceless: true,
-		Short: []config.Short{{Flag: "--slo", Set: "sla=null"}, {Flag: "--slo", Set: "sla=" + string(target)}}}
-	d.trialBuilder = &sweep.TrialBuilder{Runner: trial.NewRunner(0, nil), Target: study.Target{SLA: d.Target, Attain: d.Attain}}
+	sources := config.Sources{
+		File:      filepath.Join(d.runDir, rundir.InfoFile),
+		Trace:     d.options.Trace,
+		Traceless: true,
+		Short: []config.Short{
+			{Flag: "--slo", Set: "sla=null"},
+			{Flag: "--slo", Set: "sla=" + string(target)},
+		},
+	}
+	d.trialBuilder = &sweep.TrialBuilder{
+		Runner: trial.NewRunner(0, nil),
+		Target: study.Target{SLA: d.Target, Attain: d.Attain},
+	}
 
 	var base *config.Base
 	var err error
@@ -305,8 +326,13 @@ func (d *diagnoser) loadConfig() {
 	d.GPUs, d.USDPerHour = trial.Cost(plan.Pools)
 	for i := range plan.Pools {
 		p := &plan.Pools[i]
-		limits := misses.Limits{MaxSeqs: p.Engine.MaxNumSeqs, KVTokens: p.Longest(), NoPrefixCache: !p.Engine.EnablePrefixCaching,
-			StoreMs: p.StoreMs(plan), LoadMs: p.LoadMs(plan)}
+		limits := misses.Limits{
+			MaxSeqs:       p.Engine.MaxNumSeqs,
+			KVTokens:      p.Longest(),
+			NoPrefixCache: !p.Engine.EnablePrefixCaching,
+			StoreMs:       p.StoreMs(plan),
+			LoadMs:        p.LoadMs(plan),
+		}
 		d.run.SetLimits(p.Bucket, p.Role, limits)
 	}
 }
@@ -331,7 +357,9 @@ func (d *diagnoser) findRepeats(played *run.PlayedWorkload) error {
 
 	matchedFraction, err := d.run.FindRepeats(played.Trace, blockSize)
 	if matchedFraction < 0.9 && d.run.ReportsCacheHits() {
-		d.addNote("The trace has the prompts of only %.0f %% of the requests, so causes in the cache may be overlooked.", math.Floor(100*matchedFraction))
+		d.addNote(
+			"The trace has the prompts of only %.0f %% of the requests, so causes in the cache may be overlooked.",
+			math.Floor(100*matchedFraction))
 	}
 	return err
 }
@@ -340,5 +368,7 @@ func (d *diagnoser) findRepeats(played *run.PlayedWorkload) error {
 // missed.
 func (d *Diagnosis) helpfulChanges(changes []*Change) []*Change {
 	const minGain = 0.001
-	return slices.DeleteFunc(slices.Clone(changes), func(c *Change) bool { return (d.baselineMeets || !c.Meets) && c.Lowest < d.baselineAttainment+minGain })
+	return slices.DeleteFunc(slices.Clone(changes), func(c *Change) bool {
+		return (d.baselineMeets || !c.Meets) && c.Lowest < d.baselineAttainment+minGain
+	})
 }

@@ -77,7 +77,9 @@ func Setup(ctx context.Context, base *config.Base, t trace.Trace, opts Options) 
 	}
 
 	opts.setupRun = &setupRun{base: base, trace: t, hasSLO: opts.Target != nil}
-	opts.Target = cmp.Or(opts.Target, &metrics.SLA{E2EMs: new(medianFraction * result.Summary.Latencies.E2E.Median)})
+	opts.Target = cmp.Or(opts.Target, &metrics.SLA{
+		E2EMs: new(medianFraction * result.Summary.Latencies.E2E.Median),
+	})
 	d, err := Run(ctx, result.Dir, opts)
 	if d != nil {
 		d.runDir = ""
@@ -98,7 +100,12 @@ type setupRun struct {
 // the mean E2E by 5 %.
 func (d *Diagnosis) Limits() *Limits {
 	const maxE2ERatio = 0.95
-	limits := &Limits{Cause: *d.Cause, E2E: d.E2E, Unchanged: d.unchangedTrial, Changes: []*Change{}}
+	limits := &Limits{
+		Cause:     *d.Cause,
+		E2E:       d.E2E,
+		Unchanged: d.unchangedTrial,
+		Changes:   []*Change{},
+	}
 	switch limits.Cause {
 	case misses.Alone:
 		limits.Text = "The limit is the time of a forward pass: most of the latency would remain on an idle server."
@@ -119,7 +126,13 @@ func (d *Diagnosis) Limits() *Limits {
 
 	// Changes that need no more GPUs than the unchanged run count as equally cheap.
 	slices.SortStableFunc(limits.Changes, func(a, b *Change) int {
-		return cmp.Or(cmp.Compare(max(a.GPUs, d.unchangedTrial.GPUs), max(b.GPUs, d.unchangedTrial.GPUs)), cmp.Compare(a.E2EMs, b.E2EMs))
+		return cmp.Or(
+			cmp.Compare(
+				max(a.GPUs, d.unchangedTrial.GPUs),
+				max(b.GPUs, d.unchangedTrial.GPUs),
+			),
+			cmp.Compare(a.E2EMs, b.E2EMs),
+		)
 	})
 	return limits
 }
@@ -129,7 +142,8 @@ func (l *Limits) WriteText(w io.Writer) error {
 	width := screen.WidthUpTo(screen.Fit(w), screen.DefaultWidth)
 	lines := human.Wrap(l.Text, width)
 	if parts := l.E2E.Lines(); parts != nil {
-		text := fmt.Sprintf("%s The slowest %s took %s on average:", l.Text, human.Counted(l.E2E.Missed, "request"), human.Duration(l.E2E.MeanMs))
+		text := fmt.Sprintf("%s The slowest %s took %s on average:",
+			l.Text, human.Counted(l.E2E.Missed, "request"), human.Duration(l.E2E.MeanMs))
 		lines = append(human.Wrap(text, width), parts[1:]...)
 	}
 	_, err := fmt.Fprintf(w, "%s\n\n", strings.Join(lines, "\n"))
@@ -145,7 +159,9 @@ func (l *Limits) WriteChanges(w io.Writer) error {
 		none.Flags = "none"
 		for _, c := range append([]*Change{&none}, l.Changes[:min(len(l.Changes), maxShownChanges+1)]...) {
 			t.Rows = append(t.Rows, Row{c, []string{
-				human.Short(c.GPUs), human.Duration(c.TTFTMs), human.Duration(cmp.Or(c.TPOTMs, math.NaN())),
+				human.Short(c.GPUs),
+				human.Duration(c.TTFTMs),
+				human.Duration(cmp.Or(c.TPOTMs, math.NaN())),
 				human.Change(c.OutputRate / none.OutputRate),
 			}})
 		}

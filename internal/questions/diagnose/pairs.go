@@ -12,16 +12,18 @@ import (
 // remedyKeySuffixes lists, for each cause, the endings of the keys that may remove it. A cause without a row needs more
 // instances.
 var remedyKeySuffixes = map[misses.Cause][]string{
-	misses.Lost:           {"max_model_len", "num_gpu_blocks", "max_total_tokens", "enable_chunked_prefill"},
-	misses.SlowTransfer:   {"gbps", "kv_cache_dtype"},
-	misses.Alone:          {"tensor_parallel_size"},
-	misses.SlowStore:      {"gbps", "storage"},
-	misses.LongPrompts:    {"long_prefill_token_threshold", "tensor_parallel_size"},
-	misses.CacheTooSmall:  {"l1_ratio", "l1_gib", "l1_blocks", "num_gpu_blocks", "max_total_tokens", "enable_prefix_caching"},
+	misses.Lost:         {"max_model_len", "num_gpu_blocks", "max_total_tokens", "enable_chunked_prefill"},
+	misses.SlowTransfer: {"gbps", "kv_cache_dtype"},
+	misses.Alone:        {"tensor_parallel_size"},
+	misses.SlowStore:    {"gbps", "storage"},
+	misses.LongPrompts:  {"long_prefill_token_threshold", "tensor_parallel_size"},
+	misses.CacheTooSmall: {"l1_ratio", "l1_gib", "l1_blocks",
+		"num_gpu_blocks", "max_total_tokens", "enable_prefix_caching"},
 	misses.CacheElsewhere: {"mode"},
 	misses.Uneven:         {"mode"},
-	misses.HeldBack:       {"max_num_seqs", "max_num_batched_tokens", "chunked_prefill_size", "num_gpu_blocks", "max_total_tokens"},
-	misses.Interrupted:    {"max_num_batched_tokens", "chunked_prefill_size", "enable_mixed_chunk"},
+	misses.HeldBack: {"max_num_seqs", "max_num_batched_tokens",
+		"chunked_prefill_size", "num_gpu_blocks", "max_total_tokens"},
+	misses.Interrupted: {"max_num_batched_tokens", "chunked_prefill_size", "enable_mixed_chunk"},
 }
 
 // addresses reports whether a change aims at a cause, in the pool where that cause was found.
@@ -30,8 +32,12 @@ func (c *candidate) addresses(r *misses.Reason) bool {
 	if suffixes == nil {
 		suffixes = []string{"num_instances"}
 	}
-	inSamePool := c.poolName == "" || strings.Contains(c.poolName, r.Bucket) && strings.HasSuffix(c.poolName, r.Pool)
-	return inSamePool && slices.ContainsFunc(suffixes, func(suffix string) bool { return strings.HasSuffix(c.settings[0].key, suffix) })
+	inSamePool := c.poolName == "" ||
+		(strings.Contains(c.poolName, r.Bucket) && strings.HasSuffix(c.poolName, r.Pool))
+	return inSamePool &&
+		slices.ContainsFunc(suffixes, func(suffix string) bool {
+			return strings.HasSuffix(c.settings[0].key, suffix)
+		})
 }
 
 // pairCandidates returns up to eight combinations of two changes. It draws on the best remedy for each cause, and then
@@ -52,7 +58,10 @@ func (d *diagnoser) pairCandidates() (pairs []candidate) {
 		for _, first := range chosen[:j] {
 			both := mergeSettings(first.settings, second.settings)
 			if len(both) == len(first.settings)+len(second.settings) && len(pairs) < maxPairs {
-				pairs = append(pairs, candidate{settings: both, tradeoff: human.Join("; ", first.tradeoff, second.tradeoff)})
+				pairs = append(pairs, candidate{
+					settings: both,
+					tradeoff: human.Join("; ", first.tradeoff, second.tradeoff),
+				})
 			}
 		}
 	}

@@ -36,7 +36,9 @@ func (d *Diagnosis) Tables() (tables []Table) {
 	if best := d.helpfulChanges(d.Changes); len(best) > 0 {
 		t := d.table("one change", best[:min(len(best), maxShownChanges)])
 		if len(d.Changes) > len(t.Rows) {
-			t.Notes = append(t.Notes, fmt.Sprintf("%d changes were simulated; the others cost more or help less (--json lists all).", len(d.Changes)))
+			t.Notes = append(t.Notes, fmt.Sprintf(
+				"%d changes were simulated; the others cost more or help less (--json lists all).",
+				len(d.Changes)))
 		}
 		tables = append(tables, t)
 	}
@@ -74,11 +76,16 @@ func (d *Diagnosis) table(heading string, changes []*Change) Table {
 		} else if c.verdict == slo.Unreached {
 			meets = "load not reached"
 		}
-		t.Rows = append(t.Rows, Row{c, append(cells, fmt.Sprintf("%.1f %%", human.AttainmentPercent(c.Lowest)), meets)})
+		t.Rows = append(t.Rows, Row{
+			c,
+			append(cells, fmt.Sprintf("%.1f %%", human.AttainmentPercent(c.Lowest)), meets),
+		})
 	}
 
 	// Explain a row that says "no" although its attainment is high enough.
-	if slices.ContainsFunc(changes, func(c *Change) bool { return !c.Meets && c.verdict != slo.Unreached && c.Lowest >= d.Attain }) {
+	if slices.ContainsFunc(changes, func(c *Change) bool {
+		return !c.Meets && c.verdict != slo.Unreached && c.Lowest >= d.Attain
+	}) {
 		t.Notes = append(t.Notes, "A change also misses if the fleet cannot keep up with the load.")
 	}
 	return t
@@ -89,7 +96,9 @@ func (d *Diagnosis) table(heading string, changes []*Change) Table {
 func (d *Diagnosis) Advice(dir string) (text, command string) {
 	inputs := shell.Quote(dir) + d.inputFlags
 	searchCommand := "reprise recommend " + inputs + d.attainFlag
-	best := slices.IndexFunc(slices.Concat(d.Changes, d.Pairs), func(c *Change) bool { return c.Meets || c.verdict == slo.Unreached })
+	best := slices.IndexFunc(slices.Concat(d.Changes, d.Pairs), func(c *Change) bool {
+		return c.Meets || c.verdict == slo.Unreached
+	})
 
 	switch {
 	case len(d.Changes) == 0 || d.Interrupted || dir == "":
@@ -103,7 +112,8 @@ func (d *Diagnosis) Advice(dir string) (text, command string) {
 	case *d.Cause == misses.Tools:
 		return "No change meets the SLO: relax it, or shorten the tools and think times.", ""
 	case len(d.helpfulChanges(d.Changes)) == 0:
-		return fmt.Sprintf("None of %s helps. To search further:", human.Plural(len(d.Changes), "change")), searchCommand
+		return fmt.Sprintf("None of %s helps. To search further:",
+			human.Plural(len(d.Changes), "change")), searchCommand
 	}
 	return "No single change meets the SLO. To search further:", searchCommand
 }
@@ -124,7 +134,8 @@ func (d *Diagnosis) WriteText(w io.Writer) error {
 		lines := l.Lines()
 		blocks[1] = append(blocks[1], wrap(lines[0])...)
 		for _, line := range lines[1:] {
-			blocks[1] = append(blocks[1], human.HangingIndent(line[:misses.TimeColumns], line[misses.TimeColumns:], width)...)
+			blocks[1] = append(blocks[1],
+				human.HangingIndent(line[:misses.TimeColumns], line[misses.TimeColumns:], width)...)
 		}
 	}
 
@@ -138,7 +149,10 @@ func (d *Diagnosis) WriteText(w io.Writer) error {
 	if len(adviceLines) > 1 && command != "" {
 		adviceLines = append(wrap(advice), "  "+human.EscapeControls(command))
 	}
-	blocks = append(blocks, d.Findings.Of(metrics.Caution).Wrap(width), append(wrap(d.Notes...), adviceLines...))
+	blocks = append(blocks,
+		d.Findings.Of(metrics.Caution).Wrap(width),
+		append(wrap(d.Notes...), adviceLines...),
+	)
 
 	var texts []string
 	for _, lines := range blocks {

@@ -29,12 +29,16 @@ func (d *diagnoser) tierCandidates() (list []candidate) {
 	}
 
 	if cache.Host() {
-		list = append(list, newCandidate(newSetting(section+sizeKey, doubledSize)).withTradeoff("twice the CPU offload cache"))
+		list = append(list,
+			newCandidate(newSetting(section+sizeKey, doubledSize)).withTradeoff("twice the CPU offload cache"))
 	} else {
-		list = append(list, newCandidate(newSetting(section+"l1_ratio", 3), newSetting(section+"l1_store_gbps", ".inf")).withTradeoff("a CPU offload cache of three times the KV cache"))
+		list = append(list,
+			newCandidate(newSetting(section+"l1_ratio", 3), newSetting(section+"l1_store_gbps", ".inf")).
+				withTradeoff("a CPU offload cache of three times the KV cache"))
 	}
 	if storesInPass(plan) {
-		list = append(list, newCandidate(newSetting(section+"l1_store_gbps", ".inf")).withTradeoff("a connector that stores in the background"))
+		list = append(list, newCandidate(newSetting(section+"l1_store_gbps", ".inf")).
+			withTradeoff("a connector that stores in the background"))
 	}
 	list = append(list, d.storeCandidates()...)
 
@@ -44,11 +48,17 @@ func (d *diagnoser) tierCandidates() (list []candidate) {
 	if cache.Host() {
 		list = append(list, newCandidate(newSetting(section+sizeKey, 0)))
 	}
-	if gbps := float64(cache.L1GBps); cache.Host() && !plan.DerivesHostGBps && !math.IsInf(gbps, 1) && slowerThanLink(plan, linkSpeedup*gbps) {
-		list = append(list, newCandidate(newSetting(section+"l1_gbps", linkSpeedup*gbps)).withTradeoff("a CPU offload cache that loads four times as fast"))
+	if gbps := float64(cache.L1GBps); cache.Host() &&
+		!plan.DerivesHostGBps &&
+		!math.IsInf(gbps, 1) &&
+		slowerThanLink(plan, linkSpeedup*gbps) {
+		list = append(list, newCandidate(newSetting(section+"l1_gbps", linkSpeedup*gbps)).
+			withTradeoff("a CPU offload cache that loads four times as fast"))
 	}
 	if gbps := float64(cache.RemoteGBps); cache.Remote() && !math.IsInf(gbps, 1) {
-		list = append(list, newCandidate(newSetting(section+"remote_gbps", 0)), newCandidate(newSetting(section+"remote_gbps", linkSpeedup*gbps)).withTradeoff("links that are four times as fast"))
+		list = append(list, newCandidate(newSetting(section+"remote_gbps", 0)),
+			newCandidate(newSetting(section+"remote_gbps", linkSpeedup*gbps)).
+				withTradeoff("links that are four times as fast"))
 	}
 	return list
 }

@@ -38,7 +38,8 @@ func (d *diagnoser) openTrace() (err error) {
 
 	err = d.trialBuilder.Open(base, nil)
 	if err != nil && d.options.Trace == nil {
-		d.addNote("Without the trace, causes in the cache were not examined and no change was tried: give it to reprise explain with --trace. (%s)", sweep.ReasonOf(err))
+		d.addNote("Without the trace, causes in the cache were not examined and no change was tried: give it to reprise explain with --trace. (%s)",
+			sweep.ReasonOf(err))
 		return nil
 	}
 	if err == nil && d.options.Trace != nil {

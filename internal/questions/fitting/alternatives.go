@@ -25,22 +25,38 @@ type Alternative struct {
 }
 
 // olderPresets lists the values of latency.engine for the slower, older versions of each engine.
-var olderPresets = map[string][]string{"vllm": {"vllm-0.12", "vllm-0.8"}, "sglang": {"sglang-0.4"}, "trtllm": {"trtllm-1.0"}}
+var olderPresets = map[string][]string{
+	"vllm":   {"vllm-0.12", "vllm-0.8"},
+	"sglang": {"sglang-0.4"},
+	"trtllm": {"trtllm-1.0"},
+}
 
 // alternativeConfigs returns the configurations that are easily mistaken for the user's, and the usual reasons for a
 // slow server. Fits and checks both try them. An engine's log has no loads.
 func (f *measuredFleet) alternativeConfigs(loads []*measurement.Load) []similarConfig {
 	e := &f.plan.Pools[0].Engine
-	configs := append(f.nearbyConfigs(), similarConfig{name: "no CUDA graphs", key: "latency.max_cudagraph_capture_size", value: 0})
+	configs := append(f.nearbyConfigs(), similarConfig{
+		name:  "no CUDA graphs",
+		key:   "latency.max_cudagraph_capture_size",
+		value: 0,
+	})
 	for _, preset := range olderPresets[e.Backend] {
 		configs = append(configs, similarConfig{name: preset + " or older", key: "latency.engine", value: preset})
 	}
 
 	if n := f.statedInstances; n > 1 && !f.instancesCoupled {
-		configs = append(configs, similarConfig{name: human.Plural(n/2, "instance"), key: tunable.Instances, value: n / 2})
+		configs = append(configs, similarConfig{
+			name:  human.Plural(n/2, "instance"),
+			key:   tunable.Instances,
+			value: n / 2,
+		})
 	}
 	if e.EnablePrefixCaching && assumesHits(loads) {
-		configs = append(configs, similarConfig{name: "no prefix caching", key: "engine.enable_prefix_caching", value: false})
+		configs = append(configs, similarConfig{
+			name:  "no prefix caching",
+			key:   "engine.enable_prefix_caching",
+			value: false,
+		})
 	}
 	return configs
 }
@@ -54,9 +70,11 @@ func assumesHits(loads []*measurement.Load) bool {
 // suggestAlternatives gives a fit the explanations of a [Check] for what a factor cannot show: images, and a TTFT that
 // stays off. Prompts of equal length that miss the cache pass for time outside the engine, so that is checked too.
 func (f *fitter) suggestAlternatives(ctx context.Context, outcome *Outcome) {
-	ttftIsSuspect := outcome.Findings.Has("ttft_unexplained") || assumesHits(f.loads) && f.params.requestMs > usualScatterMs
+	ttftIsSuspect := outcome.Findings.Has("ttft_unexplained") ||
+		(assumesHits(f.loads) && f.params.requestMs > usualScatterMs)
 	speedIsSuspect := outcome.Refusal != nil || outcome.Findings.Has("description_in_doubt")
-	mayLackImages := f.plan.Pools[0].Vision().Hidden > 0 && slices.ContainsFunc(f.loads, func(l *measurement.Load) bool { return l.Rebuilt })
+	mayLackImages := f.plan.Pools[0].Vision().Hidden > 0 &&
+		slices.ContainsFunc(f.loads, func(l *measurement.Load) bool { return l.Rebuilt })
 	if !ttftIsSuspect && !(speedIsSuspect && mayLackImages) {
 		return
 	}
@@ -75,7 +93,9 @@ func (f *fitter) suggestAlternatives(ctx context.Context, outcome *Outcome) {
 		for _, a := range c.Alternatives {
 			names = append(names, fmt.Sprintf("%s (%s)", a.Name, a.Setting))
 		}
-		leadingFindings.Add("description_in_doubt", "The measured times are normal for a server with %s: if yours is one, add that to the configuration and fit again.", strings.Join(names, ", or with "))
+		leadingFindings.Add("description_in_doubt",
+			"The measured times are normal for a server with %s: if yours is one, add that to the configuration and fit again.",
+			strings.Join(names, ", or with "))
 	}
 	outcome.Findings = append(leadingFindings, outcome.Findings...)
 }
@@ -85,7 +105,8 @@ func (f *fitter) suggestAlternatives(ctx context.Context, outcome *Outcome) {
 // the others contradict the user's configuration.
 func (c *Check) findAlternatives(ctx context.Context, configs []similarConfig) {
 	limits := c.fittingAlternatives(ctx, c.batchLimitConfigs())
-	c.Alternatives = append(append(c.Alternatives, limits[:min(1, len(limits))]...), c.fittingAlternatives(ctx, configs)...)
+	c.Alternatives = append(append(c.Alternatives, limits[:min(1, len(limits))]...),
+		c.fittingAlternatives(ctx, configs)...)
 	c.Alternatives = append(c.Alternatives, c.unstatedImages(ctx)...)
 	slices.SortStableFunc(c.Alternatives, byMisfit)
 	c.Alternatives = slices.Insert(c.Alternatives, 0, c.fittingAlternatives(ctx, c.slowerHostConfigs(ctx))...)
@@ -103,10 +124,16 @@ func (c *Check) batchLimitConfigs() (configs []similarConfig) {
 		return nil
 	}
 
-	for _, n := range []int{1, 2, 3, 4, 5, 6, 8, 10, 12, 16, 20, 24, 32, 40, 48, 64, 80, 96, 128, 192, 256, 384, 512, 1024} {
+	for _, n := range []int{
+		1, 2, 3, 4, 5, 6, 8, 10, 12, 16, 20, 24, 32, 40, 48, 64, 80, 96, 128, 192, 256, 384, 512, 1024,
+	} {
 		ruledOut := float64(n) < 0.8*decodingPerRank || float64(n) > 2*decodingPerRank
 		if !ruledOut && n != pool.Engine.MaxNumSeqs {
-			configs = append(configs, similarConfig{name: fmt.Sprint("max_num_seqs ", n), key: tunable.MaxNumSeqs, value: n})
+			configs = append(configs, similarConfig{
+				name:  fmt.Sprint("max_num_seqs ", n),
+				key:   tunable.MaxNumSeqs,
+				value: n,
+			})
 		}
 	}
 	return configs
@@ -119,7 +146,11 @@ func (c *Check) fittingAlternatives(ctx context.Context, configs []similarConfig
 		if err != nil { // the model cannot run with this setting
 			continue
 		}
-		a := Alternative{Name: similar.name, Setting: fmt.Sprint(similar.key, "=", similar.value), servers: other}
+		a := Alternative{
+			Name:    similar.name,
+			Setting: fmt.Sprint(similar.key, "=", similar.value),
+			servers: other,
+		}
 		if a.fits(ctx, c) {
 			alternatives = append(alternatives, a)
 		}
@@ -144,7 +175,11 @@ func (a *Alternative) fits(ctx context.Context, c *Check) bool {
 		}
 
 		speed, err := a.servers.speedAt(ctx, load)
-		if err != nil || !speed.Normal || speed.Throughput.hasPosition(Above) || speed.Throughput.hasPosition(Below) || speed.TTFT.hasPosition(Below) {
+		if err != nil ||
+			!speed.Normal ||
+			speed.Throughput.hasPosition(Above) ||
+			speed.Throughput.hasPosition(Below) ||
+			speed.TTFT.hasPosition(Below) {
 			return false
 		}
 
@@ -152,12 +187,13 @@ func (a *Alternative) fits(ctx context.Context, c *Check) bool {
 		ratio := primary.Measured / primary.Expected
 		tooLate := speed.TTFT != nil && speed.TTFT.Measured > speed.TTFT.High+usualScatterMs
 		_, originalPrimary := original.Primary()
-		noCloser := original == c.Focus() && minGain*symmetricRatio(ratio) > symmetricRatio(originalPrimary.Measured/originalPrimary.Expected)
+		noCloser := original == c.Focus() &&
+			minGain*symmetricRatio(ratio) > symmetricRatio(originalPrimary.Measured/originalPrimary.Expected)
 
 		// If the batch is in doubt, the alternative is to explain that, and need not explain the speed.
 		mustExplainSpeed := !c.Focus().batchSizeDiffers()
 		missesSpeed := noCloser || deviatesBeyond(ratio, maxRatio)
-		if tooLate || mustExplainSpeed && missesSpeed {
+		if tooLate || (mustExplainSpeed && missesSpeed) {
 			return false
 		}
 

@@ -42,7 +42,9 @@ func CheckSpeed(ctx context.Context, base *config.Base, paths []string, pace mea
 }
 
 // checkLoads compares loads with their simulations on the servers. findings are those of the loads' files.
-func (f *measuredFleet) checkLoads(ctx context.Context, loads []*measurement.Load, findings metrics.Findings) (*Check, error) {
+func (f *measuredFleet) checkLoads(
+	ctx context.Context, loads []*measurement.Load, findings metrics.Findings,
+) (*Check, error) {
 	c := &Check{Normal: true, Alternatives: []Alternative{}, Findings: findings, servers: f}
 	c.Server = f.plan.Pools[0].DescribeServer()
 	for _, l := range loads {
@@ -58,7 +60,9 @@ func (f *measuredFleet) checkLoads(ctx context.Context, loads []*measurement.Loa
 		c.addLoadFindings(speed)
 	}
 
-	slices.SortStableFunc(c.Loads, func(a, b *Speed) int { return a.Load.Pace.Load().Compare(b.Load.Pace.Load()) })
+	slices.SortStableFunc(c.Loads, func(a, b *Speed) int {
+		return a.Load.Pace.Load().Compare(b.Load.Pace.Load())
+	})
 	if !c.Normal && !c.Focus().Stalled { // no configuration explains a pause
 		c.findAlternatives(ctx, f.alternativeConfigs(loads))
 	}
@@ -77,17 +81,21 @@ func (c *Check) addLoadFindings(s *Speed) {
 		c.Findings.Add("times_in_doubt", "In %s, %s", l.Name, l.Doubt.Message().OneLine())
 	}
 	if c.servers.speculativeConfig() == nil && l.Drafts.ChunkTokens > measurement.SpeculativeChunkTokens {
-		c.Findings.Add("description_in_doubt", "The tokens of %s came %.1f at a time. If its server used speculative decoding, %s.", l.Name, l.Drafts.ChunkTokens, describeDraftsAdvice)
+		c.Findings.Add("description_in_doubt",
+			"The tokens of %s came %.1f at a time. If its server used speculative decoding, %s.",
+			l.Name, l.Drafts.ChunkTokens, describeDraftsAdvice)
 	}
 	if s.TTFT.hasPosition(Below) && !l.Shares && c.servers.plan.Pools[0].Engine.EnablePrefixCaching {
-		c.Findings.Add("reuse_differs", "The TTFT of %s is below its range. Prompts hit the prefix cache when a benchmark is repeated, which also lowers TPOT: "+
-			"measure again with another seed, or state --shared-prefix.", l.Name)
+		c.Findings.Add("reuse_differs",
+			"The TTFT of %s is below its range. Prompts hit the prefix cache when a benchmark is repeated, which also lowers TPOT: "+
+				"measure again with another seed, or state --shared-prefix.", l.Name)
 	}
 }
 
 var (
-	errNoRange = usererr.New("the speed cannot be judged, because no range of real servers is known for these latency settings").
-			Remedy("Remove your own settings under latency, so that the calibrated roofline model applies.")
+	errNoRange = usererr.New(
+		"the speed cannot be judged, because no range of real servers is known for these latency settings").
+		Remedy("Remove your own settings under latency, so that the calibrated roofline model applies.")
 	errNoSimulatedTime = usererr.New("the simulation gives no time to compare with the measurement").
 				Remedy("Measure requests with several output tokens.")
 )
@@ -101,7 +109,8 @@ func (f *measuredFleet) passRange(l *measurement.Load) (r calibration.Range, ok 
 // the other ranges also cover simulations whose passes are at either end of that range, in each sample of arrivals.
 func (f *measuredFleet) speedAt(ctx context.Context, l *measurement.Load) (*Speed, error) {
 	passRange, hasRange := f.passRange(l)
-	ttftRange, _ := run.RangeOf(f.plan, calibration.TTFT, int64(l.Figures.InputTokens), l.HasImages())
+	ttftRange, _ := run.RangeOf(
+		f.plan, calibration.TTFT, int64(l.Figures.InputTokens), l.HasImages())
 	if !hasRange {
 		return nil, errNoRange
 	}
@@ -123,12 +132,27 @@ func (f *measuredFleet) speedAt(ctx context.Context, l *measurement.Load) (*Spee
 	speed := &Speed{Load: l, Name: l.Name, cachedFraction: usual.cachedFraction}
 	f.addImageFindings(&usual, &speed.imageFindings)
 
-	ttftsMs := slices.Concat([]float64{ttftRange.Low * expected.TTFTMs, ttftRange.High * expected.TTFTMs, fast.medians.TTFTMs, slow.medians.TTFTMs}, fast.partTTFTsMs, slow.partTTFTsMs)
+	ttftsMs := slices.Concat(
+		[]float64{
+			ttftRange.Low * expected.TTFTMs,
+			ttftRange.High * expected.TTFTMs,
+			fast.medians.TTFTMs,
+			slow.medians.TTFTMs,
+		},
+		fast.partTTFTsMs,
+		slow.partTTFTsMs,
+	)
 	speed.TTFT = newExpectation(l.Medians.TTFTMs, expected.TTFTMs, slices.Min(ttftsMs), slices.Max(ttftsMs))
 	if primaryMetric(l).name == tpot.name {
-		speed.TPOT = newExpectation(l.Medians.TPOTMs, expected.TPOTMs, passRange.Low*expected.TPOTMs, passRange.High*expected.TPOTMs)
+		speed.TPOT = newExpectation(
+			l.Medians.TPOTMs,
+			expected.TPOTMs,
+			passRange.Low*expected.TPOTMs,
+			passRange.High*expected.TPOTMs,
+		)
 	} else {
-		speed.E2E = newExpectation(l.Medians.E2EMs, expected.E2EMs, fast.medians.E2EMs, slow.medians.E2EMs+usualScatterMs)
+		speed.E2E = newExpectation(l.Medians.E2EMs, expected.E2EMs,
+			fast.medians.E2EMs, slow.medians.E2EMs+usualScatterMs)
 	}
 
 	// A benchmark with a request rate sampled other arrivals than the simulation, so its throughput gets more slack,
@@ -137,7 +161,8 @@ func (f *measuredFleet) speedAt(ctx context.Context, l *measurement.Load) (*Spee
 	if hasRandomArrivals := l.Parts[0].Arrival.Rate != nil; hasRandomArrivals {
 		slack = 1 + 2/math.Sqrt(float64(l.Measured))
 	}
-	speed.Throughput = newExpectation(l.Figures.OutputRate, usual.outputRate, slow.outputRate/slack, fast.outputRate*slack)
+	speed.Throughput = newExpectation(
+		l.Figures.OutputRate, usual.outputRate, slow.outputRate/slack, fast.outputRate*slack)
 
 	_, primary := speed.Primary()
 	if primary == nil {
@@ -181,7 +206,7 @@ func (c *Check) Likeness(ctx context.Context) (*Likeness, error) {
 
 	likeness := &Likeness{Trace: load.Parts[0].Trace}
 	f := &fitter{measuredFleet: c.servers, loads: []*measurement.Load{load}}
-	if withImages || focus.batchSizeDiffers() && len(c.Alternatives) > 0 {
+	if withImages || (focus.batchSizeDiffers() && len(c.Alternatives) > 0) {
 		f.measuredFleet = c.Alternatives[0].servers
 		likeness.With = c.Alternatives[0].Name
 	}
@@ -211,12 +236,17 @@ func (c *Check) Likeness(ctx context.Context) (*Likeness, error) {
 		assign(tunable.Instances, f.instancesPerServer)
 		likeness.With = human.Join(" and ", likeness.With, "one of its instances")
 	}
-	if drafts := f.speculativeConfig(); drafts != nil && acceptanceLength(drafts, load.Drafts) > 0 && len(f.plan.Pools) == 1 {
-		assign("engine.speculative.acceptance", withAcceptance(f.plan.Pools, load.Drafts)[0].Engine.Speculative.Acceptance.Rates)
+	if drafts := f.speculativeConfig(); drafts != nil &&
+		acceptanceLength(drafts, load.Drafts) > 0 &&
+		len(f.plan.Pools) == 1 {
+		assign("engine.speculative.acceptance",
+			withAcceptance(f.plan.Pools, load.Drafts)[0].Engine.Speculative.Acceptance.Rates)
 	}
 
 	var err error
-	likeness.Base, err = f.baseConfig.Without("trace", "arrival", "limits", "metrics", "output", "sla", "cluster.faults").With(assignments...)
+	likeness.Base, err = f.baseConfig.Without(
+		"trace", "arrival", "limits", "metrics", "output", "sla", "cluster.faults").
+		With(assignments...)
 	return likeness, err
 }
 
@@ -232,14 +262,20 @@ func (f *fitter) matchLoad(ctx context.Context, prefillToo bool) (err error) {
 
 	simulated := &f.simulatedLoads[0]
 	ratio := f.measuredOverSimulated(0, ttft)
-	prefillDiffers := deviatesBeyond(ratio, 1+maxMedianError) && simulated.medians.TTFTMs > maxFrontMs && !simulated.mostlyQueued()
+	prefillDiffers := deviatesBeyond(ratio, 1+maxMedianError) &&
+		simulated.medians.TTFTMs > maxFrontMs &&
+		!simulated.mostlyQueued()
 	if !prefillToo || !prefillDiffers {
 		return nil
 	}
 
 	// Speed up decode by the TTFT's ratio. Matching the TPOT again then scales the factor by about that ratio, so that
 	// only prefill changes.
-	f.measuredFleet, err = f.withSettings(keys.Assign("the measurement", "latency.decode_speedup", fmt.Sprint(ratio*f.plan.Pools[0].Latency.DecodeSpeedup)))
+	f.measuredFleet, err = f.withSettings(keys.Assign(
+		"the measurement",
+		"latency.decode_speedup",
+		fmt.Sprint(ratio*f.plan.Pools[0].Latency.DecodeSpeedup),
+	))
 	if err != nil {
 		return err
 	}

@@ -404,7 +404,11 @@ func (f *fitter) comparedStatistics(i int, times []measurement.Times) fit.Median
 	primary := primaryMetric(f.loads[i])
 	requests := make([]fit.Request, len(times))
 	for j, t := range times {
-		requests[j] = fit.Request{TTFTMs: math.NaN(), TPOTMs: primary.valueMs(t), E2EMs: math.NaN()}
+		requests[j] = fit.Request{
+			TTFTMs: math.NaN(),
+			TPOTMs: primary.valueMs(t),
+			E2EMs:  math.NaN(),
+		}
 		if f.usesTTFT[i] && primary.name != ttft.name {
 			requests[j].TTFTMs = t.TTFTMs
 		}

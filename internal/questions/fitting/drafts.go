@@ -46,7 +46,9 @@ func (f *measuredFleet) validateDrafts(l *measurement.Load) error {
 	configured := f.speculativeConfig()
 	switch {
 	case configured == nil && l.Drafts.Used:
-		return usererr.New("%s was measured with speculative decoding, which would be mistaken for faster forward passes", l.Name).
+		return usererr.New(
+			"%s was measured with speculative decoding, which would be mistaken for faster forward passes",
+			l.Name).
 			Remedy("Give the server's command with --server-command, or add " +
 				"--set engine.speculative.method=METHOD --set engine.speculative.num_speculative_tokens=N")
 	case configured != nil && l.Drafts.AcceptanceLength > float64(1+configured.NumTokens):
@@ -62,11 +64,16 @@ func (f *measuredFleet) warnOfDrafts(l *measurement.Load, findings *metrics.Find
 	configured := f.speculativeConfig()
 	switch {
 	case configured == nil && l.Drafts.ChunkTokens > measurement.SpeculativeChunkTokens:
-		findings.Add("description_in_doubt", "The tokens of %s came %.1f at a time. If its server used speculative decoding, the fit mistakes that for speed: %s.", l.Name, l.Drafts.ChunkTokens, describeDraftsAdvice)
+		findings.Add("description_in_doubt",
+			"The tokens of %s came %.1f at a time. If its server used speculative decoding, the fit mistakes that for speed: %s.",
+			l.Name, l.Drafts.ChunkTokens, describeDraftsAdvice)
 	case configured != nil && acceptanceLength(configured, l.Drafts) == 0 && configured.Acceptance.Rates == nil:
-		findings.Add("description_in_doubt", "%s does not say how many draft tokens were accepted, so a wrong guess distorts the fitted speed: set engine.speculative.acceptance.", l.Name)
+		findings.Add("description_in_doubt",
+			"%s does not say how many draft tokens were accepted, so a wrong guess distorts the fitted speed: set engine.speculative.acceptance.",
+			l.Name)
 	case configured != nil && configured.Acceptance.Rates == nil:
-		findings.AddAtMost(metrics.Note, "assumed_acceptance", "%s got %.2f tokens from each forward pass. Later runs take the mean of the measured loads: set engine.speculative.acceptance for other prompts.",
+		findings.AddAtMost(metrics.Note, "assumed_acceptance",
+			"%s got %.2f tokens from each forward pass. Later runs take the mean of the measured loads: set engine.speculative.acceptance for other prompts.",
 			l.Name, acceptanceLength(configured, l.Drafts))
 	}
 }
@@ -95,7 +102,11 @@ func (f *fitter) saveAcceptance() (err error) {
 	for _, leaf := range f.baseConfig.Leaves() {
 		if section, ok := strings.CutSuffix(leaf.Path, ".num_speculative_tokens"); ok {
 			tokens, _ := strconv.Atoi(string(leaf.Value)) // it has been validated
-			assignments = append(assignments, keys.Assign("the fit", section+".acceptance", "["+strings.Join(slices.Repeat([]string{rate}, tokens), ",")+"]"))
+			assignments = append(assignments, keys.Assign(
+				"the fit",
+				section+".acceptance",
+				"["+strings.Join(slices.Repeat([]string{rate}, tokens), ",")+"]",
+			))
 		}
 	}
 	f.baseConfig, err = f.baseConfig.With(assignments...)

@@ -52,7 +52,8 @@ func MergeEngineLog(base *config.Base, log *enginelog.Log) (*config.Base, error)
 		return nil, usererr.New("%s lacks the start-up line with the server's arguments", log.Name).OfFlag("--model").
 			Remedy("Describe the server with --server-command or --deployment, or at least add --model.")
 	case c.Latency.ModelName == "":
-		return nil, usererr.New("the model of %s is neither in the catalogue nor on this machine", log.Name).OfFlag("--model").
+		return nil, usererr.New("the model of %s is neither in the catalogue nor on this machine", log.Name).
+			OfFlag("--model").
 			Remedy(AddModelRemedy)
 	}
 	return base, nil
@@ -81,15 +82,25 @@ func ReadLog(base *config.Base, log *enginelog.Log) (*LoggedServer, error) {
 		return nil, err
 	}
 
-	l := &LoggedServer{log: log, servers: s, Findings: slices.Concat(s.plan.Findings, LogFindings(log))}
+	l := &LoggedServer{
+		log:      log,
+		servers:  s,
+		Findings: slices.Concat(s.plan.Findings, LogFindings(log)),
+	}
 	differences, err := s.resolvedConfig.Differences(serverinfo.OfLog(log))
 	WarnOfDifferences(log.Name, differences, &l.Findings)
 	if limit := l.Pool().Stated().MaxNumSeqs; log.MostRunning > float64(limit) && s.featureHidingSpeed(log) == "" {
 		l.Findings.Add("description_in_doubt", "%s shows %.0f running requests, but the configuration allows %d: %s.",
-			log.Name, log.MostRunning, limit, advice.On(tunable.MaxNumSeqs, "check the GPU, and set engine.max_num_seqs"))
+			log.Name,
+			log.MostRunning,
+			limit,
+			advice.On(tunable.MaxNumSeqs, "check the GPU, and set engine.max_num_seqs"))
 	}
 
-	log.Classify(cmp.Or(log.CacheTokens, float64(l.Pool().Longest())), float64(l.Pool().Engine.BlockSize))
+	log.Classify(
+		cmp.Or(log.CacheTokens, float64(l.Pool().Longest())),
+		float64(l.Pool().Engine.BlockSize),
+	)
 	l.Speed, l.NoSpeed = s.logSpeed(log)
 	return l, err
 }
@@ -100,18 +111,25 @@ func LogFindings(log *enginelog.Log) (findings metrics.Findings) {
 		findings.Add("deployment_reading", "%s", note)
 	}
 	if log.Arguments == "" && log.Model() != "" {
-		findings.Add("deployment_reading", "%s states the model and its layout, but not the other flags, such as GPU memory utilization: those are assumed, unless --server-command or --deployment gives them.", log.Name)
+		findings.Add("deployment_reading",
+			"%s states the model and its layout, but not the other flags, such as GPU memory utilization: those are assumed, unless --server-command or --deployment gives them.",
+			log.Name)
 	}
 
 	if log.Mixed {
-		findings.Add("deployment_reading", "%s mixes the throughput lines of several servers without their names, so each line is taken to cover 10 s, and their number is a guess: "+
-			"start each line with its server's name, as kubectl logs --prefix does.", log.Name)
+		findings.Add("deployment_reading",
+			"%s mixes the throughput lines of several servers without their names, so each line is taken to cover 10 s, and their number is a guess: "+
+				"start each line with its server's name, as kubectl logs --prefix does.", log.Name)
 	}
 	if log.Deduplicated {
-		findings.Add("thin_evidence", "Ray has dropped repeated lines of %s, so its counts are too low: start Ray with RAY_DEDUP_LOGS=0.", log.Name)
+		findings.Add("thin_evidence",
+			"Ray has dropped repeated lines of %s, so its counts are too low: start Ray with RAY_DEDUP_LOGS=0.",
+			log.Name)
 	}
 	if len(log.Recent) < log.Samples {
-		findings.AddAtMost(metrics.Note, "deployment_reading", "Only the last %d logging intervals of %s count for its speed.", len(log.Recent), log.Name)
+		findings.AddAtMost(metrics.Note, "deployment_reading",
+			"Only the last %d logging intervals of %s count for its speed.",
+			len(log.Recent), log.Name)
 	}
 	return findings
 }
@@ -126,8 +144,12 @@ func (l *LoggedServer) Alone(engine *enginelog.Source) (*config.Base, error) {
 		speedup /= l.Speed.Of(engine).Factor
 	}
 
-	base := l.servers.baseConfig.Without("trace", "arrival", "limits", "metrics", "output", "sla", "seed", "cluster.faults", "cluster.scaling")
-	assignments := []keys.Assignment{keys.Assign("the log", tunable.Instances, "1"), keys.Assign("the log", "latency.speedup", fmt.Sprint(speedup))}
+	base := l.servers.baseConfig.Without(
+		"trace", "arrival", "limits", "metrics", "output", "sla", "seed", "cluster.faults", "cluster.scaling")
+	assignments := []keys.Assignment{
+		keys.Assign("the log", tunable.Instances, "1"),
+		keys.Assign("the log", "latency.speedup", fmt.Sprint(speedup)),
+	}
 
 	// The logged requests have passed any router. Only the server's own choice among its ranks remains.
 	if fleet := base.Fleet(); fleet != nil && l.Pool().Engine.DPSize > 1 && fleet.Pools[0].Command().BalancesRanks() {
@@ -140,7 +162,12 @@ func (l *LoggedServer) Alone(engine *enginelog.Source) (*config.Base, error) {
 
 // Check judges the TPOT, of any engine that is [LoggedServer.Slowest]. It has no load if the log does not show the speed.
 func (l *LoggedServer) Check() (*Check, error) {
-	c := &Check{Server: l.Pool().DescribeServer(), Loads: []*Speed{}, Alternatives: []Alternative{}, Findings: l.Findings}
+	c := &Check{
+		Server:       l.Pool().DescribeServer(),
+		Loads:        []*Speed{},
+		Alternatives: []Alternative{},
+		Findings:     l.Findings,
+	}
 	if l.Speed == nil {
 		return c, nil
 	}
@@ -162,7 +189,11 @@ func (l *LoggedServer) Check() (*Check, error) {
 		logged := *l.Speed
 		logged.Factor = similar.factor
 		if s := l.compareWithRange(other, &logged); s != nil && s.TPOT.hasPosition(Within) {
-			c.Alternatives = append(c.Alternatives, Alternative{Name: similar.name, Setting: fmt.Sprint(similar.key, "=", similar.value), Speed: s})
+			c.Alternatives = append(c.Alternatives, Alternative{
+				Name:    similar.name,
+				Setting: fmt.Sprint(similar.key, "=", similar.value),
+				Speed:   s,
+			})
 		}
 	}
 	return c, nil
@@ -175,7 +206,11 @@ func (l *LoggedServer) compareWithRange(s *measuredFleet, logged *LogSpeed) *Spe
 		return nil
 	}
 	expectedMs := logged.TPOTMs / logged.Factor
-	speed := &Speed{Name: l.log.Name, Queued: l.log.HasQueue(), TPOT: newExpectation(logged.TPOTMs, expectedMs, passRange.Low*expectedMs, passRange.High*expectedMs)}
+	speed := &Speed{
+		Name:   l.log.Name,
+		Queued: l.log.HasQueue(),
+		TPOT:   newExpectation(logged.TPOTMs, expectedMs, passRange.Low*expectedMs, passRange.High*expectedMs),
+	}
 	speed.Normal = speed.TPOT.hasPosition(Within) && !speed.Queued
 	return speed
 }
@@ -193,7 +228,8 @@ func (l *LoggedServer) betterFittingConfigs() []similarConfig {
 		speed, err := other.logSpeed(l.log)
 
 		// A log that names its model is taken to state all but the GPU, so only another GPU remains possible.
-		ruledOut := l.log.Model() != "" && other.plan.Pools[0].GPU.Name == l.Pool().GPU.Name
+		ruledOut := l.log.Model() != "" &&
+			other.plan.Pools[0].GPU.Name == l.Pool().GPU.Name
 		if err != nil || ruledOut {
 			return 0, false
 		}
@@ -211,12 +247,20 @@ func (l *LoggedServer) Fit() (*Outcome, error) {
 	factor := l.Speed.Factor
 	outcome := &Outcome{Card: l.servers.cardWith(onlyFactor(factor))}
 	if isImplausibleFactor(factor) {
-		outcome.Refusal = l.servers.implausibleFactorError(factor, FormatFactor(factor), checkAdvice+formatNeededFactors(l.betterFittingConfigs()), false)
+		outcome.Refusal = l.servers.implausibleFactorError(
+			factor,
+			FormatFactor(factor),
+			checkAdvice+formatNeededFactors(l.betterFittingConfigs()),
+			false,
+		)
 	} else if factorNeedsWarning(factor, l.isInRange()) {
-		outcome.Findings.Add("description_in_doubt", "Few servers are this far off. %s%s.", checkAdvice, formatNeededFactors(l.betterFittingConfigs()))
+		outcome.Findings.Add("description_in_doubt", "Few servers are this far off. %s%s.",
+			checkAdvice, formatNeededFactors(l.betterFittingConfigs()))
 	}
 	if l.Speed.DecodeOnly {
-		outcome.Findings.Add("thin_evidence", "%s shows only the decode speed, and the same correction is assumed for prefill: check the TTFT with a benchmark.", l.log.Name)
+		outcome.Findings.Add("thin_evidence",
+			"%s shows only the decode speed, and the same correction is assumed for prefill: check the TTFT with a benchmark.",
+			l.log.Name)
 	}
 	outcome.Findings.Join(l.Findings...)
 
@@ -228,6 +272,9 @@ func (l *LoggedServer) Fit() (*Outcome, error) {
 	outcome.Card.Data = l.log.Name
 
 	// The digest covers the log's numbers, so it does not depend on the format in which the lines were stored.
-	outcome.Card.Digest = fmt.Sprintf("sha256:%x", sha256.Sum256(fmt.Append(nil, l.log.Counts, logged)))
+	outcome.Card.Digest = fmt.Sprintf(
+		"sha256:%x",
+		sha256.Sum256(fmt.Append(nil, l.log.Counts, logged)),
+	)
 	return outcome, l.servers.completeCard(outcome)
 }

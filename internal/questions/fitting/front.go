@@ -51,14 +51,17 @@ func FitFrontEnd(ctx context.Context, card *fit.Card, runs []string, configFile 
 	if err != nil {
 		return notFitted + usererr.Of(err).OneLine(), ctx.Err()
 	}
-	return fmt.Sprintf("time in front of the engine: %.1f ms + %.2f µs per prompt token", card.Front.Ms, 1000*card.Front.TokenMs), nil
+	return fmt.Sprintf("time in front of the engine: %.1f ms + %.2f µs per prompt token",
+		card.Front.Ms, 1000*card.Front.TokenMs), nil
 }
 
 // HardwareOfRuns names the model and the GPUs of runs, or returns "" unless all have the same. configFile is as for [FitFrontEnd].
 func HardwareOfRuns(runs []string, configFile string) string {
 	var names []string
 	for _, run := range runs {
-		c, err := config.Load(config.Sources{File: cmp.Or(configFile, filepath.Join(run, rundir.InfoFile))})
+		c, err := config.Load(config.Sources{
+			File: cmp.Or(configFile, filepath.Join(run, rundir.InfoFile)),
+		})
 		if err != nil || c.Resolve() != nil {
 			return ""
 		}

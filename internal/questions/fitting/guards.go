@@ -86,7 +86,9 @@ func (f *fitter) validateFit(ctx context.Context) (findings metrics.Findings, re
 	}
 
 	if numRequests < fewRequests {
-		findings.Add("thin_evidence", "The fit has times for only %s, so the correction is uncertain: measure a hundred or more.", human.Plural(numRequests, "request"))
+		findings.Add("thin_evidence",
+			"The fit has times for only %s, so the correction is uncertain: measure a hundred or more.",
+			human.Plural(numRequests, "request"))
 	}
 
 	// For servers that seem too fast, cache hits are a likelier cause than a wrong GPU.
@@ -97,7 +99,10 @@ func (f *fitter) validateFit(ctx context.Context) (findings metrics.Findings, re
 		// A factor at the end of the search range is only a bound, so it is not returned as a FactorError.
 		switch {
 		case symmetricRatio(factor) < maxSearchFactor:
-			return findings, &FactorError{factor, f.implausibleFactorError(factor, FormatFactor(factor), checkAdvice, hitsExplain)}
+			return findings, &FactorError{
+				factor,
+				f.implausibleFactorError(factor, FormatFactor(factor), checkAdvice, hitsExplain),
+			}
 		case factor < 1:
 			return findings, f.implausibleFactorError(factor, "at most "+FormatFactor(factor), checkAdvice, hitsExplain)
 		}
@@ -114,11 +119,15 @@ func (f *fitter) validateFit(ctx context.Context) (findings metrics.Findings, re
 	if factorNeedsWarning(factor, f.inRange) && !hitsExplain {
 		var warning metrics.Findings
 		link, remedy := f.plan.Pools[0].AssumedLink()
-		text := human.Join(" ", "Few servers are this far off.", checkConfigAdvice+f.betterConfigsText(ctx)+".", link, remedy.Text)
+		text := human.Join(" ", "Few servers are this far off.",
+			checkConfigAdvice+f.betterConfigsText(ctx)+".", link, remedy.Text)
 		warning.Join(metrics.Finding{Code: "description_in_doubt", Text: text, Advice: remedy})
 		findings = append(warning, findings...)
-	} else if t := f.params.terms.Times(factor); !hitsExplain && slices.ContainsFunc(t[:], func(term float64) bool { return deviatesBeyond(term, rareFactor) }) {
-		findings.Add("description_in_doubt", "The correction exceeds a factor of 2 in prefill or decode alone. %s, and that all files are from the same servers.", checkConfigAdvice)
+	} else if t := f.params.terms.Times(factor); !hitsExplain &&
+		slices.ContainsFunc(t[:], func(term float64) bool { return deviatesBeyond(term, rareFactor) }) {
+		findings.Add("description_in_doubt",
+			"The correction exceeds a factor of 2 in prefill or decode alone. %s, and that all files are from the same servers.",
+			checkConfigAdvice)
 	}
 	return findings, nil
 }
@@ -130,7 +139,7 @@ func (f *fitter) isInRange(uncorrected []simulatedLoad) bool {
 		passRange, hasRange := f.passRange(l)
 		inRange := func(factor float64) bool { return passRange.Low <= factor && factor <= passRange.High }
 		ratio := primaryMetric(l).valueMs(l.Medians) / primaryMetric(l).valueMs(uncorrected[i].medians)
-		if !hasRange || !inRange(ratio) && !inRange(f.params.factor) {
+		if !hasRange || (!inRange(ratio) && !inRange(f.params.factor)) {
 			return false
 		}
 	}
@@ -188,17 +197,23 @@ func (f *fitter) worstLoad() (worst *measurement.Load, maxError float64) {
 func (f *fitter) warnOfCacheHits(i int, findings *metrics.Findings) {
 	l, simulated := f.loads[i], &f.simulatedLoads[i]
 	if math.Abs(l.Cached-simulated.cachedFraction) > maxCachedDifference {
-		findings.Add("reuse_differs", "Your servers had %s of the prompt tokens of %s cached, but the simulated ones %s, which distorts the fitted speed: check the router and the size of the KV cache.",
+		findings.Add("reuse_differs",
+			"Your servers had %s of the prompt tokens of %s cached, but the simulated ones %s, which distorts the fitted speed: check the router and the size of the KV cache.",
 			human.Percent(l.Cached), l.Name, human.Percent(simulated.cachedFraction))
 	}
 
 	// Look for hidden hits only if no reuse is known, the factor comes from the TPOT, and the servers cache prefixes.
-	if l.Shares || l.Cached > 0 || primaryMetric(l).name != tpot.name || !f.plan.Pools[0].Engine.EnablePrefixCaching {
+	if l.Shares ||
+		l.Cached > 0 ||
+		primaryMetric(l).name != tpot.name ||
+		!f.plan.Pools[0].Engine.EnablePrefixCaching {
 		return
 	}
 	if f.promptsTooFast(i) {
-		findings.Add("reuse_differs", "The prompts of %s were served faster than its TPOT suggests. If they hit the prefix cache, as when a benchmark is repeated, "+
-			"the fit mistakes that for speed: state --shared-prefix, or measure again with new prompts or with cached tokens reported. If not, check the GPU and the number formats.", l.Name)
+		findings.Add("reuse_differs",
+			"The prompts of %s were served faster than its TPOT suggests. If they hit the prefix cache, as when a benchmark is repeated, "+
+				"the fit mistakes that for speed: state --shared-prefix, or measure again with new prompts or with cached tokens reported. If not, check the GPU and the number formats.",
+			l.Name)
 	}
 }
 
@@ -217,7 +232,11 @@ func (f *fitter) promptsTooFast(i int) bool {
 	noRequestTimeLeft := factor < lowRatio && f.params.requestMs < minRequestMs && f.params.tokenUs == 0 // for HTTP and tokenizing
 	t := f.params.terms.Times(factor)
 	lowTerm := t[terms.Prompts] < min(1, t[terms.Base])/warningFactor
-	return bothLow || noRequestTimeLeft || lowTerm || 1/ratio-1 > maxTTFTError || f.simulatedLoads[i].promptRatio(f.loads[i]) < 1/maxPromptSlopeRatio
+	return bothLow ||
+		noRequestTimeLeft ||
+		lowTerm ||
+		1/ratio-1 > maxTTFTError ||
+		f.simulatedLoads[i].promptRatio(f.loads[i]) < 1/maxPromptSlopeRatio
 }
 
 // lockstepVariation is the fraction by which the TTFT of a rebuilt closed loop varies with how its clients fall into
@@ -239,10 +258,13 @@ func (f *fitter) isShortByChance(i int) bool {
 func (f *fitter) warnOfLoad(i int, findings *metrics.Findings) {
 	load, simulated := f.loads[i], &f.simulatedLoads[i]
 	if primaryMetric(load).name == ttft.name {
-		findings.Add("thin_evidence", "%s has only the TTFT, so the speed is fitted to prefill alone, and TPOT may be as far off as before: add the total latency to the log.", load.Name)
+		findings.Add("thin_evidence",
+			"%s has only the TTFT, so the speed is fitted to prefill alone, and TPOT may be as far off as before: add the total latency to the log.",
+			load.Name)
 	}
 	if 10*load.Duplicates > load.Compared && !load.Doubt.Coarse {
-		findings.Add("times_in_doubt", "%d of the %s of %s have the start, the lengths and the times of another. If they were exported twice, the load is too high and the servers seem too fast: remove the duplicates.",
+		findings.Add("times_in_doubt",
+			"%d of the %s of %s have the start, the lengths and the times of another. If they were exported twice, the load is too high and the servers seem too fast: remove the duplicates.",
 			load.Duplicates, human.Plural(load.Compared, "request"), load.Name)
 	}
 
@@ -253,9 +275,13 @@ func (f *fitter) warnOfLoad(i int, findings *metrics.Findings) {
 	fastest, slowest := slices.Min(ratios), slices.Max(ratios)
 	speedChanges := slowest > maxRatio*fastest && fastest*maxRatioToFastest < 1
 	if speedChanges && !load.Findings.Has("rows_left_out") { // Rows that are missing explain the change better.
-		findings.Add("times_in_doubt", "The speed of the servers changes within %s, as in a warm-up or a stall: its five periods would need correction factors from %s to %s, the first %s. Choose a steady part with --set metrics.warm_up.seconds and metrics.window_s. "+
-			"If it was steady, check the number of instances, and that the timestamps are starts.",
-			load.Name, FormatFactor(fastest*f.params.factor), FormatFactor(slowest*f.params.factor), FormatFactor(ratios[0]*f.params.factor))
+		findings.Add("times_in_doubt",
+			"The speed of the servers changes within %s, as in a warm-up or a stall: its five periods would need correction factors from %s to %s, the first %s. Choose a steady part with --set metrics.warm_up.seconds and metrics.window_s. "+
+				"If it was steady, check the number of instances, and that the timestamps are starts.",
+			load.Name,
+			FormatFactor(fastest*f.params.factor),
+			FormatFactor(slowest*f.params.factor),
+			FormatFactor(ratios[0]*f.params.factor))
 	}
 
 	// The TTFT is an independent check only if the factor was fitted to the TPOT.
@@ -263,10 +289,15 @@ func (f *fitter) warnOfLoad(i int, findings *metrics.Findings) {
 		return
 	}
 	if ratio := simulated.promptRatio(load); ratio > maxPromptSlopeRatio {
-		findings.Add("ttft_unexplained", "The TTFT of %s grows %.1f times as fast with the prompt as in the corrected simulation, so the correction is valid only for decode: check whether the servers use speculative decoding.", load.Name, ratio)
-	} else if rate := load.Figures.OutputRate; simulated.mostlyQueued() && f.measuredOverSimulated(i, ttft) > 1+maxTTFTError && simulated.outputRate > (1+maxMedianError)*rate {
-		findings.Add("ttft_unexplained", "%s has %s output tokens/s and a TTFT of %s, but the corrected simulation %s and %s, so it overstates the capacity. "+
-			"Your servers decoded about %.0f requests at a time: check their KV cache size and their limits on a batch.",
+		findings.Add("ttft_unexplained",
+			"The TTFT of %s grows %.1f times as fast with the prompt as in the corrected simulation, so the correction is valid only for decode: check whether the servers use speculative decoding.",
+			load.Name, ratio)
+	} else if rate := load.Figures.OutputRate; simulated.mostlyQueued() &&
+		f.measuredOverSimulated(i, ttft) > 1+maxTTFTError &&
+		simulated.outputRate > (1+maxMedianError)*rate {
+		findings.Add("ttft_unexplained",
+			"%s has %s output tokens/s and a TTFT of %s, but the corrected simulation %s and %s, so it overstates the capacity. "+
+				"Your servers decoded about %.0f requests at a time: check their KV cache size and their limits on a batch.",
 			load.Name, human.Number(rate), human.Duration(load.Medians.TTFTMs),
 			human.Number(simulated.outputRate), human.Duration(simulated.medians.TTFTMs), rate*load.Medians.TPOTMs/1000)
 	} else if math.Abs(1/f.measuredOverSimulated(i, ttft)-1) > maxTTFTError {
@@ -274,8 +305,13 @@ func (f *fitter) warnOfLoad(i int, findings *metrics.Findings) {
 		if slices.Contains(f.ambiguousLoads, i) {
 			remedy = "this summary cannot tell time outside the engine from a wait for other prompts. Save each request, or add a run at concurrency 1"
 		}
-		findings.Add("ttft_unexplained", "The %s TTFT of %s is %s, but %s in the corrected simulation, so do not rely on simulated TTFTs: %s.",
-			load.StatisticOf(ttft.name), load.Name, human.Duration(load.Medians.TTFTMs), human.Duration(simulated.medians.TTFTMs), remedy)
+		findings.Add("ttft_unexplained",
+			"The %s TTFT of %s is %s, but %s in the corrected simulation, so do not rely on simulated TTFTs: %s.",
+			load.StatisticOf(ttft.name),
+			load.Name,
+			human.Duration(load.Medians.TTFTMs),
+			human.Duration(simulated.medians.TTFTMs),
+			remedy)
 	}
 }
 
@@ -283,7 +319,8 @@ func (f *fitter) warnOfLoad(i int, findings *metrics.Findings) {
 func (f *measuredFleet) compareServer(l *measurement.Load, findings *metrics.Findings) {
 	differences, err := f.resolvedConfig.Differences(&l.Server)
 	if err != nil {
-		findings.Add("description_in_doubt", "The configuration could not be checked against %s", usererr.Of(err).OneLine())
+		findings.Add("description_in_doubt", "The configuration could not be checked against %s",
+			usererr.Of(err).OneLine())
 	}
 	if drafts := f.speculativeConfig(); drafts != nil && l.Drafts.Tokens > 0 && l.Drafts.Tokens != drafts.NumTokens {
 		differences = append(differences, serverinfo.Difference{
@@ -294,7 +331,8 @@ func (f *measuredFleet) compareServer(l *measurement.Load, findings *metrics.Fin
 	WarnOfDifferences(l.Name, differences, findings)
 
 	if l.Server.HasUnreadCommand && f.baseConfig.Fleet() == nil {
-		findings.Add("description_in_doubt", "The server command in %s is not read, so the effect of its flags may be mistaken for the server's speed: %s.",
+		findings.Add("description_in_doubt",
+			"The server command in %s is not read, so the effect of its flags may be mistaken for the server's speed: %s.",
 			l.Name, advice.On("", "give it with --server-command"))
 	}
 }
@@ -303,9 +341,13 @@ func (f *measuredFleet) compareServer(l *measurement.Load, findings *metrics.Fin
 func WarnOfDifferences(name string, differences []serverinfo.Difference, findings *metrics.Findings) {
 	for _, d := range differences {
 		if d.Key == "cluster.topology" {
-			findings.Add("description_in_doubt", "%s was measured on prefill and decode workers, but the configuration has none: describe both pools with --config or --server-command.", name)
+			findings.Add("description_in_doubt",
+				"%s was measured on prefill and decode workers, but the configuration has none: describe both pools with --config or --server-command.",
+				name)
 		} else {
-			findings.Add("description_in_doubt", "%s was measured with %s %s, but the configuration has %s: correct that flag.", name, d.Name(), d.Reported, d.Described)
+			findings.Add("description_in_doubt",
+				"%s was measured with %s %s, but the configuration has %s: correct that flag.",
+				name, d.Name(), d.Reported, d.Described)
 		}
 	}
 }
@@ -362,16 +404,20 @@ func (f *measuredFleet) nearbyConfigs() (configs []similarConfig) {
 // betterConfigsText fits a factor to each alternative configuration, and names those that need a smaller correction.
 func (f *fitter) betterConfigsText(ctx context.Context) string {
 	const tolerance = 0.03
-	return formatNeededFactors(f.betterFittingConfigs(f.loads, f.params.factor, func(other *measuredFleet) (float64, bool) {
-		trial := &fitter{measuredFleet: other, loads: f.loads}
-		fits := trial.moveTo(ctx, onlyFactor(1).withFront(f.params.requestMs, f.params.tokenUs)) == nil && trial.searchFactor(ctx, tolerance) == nil
-		return trial.params.factor, fits
-	}))
+	return formatNeededFactors(f.betterFittingConfigs(f.loads,
+		f.params.factor, func(other *measuredFleet) (float64, bool) {
+			trial := &fitter{measuredFleet: other, loads: f.loads}
+			fits := trial.moveTo(ctx, onlyFactor(1).withFront(f.params.requestMs, f.params.tokenUs)) == nil &&
+				trial.searchFactor(ctx, tolerance) == nil
+			return trial.params.factor, fits
+		}))
 }
 
 // betterFittingConfigs returns the alternative configurations that need a correction at least 1.1 times smaller, the
 // best first.
-func (f *measuredFleet) betterFittingConfigs(loads []*measurement.Load, factor float64, factorOf func(*measuredFleet) (float64, bool)) (better []similarConfig) {
+func (f *measuredFleet) betterFittingConfigs(
+	loads []*measurement.Load, factor float64, factorOf func(*measuredFleet) (float64, bool),
+) (better []similarConfig) {
 	const minGain = 1.1
 	for _, similar := range f.alternativeConfigs(loads) {
 		other, err := f.withSettings(similar.assignment())
@@ -383,7 +429,9 @@ func (f *measuredFleet) betterFittingConfigs(loads []*measurement.Load, factor f
 			better = append(better, similar)
 		}
 	}
-	slices.SortStableFunc(better, func(a, b similarConfig) int { return cmp.Compare(symmetricRatio(a.factor), symmetricRatio(b.factor)) })
+	slices.SortStableFunc(better, func(a, b similarConfig) int {
+		return cmp.Compare(symmetricRatio(a.factor), symmetricRatio(b.factor))
+	})
 	return better
 }
 

@@ -21,7 +21,10 @@ func (f *measuredFleet) statedImages(t *config.Trace) measurement.Images {
 	if t.Input != nil {
 		return measurement.Images{}
 	}
-	images := measurement.Images{Count: *cmp.Or(t.Images, new(0)), Tokens: *cmp.Or(t.Images, new(1)) * int(f.plan.Pools[0].ImageTokens)}
+	images := measurement.Images{
+		Count:  *cmp.Or(t.Images, new(0)),
+		Tokens: *cmp.Or(t.Images, new(1)) * int(f.plan.Pools[0].ImageTokens),
+	}
 	ruledOut := t.Images != nil && *t.Images == 0
 	if v := f.plan.Pools[0].Vision(); v.Hidden > 0 && !ruledOut {
 		images.Rule = v.ImageTokens
@@ -40,7 +43,12 @@ func (c *Check) unstatedImages(ctx context.Context) []Alternative {
 	var alternatives []Alternative
 	for _, sides := range [][2]int{{640, 360}, {960, 540}, {1280, 720}, {1600, 900}, {1920, 1080}, {2560, 1440}} {
 		size := fmt.Sprintf("%dx%d", sides[0], sides[1])
-		a := Alternative{Name: "an image of " + size, Setting: "trace.image_size=" + size, servers: c.servers, imageTokens: rule(sides[0], sides[1])}
+		a := Alternative{
+			Name:        "an image of " + size,
+			Setting:     "trace.image_size=" + size,
+			servers:     c.servers,
+			imageTokens: rule(sides[0], sides[1]),
+		}
 		if a.fits(ctx, c) {
 			alternatives = append(alternatives, a)
 		}
@@ -98,7 +106,10 @@ func (f *fitter) fitImageTime(ctx context.Context) error {
 	for i, l := range f.loads {
 		simulated := &f.simulatedLoads[i]
 		waitsForEngine := simulated.queueMs-simulated.imageWaitMs > max(100, simulated.medians.TTFTMs/2)
-		if simulated.images.Priced() && l.Medians.TTFTMs > 0 && primaryMetric(l).name == tpot.name && !waitsForEngine {
+		if simulated.images.Priced() &&
+			l.Medians.TTFTMs > 0 &&
+			primaryMetric(l).name == tpot.name &&
+			!waitsForEngine {
 			revealingLoads = append(revealingLoads, i)
 		}
 	}
@@ -124,7 +135,8 @@ func (f *fitter) fitImageTime(ctx context.Context) error {
 		}
 
 		// A result near the end of the wide range means that no host time explains the TTFT.
-		unexplained := searchRange == maxSearchFactor && deviatesBeyond(f.imageMs()/configured.imageMs(), 0.9*searchRange)
+		unexplained := searchRange == maxSearchFactor &&
+			deviatesBeyond(f.imageMs()/configured.imageMs(), 0.9*searchRange)
 		if unexplained {
 			f.measuredFleet = configured
 			return f.moveTo(ctx, f.params)
@@ -154,7 +166,9 @@ func (c *Check) slowerHostConfigs(ctx context.Context) []similarConfig {
 	}
 
 	f := &fitter{measuredFleet: c.servers, loads: []*measurement.Load{focus.Load}}
-	if f.moveTo(ctx, onlyFactor(1)) != nil || f.fitImageTime(ctx) != nil || f.imageMs() <= c.servers.imageMs() {
+	if f.moveTo(ctx, onlyFactor(1)) != nil ||
+		f.fitImageTime(ctx) != nil ||
+		f.imageMs() <= c.servers.imageMs() {
 		return nil
 	}
 	ms := math.Round(f.imageMs())
@@ -218,6 +232,7 @@ func (f *fitter) imageResidualMs(i int) float64 {
 // addImageFindings says how the time of a simulated load's images was predicted.
 func (f *measuredFleet) addImageFindings(simulated *simulatedLoad, findings *metrics.Findings) {
 	if !findings.Has("images") {
-		simulated.images.Findings(&f.plan.Pools[0], int64(len(simulated.times)), simulated.spanMs, findings)
+		simulated.images.Findings(&f.plan.Pools[0],
+			int64(len(simulated.times)), simulated.spanMs, findings)
 	}
 }

@@ -79,7 +79,8 @@ func (f *measuredFleet) logSpeed(log *enginelog.Log) (*LogSpeed, error) {
 	if len(byEngine) > 1 {
 		speed.byEngine = map[*enginelog.Source]*LogSpeed{}
 		for _, engine := range log.Engines {
-			if engineSpeed := timer.speedOf(byEngine[engine], log.Engine); engineSpeed != nil && engineSpeed.DecodeOnly == speed.DecodeOnly {
+			if engineSpeed := timer.speedOf(byEngine[engine], log.Engine); engineSpeed != nil &&
+				engineSpeed.DecodeOnly == speed.DecodeOnly {
 				speed.byEngine[engine] = engineSpeed
 			}
 		}
@@ -99,7 +100,9 @@ func (p *passTimer) speedOf(batches []*sampledBatch, engine string) *LogSpeed {
 }
 
 // Of returns the speed of one engine, or that of all if its own lines are too few.
-func (s *LogSpeed) Of(engine *enginelog.Source) *LogSpeed { return cmp.Or(s.byEngine[engine], s) }
+func (s *LogSpeed) Of(engine *enginelog.Source) *LogSpeed {
+	return cmp.Or(s.byEngine[engine], s)
+}
 
 // Slowest returns the slowest engine if its factor exceeds the pooled one by 10 %, or else nil. Speed must be known.
 func (l *LoggedServer) Slowest() (slowest *enginelog.Source) {
@@ -118,9 +121,11 @@ func (l *LoggedServer) Slowest() (slowest *enginelog.Source) {
 func (f *measuredFleet) featureHidingSpeed(log *enginelog.Log) string {
 	pool := &f.plan.Pools[0]
 	switch fleet := f.baseConfig.Fleet(); {
-	case log.Drafts, f.speculativeConfig() != nil, log.Argument("speculative_config", "speculative_algorithm", "speculative_model").Exists():
+	case log.Drafts, f.speculativeConfig() != nil,
+		log.Argument("speculative_config", "speculative_algorithm", "speculative_model").Exists():
 		return "speculative decoding"
-	case len(f.plan.Pools) > 1, log.HandsOver(), fleet != nil && fleet.Pools[0].Command().Role() != "":
+	case len(f.plan.Pools) > 1, log.HandsOver(),
+		fleet != nil && fleet.Pools[0].Command().Role() != "":
 		return "a division into pools, as for prefill and decode,"
 	case pool.Engine.DPSize > 1:
 		return "attention data parallelism"
@@ -216,14 +221,18 @@ func (p *passTimer) meanSpeed(batches []*sampledBatch) *LogSpeed {
 	// context is taken to be computed.
 	prefillPerRequest := meanContext
 	if requests := sumOf(batches, func(b *sampledBatch) float64 { return b.Requests }); requests > 0 {
-		prefillPerRequest = sumOf(batches, func(b *sampledBatch) float64 { return b.prefillRate * b.Seconds }) / requests
+		prefillPerRequest = sumOf(batches, func(b *sampledBatch) float64 {
+			return b.prefillRate * b.Seconds
+		}) / requests
 	}
 	chunk := math.Round(min(max(prefillPerRequest, minContextTokens), usualChunk))
-	tokenMs := (p.predictMs(1, 0, chunk, max(0, meanContext-float64(prefillPerRequest/2))) - p.predictMs(1, 0, 0, 0)) / chunk
+	tokenMs := (p.predictMs(1, 0, chunk, max(0, meanContext-float64(prefillPerRequest/2))) -
+		p.predictMs(1, 0, 0, 0)) / chunk
 
 	expectedRates := map[*sampledBatch]float64{}
 	for _, b := range busy {
-		expectedRates[b] = 1000 * b.Running / (p.predictMs(b.Running, b.contextTokens, 0, 0) + float64(b.Running*b.prefillPerOutputToken*tokenMs))
+		expectedRates[b] = 1000 * b.Running / (p.predictMs(b.Running, b.contextTokens, 0, 0) +
+			float64(b.Running*b.prefillPerOutputToken*tokenMs))
 	}
 	expected := sumOf(busy, func(b *sampledBatch) float64 { return expectedRates[b] })
 	output := sumOf(batches, func(b *sampledBatch) float64 { return b.Output })
@@ -237,7 +246,12 @@ func (p *passTimer) meanSpeed(batches []*sampledBatch) *LogSpeed {
 	if !(math.Sqrt(variance) <= maxError*expected) {
 		return nil
 	}
-	return &LogSpeed{Factor: factor, TPOTMs: 1000 * running / output, Samples: len(busy), meanContextTokens: meanContext}
+	return &LogSpeed{
+		Factor:            factor,
+		TPOTMs:            1000 * running / output,
+		Samples:           len(busy),
+		meanContextTokens: meanContext,
+	}
 }
 
 // fillFromSurroundingMinute gives each batch what the minute around it shows. Access lines name no engine, so that
@@ -254,16 +268,22 @@ func fillFromSurroundingMinute(batches []*sampledBatch) {
 		for i, b := range serverBatches {
 			end := min(len(serverBatches), i+(intervalsAfter+1)*server.Sources)
 			nearby := serverBatches[max(0, i-intervalsBefore*server.Sources):end]
-			minute := lists.Filter(nearby, func(n *sampledBatch) bool { return math.Abs(n.At-b.At) <= (intervalsAfter+0.5)*b.Seconds })
+			minute := lists.Filter(nearby, func(n *sampledBatch) bool {
+				return math.Abs(n.At-b.At) <= (intervalsAfter+0.5)*b.Seconds
+			})
 
 			output := sumOf(minute, func(n *sampledBatch) float64 { return n.Output })
-			b.prefillPerOutputToken = sumOf(minute, func(n *sampledBatch) float64 { return n.prefillRate }) / max(output, 0.1)
+			b.prefillPerOutputToken = sumOf(minute, func(n *sampledBatch) float64 { return n.prefillRate }) /
+				max(output, 0.1)
 			if requests := sumOf(minute, func(n *sampledBatch) float64 { return n.Requests }); requests >= minRequests {
-				b.contextTokens = max(b.contextTokens, b.Running*sumOf(minute, func(n *sampledBatch) float64 { return n.Prompt * n.Seconds })/requests)
+				b.contextTokens = max(b.contextTokens,
+					b.Running*sumOf(minute, func(n *sampledBatch) float64 { return n.Prompt * n.Seconds })/requests)
 			}
 
 			// Average with the rank's next sample. Without one, next is -1, which selects b itself.
-			next := slices.IndexFunc(serverBatches[i+1:end], func(n *sampledBatch) bool { return n.Rank == b.Rank })
+			next := slices.IndexFunc(serverBatches[i+1:end], func(n *sampledBatch) bool {
+				return n.Rank == b.Rank
+			})
 			b.centeredOutputRate = (b.Output + serverBatches[i+1+next].Output) / 2
 		}
 	}

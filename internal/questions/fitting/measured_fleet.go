@@ -81,8 +81,12 @@ func resolveFleetWithReport(base *config.Base, report *serverinfo.Report) (*meas
 		if p.Latency.Model != "roofline" || !predict.Hardware(p.Latency) {
 			return nil, LatencyModelError(p.Latency.Model)
 		}
-		if p.GPU.Name != first.GPU.Name || p.Sharded.Model.Name != first.Sharded.Model.Name || p.Engine.Backend != first.Engine.Backend {
-			return nil, usererr.New("the pools %s and %s differ in GPU, model or engine, so one factor cannot correct both", first.Name, p.Name).
+		if p.GPU.Name != first.GPU.Name ||
+			p.Sharded.Model.Name != first.Sharded.Model.Name ||
+			p.Engine.Backend != first.Engine.Backend {
+			return nil, usererr.New(
+				"the pools %s and %s differ in GPU, model or engine, so one factor cannot correct both",
+				first.Name, p.Name).
 				Remedy("Measure and fit each kind of server by itself.")
 		}
 		s.statedInstances += p.Instances
@@ -135,7 +139,9 @@ func (f *measuredFleet) statesRequestTime() bool { return f.plan.Pools[0].Latenc
 // configuredFront returns the configured time in front of the engine.
 func (f *measuredFleet) configuredFront() latency.Front {
 	pool := &f.plan.Pools[0]
-	return *cmp.Or(pool.Latency.VaryingFront(pool.Model), &latency.Front{Ms: pool.Latency.Front(pool.Model)})
+	return *cmp.Or(pool.Latency.VaryingFront(pool.Model), &latency.Front{
+		Ms: pool.Latency.Front(pool.Model),
+	})
 }
 
 // routesAtRandom reports whether a load is simulated with the experts that random token ids choose. With those of
@@ -226,7 +232,9 @@ type timesPair struct {
 func (s *simulatedLoad) mostlyQueued() bool { return s.queueMs > max(100, s.medians.TTFTMs/2) }
 
 // simulateLoads simulates each load with a correction.
-func (f *measuredFleet) simulateLoads(ctx context.Context, loads []*measurement.Load, params parameters) ([]simulatedLoad, error) {
+func (f *measuredFleet) simulateLoads(
+	ctx context.Context, loads []*measurement.Load, params parameters,
+) ([]simulatedLoad, error) {
 	results := make([]simulatedLoad, len(loads))
 	for i, l := range loads {
 		plan, err := f.correctedPlan(params, f.routesAtRandom(l))
@@ -243,7 +251,9 @@ func (f *measuredFleet) simulateLoads(ctx context.Context, loads []*measurement.
 
 // simulateLoad simulates each part of a load on idle servers. If a compared request does not complete, the
 // configuration cannot be right, and that is an error.
-func (f *measuredFleet) simulateLoad(ctx context.Context, plan run.Plan, load *measurement.Load) (result simulatedLoad, err error) {
+func (f *measuredFleet) simulateLoad(
+	ctx context.Context, plan run.Plan, load *measurement.Load,
+) (result simulatedLoad, err error) {
 	plan.Pools = withAcceptance(plan.Pools, load.Drafts)
 
 	// A load that names its instances has a part for each, so simulate a single server.
@@ -264,19 +274,27 @@ func (f *measuredFleet) simulateLoad(ctx context.Context, plan run.Plan, load *m
 		case !compared:
 		case r.Status != metrics.Completed:
 			if lostErr == nil {
-				lostErr = usererr.New("%s completed on your servers, but not on the described ones (%s)", r.Request, r.Reason).
+				lostErr = usererr.New("%s completed on your servers, but not on the described ones (%s)",
+					r.Request, r.Reason).
 					Remedy("Give their real memory and limits, for example with --gpu, --tp and --server-command.")
 			}
 		default:
 			result.times = append(result.times, times.Of(r))
-			result.pairs = append(result.pairs, timesPair{times, times.Of(r), r.ArrivalMs, r.InputTokens, r.Images != nil})
+			result.pairs = append(result.pairs, timesPair{
+				times,
+				times.Of(r),
+				r.ArrivalMs,
+				r.InputTokens,
+				r.Images != nil,
+			})
 			span.Add(r.ArrivalMs, r.EndMs, r.OutputTokens)
 			queuesMs = append(queuesMs, r.QueueMs()+imageWaitMs(r))
 			imageWaitsMs = append(imageWaitsMs, imageWaitMs(r))
 			result.images.Add(r)
 			firstMs = min(firstMs, r.ArrivalMs)
 			lastMs = max(lastMs, r.EndMs)
-			frontsMs = append(frontsMs, frontMsOf(&plan.Pools[0].Latency, plan.Pools[0].Model, r.InputTokens))
+			frontsMs = append(frontsMs,
+				frontMsOf(&plan.Pools[0].Latency, plan.Pools[0].Model, r.InputTokens))
 			cachedTokens += float64(r.CachedTokens)
 			promptTokens += float64(r.InputTokens)
 		}

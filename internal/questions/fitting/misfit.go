@@ -40,7 +40,11 @@ func (o *Outcome) Misfit() (text string) {
 			if relativeError > worst {
 				worst = relativeError
 				text = fmt.Sprintf("The fit leaves the %s of %s %s off: it predicts %s, but you measured %s.",
-					metric.Name, filepath.Base(point.Data), human.Percent(relativeError), human.Duration(predictedMs), human.Duration(measuredMs))
+					metric.Name,
+					filepath.Base(point.Data),
+					human.Percent(relativeError),
+					human.Duration(predictedMs),
+					human.Duration(measuredMs))
 			}
 		}
 	}

@@ -42,7 +42,11 @@ func prepareLoads(base *config.Base, paths []string, pace measurement.Pace, reru
 	if t := base.Written().Trace; t.Spread != nil && t.Input == nil { // with an input, it describes other traffic
 		spread = t.Spread
 		if !(*spread >= 0 && *spread <= maxSpread) {
-			return nil, usererr.Invalid("trace.spread", *spread, usererr.Words("from 0 to %v for a benchmark's summary", maxSpread)).
+			return nil, usererr.Invalid(
+				"trace.spread",
+				*spread,
+				usererr.Words("from 0 to %v for a benchmark's summary", maxSpread),
+			).
 				Remedy("For a wider spread, remove the setting and give a result that lists each request.")
 		}
 		base = base.Without("trace.spread") // elsewhere it asks for assumed traffic
@@ -59,7 +63,7 @@ func prepareLoads(base *config.Base, paths []string, pace measurement.Pace, reru
 
 	// The first report completes the configuration. The others are only compared with it.
 	opts.Complete = func(report *serverinfo.Report, opts *measurement.Options) (err error) {
-		if servers == nil || !hasReport && !report.IsEmpty() {
+		if servers == nil || (!hasReport && !report.IsEmpty()) {
 			hasReport = !report.IsEmpty()
 			servers, err = resolveFleetWithReport(base, report)
 		}
@@ -113,7 +117,8 @@ func prepareLoads(base *config.Base, paths []string, pace measurement.Pace, reru
 			c.Findings.Join(metrics.NoEffect("trace.spread", l.Name+" has the lengths of each request"))
 		}
 		if opts.Images.Count > 0 && !l.TakesImages {
-			c.Findings.Join(metrics.NoEffect("--images", l.Name+" is a log, whose columns num_images and image_tokens give its images"))
+			c.Findings.Join(metrics.NoEffect("--images",
+				l.Name+" is a log, whose columns num_images and image_tokens give its images"))
 		}
 		c.Findings.Join(l.Findings...)
 	}
@@ -129,7 +134,8 @@ func (c *Correction) addLoad(l *measurement.Load) {
 		c.loads = append(c.loads, l)
 		return
 	}
-	c.Findings.Join(metrics.NoEffect(l.Name, "it is a copy of "+c.loads[i].Name).AtMost(metrics.Note))
+	c.Findings.Join(metrics.NoEffect(l.Name, "it is a copy of "+c.loads[i].Name).
+		AtMost(metrics.Note))
 }
 
 // Opener returns the function Open of a [measurement.Reader] with the user's settings.

@@ -45,7 +45,9 @@ func PrepareReplays(base *config.Base, r Replays) (*Correction, error) {
 }
 
 // predictHeldOut simulates loads that were not fitted, without and with the correction. The card gets their errors.
-func (f *fitter) predictHeldOut(ctx context.Context, loads []*measurement.Load, card *fit.Card) (points []fit.PointCard, err error) {
+func (f *fitter) predictHeldOut(
+	ctx context.Context, loads []*measurement.Load, card *fit.Card,
+) (points []fit.PointCard, err error) {
 	uncorrected, err := f.simulateLoads(ctx, loads, onlyFactor(1))
 	if err != nil {
 		return nil, err
@@ -58,7 +60,10 @@ func (f *fitter) predictHeldOut(ctx context.Context, loads []*measurement.Load, 
 	var relativeErrors []float64
 	for i, l := range loads {
 		points = append(points, newPointCard(l, &uncorrected[i], &corrected[i]))
-		relativeErrors = append(relativeErrors, corrected[i].medians.TPOTMs/l.Medians.TPOTMs-1, corrected[i].medians.TTFTMs/l.Medians.TTFTMs-1)
+		relativeErrors = append(relativeErrors,
+			corrected[i].medians.TPOTMs/l.Medians.TPOTMs-1,
+			corrected[i].medians.TTFTMs/l.Medians.TTFTMs-1,
+		)
 	}
 	card.Requests.HeldOut = fit.SumUp(relativeErrors)
 	return points, nil

@@ -36,7 +36,9 @@ func (s *simulatedLoad) splitRequests(l *measurement.Load, count int, key func(t
 		return parts
 	}
 
-	sorted := slices.SortedStableFunc(slices.Values(s.pairs), func(a, b timesPair) int { return cmp.Compare(key(a), key(b)) })
+	sorted := slices.SortedStableFunc(slices.Values(s.pairs), func(a, b timesPair) int {
+		return cmp.Compare(key(a), key(b))
+	})
 	for i := range parts {
 		parts[i] = sorted[i*len(sorted)/count : (i+1)*len(sorted)/count]
 	}
@@ -48,7 +50,9 @@ func (s *simulatedLoad) splitRequests(l *measurement.Load, count int, key func(t
 func (s *simulatedLoad) periodRatios(l *measurement.Load) (ratios []float64) {
 	primary := primaryMetric(l)
 	for _, part := range s.splitRequests(l, 5, func(p timesPair) float64 { return p.arrivalMs }) {
-		ratios = append(ratios, medianOf(part, func(p timesPair) float64 { return primary.valueMs(p.measured) / primary.valueMs(p.simulated) }))
+		ratios = append(ratios, medianOf(part, func(p timesPair) float64 {
+			return primary.valueMs(p.measured) / primary.valueMs(p.simulated)
+		}))
 	}
 	return ratios
 }
@@ -65,8 +69,11 @@ func (s *simulatedLoad) promptRatio(l *measurement.Load) float64 {
 	}
 
 	simulatedMs := rise(func(p timesPair) float64 { return p.simulated.TTFTMs })
-	promptsDiffer := medianOf(thirds[2], length) > 1.5*medianOf(thirds[0], length) && simulatedMs > s.medians.TTFTMs/4
-	hidden := s.mostlyQueued() || s.scatterMs(l) > max(usualScatterMs, simulatedMs/2) || s.cachedFraction > maxCachedDifference
+	promptsDiffer := medianOf(thirds[2], length) > 1.5*medianOf(thirds[0], length) &&
+		simulatedMs > s.medians.TTFTMs/4
+	hidden := s.mostlyQueued() ||
+		s.scatterMs(l) > max(usualScatterMs, simulatedMs/2) ||
+		s.cachedFraction > maxCachedDifference
 	if !promptsDiffer || hidden {
 		return math.NaN()
 	}

@@ -92,7 +92,9 @@ const farFactor = 3
 
 // Early reports whether the first tokens came far sooner than their range allows, as after hits in a prefix cache.
 func (s *Speed) Early() bool {
-	return s.TTFT != nil && farFactor*s.TTFT.Measured < s.TTFT.Low && s.TTFT.Measured+usualScatterMs < s.TTFT.Low
+	return s.TTFT != nil &&
+		farFactor*s.TTFT.Measured < s.TTFT.Low &&
+		s.TTFT.Measured+usualScatterMs < s.TTFT.Low
 }
 
 // Stretch returns how many times longer the run lasted than its load and its measured latencies explain, or NaN.
@@ -112,7 +114,8 @@ func (s *Speed) slowdown() float64 {
 		return primary.Measured / primary.Expected
 	}
 	tokens := s.Load.Figures.OutputTokens - 1
-	return (s.TTFT.Measured + float64(tokens*s.TPOT.Measured)) / (s.TTFT.Expected + float64(tokens*s.TPOT.Expected))
+	return (s.TTFT.Measured + float64(tokens*s.TPOT.Measured)) /
+		(s.TTFT.Expected + float64(tokens*s.TPOT.Expected))
 }
 
 // setVerdicts sets Queued, Stalled, Overload and Normal. serviceMs is the expected TTFT without a queue.
@@ -131,9 +134,11 @@ func (s *Speed) setVerdicts(serviceMs float64) {
 		s.Queued = s.TTFT.Measured-explainedMs > max(usualScatterMs, allowedMs)
 	}
 
-	s.Stalled = s.Throughput.hasPosition(Below) && s.Stretch() > farFactor*s.Throughput.Expected/s.Throughput.Low
+	s.Stalled = s.Throughput.hasPosition(Below) &&
+		s.Stretch() > farFactor*s.Throughput.Expected/s.Throughput.Low
 	s.Overload = s.Load.Figures.Overload(s.Load.Pace, float64(serviceMs*slowdown))
-	s.Normal = primary.hasPosition(Within) && !s.Queued && !s.Stalled && !s.Outran() && !s.Early()
+	s.Normal = primary.hasPosition(Within) && !s.Queued &&
+		!s.Stalled && !s.Outran() && !s.Early()
 }
 
 // allowForTail lowers the range of the throughput for a summary whose outputs were uneven, as a mean length that is no
@@ -152,7 +157,9 @@ func (s *Speed) allowForTail() {
 }
 
 // batchSizeDiffers reports whether the servers seem to have run fewer or more requests at once than configured.
-func (s *Speed) batchSizeDiffers() bool { return s.Queued || s.Outran() && !s.TPOT.hasPosition(Below) }
+func (s *Speed) batchSizeDiffers() bool {
+	return s.Queued || (s.Outran() && !s.TPOT.hasPosition(Below))
+}
 
 // Decoding returns the mean number of requests that were decoded at once, by Little's law, or NaN.
 func (s *Speed) Decoding() float64 { return s.Load.Figures.OutputRate * s.Load.Medians.TPOTMs / 1000 }

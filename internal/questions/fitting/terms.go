@@ -144,14 +144,19 @@ func (f *fitter) inOpenQueue(i int) bool {
 func (f *fitter) sameLoad(simulated []simulatedLoad, i, j int) bool {
 	const maxTPOTRatio, maxTTFTRatio = 1.03, 1.25
 	a, b := simulated[i].medians, simulated[j].medians
-	return f.loads[i].Pace == f.loads[j].Pace && !deviatesBeyond(a.TPOTMs/b.TPOTMs, maxTPOTRatio) && !deviatesBeyond(a.TTFTMs/b.TTFTMs, maxTTFTRatio)
+	return f.loads[i].Pace == f.loads[j].Pace &&
+		!deviatesBeyond(a.TPOTMs/b.TPOTMs, maxTPOTRatio) &&
+		!deviatesBeyond(a.TTFTMs/b.TTFTMs, maxTTFTRatio)
 }
 
 // differsFromFirst reports whether a pool has another layout or number format than the first, which a card names.
 func (f *measuredFleet) differsFromFirst(p run.Pool) bool {
 	first := &f.plan.Pools[0]
 	a, b := first.Sharded, p.Sharded
-	return a.Layout != b.Layout || a.Weights != b.Weights || a.Cache != b.Cache || first.Server().Draft != p.Server().Draft
+	return a.Layout != b.Layout ||
+		a.Weights != b.Weights ||
+		a.Cache != b.Cache ||
+		first.Server().Draft != p.Server().Draft
 }
 
 // evaluate simulates a point, or the nearest one within the bounds.
@@ -161,9 +166,16 @@ func (c *curveFit) evaluate(ctx context.Context, x curvePoint) (curveEstimate, e
 	}
 
 	params := c.startParams
-	params.terms = terms.Terms{portablemath.Exp(x[terms.Base]), portablemath.Exp(x[terms.Decodes]), portablemath.Exp(x[terms.Prompts])}
+	params.terms = terms.Terms{
+		portablemath.Exp(x[terms.Base]),
+		portablemath.Exp(x[terms.Decodes]),
+		portablemath.Exp(x[terms.Prompts]),
+	}
 	if c.lowerBounds[requestTimeIndex] < c.upperBounds[requestTimeIndex] {
-		params = params.withFront(max(0, c.requestMs+float64(x[requestTimeIndex]*requestStdDevMs)), cmp.Or(params.tokenUs, 1000*c.configuredFront().TokenMs))
+		params = params.withFront(
+			max(0, c.requestMs+float64(x[requestTimeIndex]*requestStdDevMs)),
+			cmp.Or(params.tokenUs, 1000*c.configuredFront().TokenMs),
+		)
 	}
 	if err := c.moveTo(ctx, params); err != nil {
 		return curveEstimate{}, err
@@ -180,7 +192,11 @@ func (c *curveFit) evaluate(ctx context.Context, x curvePoint) (curveEstimate, e
 		e.residuals = append(e.residuals, residual{value: c.logRatio(i, tpot) / tpotStdDev, isMeasurement: true})
 	}
 	for _, i := range c.ttftLoads {
-		e.residuals = append(e.residuals, residual{value: c.logRatio(i, ttft) / ttftStdDev, isMeasurement: true, longTailed: true})
+		e.residuals = append(e.residuals, residual{
+			value:         c.logRatio(i, ttft) / ttftStdDev,
+			isMeasurement: true,
+			longTailed:    true,
+		})
 	}
 	return e, nil
 }
@@ -238,7 +254,8 @@ func (c *curveFit) improve(ctx context.Context, from curveEstimate, noise float6
 	}
 
 	// Scale the step so that no term moves by more than maxStep, and halve it up to twice until the loss falls.
-	maxScale := min(1, maxStep/max(slices.Max(step[:requestTimeIndex]), -slices.Min(step[:requestTimeIndex]), maxStep))
+	maxScale := min(1,
+		maxStep/max(slices.Max(step[:requestTimeIndex]), -slices.Min(step[:requestTimeIndex]), maxStep))
 	for _, scale := range []float64{maxScale, maxScale / 2, maxScale / 4} {
 		x := from.point
 		for i := range x {

@@ -63,8 +63,18 @@ func OfEngineLog(ctx context.Context, base *config.Base, log *enginelog.Log) (*H
 
 func newHealth(ctx context.Context, base *config.Base, log *enginelog.Log, stated queueLimits) (h *Health, err error) {
 	h = &Health{
-		Check:    &fitting.Check{Loads: []*fitting.Speed{}, Alternatives: []fitting.Alternative{}, Findings: fitting.LogFindings(log)},
-		Log:      LogFacts{Engine: log.Engine, Version: log.Version, CacheTokens: log.CacheTokens, HitRate: hitRate(log), Counts: log.Counts},
+		Check: &fitting.Check{
+			Loads:        []*fitting.Speed{},
+			Alternatives: []fitting.Alternative{},
+			Findings:     fitting.LogFindings(log),
+		},
+		Log: LogFacts{
+			Engine:      log.Engine,
+			Version:     log.Version,
+			CacheTokens: log.CacheTokens,
+			HitRate:     hitRate(log),
+			Counts:      log.Counts,
+		},
 		logTable: LogTable(log, nil),
 	}
 
@@ -72,13 +82,15 @@ func newHealth(ctx context.Context, base *config.Base, log *enginelog.Log, state
 	case !log.Ready:
 		err = h.explainFailedStart(base, log)
 	case base == nil:
-		h.Text = human.Join(" ", h.reportQueue(log, stated), h.hitsAdvice(log), steadyTPOTText(log))
+		h.Text = human.Join(" ", h.reportQueue(log, stated),
+			h.hitsAdvice(log), steadyTPOTText(log))
 	default:
 		err = h.checkAgainstConfig(ctx, base, log)
 	}
 
 	// Crashes, hangs and stalls open the text, and can overrule a normal speed.
-	h.Text = human.Join(" ", h.reportCrashes(log), h.reportHang(log), h.reportStalls(log), h.Text)
+	h.Text = human.Join(" ", h.reportCrashes(log),
+		h.reportHang(log), h.reportStalls(log), h.Text)
 	if h.Log.Limit != "" {
 		h.Normal = new(false)
 	}
@@ -113,7 +125,8 @@ func (h *Health) checkAgainstConfig(ctx context.Context, base *config.Base, log 
 // reportSpeed says whether the forward passes are as fast as expected, on the slowest engine if one stands out.
 func (h *Health) reportSpeed(server *fitting.LoggedServer, log *enginelog.Log) string {
 	if server.Speed == nil {
-		return human.Join(" ", steadyTPOTText(log), "The log does not show whether the speed is normal, because", usererr.Of(server.NoSpeed).OneLine())
+		return human.Join(" ", steadyTPOTText(log), "The log does not show whether the speed is normal, because",
+			usererr.Of(server.NoSpeed).OneLine())
 	}
 
 	slowest := server.Slowest()
@@ -121,10 +134,12 @@ func (h *Health) reportSpeed(server *fitting.LoggedServer, log *enginelog.Log) s
 	h.Log.Speed = server.Speed.Of(slowest)
 	h.Normal = new(position == fitting.Within)
 
-	took := fmt.Sprintf("take %s times as long as predicted, which is %s the range expected of real servers.", fitting.FormatFactor(h.Log.Speed.Factor), position)
+	took := fmt.Sprintf("take %s times as long as predicted, which is %s the range expected of real servers.",
+		fitting.FormatFactor(h.Log.Speed.Factor), position)
 	switch {
 	case slowest != nil:
-		return fmt.Sprintf("The forward passes%s %s All engines together take %s times as long.", onEngine(log.NameOf(slowest)), took, fitting.FormatFactor(server.Speed.Factor))
+		return fmt.Sprintf("The forward passes%s %s All engines together take %s times as long.",
+			onEngine(log.NameOf(slowest)), took, fitting.FormatFactor(server.Speed.Factor))
 	case position == fitting.Within && longestHang(log) != nil:
 		// Passes of normal speed do not show that a server which may hang is healthy, so give no verdict.
 		h.Normal = nil
@@ -166,7 +181,8 @@ func LogTable(log *enginelog.Log, server *fitting.LoggedServer) (t page.Table) {
 		engines = human.Plural(log.Sources, "engine")
 	}
 
-	t.AddText("server", human.Join("; ", deployment, human.Join(" ", engineTerms[log.Engine].name, log.Version)))
+	t.AddText("server",
+		human.Join("; ", deployment, human.Join(" ", engineTerms[log.Engine].name, log.Version)))
 	if rate := hitRate(log); rate != nil {
 		cache = human.Join("; ", cache, "prefix cache hit rate "+human.Percent(*rate))
 	}
@@ -203,5 +219,6 @@ func (h *Health) WriteText(w io.Writer) error {
 		err = cmp.Or(err, h.Limits.WriteChanges(w))
 		fmt.Fprintln(w)
 	}
-	return cmp.Or(err, page.WriteText(w, append(tables, page.Table{Findings: h.Findings}), false))
+	return cmp.Or(err,
+		page.WriteText(w, append(tables, page.Table{Findings: h.Findings}), false))
 }

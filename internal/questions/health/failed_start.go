@@ -42,7 +42,8 @@ func (h *Health) addRemedy(basis string, changes ...settingChange) {
 	for _, c := range changes {
 		value, _ := json.Marshal(c.value) // finite numbers and words
 		r.Settings = append(r.Settings, fmt.Sprint(c.key, "=", c.value))
-		r.Flags = strings.TrimSpace(r.Flags + " " + servercmd.DescribeSettings(h.Log.Engine, map[string]json.RawMessage{c.key: value}))
+		r.Flags = strings.TrimSpace(r.Flags + " " +
+			servercmd.DescribeSettings(h.Log.Engine, map[string]json.RawMessage{c.key: value}))
 	}
 	h.WouldFit = append(h.WouldFit, r)
 }
@@ -95,13 +96,15 @@ func shortageText(m *enginelog.Memory, engine string, served bool) string {
 	flag := cmp.Or(engineTerms[engine].memory, "GPU memory utilization")
 	switch {
 	case m.FreeShare > 0:
-		return fmt.Sprintf("Only %s of the GPU's memory was free, so stop what else uses it.", human.Percent(m.FreeShare))
+		return fmt.Sprintf("Only %s of the GPU's memory was free, so stop what else uses it.",
+			human.Percent(m.FreeShare))
 	case !m.InCache && served:
 		return "The GPU was full: lower " + human.Join(" or ", flag, engineTerms[engine].budget) + "."
 	case !m.InCache:
 		return "The GPU was full: if the weights fit, a lower " + flag + " leaves more room for CUDA graphs."
 	case m.NeededBytes > 0:
-		return fmt.Sprintf("The KV cache needs %.2f GiB and has %.2f GiB: a higher %s gives it more.", m.NeededBytes/gib, *m.CacheBytes/gib, flag)
+		return fmt.Sprintf("The KV cache needs %.2f GiB and has %.2f GiB: a higher %s gives it more.",
+			m.NeededBytes/gib, *m.CacheBytes/gib, flag)
 	case m.LeastShare > 0 && m.LeastShare < 1:
 		return fmt.Sprintf("The weights leave no room for the KV cache: it needs %s above %v.", flag, m.LeastShare)
 	}
@@ -152,7 +155,8 @@ func newFailedStart(base *config.Base, logged *enginelog.Memory) (*failedStart, 
 	} else if err != nil {
 		return nil, err
 	} else if point.Plan().Pools[0].Memory == nil {
-		return nil, usererr.New("a failed start can be explained only by the roofline latency model, which plans the memory").
+		return nil, usererr.New(
+			"a failed start can be explained only by the roofline latency model, which plans the memory").
 			Remedy("Remove latency.model, and give --gpu and --model.")
 	} else {
 		memory = point.Plan().Pools[0].Memory
@@ -182,7 +186,8 @@ func (s *failedStart) deploymentWith(changes ...settingChange) *deploy.Deploymen
 
 	// Shift the utilization by the error of the estimate, so that the estimated cache agrees with the logged one.
 	if s.excessFraction != 0 {
-		assignments = append(assignments, keys.Assign("the log", tunable.GPUMemoryUtilization, fmt.Sprint(min(1, utilization-s.excessFraction))))
+		assignments = append(assignments,
+			keys.Assign("the log", tunable.GPUMemoryUtilization, fmt.Sprint(min(1, utilization-s.excessFraction))))
 	}
 
 	base, _ := s.base.With(assignments...) // Resolve reports a problem
@@ -212,7 +217,9 @@ func (s *failedStart) contextDiffersFrom(context float64) bool {
 func (s *failedStart) remedies(logged *enginelog.Memory) (remedies [][]settingChange) {
 	tp := s.base.Written().Engine.TensorParallelSize
 	stepsBySetting := [][]settingChange{
-		{{tunable.GPUMemoryUtilization, maxAdvisedUtilization}}, {{tunable.KVCache, "fp8_e4m3"}}, {{tunable.Weights, "fp8"}},
+		{{tunable.GPUMemoryUtilization, maxAdvisedUtilization}},
+		{{tunable.KVCache, "fp8_e4m3"}},
+		{{tunable.Weights, "fp8"}},
 		{{tunable.TensorParallel, 2 * tp}, {tunable.TensorParallel, 4 * tp}, {tunable.TensorParallel, 8 * tp}},
 	}
 
@@ -243,7 +250,10 @@ func (s *failedStart) remedies(logged *enginelog.Memory) (remedies [][]settingCh
 func remediesTable(remedies []Remedy) page.Table {
 	t := page.Table{Title: "Each of these would fit:"}
 	for _, r := range remedies {
-		t.Add(page.Cell{Text: r.Flags}, page.Cell{Text: "as " + r.Basis, Style: page.Words})
+		t.Add(page.Cell{Text: r.Flags}, page.Cell{
+			Text:  "as " + r.Basis,
+			Style: page.Words,
+		})
 	}
 	return t
 }

@@ -108,9 +108,11 @@ func (h *Health) reportHang(log *enginelog.Log) string {
 
 	last, seconds := stuck[len(stuck)-1], secondsOf(stuck)
 	where := onEngine(log.NameOf(last.Source))
-	fact := fmt.Sprintf("no token was computed for %s, with %s open", human.Duration(1000*seconds), human.Counted(int(last.Running+last.Waiting), "request"))
+	fact := fmt.Sprintf("no token was computed for %s, with %s open",
+		human.Duration(1000*seconds), human.Counted(int(last.Running+last.Waiting), "request"))
 	if seconds < hangSeconds {
-		return fmt.Sprintf("The server may hang%s: at the end of its log, %s. Unless their clients had left, check that it still answers.", where, fact)
+		return fmt.Sprintf("The server may hang%s: at the end of its log, %s. Unless their clients had left, check that it still answers.",
+			where, fact)
 	}
 	h.Normal = new(false)
 	return fmt.Sprintf("The server hung%s: %s.", where, fact)
@@ -128,13 +130,19 @@ func (h *Health) reportStalls(log *enginelog.Log) string {
 		}
 	}
 
-	stalled := lists.Filter(log.Engines, func(e *enginelog.Source) bool { return float64(len(rates[e])) > minFraction*float64(e.Busy) })
+	stalled := lists.Filter(log.Engines, func(e *enginelog.Source) bool {
+		return float64(len(rates[e])) > minFraction*float64(e.Busy)
+	})
 	if len(stalled) == 0 {
 		return ""
 	}
 
-	worst := slices.MaxFunc(stalled, func(a, b *enginelog.Source) int { return len(rates[a]) - len(rates[b]) })
+	worst := slices.MaxFunc(stalled, func(a, b *enginelog.Source) int {
+		return len(rates[a]) - len(rates[b])
+	})
 	h.Normal = new(false)
 	return fmt.Sprintf("Long prompts interrupted the decoding of other requests%s, which got %.1f tokens/s each in %d of %d logging intervals. "+
-		"A lower --max-num-batched-tokens shortens such stalls, at some cost in TTFT.", onEngine(log.NameOf(worst)), fit.Median(rates[worst]), len(rates[worst]), worst.Busy)
+		"A lower --max-num-batched-tokens shortens such stalls, at some cost in TTFT.",
+		onEngine(log.NameOf(worst)), fit.Median(rates[worst]),
+		len(rates[worst]), worst.Busy)
 }

@@ -33,8 +33,9 @@ func statedLimits(base *config.Base, log *enginelog.Log) (l queueLimits) {
 
 func limitsOf(p *run.Pool) queueLimits {
 	return queueLimits{
-		maxNumSeqs:         p.Engine.MaxNumSeqs,
-		maxRequestFraction: float64(*cmp.Or(p.Engine.MaxModelLen, new(0))) / float64(p.Longest()),
+		maxNumSeqs: p.Engine.MaxNumSeqs,
+		maxRequestFraction: float64(*cmp.Or(p.Engine.MaxModelLen, new(0))) /
+			float64(p.Longest()),
 	}
 }
 
@@ -56,10 +57,14 @@ func (h *Health) reportQueue(log *enginelog.Log, limits queueLimits) string {
 	case log.Busy == 0:
 		return "The server was idle in every logging interval."
 	case log.Queued == 0:
-		return fmt.Sprintf("The log shows no queue, with up to %s at once.", human.Plural(int(log.MostRunning), "request"))
+		return fmt.Sprintf("The log shows no queue, with up to %s at once.",
+			human.Plural(int(log.MostRunning), "request"))
 	case len(overloaded) == 0:
-		return fmt.Sprintf("The log shows a queue of up to %s in %s of %s, which is too short or too rare to count as overload.",
-			human.Counted(int(log.MostWaiting), "request"), human.Count(float64(log.Queued)), human.Counted(log.Busy, "busy logging interval"))
+		return fmt.Sprintf(
+			"The log shows a queue of up to %s in %s of %s, which is too short or too rare to count as overload.",
+			human.Counted(int(log.MostWaiting), "request"),
+			human.Count(float64(log.Queued)),
+			human.Counted(log.Busy, "busy logging interval"))
 	}
 
 	where := onEngine(log.NameOf(overloaded[0]))
@@ -92,9 +97,12 @@ func whatIsFull(log *enginelog.Log, limits queueLimits) (limit, text string) {
 	fitsAnother := usage+usage/max(1, running) <= 1
 
 	// With free slots and no prompt in work, only memory holds a request back, unless it awaits another server's KV.
-	nextIsTooLong := isBlocked && usage+cmp.Or(limits.maxRequestFraction, assumedRequestFraction) > 1 && !log.HandsOver()
+	nextIsTooLong := isBlocked &&
+		usage+cmp.Or(limits.maxRequestFraction, assumedRequestFraction) > 1 &&
+		!log.HandsOver()
 
-	text = fmt.Sprintf("while the KV cache was %s full with %s", human.Percent(usage), human.Counted(int(math.Round(running)), "request"))
+	text = fmt.Sprintf("while the KV cache was %s full with %s",
+		human.Percent(usage), human.Counted(int(math.Round(running)), "request"))
 	switch {
 	case math.Abs(running/maxNumSeqs-1) <= tolerance:
 		return batchLimit, fmt.Sprintf("while the batch was full at %s %.0f", limitName, maxNumSeqs)

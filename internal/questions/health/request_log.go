@@ -81,7 +81,8 @@ func summarize(m measurement.Figures, load runs.Load, slo *metrics.SLA) (sentenc
 		sentences = append(sentences, overloadText(o, ""))
 	}
 
-	sentences = append(sentences, fmt.Sprintf("%d of %s completed.", m.Completed, human.Plural(m.Completed+m.Failed, "request")))
+	sentences = append(sentences, fmt.Sprintf("%d of %s completed.",
+		m.Completed, human.Plural(m.Completed+m.Failed, "request")))
 	for i, d := range []metrics.Distribution{m.TTFT, m.TPOT, m.E2E} {
 		name := []string{"TTFT", "TPOT", "E2E"}[i]
 		if d.Median > 0 {
@@ -110,7 +111,9 @@ func (l *Log) WriteText(w io.Writer) (err error) {
 		}
 
 		if explanation != last && last.Diagnosis != nil {
-			explanation.Notes = slices.DeleteFunc(explanation.Notes, func(note string) bool { return slices.Contains(last.Notes, note) })
+			explanation.Notes = slices.DeleteFunc(explanation.Notes, func(note string) bool {
+				return slices.Contains(last.Notes, note)
+			})
 		}
 		err = cmp.Or(err, explanation.Diagnosis.WriteText(w))
 		if explanation != last {
@@ -126,7 +129,10 @@ func (l *Log) WriteText(w io.Writer) (err error) {
 
 // writeParagraph prints sentences within 80 columns, and an empty line.
 func writeParagraph(w io.Writer, sentences ...string) error {
-	lines := human.Wrap(human.EscapeControls(strings.Join(sentences, " ")), screen.WidthUpTo(screen.Fit(w), screen.DefaultWidth))
+	lines := human.Wrap(
+		human.EscapeControls(strings.Join(sentences, " ")),
+		screen.WidthUpTo(screen.Fit(w), screen.DefaultWidth),
+	)
 	_, err := fmt.Fprintf(w, "%s\n\n", strings.Join(lines, "\n"))
 	return err
 }

@@ -23,7 +23,9 @@ import (
 
 // simulateLimit simulates the server of an overloaded engine under its logged traffic, and makes a setting the limit
 // only if lifting it helps. An error says why the limit stays untested.
-func (h *Health) simulateLimit(ctx context.Context, server *fitting.LoggedServer, log *enginelog.Log, engine *enginelog.Source) (string, error) {
+func (h *Health) simulateLimit(
+	ctx context.Context, server *fitting.LoggedServer, log *enginelog.Log, engine *enginelog.Source,
+) (string, error) {
 	samples := samplesAroundPeak(log, engine)
 	if log.HandsOver() || slices.ContainsFunc(samples, func(s enginelog.Sample) bool { return s.HandedOver }) {
 		return "", errors.New("a prefill or decode server cannot be simulated alone")
@@ -34,7 +36,8 @@ func (h *Health) simulateLimit(ctx context.Context, server *fitting.LoggedServer
 
 	pool := server.Pool()
 	maxTokens := int(pool.Longest())
-	rebuilt, err := traffic.OfSamples(log, samples, min(maxTokens, *cmp.Or(pool.Engine.MaxModelLen, &maxTokens)))
+	rebuilt, err := traffic.OfSamples(
+		log, samples, min(maxTokens, *cmp.Or(pool.Engine.MaxModelLen, &maxTokens)))
 	if err != nil {
 		return "", errors.New("the log does not give the traffic for a simulation")
 	}
@@ -50,7 +53,10 @@ func (h *Health) simulateLimit(ctx context.Context, server *fitting.LoggedServer
 
 	// Check simulates the rebuilt traffic to decide where its cache hits lie.
 	err = rebuilt.Check(func(t trace.Trace, row func(*metrics.Row) bool) error {
-		_, err := run.Rows(ctx, point.Plan(), t, run.Options{Workers: 1, Row: func(r *metrics.Row) { row(r) }})
+		_, err := run.Rows(ctx, point.Plan(), t, run.Options{
+			Workers: 1,
+			Row:     func(r *metrics.Row) { row(r) },
+		})
 		return err
 	})
 	if err != nil {
@@ -121,11 +127,14 @@ func findLimit(ctx context.Context, base *config.Base, t trace.Trace, maxNumSeqs
 	case err != nil:
 		return "", "", err
 	case withCache.improvesOn(baseline) && (withCache.ttftMs < withSeqs.ttftMs || !withSeqs.improvesOn(baseline)):
-		return cacheLimit, "The limit is the KV cache: in a simulation, doubling it " + withCache.gainText(baseline), nil
+		return cacheLimit, "The limit is the KV cache: in a simulation, doubling it " +
+			withCache.gainText(baseline), nil
 	case withSeqs.improvesOn(baseline):
-		return batchLimit, fmt.Sprintf("The limit is max_num_seqs: in a simulation, raising it to %d %s", raisedSeqs, withSeqs.gainText(baseline)), nil
+		return batchLimit, fmt.Sprintf("The limit is max_num_seqs: in a simulation, raising it to %d %s",
+			raisedSeqs, withSeqs.gainText(baseline)), nil
 	}
-	return loadLimit, "The limit is the load: in a simulation, neither a higher max_num_seqs nor twice the KV cache helps. Add servers: reprise recommend says how many.", nil
+	return loadLimit,
+		"The limit is the load: in a simulation, neither a higher max_num_seqs nor twice the KV cache helps. Add servers: reprise recommend says how many.", nil
 }
 
 // simulationResult holds the mean TTFT and the output tokens per ms of a simulation.
@@ -146,7 +155,9 @@ func (r simulationResult) improvesOn(before simulationResult) bool { return r.ga
 
 // simulateWithLimits runs a server with a max_num_seqs and a multiple of its KV cache, whether or not its GPU has room
 // for that.
-func simulateWithLimits(ctx context.Context, base *config.Base, t trace.Trace, maxNumSeqs, cacheMultiple int) (result simulationResult, err error) {
+func simulateWithLimits(
+	ctx context.Context, base *config.Base, t trace.Trace, maxNumSeqs, cacheMultiple int,
+) (result simulationResult, err error) {
 	base, _ = base.With(keys.Assign("the log", tunable.MaxNumSeqs, fmt.Sprint(maxNumSeqs))) // Resolve reports a problem
 	point, err := base.Resolve()
 	if err != nil {

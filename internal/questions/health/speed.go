@@ -37,7 +37,9 @@ type Speed struct {
 }
 
 // OfSpeed compares measurements with the servers that base describes. pace is as in [fitting.CheckSpeed].
-func OfSpeed(ctx context.Context, base *config.Base, paths []string, pace measurement.Pace, o diagnose.Options) (*Speed, error) {
+func OfSpeed(
+	ctx context.Context, base *config.Base, paths []string, pace measurement.Pace, o diagnose.Options,
+) (*Speed, error) {
 	check, err := fitting.CheckSpeed(ctx, base, paths, pace)
 	if err != nil {
 		return nil, err
@@ -88,14 +90,20 @@ func speedVerdict(c *fitting.Check) string {
 	if len(c.Loads) > 1 {
 		where = " in " + c.Loads[i].Name
 	}
-	return fmt.Sprintf("%s The server is %s: %s", overloadText(c.Loads[i].Overload, where), verdictAfterOverload[verdict], text)
+	return fmt.Sprintf("%s The server is %s: %s",
+		overloadText(c.Loads[i].Overload, where), verdictAfterOverload[verdict], text)
 }
 
 // verdictAfterOverload has the words of a verdict that follows an overload.
-var verdictAfterOverload = map[string]string{"Normal": "as fast as it should be", "Slow": "also slow", "Fast": "faster than expected"}
+var verdictAfterOverload = map[string]string{
+	"Normal": "as fast as it should be",
+	"Slow":   "also slow",
+	"Fast":   "faster than expected",
+}
 
 func overloadText(o *measurement.Overload, where string) string {
-	return fmt.Sprintf("Overloaded%s: %s requests a second were sent, and it serves %s.", where, human.Short(o.Sent), human.Short(o.Served))
+	return fmt.Sprintf("Overloaded%s: %s requests a second were sent, and it serves %s.",
+		where, human.Short(o.Sent), human.Short(o.Served))
 }
 
 // latencyVerdict says where the primary latency lies, and which other metric overrules it.
@@ -111,13 +119,16 @@ func latencyVerdict(c *fitting.Check) string {
 
 	switch {
 	case focus.Queued && primary.Position != fitting.Above:
-		text += fmt.Sprintf(", but requests wait %s times as long as expected for their first token", human.Short(focus.TTFT.Measured/focus.TTFT.Expected))
+		text += fmt.Sprintf(", but requests wait %s times as long as expected for their first token",
+			human.Short(focus.TTFT.Measured/focus.TTFT.Expected))
 	case primary.Position != fitting.Within:
 		text += fmt.Sprintf(". It is %s times the prediction", fitting.FormatFactor(primary.Measured/primary.Expected))
 	case focus.Outran():
-		text += fmt.Sprintf(", but the throughput is %s times the prediction", fitting.FormatFactor(focus.Throughput.Measured/focus.Throughput.Expected))
+		text += fmt.Sprintf(", but the throughput is %s times the prediction",
+			fitting.FormatFactor(focus.Throughput.Measured/focus.Throughput.Expected))
 	case focus.Early():
-		text += fmt.Sprintf(", but the TTFT is %s times the prediction", fitting.FormatFactor(focus.TTFT.Measured/focus.TTFT.Expected))
+		text += fmt.Sprintf(", but the TTFT is %s times the prediction",
+			fitting.FormatFactor(focus.TTFT.Measured/focus.TTFT.Expected))
 	case focus.Stalled:
 		return text + ", but the run" + stallText(focus)
 	}
@@ -132,7 +143,8 @@ func latencyVerdict(c *fitting.Check) string {
 }
 
 func stallText(s *fitting.Speed) string {
-	return fmt.Sprintf(" lasted %s times as long as its requests explain: a few of them stalled or were very long, or the client paused.", human.Count(s.Stretch()))
+	return fmt.Sprintf(" lasted %s times as long as its requests explain: a few of them stalled or were very long, or the client paused.",
+		human.Count(s.Stretch()))
 }
 
 // likenessText says how far the simulation behind the advice is like the measurement.
@@ -145,7 +157,9 @@ func (x *Speed) likenessText() string {
 		simulatedMs = x.simulatedSummary.Latencies.TTFT.Mean
 	}
 
-	if e != nil && max(e.Measured/simulatedMs, simulatedMs/e.Measured) > maxRatio && math.Abs(e.Measured-simulatedMs) > noticeableMs {
+	if e != nil &&
+		max(e.Measured/simulatedMs, simulatedMs/e.Measured) > maxRatio &&
+		math.Abs(e.Measured-simulatedMs) > noticeableMs {
 		text += fmt.Sprintf(", but its TTFT is %s, not %s", human.Duration(simulatedMs), human.Duration(e.Measured))
 	}
 	return text + "."
@@ -170,7 +184,8 @@ func (x *Speed) WriteText(w io.Writer) error {
 		tables = append(tables, alternativesTable(x.Alternatives))
 	}
 
-	err := cmp.Or(writeParagraph(w, x.Text), page.WriteText(w, append(tables, page.Table{Findings: x.Findings}), false))
+	err := cmp.Or(writeParagraph(w, x.Text),
+		page.WriteText(w, append(tables, page.Table{Findings: x.Findings}), false))
 
 	var sentences []string
 	if len(x.Loads) > 1 {
@@ -180,10 +195,12 @@ func (x *Speed) WriteText(w io.Writer) error {
 	fmt.Fprintln(w)
 
 	if x.Focus().Stalled {
-		return cmp.Or(err, writeParagraph(w, append(sentences, "The throughput of this run does not show the server's capacity, so no change was tried. Look at its slowest requests, and measure again.")...))
+		return cmp.Or(err, writeParagraph(w, append(sentences,
+			"The throughput of this run does not show the server's capacity, so no change was tried. Look at its slowest requests, and measure again.")...))
 	}
 	if x.likeness == nil {
-		return cmp.Or(err, writeParagraph(w, append(sentences, "No simulation reproduces the wait, so no change was tried. Look for a small KV cache, other traffic, or a queue in front of the server.")...))
+		return cmp.Or(err, writeParagraph(w, append(sentences,
+			"No simulation reproduces the wait, so no change was tried. Look for a small KV cache, other traffic, or a queue in front of the server.")...))
 	}
 
 	sentences = append(sentences, x.likenessText())
@@ -191,7 +208,11 @@ func (x *Speed) WriteText(w io.Writer) error {
 		x.Limits.Text = human.EscapeControls(strings.Join(append(sentences, x.Limits.Text), " "))
 		return cmp.Or(err, x.Limits.WriteText(w))
 	}
-	x.Diagnosis.Text = strings.Join(append(sentences, "There,", strings.ToLower(x.Diagnosis.Text[:1])+x.Diagnosis.Text[1:]), " ")
+	x.Diagnosis.Text = strings.Join(
+		append(sentences, "There,",
+			strings.ToLower(x.Diagnosis.Text[:1])+x.Diagnosis.Text[1:]),
+		" ",
+	)
 	return cmp.Or(err, x.Diagnosis.WriteText(w))
 }
 
@@ -205,8 +226,12 @@ type speedRow struct {
 // speedRows lists the metrics that were measured.
 func speedRows(s *fitting.Speed) []speedRow {
 	named := func(time string) string { return s.Load.StatisticOf(time) + " " + time }
-	rows := []speedRow{{named("TTFT"), s.TTFT, human.Duration}, {named("TPOT"), s.TPOT, human.Duration},
-		{named("E2E"), s.E2E, human.Duration}, {"output tokens/s", s.Throughput, human.Number}}
+	rows := []speedRow{
+		{named("TTFT"), s.TTFT, human.Duration},
+		{named("TPOT"), s.TPOT, human.Duration},
+		{named("E2E"), s.E2E, human.Duration},
+		{"output tokens/s", s.Throughput, human.Number},
+	}
 	return slices.DeleteFunc(rows, func(r speedRow) bool { return r.Expectation == nil })
 }
 
@@ -222,9 +247,16 @@ func speedTable(s *fitting.Speed) page.Table {
 }
 
 func expectationsTable(rows ...speedRow) page.Table {
-	t := page.Table{Head: append(page.Cells("", "measured", "expected", "real servers"), page.Cell{Style: page.Words})}
+	t := page.Table{
+		Head: append(page.Cells("", "measured", "expected", "real servers"), page.Cell{Style: page.Words}),
+	}
 	for _, r := range rows {
-		cells := page.Cells(r.name, r.format(r.Measured), r.format(r.Expected), r.format(r.Low)+" to "+r.format(r.High))
+		cells := page.Cells(
+			r.name,
+			r.format(r.Measured),
+			r.format(r.Expected),
+			r.format(r.Low)+" to "+r.format(r.High),
+		)
 		t.Add(append(cells, page.Cell{Text: string(r.Position), Style: page.Words})...)
 	}
 	return t
@@ -233,7 +265,9 @@ func expectationsTable(rows ...speedRow) page.Table {
 func alternativesTable(alternatives []fitting.Alternative) page.Table {
 	const opening = "The server may not run as you stated. "
 	if len(alternatives) == 0 {
-		return page.Table{Note: opening + "No similar configuration matches the measurement, so check the GPU, the model and the load that you stated, and then the server's log, its GPU clocks and its CPU."}
+		return page.Table{
+			Note: opening + "No similar configuration matches the measurement, so check the GPU, the model and the load that you stated, and then the server's log, its GPU clocks and its CPU.",
+		}
 	}
 
 	t := page.Table{Title: opening + "These settings match the measurement:", Head: page.Cells("expected with")}

@@ -120,7 +120,9 @@ func Write(f Fleet) Script {
 		}
 	}
 
-	w.Starts = !slices.ContainsFunc(w.poolCommands, func(l *servercmd.Line) bool { return !l.Starts() })
+	w.Starts = !slices.ContainsFunc(w.poolCommands, func(l *servercmd.Line) bool {
+		return !l.Starts()
+	})
 	if w.Starts {
 		// "launch.sh one" starts a server of the first pool by itself, so without a prefill or decode role.
 		first := w.poolServer(0)
@@ -173,14 +175,20 @@ func DeepEP(p *run.Pool) string {
 func (w *scriptWriter) poolServer(pool int) servercmd.Server {
 	p, userServer := &w.Plan.Pools[pool], w.Pools[pool].Own
 	server := servercmd.Server{
-		Engine: p.Engine.Backend, Role: Role(p), Settings: maps.Clone(w.Pools[pool].Settings),
-		Own: userServer.Command, OwnRole: userServer.Role, OtherModel: userServer.OtherModel,
-		Needs: p.Needs(), ClientKey: w.Fleet.Router.ClientKey(),
+		Engine:     p.Engine.Backend,
+		Role:       Role(p),
+		Settings:   maps.Clone(w.Pools[pool].Settings),
+		Own:        userServer.Command,
+		OwnRole:    userServer.Role,
+		OtherModel: userServer.OtherModel,
+		Needs:      p.Needs(),
+		ClientKey:  w.Fleet.Router.ClientKey(),
 	}
 
 	// The keys of the latency model and of the router are no flags of a server.
 	maps.DeleteFunc(server.Settings, func(key string, _ json.RawMessage) bool {
-		return slices.Contains([]string{"latency.model", "latency.path"}, key) || strings.HasPrefix(key, "cluster.router.")
+		return slices.Contains([]string{"latency.model", "latency.path"}, key) ||
+			strings.HasPrefix(key, "cluster.router.")
 	})
 	set := func(key string, value any) { server.Settings[key], _ = json.Marshal(value) } // numbers and texts
 	set(tunable.TensorParallel, p.Engine.TensorParallelSize)
@@ -210,7 +218,8 @@ func (w *scriptWriter) poolServer(pool int) servercmd.Server {
 	} else if method := DeepEP(p); p.Sharded.Exchange == work.DeepEP {
 		set(ExchangeKey, method)
 		if method != "deepep" {
-			w.addMissing(fmt.Sprintf("It starts vLLM with %s, because vLLM cannot change between DeepEP's kernels as the simulation does: set %s to that.", method, ExchangeKey))
+			w.addMissing(fmt.Sprintf("It starts vLLM with %s, because vLLM cannot change between DeepEP's kernels as the simulation does: set %s to that.",
+				method, ExchangeKey))
 		}
 	}
 	return server
@@ -249,14 +258,16 @@ func (w *scriptWriter) needsNoRouter() bool {
 func (w *scriptWriter) buildRouters() {
 	plan := w.Plan
 	if plan.RoutesByProgram() {
-		w.addMissing(fmt.Sprintf("Here \"program\" is the policy program %s, which runs only in simulations.", plan.Program.Name))
+		w.addMissing(fmt.Sprintf("Here \"program\" is the policy program %s, which runs only in simulations.",
+			plan.Program.Name))
 	}
 	if w.needsNoRouter() {
 		return
 	}
 
 	if len(plan.Buckets) > 1 {
-		w.addMissing(fmt.Sprintf("No router of vLLM or SGLang chooses among buckets, so each bucket has a port of its own: your gateway must choose by the policy %s.", plan.GlobalRouter.Mode))
+		w.addMissing(fmt.Sprintf("No router of vLLM or SGLang chooses among buckets, so each bucket has a port of its own: your gateway must choose by the policy %s.",
+			plan.GlobalRouter.Mode))
 	}
 
 	var summaries []string
@@ -264,7 +275,12 @@ func (w *scriptWriter) buildRouters() {
 		var routes []fleetcmd.Route
 		for i := range plan.Pools {
 			if p := &plan.Pools[i]; int(p.Bucket) == bucket {
-				routes = append(routes, fleetcmd.Route{Line: w.poolCommands[i], Settings: p.Router, Ranks: p.Engine.DPSize, Servers: w.instanceURLs(i)})
+				routes = append(routes, fleetcmd.Route{
+					Line:     w.poolCommands[i],
+					Settings: p.Router,
+					Ranks:    p.Engine.DPSize,
+					Servers:  w.instanceURLs(i),
+				})
 			}
 		}
 
@@ -291,10 +307,12 @@ func (w *scriptWriter) noteLostRouterFlags() {
 
 	guards, others := userRouter.Lost(w.keepsUserRouter)
 	if guards != nil {
-		w.addMissing(fmt.Sprintf("It lacks %s of your router, so it may admit clients that yours refuses: guard the fleet before you open it.", strings.Join(guards, ", ")))
+		w.addMissing(fmt.Sprintf("It lacks %s of your router, so it may admit clients that yours refuses: guard the fleet before you open it.",
+			strings.Join(guards, ", ")))
 	}
 	if others != nil {
-		w.fleetNotes = append(w.fleetNotes, fmt.Sprintf("The script does not start %s, and so leaves out its %s.", userRouter.Name(), strings.Join(others, ", ")))
+		w.fleetNotes = append(w.fleetNotes, fmt.Sprintf("The script does not start %s, and so leaves out its %s.",
+			userRouter.Name(), strings.Join(others, ", ")))
 	}
 }
 
@@ -304,7 +322,9 @@ func (w *scriptWriter) noteSharedClaims() {
 	for _, in := range w.instances {
 		for _, c := range w.poolCommands[in.poolIndex].Claims {
 			if node, taken := lastNode[c]; taken && (node == in.firstNode || c.FleetWide) {
-				w.addMissing(fmt.Sprintf("Several of its servers share %s, so only one of them would work: give each its own.", c.What))
+				w.addMissing(fmt.Sprintf(
+					"Several of its servers share %s, so only one of them would work: give each its own.",
+					c.What))
 			}
 			lastNode[c] = in.firstNode
 		}
@@ -320,10 +340,12 @@ func (w *scriptWriter) noteDeviceProblems() {
 		}
 
 		if !deploy.HasCUDAIndices(p.GPU) {
-			w.addMissing(fmt.Sprintf("It places servers only on the GPUs of NVIDIA and AMD: replace CUDA_VISIBLE_DEVICES by what selects devices of %s.", p.GPU.Name))
+			w.addMissing(fmt.Sprintf("It places servers only on the GPUs of NVIDIA and AMD: replace CUDA_VISIBLE_DEVICES by what selects devices of %s.",
+				p.GPU.Name))
 		}
 		if n := p.GPU.Devices; n > 1 {
-			w.addMissing(fmt.Sprintf("A server sees each %s as %d devices, and the script counts it as one: multiply the tensor-parallel size and the devices by %[2]d.", p.GPU.Name, n))
+			w.addMissing(fmt.Sprintf("A server sees each %s as %d devices, and the script counts it as one: multiply the tensor-parallel size and the devices by %[2]d.",
+				p.GPU.Name, n))
 		}
 
 		// The pool before a decode pool is its prefill pool.
@@ -342,7 +364,8 @@ func (w *scriptWriter) instanceURLs(pool int) (urls []string) {
 		if in.poolIndex != pool {
 			continue
 		}
-		url := fmt.Sprintf(`"%s://%s:%s"`, w.poolCommands[pool].Scheme(), hostExpr(in.firstNode), portExpr(in.index))
+		url := fmt.Sprintf(`"%s://%s:%s"`,
+			w.poolCommands[pool].Scheme(), hostExpr(in.firstNode), portExpr(in.index))
 		if p.Engine.Backend == "sglang" && p.Role == metrics.PrefillPool {
 			url += fmt.Sprint(" ", w.ports.sidePort(p, in.index))
 		}

@@ -28,7 +28,9 @@ func (w *scriptWriter) writeOneProcess(p *scriptBuffer) {
 // empty API key would open the server.
 func (w *scriptWriter) serverCommand() string {
 	var pairs []string
-	replace := func(name, value string) { pairs = append(pairs, `"$`+name+`"`, cmp.Or(value, `"${`+name+`:?}"`)) }
+	replace := func(name, value string) {
+		pairs = append(pairs, `"$`+name+`"`, cmp.Or(value, `"${`+name+`:?}"`))
+	}
 	for _, c := range w.variables.Checkpoints() {
 		replace(c.Name, c.Default)
 	}

@@ -59,7 +59,10 @@ func Nodes(f *Fleet) (list []Node) {
 	instances, _ := placeInstances(f)
 	for _, in := range instances {
 		for len(list) < in.firstNode+in.numNodes {
-			list = append(list, Node{in.poolIndex, nodeGPUs(&f.Plan.Pools[in.poolIndex], f.Pools[in.poolIndex].Own)})
+			list = append(list, Node{
+				in.poolIndex,
+				nodeGPUs(&f.Plan.Pools[in.poolIndex], f.Pools[in.poolIndex].Own),
+			})
 		}
 	}
 	return list

@@ -54,7 +54,10 @@ func KeysAtUsualUtilization(p *run.Pool, settings map[string]json.RawMessage, lo
 	}
 
 	changed := map[string]any{tunable.GPUMemoryUtilization: usualUtilization}
-	for key, limit := range map[string]int{tunable.MaxModelLen: p.SafeContext(longestCall), tunable.MaxNumSeqs: p.SafeSequences()} {
+	for key, limit := range map[string]int{
+		tunable.MaxModelLen: p.SafeContext(longestCall),
+		tunable.MaxNumSeqs:  p.SafeSequences(),
+	} {
 		if limit > 0 {
 			changed[key] = limit
 		}
@@ -71,9 +74,12 @@ func (w *scriptWriter) pinStartupSettings(p *run.Pool, settings map[string]json.
 
 	// State the simulated GPU memory utilization, unless the fleet also meets its SLO at vLLM's lowest default.
 	anyDefaultSuffices := w.HoldsAtUsualShare && p.AssumesShare()
-	if utilization := p.MemoryShare(); utilization > 0 && settings[tunable.GPUMemoryUtilization] == nil && !anyDefaultSuffices {
+	if utilization := p.MemoryShare(); utilization > 0 &&
+		settings[tunable.GPUMemoryUtilization] == nil &&
+		!anyDefaultSuffices {
 		set(tunable.GPUMemoryUtilization, utilization)
-		note := "The fleet needs a GPU memory utilization above 0.9, and relies on the default of " + p.Engine.Rules + ". An older version may not start with it: size the fleet again with its engine.rules."
+		note := "The fleet needs a GPU memory utilization above 0.9, and relies on the default of " + p.Engine.Rules +
+			". An older version may not start with it: size the fleet again with its engine.rules."
 		if utilization > maxLegacyUtilization && p.AssumesShare() && !slices.Contains(w.fleetNotes, note) {
 			w.fleetNotes = append(w.fleetNotes, note)
 		}
@@ -124,7 +130,10 @@ func (w *scriptWriter) toolNotes(pool int) []string {
 	if !w.CallsTools || userCommandDecides || toolFlags[backend] == "" {
 		return nil
 	}
-	return []string{"The trace has tool calls, so add " + toolFlags[backend] + " to the server's command, with the parser that the model's card names."}
+	return []string{
+		"The trace has tool calls, so add " + toolFlags[backend] +
+			" to the server's command, with the parser that the model's card names.",
+	}
 }
 
 // showsToolFlags reports whether a command tells if its server parses tool calls. One that was made from a server's

@@ -116,7 +116,8 @@ func (w *scriptWriter) renderScript() []byte {
 	w.writeUsage(&p)
 	w.writeImages(&p)
 	w.writeNotes(&p)
-	p.writeLine("\nPORT=${PORT:-%d}\nPORTS=${PORTS:-%d}\nMETRICS_PORT=${METRICS_PORT:-%d}", w.ports.fleet, w.ports.instances, w.ports.metrics)
+	p.writeLine("\nPORT=${PORT:-%d}\nPORTS=${PORTS:-%d}\nMETRICS_PORT=${METRICS_PORT:-%d}",
+		w.ports.fleet, w.ports.instances, w.ports.metrics)
 	w.writeVariables(&p)
 
 	withoutHost := ":-0.0.0.0"
@@ -129,7 +130,8 @@ func (w *scriptWriter) renderScript() []byte {
 // leavesLoopback reports whether other machines must reach a server that the user has kept from them.
 func (w *scriptWriter) leavesLoopback() bool {
 	for _, pool := range w.Pools {
-		if userCommand := pool.Own.Command; userCommand != nil && (userCommand.Value("host") == "localhost" || net.ParseIP(userCommand.Value("host")).IsLoopback()) {
+		if userCommand := pool.Own.Command; userCommand != nil &&
+			(userCommand.Value("host") == "localhost" || net.ParseIP(userCommand.Value("host")).IsLoopback()) {
 			return w.numNodes > 1
 		}
 	}
@@ -140,12 +142,15 @@ func (w *scriptWriter) leavesLoopback() bool {
 func (w *scriptWriter) writeImages(p *scriptBuffer) {
 	var images []string
 	for i, pool := range w.Pools {
-		if userCommand := pool.Own.Command; userCommand != nil && userCommand.Image != "" && userCommand.Engine() == w.Plan.Pools[i].Engine.Backend {
+		if userCommand := pool.Own.Command; userCommand != nil &&
+			userCommand.Image != "" &&
+			userCommand.Engine() == w.Plan.Pools[i].Engine.Backend {
 			images = append(images, userCommand.Image)
 		}
 	}
 	if images != nil {
-		p.writeLine("# Your command ran in the image %s, so this needs the same environment and mounts.", strings.Join(slices.Compact(images), " and "))
+		p.writeLine("# Your command ran in the image %s, so this needs the same environment and mounts.",
+			strings.Join(slices.Compact(images), " and "))
 	}
 }
 
@@ -175,7 +180,8 @@ func (w *scriptWriter) writeArguments(p *scriptBuffer) {
 	if w.numNodes == 1 {
 		p.writeLine("#   launch.sh        starts the fleet")
 	} else {
-		p.writeLine("#   launch.sh NODE   starts the part of the fleet on one node, from 0 to %d; run it on each", w.numNodes-1)
+		p.writeLine("#   launch.sh NODE   starts the part of the fleet on one node, from 0 to %d; run it on each",
+			w.numNodes-1)
 	}
 	p.writeLine("#   launch.sh one    starts a single instance, to replay a trace on for \"reprise fit\"")
 	if len(w.poolCommands) > 1 {
@@ -194,9 +200,11 @@ func (w *scriptWriter) writeUsage(p *scriptBuffer) {
 		if w.leavesLoopback() {
 			host = "which you must set"
 		}
-		p.writeComment("NODES lists the hosts of the %d nodes in their order. Clients connect to PORT on node 0, and all servers listen on HOST, %s.", w.numNodes, host)
+		p.writeComment("NODES lists the hosts of the %d nodes in their order. Clients connect to PORT on node 0, and all servers listen on HOST, %s.",
+			w.numNodes, host)
 	} else {
-		p.writeComment("Clients connect to HOST and PORT. HOST is 127.0.0.1, unless you set it: 0.0.0.0 lets other machines in.")
+		p.writeComment(
+			"Clients connect to HOST and PORT. HOST is 127.0.0.1, unless you set it: 0.0.0.0 lets other machines in.")
 	}
 
 	if w.variables.Checkpoints() != nil {
@@ -206,7 +214,8 @@ func (w *scriptWriter) writeUsage(p *scriptBuffer) {
 		p.writeComment("PORTS is the first instance's port, from which the others follow in steps of 10, or a list of them all. METRICS_PORT is the router's.")
 	}
 	if slices.ContainsFunc(w.instances, func(in instance) bool { return in.numNodes > 1 }) {
-		p.writeComment("A single instance on several nodes needs NODES too, and each node's number as a second argument.")
+		p.writeComment(
+			"A single instance on several nodes needs NODES too, and each node's number as a second argument.")
 	}
 	if w.Script.Router != "" {
 		p.writeComment("The router is %s.", w.Script.Router)
@@ -217,7 +226,9 @@ func (w *scriptWriter) writeUsage(p *scriptBuffer) {
 func (w *scriptWriter) writeNotes(p *scriptBuffer) {
 	for i, line := range w.poolCommands {
 		for _, note := range line.Notes {
-			everywhere := !slices.ContainsFunc(w.poolCommands, func(other *servercmd.Line) bool { return !slices.Contains(other.Notes, note) })
+			everywhere := !slices.ContainsFunc(w.poolCommands, func(other *servercmd.Line) bool {
+				return !slices.Contains(other.Notes, note)
+			})
 			if slices.Contains(w.Missing, note) {
 				continue
 			}
@@ -296,7 +307,10 @@ func (w *scriptWriter) writeNodes(p *scriptBuffer) {
 				place.Port = `"` + portExpr(in.index) + `"`
 			}
 
-			p.writeComment("%s %d, on %s", strings.TrimSpace(pool.Name+" instance"), in.index, human.Plural(in.gpusPerNode, strings.TrimSpace(pool.GPUName()+" GPU")))
+			p.writeComment("%s %d, on %s",
+				strings.TrimSpace(pool.Name+" instance"),
+				in.index,
+				human.Plural(in.gpusPerNode, strings.TrimSpace(pool.GPUName()+" GPU")))
 			p.writeBackgroundCommand(w.poolCommands[in.poolIndex].At(place))
 
 			// An instance that continues on the next node stays at the head of rest.
@@ -316,8 +330,14 @@ func (w *scriptWriter) writeNodes(p *scriptBuffer) {
 // placeOf returns the place of one of an instance's parts, with the fleet's port.
 func (w *scriptWriter) placeOf(in instance, rank int) servercmd.Place {
 	return servercmd.Place{
-		Host: `"$HOST"`, Port: `"$PORT"`, Node: hostExpr(in.firstNode + rank), Leader: hostExpr(in.firstNode), Nodes: in.numNodes, Rank: rank,
-		SidePort: w.ports.sidePort(&w.Plan.Pools[in.poolIndex], in.index), FirstGPU: in.firstGPU,
+		Host:     `"$HOST"`,
+		Port:     `"$PORT"`,
+		Node:     hostExpr(in.firstNode + rank),
+		Leader:   hostExpr(in.firstNode),
+		Nodes:    in.numNodes,
+		Rank:     rank,
+		SidePort: w.ports.sidePort(&w.Plan.Pools[in.poolIndex], in.index),
+		FirstGPU: in.firstGPU,
 	}
 }
 
@@ -331,10 +351,13 @@ func (w *scriptWriter) writeRouters(p *scriptBuffer) {
 		}
 
 		if b := &w.Plan.Buckets[bucket]; len(w.routerCommands) > 1 {
-			p.writeComment("The bucket %s is for %s. Its router listens on PORT + %d.", cmp.Or(b.Name, fmt.Sprint(bucket)), promptRangeText(b), bucket)
+			p.writeComment("The bucket %s is for %s. Its router listens on PORT + %d.",
+				cmp.Or(b.Name, fmt.Sprint(bucket)), promptRangeText(b), bucket)
 		}
 		if command != "" {
-			p.writeBackgroundCommand(nil, fmt.Sprintf(`%s --host "$HOST" --port %s --prometheus-host "$HOST" --prometheus-port %s`, command, shifted("PORT"), shifted("METRICS_PORT")))
+			p.writeBackgroundCommand(nil, fmt.Sprintf(
+				`%s --host "$HOST" --port %s --prometheus-host "$HOST" --prometheus-port %s`,
+				command, shifted("PORT"), shifted("METRICS_PORT")))
 		}
 	}
 }

@@ -50,7 +50,8 @@ func Open(dir string, w *Work, resume, overwrite bool) (*Folder, error) {
 	case overwrite:
 		return f, f.divertBeside(loads)
 	case loads == nil && results != nil && results.Live:
-		return nil, usererr.New("the folder %s holds the results of a live sweep without its runs", dir).Remedy(otherFolderOrOverwrite)
+		return nil, usererr.New("the folder %s holds the results of a live sweep without its runs", dir).
+			Remedy(otherFolderOrOverwrite)
 	case resume:
 		return f, f.resume(loads)
 	case loads != nil:
@@ -122,8 +123,14 @@ func (f *Folder) matchLoad(load *loadDir, earlier *sweepRecord) error {
 	w := f.record.Work
 	switch {
 	case load.axis != w.Axis:
-		return &Mismatch{Key: "vary", Is: Flag(w.Axis), Was: Flag(load.axis), Dir: load.dir}
-	case earlier.Work != nil && (load.run == nil || slices.Contains(earlier.Runs, load.run.Info.Live.Run)):
+		return &Mismatch{
+			Key: "vary",
+			Is:  Flag(w.Axis),
+			Was: Flag(load.axis),
+			Dir: load.dir,
+		}
+	case earlier.Work != nil &&
+		(load.run == nil || slices.Contains(earlier.Runs, load.run.Info.Live.Run)):
 		return w.facts().firstMismatch(earlier.facts(), load.dir)
 	case load.run != nil:
 		return w.matchRun(load.run)
@@ -170,7 +177,8 @@ func (f *Folder) MeasuredAt(targets []string) bool {
 // Findings warns of a sweep that was resumed at another address.
 func (f *Folder) Findings() (findings metrics.Findings) {
 	if len(f.addresses) > 1 {
-		findings.Add("other_address", "The sweep has used several addresses (%s), with the same model and version: if these are not one deployment, measure again with --overwrite.",
+		findings.Add("other_address",
+			"The sweep has used several addresses (%s), with the same model and version: if these are not one deployment, measure again with --overwrite.",
 			strings.Join(f.addresses, "; "))
 	}
 	return findings
@@ -214,7 +222,10 @@ func (f *Folder) Begin(run string) error {
 		return nil
 	}
 	f.record.Runs = append(f.record.Runs, run)
-	return cmp.Or(os.MkdirAll(filepath.Join(f.dir, study.TrialsDir), 0o777), f.record.write(f.dir))
+	return cmp.Or(
+		os.MkdirAll(filepath.Join(f.dir, study.TrialsDir), 0o777),
+		f.record.write(f.dir),
+	)
 }
 
 // Dir returns the folder that has the runs of this sweep.
@@ -235,7 +246,7 @@ func (f *Folder) Close() {
 func (f *Folder) Conclude(s *study.Sweep) (written bool, err error) {
 	earlier := resultsIn(f.dir)
 	hasFinished := earlier != nil && !earlier.Unfinished
-	if f.dir == "" || s.Unfinished && hasFinished {
+	if f.dir == "" || (s.Unfinished && hasFinished) {
 		return false, nil
 	}
 
@@ -272,7 +283,8 @@ func writeResults(dir string, s *study.Sweep) error {
 // before the first new one comes, so that a kill leaves no mix.
 func (f *Folder) replaceOld(s *study.Sweep) error {
 	if !lastWriteTime(f.oldDir).Equal(f.oldWrittenAt) {
-		return usererr.New("another sweep has written to %s meanwhile", f.oldDir).Remedy("Give each sweep its own --out.")
+		return usererr.New("another sweep has written to %s meanwhile", f.oldDir).
+			Remedy("Give each sweep its own --out.")
 	}
 
 	if err := os.Remove(filepath.Join(f.oldDir, study.SweepFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -63,7 +63,8 @@ func (w *Work) Score(load string, run *rundir.Run, calls Calls, target *study.Ta
 	}
 
 	if numShort > 0 {
-		summary.Findings.Add("short_answers", "The outputs of %d of %s have less than three quarters of the tokens that were asked for, and count as misses: check the server's limits on output and context.",
+		summary.Findings.Add("short_answers",
+			"The outputs of %d of %s have less than three quarters of the tokens that were asked for, and count as misses: check the server's limits on output and context.",
 			numShort, human.Plural(summary.Measured.Calls, "call"))
 	}
 

@@ -54,7 +54,8 @@ func (d *loadDir) openRun() (err error) {
 	}
 	d.run, err = rundir.Open(d.dir)
 	if err == nil && d.run.Info.Live == nil {
-		err = usererr.New("the folder %s holds a simulation, not a replay", d.dir).Remedy("Move it out of the sweep's folder.")
+		err = usererr.New("the folder %s holds a simulation, not a replay", d.dir).
+			Remedy("Move it out of the sweep's folder.")
 	}
 	return err
 }
@@ -71,7 +72,8 @@ func (d *loadDir) isComplete() bool {
 // checkRemovable refuses a load that is being measured, or whose folder holds files of the user.
 func (d *loadDir) checkRemovable() error {
 	if linelog.InUse(filepath.Join(d.dir, rundir.JournalFile)) {
-		return usererr.New("%s is being written by a running replay", d.dir).Remedy("Wait until it ends, or choose another --out.")
+		return usererr.New("%s is being written by a running replay", d.dir).
+			Remedy("Wait until it ends, or choose another --out.")
 	}
 	_, err := rundir.Create(d.dir, true) // it writes nothing to a folder that exists
 	return err
@@ -103,7 +105,8 @@ func findLaterSweep(dir string) (laterDir string) {
 		name := regexp.MustCompile("^" + regexp.QuoteMeta(place[1]+atomicfile.UnfinishedLabel(1)) + `(-\d+)?$`)
 		entries, _ := os.ReadDir(place[0])
 		for _, e := range entries {
-			if other := filepath.Join(place[0], e.Name()); name.MatchString(e.Name()) && lastWriteTime(other).After(last) {
+			if other := filepath.Join(place[0], e.Name()); name.MatchString(e.Name()) &&
+				lastWriteTime(other).After(last) {
 				laterDir = other
 				last = lastWriteTime(other)
 			}
@@ -164,7 +167,8 @@ func readRecord(dir string) (r sweepRecord, err error) {
 		err = json.Unmarshal(text, &r)
 	}
 	if err != nil {
-		return r, usererr.New("%s cannot be read: %w", path, err).Remedy("Restore the file as the sweep wrote it, or remove it.")
+		return r, usererr.New("%s cannot be read: %w", path, err).
+			Remedy("Restore the file as the sweep wrote it, or remove it.")
 	}
 	return r, nil
 }
@@ -176,7 +180,9 @@ func (r *sweepRecord) write(dir string) error {
 // RunsIn returns the folders of the finished replays in that of a live sweep, by rising load, or nil.
 func RunsIn(dir string) (runs []string) {
 	loads := loadsIn(dir)
-	slices.SortFunc(loads, func(a, b *loadDir) int { return cmp.Compare(a.level, b.level) })
+	slices.SortFunc(loads, func(a, b *loadDir) int {
+		return cmp.Compare(a.level, b.level)
+	})
 	for _, load := range loads {
 		if pathExists(filepath.Join(load.dir, rundir.InfoFile)) {
 			runs = append(runs, load.dir)

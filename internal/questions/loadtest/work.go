@@ -35,7 +35,13 @@ type Work struct {
 
 // NewWork returns the work of replaying a trace that was read with the given settings.
 func NewWork(axis string, s live.Settings, reading config.Trace, t trace.Trace) (w *Work, err error) {
-	w = &Work{Axis: axis, Settings: s, Reading: reading, Files: slices.Clone(t.Report().Files), trace: rundir.TraceOf(t)}
+	w = &Work{
+		Axis:     axis,
+		Settings: s,
+		Reading:  reading,
+		Files:    slices.Clone(t.Report().Files),
+		trace:    rundir.TraceOf(t),
+	}
 	w.Reading.Path = nil
 	for i := range w.Files {
 		w.Files[i].Path = ""
@@ -79,7 +85,9 @@ func (m *Mismatch) Message() *usererr.Error {
 			Remedy("Use the earlier trace, or start a new sweep with another --out.")
 	}
 
-	return usererr.New("%s, but %s is %s, and was %s in %s", rule, cmp.Or(m.Name, m.Key), m.withUnit(m.Is), m.withUnit(m.Was), m.Dir).
+	return usererr.New("%s, but %s is %s, and was %s in %s",
+		rule, cmp.Or(m.Name, m.Key), m.withUnit(m.Is),
+		m.withUnit(m.Was), m.Dir).
 		Remedy("Use the earlier value, or start a new sweep with another --out.")
 }
 

@@ -158,7 +158,9 @@ func settingsOfItsRun(path string, others []string) (settings config.Trace, foun
 			continue
 		}
 		r, err := rundir.Open(dirs[0])
-		if err != nil || len(r.Info.Traces) != 1 || r.Info.Traces[0].Path != filepath.Base(path) {
+		if err != nil ||
+			len(r.Info.Traces) != 1 ||
+			r.Info.Traces[0].Path != filepath.Base(path) {
 			continue
 		}
 		if settings, err := config.TraceOfRun(filepath.Join(dirs[0], rundir.InfoFile), []string{path}); err == nil {

@@ -154,7 +154,11 @@ func (c layoutChoices) list() (list []layout) {
 			}
 			list = append(list, layout{tunable.TensorParallel: tp, tunable.PipelineParallel: gpus / tp})
 			if c.triesEP && tp > 1 {
-				list = append(list, layout{tunable.TensorParallel: tp, tunable.PipelineParallel: gpus / tp, tunable.ExpertParallel: tp})
+				list = append(list, layout{
+					tunable.TensorParallel:   tp,
+					tunable.PipelineParallel: gpus / tp,
+					tunable.ExpertParallel:   tp,
+				})
 			}
 		}
 	}
@@ -176,7 +180,11 @@ func resolveLayout(b *config.Base, l layout) (startAttempt, error) {
 		return startAttempt{}, errors.New(refusals[0].Text)
 	}
 
-	instance := study.Instance{GPUs: int(pool.GPUs()), Layout: pool.Layout().String(), Settings: l}
+	instance := study.Instance{
+		GPUs:     int(pool.GPUs()),
+		Layout:   pool.Layout().String(),
+		Settings: l,
+	}
 	return startAttempt{Instance: instance, base: b, point: point, pool: pool}, nil
 }
 
@@ -191,6 +199,8 @@ func (s *startAttempt) longestContext() int {
 		return fullContext
 	}
 
-	steps := sort.Search(fullContext/deploy.ContextStep, func(i int) bool { return !fits((i + 1) * deploy.ContextStep) })
+	steps := sort.Search(fullContext/deploy.ContextStep, func(i int) bool {
+		return !fits((i + 1) * deploy.ContextStep)
+	})
 	return max(steps*deploy.ContextStep, s.pool.LongestRequest())
 }

@@ -39,7 +39,9 @@ func HasWork(b *config.Base) bool {
 }
 
 // IsAsked reports whether a configuration has a model in one pool, and nothing to size a fleet for.
-func IsAsked(b *config.Base) bool { return !HasWork(b) && space.IsRoofline(b) && !space.HasOwnPools(b) }
+func IsAsked(b *config.Base) bool {
+	return !HasWork(b) && space.IsRoofline(b) && !space.HasOwnPools(b)
+}
 
 // SizeQuestion asks for the size of a configuration's model.
 func SizeQuestion(b *config.Base) footprint.Question {
@@ -53,13 +55,22 @@ func Find(ctx context.Context, b *config.Base, gpus []string, ownedGPUs int) (*s
 		b = withServersContext(b)
 	}
 
-	r := &study.Recommendation{Schema: study.RecommendationSchema, Version: study.Version, Size: SizeQuestion(b).Size(), Findings: metrics.Findings{}}
+	r := &study.Recommendation{
+		Schema:   study.RecommendationSchema,
+		Version:  study.Version,
+		Size:     SizeQuestion(b).Size(),
+		Findings: metrics.Findings{},
+	}
 	r.Search.MaxGPUs = ownedGPUs
 	b = b.Without("cluster", "metrics")
 
 	// The model has no known size. Resolving a minimal configuration gives the error that says why.
 	if _, modelErr := b.Loader().Model(b.Written().Latency.ModelName); modelErr != nil || r.Size == nil {
-		_, err := withSetting(withOneRequest(b, promptTokens), tunable.GPU, strconv.Quote(gpus[0])).Resolve()
+		_, err := withSetting(
+			withOneRequest(b, promptTokens),
+			tunable.GPU,
+			strconv.Quote(gpus[0]),
+		).Resolve()
 		if refusal, ok := errors.AsType[*footprint.Refusal](err); ok {
 			refusal.GPUs = []string{b.Written().Latency.GPU} // the user may have named none
 		}
@@ -97,7 +108,9 @@ func Layout(b *config.Base, requestTokens int) *study.Instance {
 		return nil
 	}
 
-	maps.DeleteFunc(attempt.Settings, func(key string, n int) bool { return key == tunable.PipelineParallel && n == 1 && !b.Mentions(key) })
+	maps.DeleteFunc(attempt.Settings, func(key string, n int) bool {
+		return key == tunable.PipelineParallel && n == 1 && !b.Mentions(key)
+	})
 	return &attempt.Instance
 }
 
@@ -118,7 +131,8 @@ func withContext(b *config.Base, context int) *config.Base {
 // withOneRequest adds the traffic of a single short request that fits a context.
 func withOneRequest(b *config.Base, context int) *config.Base {
 	half := max(1, context/2)
-	b = withSetting(b, "trace", fmt.Sprintf("{input: %d, output: %d, spread: 0}", min(promptTokens, half), min(outputTokens, half)))
+	b = withSetting(b, "trace", fmt.Sprintf("{input: %d, output: %d, spread: 0}",
+		min(promptTokens, half), min(outputTokens, half)))
 	return withSetting(withSetting(b, "arrival", "{mode: concurrency, concurrency: 1}"), "limits.requests", 1)
 }
 
@@ -152,7 +166,9 @@ func addGPU(ctx context.Context, r *study.Recommendation, b *config.Base, isOnly
 		return err
 	}
 	if row.Given && ownedGPUs > 0 && smallest.GPUs > ownedGPUs {
-		return usererr.New("the layout %s takes %d GPUs, but you have only %d", smallest.Layout, smallest.GPUs, ownedGPUs).OfFlag("--tp").
+		return usererr.New("the layout %s takes %d GPUs, but you have only %d",
+			smallest.Layout, smallest.GPUs, ownedGPUs).
+			OfFlag("--tp").
 			Remedy("Remove --tp to find the smallest layout that starts.")
 	}
 
@@ -175,7 +191,9 @@ func addGPU(ctx context.Context, r *study.Recommendation, b *config.Base, isOnly
 	}
 
 	withGPUsBetween := func(list []layout, low, high int) []layout {
-		return lists.Filter(list, func(l layout) bool { return parallelSizes(b, l).GPUs() >= low && parallelSizes(b, l).GPUs() <= high })
+		return lists.Filter(list, func(l layout) bool {
+			return parallelSizes(b, l).GPUs() >= low && parallelSizes(b, l).GPUs() <= high
+		})
 	}
 	candidates := candidateLayouts(b, r.Size.Weights, ownedGPUs)
 	switch {
@@ -197,13 +215,19 @@ func addGPU(ctx context.Context, r *study.Recommendation, b *config.Base, isOnly
 
 // fillMetrics simulates a server that starts, fills in its context length and speed, and adds the run's findings under
 // a label.
-func (s *startAttempt) fillMetrics(ctx context.Context, server *study.Server, findings *metrics.Findings, label string) error {
+func (s *startAttempt) fillMetrics(
+	ctx context.Context, server *study.Server, findings *metrics.Findings, label string,
+) error {
 	summary, err := s.simulate(ctx)
 	if err != nil {
 		return err
 	}
 
-	*server = study.Server{Instance: s.Instance, LongestContext: s.longestContext(), Tight: summary.Findings.Has("tight_memory")}
+	*server = study.Server{
+		Instance:       s.Instance,
+		LongestContext: s.longestContext(),
+		Tight:          summary.Findings.Has("tight_memory"),
+	}
 	if summary.Latencies.TPOT.Mean > 0 {
 		server.TokensPerS = 1000 / summary.Latencies.TPOT.Mean
 	}

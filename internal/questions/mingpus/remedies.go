@@ -83,7 +83,9 @@ func Remedies(retry *deploy.Retry) (sentences []fmt.Stringer) {
 	}
 
 	for _, format := range []precision.Format{precision.FP8, precision.INT4} {
-		if lacksMemory && offer(s.tryStrategy(singleValueStrategy(tunable.Weights, format.Name, true)), ", for a quantized checkpoint") {
+		if lacksMemory &&
+			offer(s.tryStrategy(singleValueStrategy(tunable.Weights, format.Name, true)),
+				", for a quantized checkpoint") {
 			break
 		}
 	}
@@ -111,7 +113,9 @@ func (s *remedySearch) explainNoRemedy(smallest *remedy, reason string) []fmt.St
 		return []fmt.Stringer{usererr.Words("It starts on %d GPUs with %s, but you have %d.",
 			smallest.numGPUs, smallest.assignments(), s.OwnedGPUs)}
 	}
-	return []fmt.Stringer{usererr.Words("It fits with %s, but then %s", smallest.assignments(), usererr.Of(smallest.err).OneLine())}
+	return []fmt.Stringer{
+		usererr.Words("It fits with %s, but then %s", smallest.assignments(), usererr.Of(smallest.err).OneLine()),
+	}
 }
 
 // startingSizes lists the values that start in place of a parallel size that cannot shard the model.
@@ -122,7 +126,8 @@ func (s *remedySearch) startingSizes() (sizes []int) {
 	}
 
 	for size := 1; size <= gpusInNode; size *= 2 {
-		if r := s.tryStrategy(singleValueStrategy(layoutErr.Key, size, false)); r != nil && r.err == nil && len(r.changes) == 1 {
+		if r := s.tryStrategy(singleValueStrategy(layoutErr.Key, size, false)); r != nil &&
+			r.err == nil && len(r.changes) == 1 {
 			sizes = append(sizes, size)
 		}
 	}

@@ -75,7 +75,9 @@ func countGPUs(pools []deploy.RetriedPool) (numGPUs int) {
 }
 
 // startPool adds the first candidate with which a pool starts to the applied changes, or returns nil.
-func (s *remedySearch) startPool(index int, pool deploy.RetriedPool, applied settingChanges, strategy remedyStrategy) settingChanges {
+func (s *remedySearch) startPool(
+	index int, pool deploy.RetriedPool, applied settingChanges, strategy remedyStrategy,
+) settingChanges {
 	withApplied := func(candidate settingChanges) settingChanges {
 		merged := maps.Clone(applied)
 
@@ -120,7 +122,9 @@ func contextOf(d *deploy.Deployment) int {
 }
 
 // lowerLimits makes a candidate start with a shorter context, and if need be with fewer concurrent requests.
-func lowerLimits(search *deploy.LayoutSearch[settingChanges], candidate settingChanges) (mended settingChanges, ok bool) {
+func lowerLimits(
+	search *deploy.LayoutSearch[settingChanges], candidate settingChanges,
+) (mended settingChanges, ok bool) {
 	d, _ := search.Resolve(candidate) // the candidate is valid, and only lacks memory
 	if d.Memory.Weights > d.Memory.Total {
 		return nil, false
@@ -150,7 +154,9 @@ func lowerLimits(search *deploy.LayoutSearch[settingChanges], candidate settingC
 }
 
 // shortenContext adds the longest power of two below a context that the server surely holds, or returns nil.
-func shortenContext(search *deploy.LayoutSearch[settingChanges], candidate settingChanges, context int) (longest settingChanges) {
+func shortenContext(
+	search *deploy.LayoutSearch[settingChanges], candidate settingChanges, context int,
+) (longest settingChanges) {
 	for tokens := shortestContext; tokens < context; tokens *= 2 {
 		shorter := withChange(candidate, tunable.MaxModelLen, tokens)
 		d, err := search.Resolve(shorter)

@@ -35,7 +35,8 @@ func Lines(r *study.Recommendation, width int) []string {
 		flags = "--gpu NAME " + flags
 	}
 
-	lines := slices.Concat(wrap(describeFit(r)), wrap(describeRemedies(r)), wrap(r.Size.Text+"."), []string{""}, table.Lines(width), wrap(footnote), []string{""},
+	lines := slices.Concat(wrap(describeFit(r)), wrap(describeRemedies(r)), wrap(r.Size.Text+"."),
+		[]string{""}, table.Lines(width), wrap(footnote), []string{""},
 		wrap(caveat(r)), wrap("To size a fleet for your load, add its traffic and an SLO:"), []string{"  " + flags})
 	for len(lines) > maxLines && slices.Contains(lines, "") {
 		blank := slices.Index(lines, "")
@@ -90,7 +91,8 @@ func describeFit(r *study.Recommendation) string {
 	first := r.Smallest[0]
 	exceedsOneGPU := ownedGPUs == 0 && !first.Given && first.GPUs > 1 && r.Size.Weights > first.Memory
 	doesNotFit := fmt.Sprint(r.Size.Model, " does not fit on ", max(ownedGPUs, 1), " × ")
-	doesNotStart := fmt.Sprintf("Your server (%s, %s) does not start on %s.", r.Size.Model, userLayout, strings.Join(refused, " or "))
+	doesNotStart := fmt.Sprintf("Your server (%s, %s) does not start on %s.",
+		r.Size.Model, userLayout, strings.Join(refused, " or "))
 
 	switch {
 	case refused != nil && len(names) == 1 && first.GPUs > 0:
@@ -127,7 +129,8 @@ func describeRemedies(r *study.Recommendation) string {
 		case s.GPUs == 0:
 			sentences = append(sentences, "An FP8 KV cache is not enough.")
 		default:
-			sentences = append(sentences, fmt.Sprintf("An FP8 KV cache is enough: it holds up to %s (%s).", human.Counted(s.LongestContext, "token"), layoutLabel(s.Instance)))
+			sentences = append(sentences, fmt.Sprintf("An FP8 KV cache is enough: it holds up to %s (%s).",
+				human.Counted(s.LongestContext, "token"), layoutLabel(s.Instance)))
 		}
 	}
 	return strings.Join(sentences, " ")
@@ -161,19 +164,34 @@ func gpuTable(r *study.Recommendation) (t *screen.Table, footnote string) {
 
 	t = screen.NewTable(headers...)
 	for _, row := range r.Smallest {
-		cells := []any{row.GPU, human.GB(row.Memory), gpuCountCell(row.Instance), row.Layout, countOrDash(float64(row.LongestContext)), countOrDash(row.TokensPerS)}
+		cells := []any{
+			row.GPU,
+			human.GB(row.Memory),
+			gpuCountCell(row.Instance),
+			row.Layout,
+			countOrDash(float64(row.LongestContext)),
+			countOrDash(row.TokensPerS),
+		}
 		for _, format := range formats {
 			cells = append(cells, gpuCountCell(row.Quantized[format]))
 		}
 		t.Add(cells...)
 		if onAllGPUs := row.AllGPUs; onAllGPUs != nil {
-			cells = []any{row.GPU, human.GB(row.Memory), "all " + gpuCountCell(onAllGPUs.Instance), onAllGPUs.Layout, countOrDash(float64(onAllGPUs.LongestContext)), countOrDash(onAllGPUs.TokensPerS)}
+			cells = []any{
+				row.GPU,
+				human.GB(row.Memory),
+				"all " + gpuCountCell(onAllGPUs.Instance),
+				onAllGPUs.Layout,
+				countOrDash(float64(onAllGPUs.LongestContext)),
+				countOrDash(onAllGPUs.TokensPerS),
+			}
 			t.Add(append(cells, slices.Repeat([]any{""}, len(formats))...)...)
 		}
 	}
 
 	if loweredLimits != nil {
-		footnote = fmt.Sprintf("* only with a smaller batch than the default, such as %s=%d", tunable.MaxNumSeqs, slices.Min(loweredLimits))
+		footnote = fmt.Sprintf("* only with a smaller batch than the default, such as %s=%d",
+			tunable.MaxNumSeqs, slices.Min(loweredLimits))
 	}
 	return t, footnote
 }

@@ -18,12 +18,15 @@ import (
 func hasServersLayout(b *config.Base) bool {
 	isFromServer := func(key string) bool { return b.Mentions(key) && !b.Fixes(key) }
 	sizes := []string{tunable.TensorParallel, tunable.PipelineParallel, tunable.DataParallel}
-	return b.Fleet() != nil && !b.Fixes(tunable.TensorParallel) && (slices.ContainsFunc(sizes, isFromServer) || numReplicas(b) > 1)
+	return b.Fleet() != nil &&
+		!b.Fixes(tunable.TensorParallel) &&
+		(slices.ContainsFunc(sizes, isFromServer) || numReplicas(b) > 1)
 }
 
 // numReplicas returns the number of independent engines that the server's command starts.
 func numReplicas(b *config.Base) int {
-	return max(1, b.Fleet().Pools[0].Command().Ranks()/max(1, b.Written().Engine.DPSize))
+	return max(1, b.Fleet().Pools[0].Command().Ranks()/
+		max(1, b.Written().Engine.DPSize))
 }
 
 // withServersContext states the context that the user's server must hold. Without a limit, vLLM starts only if it
@@ -77,7 +80,9 @@ func addRemedies(row *study.Smallest, b *config.Base, layouts []layout) {
 	}
 
 	// The first remedy is a shorter context, on as many GPUs as the layouts allow.
-	mostGPUsFirst := func(x, y layout) int { return parallelSizes(b, y).GPUs() - parallelSizes(b, x).GPUs() }
+	mostGPUsFirst := func(x, y layout) int {
+		return parallelSizes(b, y).GPUs() - parallelSizes(b, x).GPUs()
+	}
 	layouts = slices.SortedStableFunc(slices.Values(layouts), mostGPUsFirst)
 	short, _ := startFirstLayout(withSetting(b, tunable.MaxModelLen, deploy.ContextStep), layouts)
 	if short.pool == nil {

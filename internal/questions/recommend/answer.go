@@ -39,17 +39,30 @@ func (a *Answer) Summary() []byte {
 // Uncorrected reports whether a correction was given, but was not measured on the GPU, model and engine
 // of the best fleet.
 func (a *Answer) Uncorrected() bool {
-	return a.bestTrial != nil && (a.bestTrial.Findings().Has("fit_not_applied") || a.bestTrial.Findings().Has("fit_assumed"))
+	return a.bestTrial != nil &&
+		(a.bestTrial.Findings().Has("fit_not_applied") || a.bestTrial.Findings().Has("fit_assumed"))
 }
 
 // newAnswer returns an answer that only describes the space.
 func newAnswer(sp *space.Space, modelError float64) *Answer {
 	scope := sp.Scope()
 	return &Answer{Recommendation: study.Recommendation{
-		Schema: study.RecommendationSchema, Version: study.Version, Target: scope.Lab.Target,
-		Sensitivity: study.Sensitivity{Factor: 1 + modelError}, Loads: []study.Load{}, Alternatives: []study.Alternative{},
-		Comparisons: []study.Comparison{}, CheaperIf: []study.Saving{}, DependsOn: []study.Dependence{}, Coverage: coverageOf(sp),
-		Search: study.Search{Shapes: len(sp.Shapes()), MaxGPUs: scope.MaxGPUs, Excluded: sp.Exclusions(), NotSearched: scope.NotSearched()},
+		Schema:       study.RecommendationSchema,
+		Version:      study.Version,
+		Target:       scope.Lab.Target,
+		Sensitivity:  study.Sensitivity{Factor: 1 + modelError},
+		Loads:        []study.Load{},
+		Alternatives: []study.Alternative{},
+		Comparisons:  []study.Comparison{},
+		CheaperIf:    []study.Saving{},
+		DependsOn:    []study.Dependence{},
+		Coverage:     coverageOf(sp),
+		Search: study.Search{
+			Shapes:      len(sp.Shapes()),
+			MaxGPUs:     scope.MaxGPUs,
+			Excluded:    sp.Exclusions(),
+			NotSearched: scope.NotSearched(),
+		},
 	}}
 }
 
@@ -58,7 +71,8 @@ func coverageOf(sp *space.Space) *study.Coverage {
 	for _, shape := range sp.Shapes() {
 		if p := shape.Pools()[0]; p.HasTerms() {
 			c := p.Correction().Card
-			measured := fmt.Sprintf("%s on %s TP%d", path.Base(c.Settings.ModelName), path.Base(c.Settings.GPU), c.Deployment.TensorParallel)
+			measured := fmt.Sprintf("%s on %s TP%d",
+				path.Base(c.Settings.ModelName), path.Base(c.Settings.GPU), c.Deployment.TensorParallel)
 			return &study.Coverage{Measured: measured, Covers: true}
 		}
 	}
@@ -196,7 +210,8 @@ func (s *Study) addDetails(ctx context.Context, sel *search.Selection, best *sea
 
 	if answer.Best != nil {
 		answer.ToBuy = planPurchase(scope.Base, best.Point.Plan)
-		findings = append(findings, editDeployment(scope, best, answer), writeScript(scope, best, answer), longPromptFindings(scope, best),
+		findings = append(findings, editDeployment(scope, best, answer),
+			writeScript(scope, best, answer), longPromptFindings(scope, best),
 			cheaperJobFindings(answer), scope.ExtendedContext(best.Point))
 		findings = append(findings, best.CachingFindings())
 	}
@@ -237,7 +252,9 @@ func (s *Study) robustnessSteps(sel *search.Selection, best *search.Outcome, a *
 	if s.skipsOffScreenRuns(a) {
 		return steps
 	}
-	return append(steps, func(ctx context.Context) (metrics.Findings, error) { return runOneFewer(ctx, sel, best, a) })
+	return append(steps, func(ctx context.Context) (metrics.Findings, error) {
+		return runOneFewer(ctx, sel, best, a)
+	})
 }
 
 // skipsOffScreenRuns reports whether an answer may lack the metrics that decide nothing on its first screen.

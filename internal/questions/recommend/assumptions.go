@@ -18,7 +18,9 @@ import (
 
 // testAssumptions asks the question under the opposite of each assumption. If the answer has no best fleet, only
 // the sensitivity cases run that could give it one. It returns those that it has tried.
-func (s *Study) testAssumptions(ctx context.Context, sel *search.Selection, fleet *search.Outcome, a *Answer) ([]*sweep.SensitivityCase, error) {
+func (s *Study) testAssumptions(
+	ctx context.Context, sel *search.Selection, fleet *search.Outcome, a *Answer,
+) ([]*sweep.SensitivityCase, error) {
 	isAnswer := a.Best != nil
 	limit := search.UpTo(s.MaxGPUs)
 	cases := fleet.Point.Opposites()
@@ -28,8 +30,10 @@ func (s *Study) testAssumptions(ctx context.Context, sel *search.Selection, flee
 		cases = slices.DeleteFunc(cases, func(sensitivity *sweep.SensitivityCase) bool { return sensitivity.Harder })
 	}
 
-	results, err := search.MapParallel(ctx, s.trialBuilder, cases, func(ctx context.Context, sensitivity *sweep.SensitivityCase) (*study.Dependence, error) {
-		if s.Maximize == "" || isAnswer && a.MaxLoad == nil {
+	results, err := search.MapParallel(ctx, s.trialBuilder, cases, func(
+		ctx context.Context, sensitivity *sweep.SensitivityCase,
+	) (*study.Dependence, error) {
+		if s.Maximize == "" || (isAnswer && a.MaxLoad == nil) {
 			return sel.Moves(ctx, sensitivity, fleet, isAnswer, limit)
 		}
 		maxLoad := *cmp.Or(a.MaxLoad, new(0.0))
@@ -65,29 +69,45 @@ const usualSequences = 256
 // sizeVariants sizes a fleet for passes that are faster and slower by the model error, for a latency
 // model without its calibration, and without the user's low limit on the sequences of a pass. This takes the place
 // of a confidence interval, since chance is the smallest of the answer's errors.
-func (s *Study) sizeVariants(ctx context.Context, sel *search.Selection, best *search.Outcome, answer *Answer) (findings metrics.Findings, err error) {
+func (s *Study) sizeVariants(
+	ctx context.Context, sel *search.Selection, best *search.Outcome, answer *Answer,
+) (findings metrics.Findings, err error) {
 	scope := sel.Space().Scope()
 	sensitivity := &answer.Sensitivity
 	point := best.Point
 	withSpeedup := func(factor float64) func(*sweep.Point) []keys.Assignment {
-		return setInPools("latency.speedup", func(pool *run.Pool) any { return cmp.Or(pool.Latency.Speedup, 1) * factor })
+		return setInPools("latency.speedup", func(pool *run.Pool) any {
+			return cmp.Or(pool.Latency.Speedup, 1) * factor
+		})
 	}
 
 	isCalibrated := slices.ContainsFunc(point.Plan.Pools, func(pool run.Pool) bool {
 		return pool.UsesRoofline() && !pool.Corrected() && pool.Latency.Calibration != "off"
 	})
 	sequences := point.Plan.Pools[0].Engine.MaxNumSeqs
-	isCapped := sequences < usualSequences && scope.Base.Mentions(tunable.MaxNumSeqs) && !scope.IsOwnAxis(tunable.MaxNumSeqs)
+	isCapped := sequences < usualSequences &&
+		scope.Base.Mentions(tunable.MaxNumSeqs) &&
+		!scope.IsOwnAxis(tunable.MaxNumSeqs)
 
 	var uncapped *study.Fleet
 	var slower *search.Outcome
 	anySize := search.UpTo(oversizeFactor * scope.MaxGPUs)
-	ifFaster := serverVariant{!s.skipsOffScreenRuns(answer), sel.Uses().Hints, withSpeedup(sensitivity.Factor), 1 / sensitivity.Factor, anySize, &sensitivity.Faster}
+	ifFaster := serverVariant{
+		!s.skipsOffScreenRuns(answer),
+		sel.Uses().Hints,
+		withSpeedup(sensitivity.Factor),
+		1 / sensitivity.Factor,
+		anySize,
+		&sensitivity.Faster,
+	}
 	variants := slices.DeleteFunc([]serverVariant{
 		ifFaster,
-		{true, sel.Uses().Checks, withSpeedup(1 / sensitivity.Factor), sensitivity.Factor, anySize, &sensitivity.Slower},
-		{isCalibrated, sel.Uses().Hints, setInPools("latency.calibration", func(*run.Pool) any { return `"off"` }), 1, anySize, &sensitivity.Uncalibrated},
-		{isCapped, sel.Uses().Checks, setInPools(tunable.MaxNumSeqs, func(*run.Pool) any { return usualSequences }), 1,
+		{true, sel.Uses().Checks, withSpeedup(1 / sensitivity.Factor),
+			sensitivity.Factor, anySize, &sensitivity.Slower},
+		{isCalibrated, sel.Uses().Hints, setInPools("latency.calibration", func(*run.Pool) any { return `"off"` }),
+			1, anySize, &sensitivity.Uncalibrated},
+		{isCapped, sel.Uses().Checks,
+			setInPools(tunable.MaxNumSeqs, func(*run.Pool) any { return usualSequences }), 1,
 			search.UpTo(scope.MaxGPUs).Below(best), &uncapped},
 	}, func(v serverVariant) bool { return !v.applies })
 
@@ -102,7 +122,9 @@ func (s *Study) sizeVariants(ctx context.Context, sel *search.Selection, best *s
 		}
 		return err
 	}
-	err = scope.Lab.Runner.Each(ctx, len(variants), func(ctx context.Context, i int) error { return sizeVariant(ctx, variants[i]) })
+	err = scope.Lab.Runner.Each(ctx, len(variants), func(ctx context.Context, i int) error {
+		return sizeVariant(ctx, variants[i])
+	})
 
 	// The screen shows no faster servers, but they decide whether it warns of the calibration, or of slower ones.
 	fasterDecides := gpusOf(sensitivity.Uncalibrated) < answer.Best.GPUs || sensitivity.Slower == nil
@@ -129,9 +151,12 @@ func (s *Study) sizeVariants(ctx context.Context, sel *search.Selection, best *s
 	}
 
 	if uncapped != nil {
-		findings.Add("sequence_cap", "Your limit of %s for a forward pass decides this answer, because with %d the fleet needs only %s: %s.",
+		findings.Add("sequence_cap",
+			"Your limit of %s for a forward pass decides this answer, because with %d the fleet needs only %s: %s.",
 			human.Plural(sequences, "sequence"), usualSequences, human.Plural(int(uncapped.GPUs), "GPU"),
-			advice.On(tunable.MaxNumSeqs, "if you can raise it, add --also %s=%d,%d", tunable.MaxNumSeqs, sequences, usualSequences).To(usualSequences))
+			advice.On(tunable.MaxNumSeqs, "if you can raise it, add --also %s=%d,%d",
+				tunable.MaxNumSeqs, sequences, usualSequences).
+				To(usualSequences))
 	}
 	return findings, err
 }

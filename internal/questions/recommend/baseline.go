@@ -29,7 +29,9 @@ var baselineFindingCodes = []string{"log_differs", "times_in_doubt", "deployment
 func runBaseline(ctx context.Context, sel *search.Selection, answer *Answer) (findings metrics.Findings, err error) {
 	sp := sel.Space()
 	scope := sp.Scope()
-	if !slices.ContainsFunc(scope.Base.Leaves(), func(leaf keys.Leaf) bool { return space.IsInstanceCountKey(leaf.Path) && string(leaf.Value) != "null" }) {
+	if !slices.ContainsFunc(scope.Base.Leaves(), func(leaf keys.Leaf) bool {
+		return space.IsInstanceCountKey(leaf.Path) && string(leaf.Value) != "null"
+	}) {
 		return nil, nil
 	}
 
@@ -48,7 +50,8 @@ func runBaseline(ctx context.Context, sel *search.Selection, answer *Answer) (fi
 	}
 
 	if outcome.Status != study.OK {
-		findings.Join(outcome.FindingOfReason("no_baseline", "Today's deployment cannot run as it is described, so there is nothing to compare with"))
+		findings.Join(outcome.FindingOfReason("no_baseline",
+			"Today's deployment cannot run as it is described, so there is nothing to compare with"))
 		return findings, nil
 	}
 
@@ -61,9 +64,15 @@ func runBaseline(ctx context.Context, sel *search.Selection, answer *Answer) (fi
 
 	// Record today's instance counts, and today's value of each key that the search varies.
 	for _, leaf := range today.Leaves() {
-		commonKey := strings.TrimPrefix(strings.TrimPrefix(leaf.Path, space.PrefillSection+"."), space.DecodeSection+".")
+		commonKey := strings.TrimPrefix(
+			strings.TrimPrefix(leaf.Path, space.PrefillSection+"."),
+			space.DecodeSection+".",
+		)
 		if space.IsInstanceCountKey(leaf.Path) || sp.Varies(leaf.Path) || sp.Varies(commonKey) {
-			answer.Baseline.Settings = append(answer.Baseline.Settings, study.Member{Key: leaf.Path, Value: leaf.Value})
+			answer.Baseline.Settings = append(answer.Baseline.Settings, study.Member{
+				Key:   leaf.Path,
+				Value: leaf.Value,
+			})
 		}
 	}
 
@@ -106,7 +115,8 @@ func baselineFindings(scope *space.Scope, today *sweep.Point) (findings metrics.
 		requestedRouter := space.Unquoted(space.PoolSettings(scope.Base, today.Sections[i])[tunable.Router])
 		isRouterAssumed := userFleet != nil && userFleet.Router == nil && pool.Instances*pool.Engine.DPSize > 1
 		if isRouterAssumed && requestedRouter != "" && requestedRouter != pool.Router.Mode {
-			findings.Add("deployment_reading", "Your deployment shows no router, and here --router applies only to the search, so today's fleet has %s. If it has %s already, set %s in a configuration file.",
+			findings.Add("deployment_reading",
+				"Your deployment shows no router, and here --router applies only to the search, so today's fleet has %s. If it has %s already, set %s in a configuration file.",
 				pool.Router.Mode, requestedRouter, tunable.Router)
 		}
 	}

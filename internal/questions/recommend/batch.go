@@ -14,7 +14,9 @@ func (s *Study) configureBatchJob() (err error) {
 	t, c := s.trialBuilder.Trace(s.Base), s.Base.Written()
 
 	// The bound on E2E is a deadline for tasks only if each task is a single call.
-	hasDeadline := c.SLA != nil && (c.SLA.MakespanMs != nil || c.SLA.E2EMs != nil && t.Report().Calls == t.Report().Tasks)
+	hasDeadline := c.SLA != nil &&
+		(c.SLA.MakespanMs != nil ||
+			(c.SLA.E2EMs != nil && t.Report().Calls == t.Report().Tasks))
 	isBurst := c.Arrival.Process == "burst" && !c.Arrival.Capped()
 	startsTogether := isBurst || space.StartsAtOnce(t, c)
 	if !hasDeadline || !startsTogether {
@@ -54,7 +56,8 @@ func cheaperJobFindings(a *Answer) (findings metrics.Findings) {
 	}
 
 	if costRatio := cheapest.Job.Cost() / a.Best.Job.Cost(); costRatio < maxCostRatio {
-		findings.Add("cheaper_job", "The answer has the lowest price for an hour, but another fleet ends the job after %s, and so costs %.0f %% less in all: %s. Take that one if you pay only while the job runs.",
+		findings.Add("cheaper_job",
+			"The answer has the lowest price for an hour, but another fleet ends the job after %s, and so costs %.0f %% less in all: %s. Take that one if you pay only while the job runs.",
 			human.Duration(cheapest.Job.EndMs), 100*(1-costRatio), cheapest.System)
 	}
 	return findings

@@ -26,7 +26,9 @@ func cacheLimitingKeys(scope *space.Scope, best *search.Outcome) []string {
 	if best.Point.Plan.Pools[0].Engine.GPUMemoryUtilization < lowUtilization {
 		limitingKeys = append(limitingKeys, tunable.GPUMemoryUtilization)
 	}
-	return slices.DeleteFunc(limitingKeys, func(key string) bool { return best.NumGPUs() == 1 || !scope.Base.Mentions(key) || scope.IsOwnAxis(key) })
+	return slices.DeleteFunc(limitingKeys, func(key string) bool {
+		return best.NumGPUs() == 1 || !scope.Base.Mentions(key) || scope.IsOwnAxis(key)
+	})
 }
 
 // cacheSettings returns what the keys of a file lack to give the KV caches of a point, or nil. It prefers a memory
@@ -52,7 +54,8 @@ func cacheSettings(file *config.Base, p *sweep.Point) (set []keys.Assignment, ke
 
 	for i, pool := range poolsOfKeys(file, sizes) {
 		if utilization, exists := pool.ShareFor(pool.Engine.NumGPUBlocks); exists {
-			utilizations = append(utilizations, space.Assign(tunable.PoolKey(p.Sections[i], tunable.GPUMemoryUtilization), utilization))
+			utilizations = append(utilizations,
+				space.Assign(tunable.PoolKey(p.Sections[i], tunable.GPUMemoryUtilization), utilization))
 		}
 	}
 	if givesSameCaches(utilizations) {

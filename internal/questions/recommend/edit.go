@@ -52,7 +52,11 @@ func editDeployment(scope *space.Scope, best *search.Outcome, a *Answer) (findin
 	} else {
 		for i := range e.best.Plan.Pools {
 			p := &e.best.Plan.Pools[i]
-			e.addManualStep("start %s of %s as the pool %q, with the command in %s", human.Plural(p.Instances, "server"), p.Engine.Backend, cmp.Or(p.Name, "all"), study.LaunchFile)
+			e.addManualStep("start %s of %s as the pool %q, with the command in %s",
+				human.Plural(p.Instances, "server"),
+				p.Engine.Backend,
+				cmp.Or(p.Name, "all"),
+				study.LaunchFile)
 		}
 	}
 
@@ -72,12 +76,16 @@ func editDeployment(scope *space.Scope, best *search.Outcome, a *Answer) (findin
 	}
 
 	a.Deployment = &study.Edit{
-		Files: e.files.Files(), Lines: edit.Lines,
-		Changes: append([]string{}, edit.Changes...), ByHand: append([]string{}, edit.ByHand...),
+		Files:   e.files.Files(),
+		Lines:   edit.Lines,
+		Changes: append([]string{}, edit.Changes...),
+		ByHand:  append([]string{}, edit.ByHand...),
 	}
 	a.Deployment.KeepsRouter = e.files.Router != nil && e.hasSamePools() && !e.replacesRouter
 	if n := len(edit.ByHand); n > 0 {
-		findings.Add("edit_by_hand", "Changing values is not enough to turn your deployment into the recommended fleet: take the %s by hand too.", human.Plural(n, "step"))
+		findings.Add("edit_by_hand",
+			"Changing values is not enough to turn your deployment into the recommended fleet: take the %s by hand too.",
+			human.Plural(n, "step"))
 	}
 	return findings
 }
@@ -89,9 +97,10 @@ func (e *deploymentEditor) addManualStep(format string, args ...any) {
 // hasSamePools reports whether the best fleet has the pools and the engine of the files.
 func (e *deploymentEditor) hasSamePools() bool {
 	plan := e.best.Plan
-	return len(plan.Buckets) == 1 && slices.EqualFunc(plan.Pools, e.files.Pools, func(p run.Pool, userPool servercmd.Pool) bool {
-		return p.Engine.Backend == userPool.Command().Engine()
-	})
+	return len(plan.Buckets) == 1 &&
+		slices.EqualFunc(plan.Pools, e.files.Pools, func(p run.Pool, userPool servercmd.Pool) bool {
+			return p.Engine.Backend == userPool.Command().Engine()
+		})
 }
 
 // buildTarget returns what the i-th pool of the files must become.
@@ -106,12 +115,15 @@ func (e *deploymentEditor) buildTarget(i int) (manifest.Target, error) {
 		model = pool.Checkpoint()
 
 		// Unless the files name a GPU or the search has chosen one, the GPU only describes the user's nodes.
-		if site.GPU != "" || len(e.scope.GPUs) > 1 || slices.Concat(e.scope.Axes, e.scope.Also).Sets(e.scope.Fixed, tunable.GPU) {
+		if site.GPU != "" ||
+			len(e.scope.GPUs) > 1 ||
+			slices.Concat(e.scope.Axes, e.scope.Also).Sets(e.scope.Fixed, tunable.GPU) {
 			target.GPU = pool.GPUName()
 		}
 	}
 
-	if served, err := e.scope.Base.Loader().Model(userPool.Command().Model()); err == nil && model != nil && served.Name != model.Name {
+	if served, err := e.scope.Base.Loader().Model(userPool.Command().Model()); err == nil &&
+		model != nil && served.Name != model.Name {
 		e.addManualStep("serve the model %s", model.Name)
 	}
 
@@ -129,14 +141,18 @@ func (e *deploymentEditor) buildTarget(i int) (manifest.Target, error) {
 	}
 
 	e.addRouterSteps(i, engines, settings)
-	maps.DeleteFunc(settings, func(key string, _ json.RawMessage) bool { return strings.HasPrefix(key, "cluster.router.") })
+	maps.DeleteFunc(settings, func(key string, _ json.RawMessage) bool {
+		return strings.HasPrefix(key, "cluster.router.")
+	})
 
 	// A setting that equals the default of the user's engine version needs no new flag in the files.
 	atDefault := e.scope.AtEngineDefault(e.best, i)
-	if utilization, differs := servercmd.EarlierMemoryUtilization(pool.Engine.Backend, userPool.Command().Version); differs && string(settings[utilization.Key]) == utilization.Value {
+	if utilization, differs := servercmd.EarlierMemoryUtilization(pool.Engine.Backend, userPool.Command().Version); differs &&
+		string(settings[utilization.Key]) == utilization.Value {
 		atDefault = append(atDefault, utilization.Key)
 	}
-	if caching, isOff := servercmd.EarlierCaching(pool.Engine.Backend, userPool.Command().Version, model); isOff && !pool.Engine.EnablePrefixCaching {
+	if caching, isOff := servercmd.EarlierCaching(pool.Engine.Backend, userPool.Command().Version, model); isOff &&
+		!pool.Engine.EnablePrefixCaching {
 		atDefault = append(atDefault, caching.Key)
 	}
 	for _, key := range atDefault {
@@ -149,10 +165,12 @@ func (e *deploymentEditor) buildTarget(i int) (manifest.Target, error) {
 	target.Changes = revision.Changes
 	for _, key := range revision.Flagless {
 		// Some keys only describe the servers to the simulator, so the user has nothing to set for them.
-		isFixedLatency := strings.HasPrefix(key, "latency.") && !slices.Concat(e.scope.Axes, e.scope.Also).Sets(e.scope.Fixed, key)
+		isFixedLatency := strings.HasPrefix(key, "latency.") &&
+			!slices.Concat(e.scope.Axes, e.scope.Also).Sets(e.scope.Fixed, key)
 		describesRun := isFixedLatency || key == tunable.GPU || strings.HasPrefix(key, "engine.speculative.acceptance")
 		if !describesRun && string(settings[key]) != "0" && !e.isAlreadySet(i, key, settings[key]) {
-			e.addManualStep("give the servers what %s=%s stands for, since no flag sets it", key, space.Unquoted(settings[key]))
+			e.addManualStep("give the servers what %s=%s stands for, since no flag sets it",
+				key, space.Unquoted(settings[key]))
 		}
 	}
 	return target, err
@@ -161,7 +179,8 @@ func (e *deploymentEditor) buildTarget(i int) (manifest.Target, error) {
 // isAlreadySet reports whether the user has said that the i-th pool has a value already, such as the size of its store.
 func (e *deploymentEditor) isAlreadySet(i int, key string, value json.RawMessage) bool {
 	today, err := e.scope.Base.AsDeployed()
-	return err == nil && string(space.PoolSettings(today, e.best.Sections[i])[key]) == string(value)
+	return err == nil &&
+		string(space.PoolSettings(today, e.best.Sections[i])[key]) == string(value)
 }
 
 // chooseEngineCount returns how many independent engines each server of a pool starts from now on. A server keeps
@@ -170,8 +189,10 @@ func (e *deploymentEditor) chooseEngineCount(i, currentEngines int) int {
 	p, site := &e.best.Plan.Pools[i], e.files.Sites[i]
 	switch divides := p.Instances%currentEngines == 0; {
 	case site.Pods > 1 && !divides:
-		e.addManualStep("the answer has %s, but each server starts %d across its pods, so the file has more", human.Plural(p.Instances, "instance"), currentEngines)
-	case site.Pods == 1 && (!divides || !site.Holds(p.GPU, currentEngines*int(p.GPUs()))):
+		e.addManualStep("the answer has %s, but each server starts %d across its pods, so the file has more",
+			human.Plural(p.Instances, "instance"), currentEngines)
+	case site.Pods == 1 &&
+		(!divides || !site.Holds(p.GPU, currentEngines*int(p.GPUs()))):
 		return 1
 	}
 	return currentEngines
@@ -200,7 +221,8 @@ func (e *deploymentEditor) addRouterSteps(i, engines int, settings map[string]js
 	poolLabel := strings.TrimSpace(role + " servers")
 	if e.files.Router == nil && p.Router.Mode == routing.VLLMDP {
 		if p.Router.InstancesPerServer > engines { // the edit has parted the ranks that vLLM balanced
-			e.addManualStep("put the router least_loaded in front of the %s, in place of vLLM's own balancer", poolLabel)
+			e.addManualStep("put the router least_loaded in front of the %s, in place of vLLM's own balancer",
+				poolLabel)
 		}
 		return
 	}
@@ -214,8 +236,11 @@ func (e *deploymentEditor) addRouterSteps(i, engines int, settings map[string]js
 		e.addManualStep("put the router %s in front of the %s", p.Router.Mode, poolLabel)
 	}
 	for _, key := range slices.Sorted(maps.Keys(settings)) {
-		if value := space.Unquoted(settings[key]); strings.HasPrefix(key, "cluster.router.") && key != tunable.Router && value != current[key] {
-			e.addManualStep("give the router of the %s %s=%s", poolLabel, strings.TrimPrefix(key, "cluster.router."), value)
+		if value := space.Unquoted(settings[key]); strings.HasPrefix(key, "cluster.router.") &&
+			key != tunable.Router &&
+			value != current[key] {
+			e.addManualStep("give the router of the %s %s=%s",
+				poolLabel, strings.TrimPrefix(key, "cluster.router."), value)
 		}
 	}
 }

@@ -51,10 +51,16 @@ func restrictToFit(b *config.Base, gpus []string, axes sweep.Grid) (*config.Base
 
 	settings, deployment := card.Settings, card.Deployment
 	return fillUnsetKeys(b, []keyValue{
-		{tunable.GPU, settings.GPU}, {tunable.Model, settings.ModelName}, {tunable.Engine, deployment.Backend},
-		{tunable.TensorParallel, deployment.TensorParallel}, {tunable.DataParallel, deployment.DataParallel},
-		{tunable.PipelineParallel, settings.Pipeline}, {tunable.ExpertParallel, settings.ExpertGPUs}, {tunable.AllExpertParallel, settings.AllExpertGPUs},
-		{tunable.Weights, settings.Weights}, {tunable.KVCache, settings.KVCache},
+		{tunable.GPU, settings.GPU},
+		{tunable.Model, settings.ModelName},
+		{tunable.Engine, deployment.Backend},
+		{tunable.TensorParallel, deployment.TensorParallel},
+		{tunable.DataParallel, deployment.DataParallel},
+		{tunable.PipelineParallel, settings.Pipeline},
+		{tunable.ExpertParallel, settings.ExpertGPUs},
+		{tunable.AllExpertParallel, settings.AllExpertGPUs},
+		{tunable.Weights, settings.Weights},
+		{tunable.KVCache, settings.KVCache},
 	})
 }
 
@@ -65,10 +71,15 @@ func fillFromCorrection(b *config.Base, card *fit.Card) (*config.Base, error) {
 	values := []keyValue{{tunable.GPU, settings.GPU}}
 	if !b.Mentions(tunable.Model) {
 		values = append(values, []keyValue{
-			{tunable.Model, settings.ModelName}, {tunable.Engine, card.Deployment.Backend}, {"latency.engine", settings.Engine},
-			{tunable.Weights, settings.Weights}, {tunable.KVCache, settings.KVCache},
-			{"latency.max_position_embeddings", settings.Positions}, {"latency.language_model_only", settings.TextOnly},
-			{"latency.mm_encoder_tp_mode", settings.EncoderMode}, {"latency.mm_feature_transport", settings.FeatureTransport},
+			{tunable.Model, settings.ModelName},
+			{tunable.Engine, card.Deployment.Backend},
+			{"latency.engine", settings.Engine},
+			{tunable.Weights, settings.Weights},
+			{tunable.KVCache, settings.KVCache},
+			{"latency.max_position_embeddings", settings.Positions},
+			{"latency.language_model_only", settings.TextOnly},
+			{"latency.mm_encoder_tp_mode", settings.EncoderMode},
+			{"latency.mm_feature_transport", settings.FeatureTransport},
 		}...)
 	}
 	return fillUnsetKeys(b, values)

@@ -36,8 +36,10 @@ type frontierSearch struct {
 }
 
 // loadKeys say how much traffic arrives when, and what of it is measured. A frontier sets them itself.
-var loadKeys = []string{"arrival.rate", "arrival.process", "arrival.cv", "arrival.smoothness", "arrival.scale", "arrival.speedup", "arrival.users",
-	"arrival.concurrency", "arrival.max_in_flight", "arrival.snapshot_seed", "arrival.profile", "metrics.warm_up", "metrics.window_s", "limits.max_sim_time_ms"}
+var loadKeys = []string{"arrival.rate", "arrival.process", "arrival.cv",
+	"arrival.smoothness", "arrival.scale", "arrival.speedup", "arrival.users",
+	"arrival.concurrency", "arrival.max_in_flight", "arrival.snapshot_seed", "arrival.profile",
+	"metrics.warm_up", "metrics.window_s", "limits.max_sim_time_ms"}
 
 // closedLoopOf returns a configuration with one call or task at a time, in place of its own load and target.
 func closedLoopOf(b *config.Base) *config.Base {
@@ -48,7 +50,9 @@ func closedLoopOf(b *config.Base) *config.Base {
 
 // newFrontier lists the shapes of a frontier. They have no buckets, one router and the engine's defaults, unless
 // the user varies those. The trial builder must have opened the trace.
-func newFrontier(ctx context.Context, trialBuilder *sweep.TrialBuilder, constraints space.Constraints) (*frontierSearch, error) {
+func newFrontier(
+	ctx context.Context, trialBuilder *sweep.TrialBuilder, constraints space.Constraints,
+) (*frontierSearch, error) {
 	userConfig, t := constraints.Base, trialBuilder.Trace(constraints.Base)
 	constraints.Base = closedLoopOf(userConfig)
 	constraints.Borders = nil
@@ -82,7 +86,8 @@ func newFrontier(ctx context.Context, trialBuilder *sweep.TrialBuilder, constrai
 	// The user's axes are not held constant, and neither is the router of a deployment.
 	heldValues := scope.UsualValues()
 	maps.DeleteFunc(heldValues, func(axis, _ string) bool {
-		return slices.Contains(scope.UserAxes().Names(), axis) || axis == tunable.Router && scope.Base.Deployment() != nil
+		return slices.Contains(scope.UserAxes().Names(), axis) ||
+			(axis == tunable.Router && scope.Base.Deployment() != nil)
 	})
 	f.space, err = scope.List(ctx, heldValues)
 	return f, err
@@ -119,7 +124,11 @@ func (f *frontierSearch) answerWithoutSLO(ctx context.Context, modelError float6
 
 	if len(a.Frontier) == 0 && points != nil {
 		reason := cmp.Or(points[0].Reason, "no run completed an output of several tokens, so none has a speed")
-		excluded := study.Exclusion{Reason: reason, Shapes: len(f.space.Shapes()), Advice: points[0].ReasonAdvice}
+		excluded := study.Exclusion{
+			Reason: reason,
+			Shapes: len(f.space.Shapes()),
+			Advice: points[0].ReasonAdvice,
+		}
 		a.Search.Excluded = append(a.Search.Excluded, excluded)
 	}
 	return a, nil
@@ -127,7 +136,9 @@ func (f *frontierSearch) answerWithoutSLO(ctx context.Context, modelError float6
 
 // addTo gives an answer its frontier. It returns the runs of whole fleets.
 func (f *frontierSearch) addTo(ctx context.Context, a *Answer) (points []*loadPoint, err error) {
-	pointsByGPU, err := search.MapParallel(ctx, f.scope.Lab, space.GroupBy(f.space.Shapes(), func(shape *space.Shape) string { return shape.GPU }), f.searchGPU)
+	pointsByGPU, err := search.MapParallel(ctx, f.scope.Lab,
+		space.GroupBy(f.space.Shapes(), func(shape *space.Shape) string { return shape.GPU }),
+		f.searchGPU)
 	if err != nil {
 		return nil, err
 	}
@@ -154,7 +165,8 @@ func (f *frontierSearch) addTo(ctx context.Context, a *Answer) (points []*loadPo
 // searchGPU runs a concurrency sweep for each layout of a GPU type, then the loads at round speeds, and then the
 // splits that may cost less.
 func (f *frontierSearch) searchGPU(ctx context.Context, shapes []*space.Shape) ([]*loadPoint, error) {
-	sweeps, err := f.sweepAll(ctx, lists.Filter(shapes, func(shape *space.Shape) bool { return shape.Kind != space.PairedPools }))
+	sweeps, err := f.sweepAll(ctx,
+		lists.Filter(shapes, func(shape *space.Shape) bool { return shape.Kind != space.PairedPools }))
 	if err != nil {
 		return nil, err
 	}
@@ -172,7 +184,9 @@ func (f *frontierSearch) searchGPU(ctx context.Context, shapes []*space.Shape) (
 // paretoFront returns the steady runs that no other run beats in both speed and cost.
 func paretoFront(points []*loadPoint) []*loadPoint {
 	steady := slices.DeleteFunc(slices.Clone(points), func(point *loadPoint) bool { return !point.hasSpeed() })
-	return study.Pareto(steady, func(point *loadPoint) (speed, cost float64) { return point.userSpeed(), point.tokenCost() })
+	return study.Pareto(steady, func(point *loadPoint) (speed, cost float64) {
+		return point.userSpeed(), point.tokenCost()
+	})
 }
 
 // isSweepArtifact reports whether every concurrency sweep raises a warning, such as overload at its highest
@@ -186,19 +200,29 @@ func isSweepArtifact(f metrics.Finding) bool {
 func (f *frontierSearch) findingsOf(point *loadPoint) metrics.Findings {
 	isSplitBySearch := point.Kind == space.PairedPools && !space.HasOwnPools(f.scope.Fixed) // its pools override settings that a single pool uses
 	return slices.DeleteFunc(point.FindingsUnder(&f.scope.Lab.Target), func(finding metrics.Finding) bool {
-		return isSweepArtifact(finding) || isSplitBySearch && finding.Code == "no_effect"
+		return isSweepArtifact(finding) || (isSplitBySearch && finding.Code == "no_effect")
 	})
 }
 
 func (f *frontierSearch) frontierPoint(point *loadPoint) study.FrontierPoint {
 	fleet := search.FleetOf(f.scope, point.Outcome)
 	p := study.FrontierPoint{
-		GPU: point.GPU, Pools: study.OnePool, Model: fleet.Deployments[0].Model,
-		Layout: f.label(point, false), Label: f.label(point, point.Kind != space.OnePool), Settings: fleet.Settings, GPUs: fleet.GPUs,
-		Concurrency: point.numSlots, Pauses: f.scope.Traffic.MultiStep, PerUser: point.userSpeed(), PerGPU: point.tokensPerS / fleet.GPUs,
-		MeanTTFTMs: study.FiniteOrNil(point.Figure(summarykey.MeanTTFTMs)), Digest: point.Digest,
-		InputPerOutput: study.FiniteOrNil(point.Figure(summarykey.TotalInputTokens) / point.Figure(summarykey.TotalOutputTokens)),
-		CachedShare:    study.FiniteOrNil(point.Figure(study.ReuseColumn)),
+		GPU:         point.GPU,
+		Pools:       study.OnePool,
+		Model:       fleet.Deployments[0].Model,
+		Layout:      f.label(point, false),
+		Label:       f.label(point, point.Kind != space.OnePool),
+		Settings:    fleet.Settings,
+		GPUs:        fleet.GPUs,
+		Concurrency: point.numSlots,
+		Pauses:      f.scope.Traffic.MultiStep,
+		PerUser:     point.userSpeed(),
+		PerGPU:      point.tokensPerS / fleet.GPUs,
+		MeanTTFTMs:  study.FiniteOrNil(point.Figure(summarykey.MeanTTFTMs)),
+		Digest:      point.Digest,
+		InputPerOutput: study.FiniteOrNil(point.Figure(summarykey.TotalInputTokens) /
+			point.Figure(summarykey.TotalOutputTokens)),
+		CachedShare: study.FiniteOrNil(point.Figure(study.ReuseColumn)),
 	}
 
 	if point.Kind == space.PairedPools {
@@ -222,7 +246,9 @@ func (f *frontierSearch) label(point *loadPoint, withCounts bool) string {
 
 	parts := append([]string{strings.Join(pools, " + ")}, point.Levers()...)
 	for _, axis := range f.scope.UserAxes().Names() {
-		layoutKeys := []string{tunable.GPU, tunable.TensorParallel, tunable.DataParallel, tunable.ExpertParallel, tunable.PipelineParallel}
+		layoutKeys := []string{
+			tunable.GPU, tunable.TensorParallel, tunable.DataParallel, tunable.ExpertParallel, tunable.PipelineParallel,
+		}
 		isInLayout := slices.ContainsFunc(layoutKeys, func(key string) bool { return strings.HasSuffix(axis, key) })
 		if label := point.Labels()[axis]; label != "" && label != space.DefaultValue && !isInLayout {
 			// A bare number or boolean says nothing, so it gets the last part of its key.
@@ -239,7 +265,10 @@ func (f *frontierSearch) label(point *loadPoint, withCounts bool) string {
 func (f *frontierSearch) resultTable(points []*loadPoint) study.Results {
 	var rows []space.Row
 	for _, point := range points {
-		rows = append(rows, point.RowOf(study.Row{Trial: point.Trial, TokensPerS: point.tokensPerS}, space.Labels{f.concurrencyKey(): strconv.Itoa(point.numSlots)}))
+		rows = append(rows, point.RowOf(
+			study.Row{Trial: point.Trial, TokensPerS: point.tokensPerS},
+			space.Labels{f.concurrencyKey(): strconv.Itoa(point.numSlots)},
+		))
 	}
 	return f.space.Results(append(rows, f.space.ExcludedRows()...), f.concurrencyKey())
 }

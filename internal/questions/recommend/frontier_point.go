@@ -71,7 +71,8 @@ func (f *frontierSearch) stretch(point *loadPoint) *run.Stretch {
 	slots := point.numSlots
 	cacheTokens := 0.0
 	for i, p := range point.Pools() {
-		cacheTokens += float64(float64(point.Counts[i]*p.Engine.DPSize) * float64(p.Engine.NumGPUBlocks*p.Engine.BlockSize))
+		cacheTokens += float64(float64(point.Counts[i]*p.Engine.DPSize) *
+			float64(p.Engine.NumGPUBlocks*p.Engine.BlockSize))
 	}
 	if point.Base.Written().Cluster.Cache.Tiered() {
 		cacheTokens = math.Inf(1)
@@ -79,7 +80,13 @@ func (f *frontierSearch) stretch(point *loadPoint) *run.Stretch {
 
 	warmUp := max(warmUpCallsPerSlot*slots, min(f.callCycle.Warming(cacheTokens), maxCacheWarmUpCalls))
 	measured := min(max(minMeasuredPerSlot*slots, usualMeasuredCalls), maxMeasuredPerSlot*slots)
-	return &run.Stretch{Cycle: f.callCycle, Of: f.callCycle.Len(), Slots: slots, WarmUp: warmUp, Measured: measured}
+	return &run.Stretch{
+		Cycle:    f.callCycle,
+		Of:       f.callCycle.Len(),
+		Slots:    slots,
+		WarmUp:   warmUp,
+		Measured: measured,
+	}
 }
 
 func (f *frontierSearch) callsPerTask() float64 {
@@ -122,7 +129,11 @@ func (f *frontierSearch) configureLoad(point, similar *loadPoint) error {
 		assignments = append(assignments, space.Assign("metrics.window_s", f.userWindowS(point.numSlots, similar)))
 	} else {
 		variation.Stretch = f.stretch(point)
-		assignments = append(assignments, space.Assign("metrics.warm_up.tasks", variation.Stretch.WarmUp), space.Assign("arrival.profile.duration_s", unlimitedS), space.Assign("arrival.profile.grace_s", 0))
+		assignments = append(assignments,
+			space.Assign("metrics.warm_up.tasks", variation.Stretch.WarmUp),
+			space.Assign("arrival.profile.duration_s", unlimitedS),
+			space.Assign("arrival.profile.grace_s", 0),
+		)
 	}
 
 	point.Point, err = f.scope.Vary(point.Base.Without("arrival.concurrency"), assignments...)
@@ -133,7 +144,9 @@ func (f *frontierSearch) configureLoad(point, similar *loadPoint) error {
 }
 
 // runAt runs a candidate at a concurrency. similar is as in [frontierSearch.userWindowS].
-func (f *frontierSearch) runAt(ctx context.Context, c space.Candidate, slots int, similar *loadPoint) (point *loadPoint, err error) {
+func (f *frontierSearch) runAt(
+	ctx context.Context, c space.Candidate, slots int, similar *loadPoint,
+) (point *loadPoint, err error) {
 	point = &loadPoint{Outcome: &search.Outcome{Candidate: c}, numSlots: slots}
 	if err := f.configureLoad(point, similar); err != nil {
 		point.Trial = sweep.RefusedTrial(err)
@@ -161,7 +174,8 @@ func (f *frontierSearch) runAt(ctx context.Context, c space.Candidate, slots int
 	// which had only the rest of an answer.
 	if itlMs := point.Figure(summarykey.MeanITLMs); !f.scope.Traffic.MultiStep && itlMs > 0 {
 		meanOutputTokens := tokensPerS / callsPerS
-		point.tokensPerS = 1000 * float64(slots) * meanOutputTokens / (point.Figure(summarykey.MeanTTFTMs) + float64((meanOutputTokens-1)*itlMs))
+		point.tokensPerS = 1000 * float64(slots) * meanOutputTokens /
+			(point.Figure(summarykey.MeanTTFTMs) + float64((meanOutputTokens-1)*itlMs))
 	}
 	return point, nil
 }

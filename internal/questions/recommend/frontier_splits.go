@@ -28,7 +28,9 @@ const (
 )
 
 // runSplits runs the pairs that promise to cost less than the single pools at their speed.
-func (f *frontierSearch) runSplits(ctx context.Context, pairs []*space.Shape, singles []*loadPoint) ([]*loadPoint, error) {
+func (f *frontierSearch) runSplits(
+	ctx context.Context, pairs []*space.Shape, singles []*loadPoint,
+) ([]*loadPoint, error) {
 	var matches []poolMatch
 	for _, group := range space.CombinableGroups(pairs) {
 		groupMatches, err := f.matchPools(ctx, group)
@@ -39,17 +41,22 @@ func (f *frontierSearch) runSplits(ctx context.Context, pairs []*space.Shape, si
 	}
 
 	// A match is simulated only if no other match and no single pool beats it in both speed and cost.
-	matches = study.Pareto(matches, func(m poolMatch) (speed, cost float64) { return m.decodeRun.userSpeed(), m.costPerCall })
+	matches = study.Pareto(matches, func(m poolMatch) (speed, cost float64) {
+		return m.decodeRun.userSpeed(), m.costPerCall
+	})
 	matches = slices.DeleteFunc(matches, func(m poolMatch) bool {
 		return slices.ContainsFunc(singles, func(point *loadPoint) bool {
-			return point.hasSpeed() && point.userSpeed() >= m.decodeRun.userSpeed() && point.Cost()/point.callsPerS <= m.costPerCall
+			return point.hasSpeed() &&
+				point.userSpeed() >= m.decodeRun.userSpeed() &&
+				point.Cost()/point.callsPerS <= m.costPerCall
 		})
 	})
 
 	return search.MapParallel(ctx, f.scope.Lab, matches, func(ctx context.Context, m poolMatch) (*loadPoint, error) {
 		slots := m.Counts[space.Decode] * m.decodeRun.numSlots
 		if !f.scope.Traffic.MultiStep { // some calls are in the prefill pool
-			slots += min(slots/4, m.Counts[space.Prefill]*m.Pools()[space.Prefill].Engine.DPSize)
+			slots += min(slots/4,
+				m.Counts[space.Prefill]*m.Pools()[space.Prefill].Engine.DPSize)
 		}
 		return f.runAt(ctx, m.Candidate, slots, m.decodeRun)
 	})
@@ -77,11 +84,13 @@ func (f *frontierSearch) matchPools(ctx context.Context, pairs []*space.Shape) (
 	}
 
 	decodes := f.scope.Isolate(pairs, space.Decode, nil)
-	sweeps, err = search.MapParallel(ctx, f.scope.Lab, decodes, func(ctx context.Context, shape *space.Shape) ([]*loadPoint, error) {
+	sweeps, err = search.MapParallel(ctx, f.scope.Lab, decodes, func(
+		ctx context.Context, shape *space.Shape,
+	) ([]*loadPoint, error) {
 		return f.sweepUntil(ctx, shape, func(last, point *loadPoint) bool {
 			outrunsPrefill := point.callsPerS > maxRatePerGPU*float64(f.scope.MaxGPUs-point.NumGPUs())
 			gain := (prefillCost + last.Cost()/last.callsPerS) / (prefillCost + point.Cost()/point.callsPerS)
-			return outrunsPrefill || gain < minDoublingGain && point.callsPerS > minDoublingGain*last.callsPerS
+			return outrunsPrefill || (gain < minDoublingGain && point.callsPerS > minDoublingGain*last.callsPerS)
 		})
 	})
 	if err != nil {
@@ -93,7 +102,8 @@ func (f *frontierSearch) matchPools(ctx context.Context, pairs []*space.Shape) (
 			continue
 		}
 		partners := lists.Filter(pairs, func(shape *space.Shape) bool {
-			return shape.Part(space.Decode) == point.Part(space.Decode) && maxCallsPerS[shape.Part(space.Prefill)] > 0
+			return shape.Part(space.Decode) == point.Part(space.Decode) &&
+				maxCallsPerS[shape.Part(space.Prefill)] > 0
 		})
 		if m, found := f.cheapestMatch(point, partners, maxCallsPerS); found {
 			matches = append(matches, m)
@@ -104,7 +114,9 @@ func (f *frontierSearch) matchPools(ctx context.Context, pairs []*space.Shape) (
 
 // cheapestMatch returns the pair with the lowest cost for a call whose decode instances each run as in point.
 // maxCallsPerS has the most calls a second that one instance of each prefill part serves.
-func (f *frontierSearch) cheapestMatch(point *loadPoint, pairs []*space.Shape, maxCallsPerS map[*space.Part]float64) (best poolMatch, found bool) {
+func (f *frontierSearch) cheapestMatch(
+	point *loadPoint, pairs []*space.Shape, maxCallsPerS map[*space.Part]float64,
+) (best poolMatch, found bool) {
 	for decoders := 1; decoders <= maxDecoders; decoders++ {
 		callsPerS := float64(decoders) * point.callsPerS
 		for _, shape := range pairs {
@@ -117,7 +129,7 @@ func (f *frontierSearch) cheapestMatch(point *loadPoint, pairs []*space.Shape, m
 				costToBeat *= worthwhileCostRatio
 			}
 
-			if c.NumGPUs() > f.scope.MaxGPUs || found && m.costPerCall >= costToBeat {
+			if c.NumGPUs() > f.scope.MaxGPUs || (found && m.costPerCall >= costToBeat) {
 				continue
 			}
 			if shape.CanRun() {

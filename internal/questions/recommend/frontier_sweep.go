@@ -27,7 +27,9 @@ const (
 // sweepUntil runs a concurrency sweep: one instance in each pool of a shape, with 1, 2, 4, … slots for each
 // data-parallel rank. It ends when the throughput levels off or the users get too slow. shouldStop, if set, gets the
 // last two runs and may end it earlier.
-func (f *frontierSearch) sweepUntil(ctx context.Context, shape *space.Shape, shouldStop func(last, point *loadPoint) bool) (points []*loadPoint, err error) {
+func (f *frontierSearch) sweepUntil(
+	ctx context.Context, shape *space.Shape, shouldStop func(last, point *loadPoint) bool,
+) (points []*loadPoint, err error) {
 	var last *loadPoint
 	firstSlots, minSpeed := shape.Pools()[0].Engine.DPSize, 0.0
 	if shape.IsAuxiliary() && f.scope.Traffic.MultiStep {
@@ -46,20 +48,22 @@ func (f *frontierSearch) sweepUntil(ctx context.Context, shape *space.Shape, sho
 		points = append(append(points, cliffPoints...), point)
 
 		mayAllPause := last == nil && f.scope.Traffic.MultiStep // so few users may all have paused
-		if point.Status != study.OK || point.tokensPerS == 0 && !mayAllPause {
+		if point.Status != study.OK || (point.tokensPerS == 0 && !mayAllPause) {
 			break
 		}
 		if point.tokensPerS == 0 {
 			continue
 		}
 
-		saturated := last != nil && point.tokensPerS < minDoublingGain*last.tokensPerS && point.meanCallS() > minLatencyGrowth*last.meanCallS()
+		saturated := last != nil &&
+			point.tokensPerS < minDoublingGain*last.tokensPerS &&
+			point.meanCallS() > minLatencyGrowth*last.meanCallS()
 		if last == nil {
 			minSpeed = min(minUserSpeed, point.userSpeed()/4)
 		}
 		tooSlow := point.userSpeed() < minSpeed && !shape.IsAuxiliary()
 		canAsk := last != nil && shouldStop != nil
-		if saturated || tooSlow || canAsk && shouldStop(last, point) {
+		if saturated || tooSlow || (canAsk && shouldStop(last, point)) {
 			break
 		}
 		last = point
@@ -73,11 +77,15 @@ func (f *frontierSearch) sweepUntil(ctx context.Context, shape *space.Shape, sho
 func (f *frontierSearch) bisectCliff(ctx context.Context, b speedBracket) (runs []*loadPoint, err error) {
 	const bisections, plateauRatio = 3, 0.97
 	for range bisections {
-		if b.fast == nil || b.slow.Status != study.OK || b.slow.tokensPerS >= b.fast.tokensPerS || b.slow.numSlots-b.fast.numSlots < 2 {
+		if b.fast == nil ||
+			b.slow.Status != study.OK ||
+			b.slow.tokensPerS >= b.fast.tokensPerS ||
+			b.slow.numSlots-b.fast.numSlots < 2 {
 			break
 		}
 
-		point, err := f.runAt(ctx, b.fast.Candidate, (b.fast.numSlots+b.slow.numSlots)/2, b.fast)
+		point, err := f.runAt(ctx, b.fast.Candidate,
+			(b.fast.numSlots+b.slow.numSlots)/2, b.fast)
 		if err != nil {
 			return nil, err
 		}
@@ -107,13 +115,16 @@ func (f *frontierSearch) sweepShape(ctx context.Context, shape *space.Shape) ([]
 // last, and end once the others dominate them.
 func (f *frontierSearch) sweepAll(ctx context.Context, shapes []*space.Shape) ([][]*loadPoint, error) {
 	hasDPRanks := func(shape *space.Shape) bool { return shape.Pools()[0].Engine.DPSize > 1 }
-	plainSweeps, err := search.MapParallel(ctx, f.scope.Lab, lists.Filter(shapes, func(shape *space.Shape) bool { return !hasDPRanks(shape) }), f.sweepShape)
+	plainSweeps, err := search.MapParallel(ctx, f.scope.Lab,
+		lists.Filter(shapes, func(shape *space.Shape) bool { return !hasDPRanks(shape) }), f.sweepShape)
 	if err != nil {
 		return nil, err
 	}
 
 	front := paretoFront(slices.Concat(plainSweeps...))
-	dpSweeps, err := search.MapParallel(ctx, f.scope.Lab, lists.Filter(shapes, hasDPRanks), func(ctx context.Context, shape *space.Shape) ([]*loadPoint, error) {
+	dpSweeps, err := search.MapParallel(ctx, f.scope.Lab, lists.Filter(shapes, hasDPRanks), func(
+		ctx context.Context, shape *space.Shape,
+	) ([]*loadPoint, error) {
 		return f.sweepUntil(ctx, shape, func(last, point *loadPoint) bool { return isDominated(last, point, front) })
 	})
 	return append(plainSweeps, dpSweeps...), err
@@ -124,9 +135,10 @@ func (f *frontierSearch) sweepAll(ctx context.Context, shapes []*space.Shape) ([
 // slots. More slots can then lower the cost of a token by about half at most.
 func isDominated(last, point *loadPoint, front []*loadPoint) bool {
 	const slowdownRatio, costFactor = 0.75, 3
-	return point.userSpeed() < slowdownRatio*last.userSpeed() && slices.ContainsFunc(front, func(other *loadPoint) bool {
-		return other.userSpeed() >= point.userSpeed() && costFactor*other.tokenCost() < point.tokenCost()
-	})
+	return point.userSpeed() < slowdownRatio*last.userSpeed() &&
+		slices.ContainsFunc(front, func(other *loadPoint) bool {
+			return other.userSpeed() >= point.userSpeed() && costFactor*other.tokenCost() < point.tokenCost()
+		})
 }
 
 // speedBracket holds two runs of a shape: one that is fast enough, and a busier one that is too slow.
@@ -141,8 +153,10 @@ func (b speedBracket) interpolate(speed float64) (slots int, cost float64) {
 	addedSlots := int(fraction * float64(b.slow.numSlots-b.fast.numSlots))
 
 	// The slots were rounded down, so the throughput is interpolated at the speed that they give.
-	reachedSpeed := 1 / (1/from + float64(float64(addedSlots)/float64(b.slow.numSlots-b.fast.numSlots)*(1/to-1/from)))
-	tokensPerS := b.fast.tokensPerS + float64((from-reachedSpeed)/(from-to)*(b.slow.tokensPerS-b.fast.tokensPerS))
+	reachedSpeed := 1 /
+		(1/from + float64(float64(addedSlots)/float64(b.slow.numSlots-b.fast.numSlots)*(1/to-1/from)))
+	tokensPerS := b.fast.tokensPerS +
+		float64((from-reachedSpeed)/(from-to)*(b.slow.tokensPerS-b.fast.tokensPerS))
 	return b.fast.numSlots + addedSlots, b.fast.Cost() / tokensPerS
 }
 
@@ -155,7 +169,9 @@ func (f *frontierSearch) runAtRoundSpeeds(ctx context.Context, sweeps [][]*loadP
 	}
 
 	speeds := study.RoundSpeeds(front[len(front)-1].userSpeed())
-	runs, err := search.MapParallel(ctx, f.scope.Lab, speeds, func(ctx context.Context, speed float64) ([]*loadPoint, error) {
+	runs, err := search.MapParallel(ctx, f.scope.Lab, speeds, func(
+		ctx context.Context, speed float64,
+	) ([]*loadPoint, error) {
 		cheapest := front[slices.IndexFunc(front, func(point *loadPoint) bool { return point.userSpeed() >= speed })]
 		if b, found := cheapestBracket(sweeps, speed, cheapest.tokenCost()); found {
 			return f.narrowBracket(ctx, b, speed)
@@ -172,7 +188,10 @@ func cheapestBracket(sweeps [][]*loadPoint, speed, cost float64) (best speedBrac
 	for _, points := range sweeps {
 		for i := 1; i < len(points); i++ {
 			b := speedBracket{points[i-1], points[i]}
-			if !b.fast.hasSpeed() || !b.slow.hasSpeed() || b.fast.userSpeed() < speed || b.slow.userSpeed() >= speed {
+			if !b.fast.hasSpeed() ||
+				!b.slow.hasSpeed() ||
+				b.fast.userSpeed() < speed ||
+				b.slow.userSpeed() >= speed {
 				continue
 			}
 			if _, estimatedCost := b.interpolate(speed); estimatedCost < cost {
@@ -186,7 +205,9 @@ func cheapestBracket(sweeps [][]*loadPoint, speed, cost float64) (best speedBrac
 }
 
 // narrowBracket runs concurrencies within a bracket, until one keeps a speed with little to spare.
-func (f *frontierSearch) narrowBracket(ctx context.Context, b speedBracket, speed float64) (runs []*loadPoint, err error) {
+func (f *frontierSearch) narrowBracket(
+	ctx context.Context, b speedBracket, speed float64,
+) (runs []*loadPoint, err error) {
 	const maxTries, closeEnough = 3, 1.04
 	for range maxTries {
 		slots, _ := b.interpolate(speed)

@@ -33,7 +33,9 @@ func (a *Answer) Config(dir string) []byte {
 
 	text := launch.Comment(a.Best.System)
 	if p := a.bestPoint.Plan; p.RoutesByProgram() {
-		text += launch.Comment(fmt.Sprintf("Simulate it with --policy and the command of %s: a configuration never starts a program.", p.Program.Name))
+		text += launch.Comment(fmt.Sprintf(
+			"Simulate it with --policy and the command of %s: a configuration never starts a program.",
+			p.Program.Name))
 	}
 	if f := a.bestPoint.Plan.Pools[0].Facts; f.MaxImages != nil || f.DefaultPriority != nil {
 		text += launch.Comment("No key holds the server's limit on images or its default priority: to simulate them, give --server-command again.")
@@ -42,7 +44,8 @@ func (a *Answer) Config(dir string) []byte {
 	base, _ := withScheduling(withoutOverridden(a.bestPoint), a.bestPoint).With(space.Assign(sweep.Attain, a.Target.Attain)) // a valid assignment
 	if set, key := cacheSettings(base, a.bestPoint); set != nil {
 		text += launch.Comment("The server's version, attention backend or report gave the answer another KV cache than these keys would. So " + key +
-			" is set here to give that cache on this GPU and layout. Start servers with the flags in " + study.LaunchFile + ", not with this value.")
+			" is set here to give that cache on this GPU and layout. Start servers with the flags in " +
+			study.LaunchFile + ", not with this value.")
 		base, _ = base.With(set...) // valid assignments
 	}
 	return append([]byte(text), a.bestPoint.WithKeptTrace(base, dir).YAML(dir)...)
@@ -58,7 +61,9 @@ func withoutOverridden(p *sweep.Point) *config.Base {
 
 	var overridden []string
 	for _, path := range paths {
-		inherited := slices.ContainsFunc(p.Sections, func(section string) bool { return !slices.Contains(paths, section+"."+path) })
+		inherited := slices.ContainsFunc(p.Sections, func(section string) bool {
+			return !slices.Contains(paths, section+"."+path)
+		})
 		if !inherited {
 			overridden = append(overridden, path)
 		}
@@ -75,7 +80,11 @@ func holdsAtUsualUtilization(ctx context.Context, sel *search.Selection, best *s
 	p := best.Point
 	var change []keys.Assignment
 	for i, section := range p.Sections {
-		values := launch.KeysAtUsualUtilization(&p.Plan.Pools[i], space.PoolSettings(p.Base, section), sel.Space().Scope().Traffic.LongestCall())
+		values := launch.KeysAtUsualUtilization(
+			&p.Plan.Pools[i],
+			space.PoolSettings(p.Base, section),
+			sel.Space().Scope().Traffic.LongestCall(),
+		)
 		for _, key := range slices.Sorted(maps.Keys(values)) {
 			change = append(change, space.Assign(tunable.PoolKey(section, key), values[key]))
 		}
@@ -96,14 +105,17 @@ func writeScript(scope *space.Scope, best *search.Outcome, a *Answer) (findings 
 	// A limit that the script has lowered replaces the search's repair of the same key.
 	for _, l := range script.Lowered {
 		replaced := func(r study.Repair) bool { return r.Key == l.Key && r.Pool == l.Pool }
-		a.Best.Repairs = append(slices.DeleteFunc(slices.Clone(a.Best.Repairs), replaced), study.Repair(l))
+		a.Best.Repairs = append(slices.DeleteFunc(slices.Clone(a.Best.Repairs), replaced),
+			study.Repair(l))
 	}
 
 	a.launchScript = script.Text
 	a.Router = script.Router
 	a.Command = script.Single
 	a.ServerCommand = script.Server
-	a.Speculates = slices.ContainsFunc(fleet.Plan.Pools, func(p run.Pool) bool { return p.Engine.Speculative != nil })
+	a.Speculates = slices.ContainsFunc(fleet.Plan.Pools, func(p run.Pool) bool {
+		return p.Engine.Speculative != nil
+	})
 	a.NoCommand = !script.Starts
 
 	for _, sentence := range script.Missing {
@@ -114,7 +126,13 @@ func writeScript(scope *space.Scope, best *search.Outcome, a *Answer) (findings 
 
 func fleetToLaunch(scope *space.Scope, p *sweep.Point, title string, inFlight float64) launch.Fleet {
 	b := scope.Base
-	f := launch.Fleet{Title: title, Plan: p.Plan, InFlight: inFlight, LongestCall: scope.Traffic.LongestCall(), CallsTools: scope.Traffic.CallsTools}
+	f := launch.Fleet{
+		Title:       title,
+		Plan:        p.Plan,
+		InFlight:    inFlight,
+		LongestCall: scope.Traffic.LongestCall(),
+		CallsTools:  scope.Traffic.CallsTools,
+	}
 	for i, section := range p.Sections {
 		settings := space.PoolSettings(p.Base, section)
 
@@ -127,7 +145,11 @@ func fleetToLaunch(scope *space.Scope, p *sweep.Point, title string, inFlight fl
 		}
 
 		addCorrectionSettings(settings, &p.Plan.Pools[i])
-		f.Pools = append(f.Pools, launch.Pool{Settings: settings, Own: userServer(b, &p.Plan.Pools[i]), Checkpoint: checkpointStep(b, p, i)})
+		f.Pools = append(f.Pools, launch.Pool{
+			Settings:   settings,
+			Own:        userServer(b, &p.Plan.Pools[i]),
+			Checkpoint: checkpointStep(b, p, i),
+		})
 	}
 
 	if userFleet := b.Fleet(); userFleet != nil {

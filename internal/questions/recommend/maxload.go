@@ -106,7 +106,8 @@ func (s *Study) proposeLoad(b *sweep.Bracket, highestFit *loadAttempt, overshot 
 	case highestFit == nil:
 		return 0
 	case !b.HasFailed():
-		return b.Round(b.Times(highestFit.load, max(step, float64(s.MaxGPUs)/float64(highestFit.confirmedFleet.NumGPUs()))))
+		return b.Round(b.Times(highestFit.load,
+			max(step, float64(s.MaxGPUs)/float64(highestFit.confirmedFleet.NumGPUs()))))
 	case overshot && b.Fails/b.Meets > step*step:
 		return b.Round(b.Fails / step)
 	}
@@ -116,7 +117,9 @@ func (s *Study) proposeLoad(b *sweep.Bracket, highestFit *loadAttempt, overshot 
 // spaceAt returns the space of another load. A limit on calls grows with the scale, so that runs cover the same
 // part of the trace.
 func (s *Study) spaceAt(ctx context.Context, load float64) (*space.Space, error) {
-	assignments := []keys.Assignment{keys.Assign("the search", s.Maximize, strconv.FormatFloat(load, 'f', -1, 64))}
+	assignments := []keys.Assignment{
+		keys.Assign("the search", s.Maximize, strconv.FormatFloat(load, 'f', -1, 64)),
+	}
 	if s.Maximize == sweep.Scale {
 		assignments = space.Scaling(s.Base, load)
 	}
@@ -129,7 +132,9 @@ func (s *Study) spaceAt(ctx context.Context, load float64) (*space.Space, error)
 
 // tryLoad tests whether a load fits. lower is the attempt of a load that does, or nil. Any fleet that holds is
 // enough, so the shape that served lower is sized first, and the others only if it fails.
-func (s *Study) tryLoad(ctx context.Context, sp *space.Space, load float64, lower *loadAttempt) (attempt *loadAttempt, err error) {
+func (s *Study) tryLoad(
+	ctx context.Context, sp *space.Space, load float64, lower *loadAttempt,
+) (attempt *loadAttempt, err error) {
 	attempt = &loadAttempt{load: load, selection: search.NewSelection(sp, s.Effort)}
 	if lower != nil {
 		attempt.confirmedFleet, err = attempt.selection.ConfirmLike(ctx, lower.confirmedFleet)

@@ -98,7 +98,8 @@ func (s *Study) Run(ctx context.Context) (a *Answer, err error) {
 	}()
 
 	// A finding on the trace that would void any answer makes the search needless.
-	if voids := rundir.TraceFindings(s.trialBuilder.Trace(s.Base), true).Of(metrics.Void); voids != nil && s.space != nil {
+	if voids := rundir.TraceFindings(s.trialBuilder.Trace(s.Base), true).Of(metrics.Void); voids != nil &&
+		s.space != nil {
 		a = newAnswer(s.space, s.ModelError)
 		a.Findings = voids
 		a.Results.Target = &a.Target
@@ -134,7 +135,10 @@ func (s *Study) SoFar() (best *study.Fleet, confirmed bool) {
 	if s.selection == nil {
 		return nil, false
 	}
-	return search.FleetOf(s.selection.Space().Scope(), cmp.Or(s.lastAnnounced, s.selection.Unrefuted())), s.lastAnnounced != nil
+	return search.FleetOf(
+		s.selection.Space().Scope(),
+		cmp.Or(s.lastAnnounced, s.selection.Unrefuted()),
+	), s.lastAnnounced != nil
 }
 
 // checkQuestion refuses targets and axes for which the cheapest fleet would mean nothing. A target must bound TTFT
@@ -157,7 +161,10 @@ func checkQuestion(q *Question) error {
 		classes = append(classes, c.Name)
 	}
 	for _, class := range classes {
-		if limits := sla.For(class); limits.TTFTMs == nil && limits.E2EMs == nil && limits.ITLMs != nil && !sla.BoundsTasks() {
+		if limits := sla.For(class); limits.TTFTMs == nil &&
+			limits.E2EMs == nil &&
+			limits.ITLMs != nil &&
+			!sla.BoundsTasks() {
 			return usererr.New("the SLO %v needs a limit on ttft or e2e as well", limits).
 				Because("a fleet could meet it while requests wait for minutes").
 				Advise("", "Add one, such as --slo 'ttft<=2s,tpot<=%vms'.", *limits.ITLMs)

@@ -13,7 +13,8 @@ import (
 func withScheduling(file *config.Base, p *sweep.Point) *config.Base {
 	for i, section := range p.Sections {
 		pool := &p.Plan.Pools[i]
-		versionDecides := support.SchedulesSynchronously(pool.Facts.Version, pool.Latency.Engine) != support.SchedulesSynchronously("", pool.Latency.Engine)
+		versionDecides := support.SchedulesSynchronously(pool.Facts.Version, pool.Latency.Engine) !=
+			support.SchedulesSynchronously("", pool.Latency.Engine)
 		if versionDecides && pool.Engine.Backend == "vllm" {
 			file, _ = file.With(space.Assign(tunable.PoolKey(section, deploy.AsyncKey), pool.Engine.VLLM.AsyncScheduling)) // a valid assignment
 		}

@@ -34,19 +34,24 @@ func gpusOf(f *study.Fleet) float64 {
 // calibrationFinding warns if the corrections from measured runs decide the answer.
 func calibrationFinding(a *Answer) (findings metrics.Findings) {
 	sensitivity := &a.Sensitivity
-	if n := gpusOf(sensitivity.Uncalibrated); n < min(gpusOf(sensitivity.Faster), a.Best.GPUs) || n > gpusOf(sensitivity.Slower) {
+	if n := gpusOf(sensitivity.Uncalibrated); n < min(gpusOf(sensitivity.Faster), a.Best.GPUs) ||
+		n > gpusOf(sensitivity.Slower) {
 		needs := "no size that was tried meets the SLO"
 		if sensitivity.Uncalibrated != nil {
 			needs = fmt.Sprintf("the fleet needs %v GPUs instead of %v", n, a.Best.GPUs)
 		}
-		findings.Add("calibration", "The built-in calibration to published benchmarks decides this answer, because without it %s: fit the latency model to one of your own servers.", needs)
+		findings.Add("calibration",
+			"The built-in calibration to published benchmarks decides this answer, because without it %s: fit the latency model to one of your own servers.",
+			needs)
 	}
 	return findings
 }
 
 // checkClosedLoop warns that a slow fleet gets less load if calls wait for earlier ones. To show how much that matters,
 // it runs a much larger fleet.
-func checkClosedLoop(ctx context.Context, s *search.Search, best *search.Outcome) (findings metrics.Findings, err error) {
+func checkClosedLoop(
+	ctx context.Context, s *search.Search, best *search.Outcome,
+) (findings metrics.Findings, err error) {
 	if !s.Space().Scope().Traffic.ClosedLoop || best.Point.Plan.SLA.BoundsTasks() {
 		return nil, nil
 	}
@@ -58,7 +63,8 @@ func checkClosedLoop(ctx context.Context, s *search.Search, best *search.Outcome
 	}
 
 	const e2e = summarykey.MeanE2EMs
-	findings.Add("closed_loop", "Requests wait for earlier ones, so a slow fleet gets less load: they take %s on average, and %s on four times the fleet. If that matters, add an SLO on e2e or on slowdown.",
+	findings.Add("closed_loop",
+		"Requests wait for earlier ones, so a slow fleet gets less load: they take %s on average, and %s on four times the fleet. If that matters, add an SLO on e2e or on slowdown.",
 		human.Duration(best.Figure(e2e)), human.Duration(o.Figure(e2e)))
 	return findings, nil
 }
@@ -81,16 +87,22 @@ func bestFleetFindings(sp *space.Space, best *search.Outcome, confirmation *stud
 	case best.Load.IsJob() && best.Load.SpanS == 0: // a batch ends with its trace
 	case best.Point.Plan.Assumed != nil: // it has a warm-up, and no trace that could be longer
 		if best.SpanMs < settledMs && !heldLongEnough {
-			findings.Add("short_trace", "The measured arrivals span only %s, so the fleet may meet the SLO only because the run ends before its queues have grown: %s.",
-				human.Duration(best.SpanMs), advice.On("metrics.window_s", "set metrics.window_s to at least %.0f", math.Ceil(settledMs/1000)))
+			findings.Add("short_trace",
+				"The measured arrivals span only %s, so the fleet may meet the SLO only because the run ends before its queues have grown: %s.",
+				human.Duration(best.SpanMs),
+				advice.On("metrics.window_s", "set metrics.window_s to at least %.0f", math.Ceil(settledMs/1000)))
 		}
 	case best.SpanMs < minSpanMs && heldLongEnough && best.Figure(summarykey.NumRequests) < minCalls:
-		findings.Add("short_trace", "The trace has only %s, too few to show how your traffic varies: give a longer one, %s.",
-			human.Plural(int(best.Figure(summarykey.NumRequests)), "request"), advice.On("", "or describe it with --input, --output and --rate"))
+		findings.Add("short_trace",
+			"The trace has only %s, too few to show how your traffic varies: give a longer one, %s.",
+			human.Plural(int(best.Figure(summarykey.NumRequests)), "request"),
+			advice.On("", "or describe it with --input, --output and --rate"))
 	case best.SpanMs < minSpanMs && heldLongEnough:
-		findings.AddAtMost(metrics.Note, "short_trace", "The trace spans only %s: use your busiest 10 minutes.", human.Duration(best.SpanMs))
+		findings.AddAtMost(metrics.Note, "short_trace", "The trace spans only %s: use your busiest 10 minutes.",
+			human.Duration(best.SpanMs))
 	case best.SpanMs < needMs:
-		findings.Add("short_trace", "The arrivals span only %s, so the fleet may meet the SLO only because the trace ends before its queues have grown: use at least %s of traffic.",
+		findings.Add("short_trace",
+			"The arrivals span only %s, so the fleet may meet the SLO only because the trace ends before its queues have grown: use at least %s of traffic.",
 			human.Duration(best.SpanMs), human.Duration(needMs))
 	}
 
@@ -101,27 +113,39 @@ func bestFleetFindings(sp *space.Space, best *search.Outcome, confirmation *stud
 }
 
 func routesByProgram(shape *space.Shape) bool {
-	return slices.ContainsFunc(shape.Pools(), func(p *run.Pool) bool { return p.Router.Mode == routing.Program })
+	return slices.ContainsFunc(shape.Pools(), func(p *run.Pool) bool {
+		return p.Router.Mode == routing.Program
+	})
 }
 
 // checkFragility warns if the best fleet fails with one more instance in each pool. It then passes by a
 // coincidence, such as a router that keeps in step with the traffic.
-func checkFragility(ctx context.Context, s *search.Search, best *search.Outcome) (findings metrics.Findings, err error) {
+func checkFragility(
+	ctx context.Context, s *search.Search, best *search.Outcome,
+) (findings metrics.Findings, err error) {
 	larger := best.AuxiliaryWith().WithCounts(best.Counts...).WithOneMore()
 	o, err := s.Run(ctx, larger, false)
 	if err == nil && o.Status == study.OK && !o.Passed {
-		findings.Add("fragile", "With one more instance in each pool the fleet misses the SLO: %s. So it meets it by a coincidence: try another router, or more traffic.", describeMiss(o))
+		findings.Add("fragile",
+			"With one more instance in each pool the fleet misses the SLO: %s. So it meets it by a coincidence: try another router, or more traffic.",
+			describeMiss(o))
 	}
 	return findings, err
 }
 
 // checkLaterTraffic warns if the best fleet fails on the calls that --limit leaves out, up to an hour of them.
-func checkLaterTraffic(ctx context.Context, trialBuilder *sweep.TrialBuilder, best *search.Outcome) (findings metrics.Findings, err error) {
+func checkLaterTraffic(
+	ctx context.Context, trialBuilder *sweep.TrialBuilder, best *search.Outcome,
+) (findings metrics.Findings, err error) {
 	const hourMs = 3600e3
 	plan := best.Point.Plan
 	cutShort := plan.Limits.Requests != nil && best.Figure(summarykey.NumRequests) >= float64(*plan.Limits.Requests)
 	spanMs := 1000 * best.Load.SpanS
-	if !cutShort || plan.Assumed != nil || plan.Arrival.Users != nil || plan.Arrival.Profile != nil || spanMs >= hourMs {
+	if !cutShort ||
+		plan.Assumed != nil ||
+		plan.Arrival.Users != nil ||
+		plan.Arrival.Profile != nil ||
+		spanMs >= hourMs {
 		return nil, nil
 	}
 
@@ -134,7 +158,10 @@ func checkLaterTraffic(ctx context.Context, trialBuilder *sweep.TrialBuilder, be
 	if plan.Arrival.Mode == workload.ModeTrace || plan.Arrival.Capped() {
 		p.Variation.SpanMs = hourMs
 	} else {
-		p.Variation.Tasks = int(min(math.Ceil(float64(best.Load.Tasks)*hourMs/best.Figure(summarykey.DurationMs)), math.MaxInt32))
+		p.Variation.Tasks = int(min(
+			math.Ceil(float64(best.Load.Tasks)*hourMs/best.Figure(summarykey.DurationMs)),
+			math.MaxInt32,
+		))
 	}
 
 	o := &search.Outcome{}
@@ -144,7 +171,8 @@ func checkLaterTraffic(ctx context.Context, trialBuilder *sweep.TrialBuilder, be
 	}
 
 	if o.Status == study.OK && !o.Meets(&trialBuilder.Target) {
-		findings.Add("later_traffic", "Without --limit, on the %s requests of the first %s, this fleet misses the SLO: %s. Size it on the busiest part of the trace.",
+		findings.Add("later_traffic",
+			"Without --limit, on the %s requests of the first %s, this fleet misses the SLO: %s. Size it on the busiest part of the trace.",
 			human.Count(o.Figure(summarykey.NumRequests)), human.Duration(o.SpanMs), describeMiss(o))
 	}
 	return findings, nil
@@ -171,7 +199,8 @@ func longPromptFindings(scope *space.Scope, best *search.Outcome) (findings metr
 		if best.Load != nil && best.Load.Assumed != nil {
 			remedy.Text = "If they matter, raise --attain. " + frommeans.SpreadAdvice.Text
 		}
-		findings.Add("long_prompts", "This fleet meets the SLO by sacrificing its longest prompts: the longest 5 %%, from about %s tokens, have an SLO attainment of only %s. %s",
+		findings.Add("long_prompts",
+			"This fleet meets the SLO by sacrificing its longest prompts: the longest 5 %%, from about %s tokens, have an SLO attainment of only %s. %s",
 			human.Count(float64(scope.Traffic.PromptQuantile(0.95))), human.Attainment(*best.LongPrompts), remedy)
 	}
 	return findings

@@ -48,7 +48,13 @@ type Bracket struct {
 
 // NewBracket returns the search on an axis, to within 5 %.
 func NewBracket(axis string) *Bracket {
-	return &Bracket{Fails: math.Inf(1), Precision: defaultPrecision, Least: minScale, Most: math.Inf(1), integerLoads: CountsSlots(axis)}
+	return &Bracket{
+		Fails:        math.Inf(1),
+		Precision:    defaultPrecision,
+		Least:        minScale,
+		Most:         math.Inf(1),
+		integerLoads: CountsSlots(axis),
+	}
 }
 
 // MaxHeadroomPercent is the highest load, in percent of the given one, up to which headroom is sought.
@@ -93,7 +99,9 @@ func (b *Bracket) contains(load float64) bool { return b.Meets < load && load < 
 // nextLoad returns the load to try, or 0 at the end.
 func (b *Bracket) nextLoad() float64 {
 	const rounding = 1e-9
-	candidates := slices.DeleteFunc(slices.Clone(b.Grid), func(load float64) bool { return !b.contains(load) })
+	candidates := slices.DeleteFunc(slices.Clone(b.Grid), func(load float64) bool {
+		return !b.contains(load)
+	})
 	isNarrow := b.Fails/b.Meets <= b.Precision+rounding
 	if b.Grid != nil {
 		isNarrow = len(candidates) == 0

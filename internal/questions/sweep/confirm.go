@@ -21,7 +21,9 @@ const Tolerance = 1.15
 
 // lowerUntilHolds returns the first load that holds as it falls in steps of 4 %, or 0. After some steps the load
 // is far too high, so the rest is bisected.
-func lowerUntilHolds(axis string, passedLoad float64, holds func(load float64) (Verdict, error)) (maxLoad float64, err error) {
+func lowerUntilHolds(
+	axis string, passedLoad float64, holds func(load float64) (Verdict, error),
+) (maxLoad float64, err error) {
 	const (
 		step     = 0.96
 		maxSteps = 6
@@ -45,7 +47,9 @@ func lowerUntilHolds(axis string, passedLoad float64, holds func(load float64) (
 // LoadUnder tests a highest load against a sensitivity case, under which try runs a load. One trial shows that the
 // answer holds within the [Tolerance]. Otherwise the new load is found to a tenth. If the answer is 0, any load that
 // holds moves it. LoadUnder returns nil if the case cannot run.
-func (l *TrialBuilder) LoadUnder(c *SensitivityCase, axis string, answer float64, try func(load float64) (*study.Trial, error)) (*study.Dependence, error) {
+func (l *TrialBuilder) LoadUnder(
+	c *SensitivityCase, axis string, answer float64, try func(load float64) (*study.Trial, error),
+) (*study.Dependence, error) {
 	const maxFactor = 32 // factor on the answer
 	bracket := NewBracket(axis)
 	bracket.Precision = 1.1
@@ -64,7 +68,7 @@ func (l *TrialBuilder) LoadUnder(c *SensitivityCase, axis string, answer float64
 	dependence := c.Dependence()
 	err := bracket.Narrow(first, func(load float64) (Verdict, error) {
 		t, err := try(load)
-		if err != nil || t.Status == study.Refused && dependence.Trials == 0 {
+		if err != nil || (t.Status == study.Refused && dependence.Trials == 0) {
 			return Unknown, err
 		}
 
@@ -81,7 +85,7 @@ func (l *TrialBuilder) LoadUnder(c *SensitivityCase, axis string, answer float64
 		return nil, err
 	}
 
-	dependence.Moves = bracket.Meets > 0 || c.Harder && bracket.HasFailed()
+	dependence.Moves = bracket.Meets > 0 || (c.Harder && bracket.HasFailed())
 	if !dependence.Moves {
 		bracket.Meets = answer
 	}
@@ -121,14 +125,18 @@ func (l *TrialBuilder) PointUnder(c *SensitivityCase, r Repetition, b *config.Ba
 	p.traceDigest = original.digest
 	p.trace = original.trace
 	if c.rereadTrace != nil {
-		p.trace, err = transform.Variant(original.trace, c.Name, func(trace.Trace) (trace.Trace, error) { return c.rereadTrace() })
+		p.trace, err = transform.Variant(original.trace, c.Name, func(trace.Trace) (trace.Trace, error) {
+			return c.rereadTrace()
+		})
 	}
 	return p, err
 }
 
 // DowngradeTested returns the findings, with a note in place of each caution whose sensitivity case has run. The guess
 // that the prompts of a session extend each other becomes a note without a case, since it seldom changes a fleet.
-func DowngradeTested(findings metrics.Findings, cases []*SensitivityCase, ran []study.Dependence) (downgraded metrics.Findings) {
+func DowngradeTested(
+	findings metrics.Findings, cases []*SensitivityCase, ran []study.Dependence,
+) (downgraded metrics.Findings) {
 	for _, f := range findings {
 		if f.Assumption == tasks.SessionsOnly {
 			f = f.AtMost(metrics.Note)

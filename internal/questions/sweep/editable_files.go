@@ -48,7 +48,9 @@ func (f *Folder) checkUnedited() error {
 
 // isEdited reports whether one of the command's editable files exists, and is not as it was written.
 func (f *Folder) isEdited(name string) bool {
-	if !slices.Contains(editableFiles, name) || !slices.Contains(f.fileNames, name) || !f.hasFile(name) {
+	if !slices.Contains(editableFiles, name) ||
+		!slices.Contains(f.fileNames, name) ||
+		!f.hasFile(name) {
 		return false
 	}
 	checksums, _ := os.ReadFile(f.path(checksumFile)) // without it, no file is the command's own
@@ -73,7 +75,7 @@ func (f *Folder) backUpEditable(content map[string][]byte) error {
 
 	for _, name := range editableFiles {
 		text, err := f.readFile(name)
-		if errors.Is(err, fs.ErrNotExist) || err == nil && bytes.Equal(text, content[name]) {
+		if errors.Is(err, fs.ErrNotExist) || (err == nil && bytes.Equal(text, content[name])) {
 			continue
 		}
 

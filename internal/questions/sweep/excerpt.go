@@ -40,7 +40,9 @@ func (l *TrialBuilder) Thinning(t trace.Trace, c *config.Config) int {
 		calls = float64(*cmp.Or(limits.Requests, new(0)))
 		limits.Requests = nil
 	}
-	if n := limits.Requests; n != nil && !frommeans.IsJob(&arrival) && float64(*n) >= float64(report.Calls)*math.Ceil(*cmp.Or(arrival.Scale, new(1.0))) {
+	if n := limits.Requests; n != nil &&
+		!frommeans.IsJob(&arrival) &&
+		float64(*n) >= float64(report.Calls)*math.Ceil(*cmp.Or(arrival.Scale, new(1.0))) {
 		limits.Requests = nil // it is never reached
 	}
 
@@ -117,10 +119,14 @@ func (l *TrialBuilder) RunExcerpt(ctx context.Context, p *Point, every int, abor
 
 	var combined study.Trial
 	var overall, lowest missesByPart
-	for i, part := range []transform.Part{samplePart: excerpt.Sample, peakPart: excerpt.Peak, burstsPart: excerpt.Bursts} {
+	for i, part := range []transform.Part{
+		samplePart: excerpt.Sample,
+		peakPart:   excerpt.Peak,
+		burstsPart: excerpt.Bursts,
+	} {
 		hasFailed := !l.Target.Reaches(1 - lowest[samplePart])
 		isEmpty := i != samplePart && part.Share == 0
-		if isEmpty || i == peakPart && hasFailed { // the peak can only lower the estimate of the sample
+		if isEmpty || (i == peakPart && hasFailed) { // the peak can only lower the estimate of the sample
 			continue
 		}
 
@@ -157,11 +163,12 @@ func (l *TrialBuilder) RunExcerpt(ctx context.Context, p *Point, every int, abor
 // excerptOf returns the excerpt of a point's trace, which is made once.
 func (l *TrialBuilder) excerptOf(p *Point, every int) (*transform.Excerpt, error) {
 	const minuteMs = 60e3
-	cached, _ := l.excerpts.LoadOrStore([2]any{p.trace.Report(), every}, sync.OnceValues(func() (*transform.Excerpt, error) {
-		if frommeans.IsJob(&p.Plan.Arrival) {
-			return transform.JobExcerpt(p.trace, every)
-		}
-		return transform.NewExcerpt(p.trace, every, minuteMs*p.Plan.Arrival.Speedup)
-	}))
+	cached, _ := l.excerpts.LoadOrStore([2]any{p.trace.Report(), every},
+		sync.OnceValues(func() (*transform.Excerpt, error) {
+			if frommeans.IsJob(&p.Plan.Arrival) {
+				return transform.JobExcerpt(p.trace, every)
+			}
+			return transform.NewExcerpt(p.trace, every, minuteMs*p.Plan.Arrival.Speedup)
+		}))
 	return cached.(func() (*transform.Excerpt, error))()
 }

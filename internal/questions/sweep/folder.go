@@ -38,7 +38,11 @@ func NewFolder(dir string, names []string, overwrite bool) (*Folder, error) {
 		return nil, nil
 	}
 
-	f := &Folder{Dir: dir, fileNames: names, store: &trial.Store{Dir: filepath.Join(dir, study.TrialsDir), Overwrite: overwrite}}
+	f := &Folder{
+		Dir:       dir,
+		fileNames: names,
+		store:     &trial.Store{Dir: filepath.Join(dir, study.TrialsDir), Overwrite: overwrite},
+	}
 	if info, err := os.Stat(dir); err == nil && !info.IsDir() {
 		return nil, usererr.New("--out must be a folder, but %s is a file", dir).Remedy("Choose another --out.")
 	}
@@ -109,7 +113,10 @@ func (f *Folder) Write(content map[string][]byte) error {
 
 // WriteSweep is [Folder.Write] for the files of a sweep, which may be too large to hold in memory.
 func (f *Folder) WriteSweep(s *study.Sweep) error {
-	return f.writeFiles(map[string]func(io.Writer) error{study.ResultsFile: s.Rows.WriteCSV, study.SweepFile: s.WriteJSON})
+	return f.writeFiles(map[string]func(io.Writer) error{
+		study.ResultsFile: s.Rows.WriteCSV,
+		study.SweepFile:   s.WriteJSON,
+	})
 }
 
 func (f *Folder) writeFiles(content map[string]func(io.Writer) error) error {
@@ -125,7 +132,10 @@ func (f *Folder) writeFiles(content map[string]func(io.Writer) error) error {
 	}
 
 	// The summary file is removed first and written last, so an incomplete folder has none.
-	err := errors.Join(remove(f.otherSummaryFile()), remove(f.fileNames[len(f.fileNames)-1]))
+	err := errors.Join(
+		remove(f.otherSummaryFile()),
+		remove(f.fileNames[len(f.fileNames)-1]),
+	)
 	for _, name := range f.fileNames {
 		switch {
 		case err != nil:

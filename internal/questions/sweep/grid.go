@@ -55,7 +55,8 @@ func (g Grid) Check(base *config.Base) error {
 		for i := range g {
 			size *= float64(len(g[i].Values))
 		}
-		return usererr.New("the grid has %s points, more than the limit of %s", human.Count(size), human.Count(MaxPoints)).
+		return usererr.New("the grid has %s points, more than the limit of %s",
+			human.Count(size), human.Count(MaxPoints)).
 			Remedy("Vary fewer settings, or give fewer values.")
 	}
 
@@ -73,7 +74,8 @@ func (g Grid) Check(base *config.Base) error {
 			}
 
 			if seenLabels[v.Label] {
-				return usererr.New("%s has the value %s twice", subjectOf(axis), v.Label).At(axis.At).Remedy("List each value once.")
+				return usererr.New("%s has the value %s twice", subjectOf(axis), v.Label).At(axis.At).
+					Remedy("List each value once.")
 			}
 			seenLabels[v.Label] = true
 
@@ -87,7 +89,8 @@ func (g Grid) Check(base *config.Base) error {
 						Remedy("Set it once with --attain. Each row shows its own attainment.")
 				}
 				if other := axisByKey[leaf.Path]; other != nil && other != axis {
-					return usererr.New("%s is already varied by %s", leaf.Path, other.At).At(axis.At).Remedy(varyOnceRemedy)
+					return usererr.New("%s is already varied by %s", leaf.Path, other.At).At(axis.At).
+						Remedy(varyOnceRemedy)
 				}
 				axisByKey[leaf.Path] = axis
 			}
@@ -140,13 +143,19 @@ func (g Grid) Apply(base *config.Base, choice []int) (*config.Base, error) {
 func (g Grid) Sets(base *config.Base, key string) bool {
 	return slices.ContainsFunc(g, func(axis keys.Axis) bool {
 		return slices.ContainsFunc(axis.Values, func(v keys.Value) bool {
-			if !slices.ContainsFunc(v.Set, func(a keys.Assignment) bool { return keys.Within(key, a.Key) && a.Key != key }) {
-				return slices.ContainsFunc(v.Set, func(a keys.Assignment) bool { return keys.Within(a.Key, key) })
+			if !slices.ContainsFunc(v.Set, func(a keys.Assignment) bool {
+				return keys.Within(key, a.Key) && a.Key != key
+			}) {
+				return slices.ContainsFunc(v.Set, func(a keys.Assignment) bool {
+					return keys.Within(a.Key, key)
+				})
 			}
 
 			// The value assigns a whole section above the key, so only applying it shows whether the key is set.
 			changed, _ := base.With(v.Set...) // Check reports errors
-			return slices.ContainsFunc(changed.Changes(base), func(l keys.Leaf) bool { return keys.Within(l.Path, key) })
+			return slices.ContainsFunc(changed.Changes(base), func(l keys.Leaf) bool {
+				return keys.Within(l.Path, key)
+			})
 		})
 	})
 }
@@ -184,7 +193,8 @@ func (g Grid) checkAxisName(i int) error {
 	axis := &g[i]
 	switch {
 	case slices.Contains(study.TrialColumns, axis.Name), axis.Name == "settings", axis.Name == "findings":
-		return usererr.New("an axis cannot be named %s, because a column of the results has that name", axis.Name).At(axis.At).
+		return usererr.New("an axis cannot be named %s, because a column of the results has that name", axis.Name).
+			At(axis.At).
 			Remedy("Choose another name.")
 	case slices.Index(g.Names(), axis.Name) < i:
 		return usererr.New("%s is varied twice", axis.Name).At(axis.At).Remedy(varyOnceRemedy)

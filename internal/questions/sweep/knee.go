@@ -16,12 +16,16 @@ func isLoadUnreached(axes []string, t *study.Trial) bool {
 	if t.Status != study.OK || t.Load == nil {
 		return false
 	}
-	return slo.FactsOfFindings(t.Findings()...).Unreached || slices.ContainsFunc(axes, IsLoad) && !t.Reached()
+	return slo.FactsOfFindings(t.Findings()...).Unreached ||
+		(slices.ContainsFunc(axes, IsLoad) && !t.Reached())
 }
 
 // variesCap reports whether the load of a series is a number of slots that cap drawn arrivals.
 func variesCap(axes []string, r *study.Row) bool {
-	return len(axes) > 0 && axes[len(axes)-1] == Concurrency && r.Load != nil && r.Load.HeldTasks != nil
+	return len(axes) > 0 &&
+		axes[len(axes)-1] == Concurrency &&
+		r.Load != nil &&
+		r.Load.HeldTasks != nil
 }
 
 // hasIdleSlots reports whether no arrival waited for such a cap. The row then has a verdict, but is no knee.
@@ -79,7 +83,7 @@ func kneeOf(axes []string, rows []study.Row, target *study.Target) (knee study.K
 	searched := isSearch(rows)
 	series := slices.DeleteFunc(slices.Clone(rows), func(r study.Row) bool {
 		isGivenBesideSearch := searched && r.Purpose == study.Given
-		isOutsideSearch := r.Purpose == study.OnCurve || isGivenBesideSearch && !isTooHigh(&r, target)
+		isOutsideSearch := r.Purpose == study.OnCurve || (isGivenBesideSearch && !isTooHigh(&r, target))
 		return r.Status != study.OK || isOutsideSearch
 	})
 	sortByLoad(series)
@@ -121,8 +125,10 @@ func rowFindings(r *study.Row, target *study.Target) metrics.Findings {
 		findings = slices.DeleteFunc(findings, slo.DescribesStrain)
 	}
 	if r.Meets(target) && r.SacrificesLongPrompts(target) {
-		findings.Add("long_prompts", "This fleet meets the SLO by sacrificing its longest prompts: the longest 5 %% have an SLO attainment of only %s. %s.",
-			human.Attainment(*r.LongPrompts), advice.On("sla.attain", "If they matter, raise --attain, or give them a class with its own SLO"))
+		findings.Add("long_prompts",
+			"This fleet meets the SLO by sacrificing its longest prompts: the longest 5 %% have an SLO attainment of only %s. %s.",
+			human.Attainment(*r.LongPrompts),
+			advice.On("sla.attain", "If they matter, raise --attain, or give them a class with its own SLO"))
 	}
 	if r.Unreached {
 		findings.Join(Shortfall(r.Trial)...)
@@ -132,15 +138,23 @@ func rowFindings(r *study.Row, target *study.Target) metrics.Findings {
 
 // Shortfall returns why a trial did not reach its load: its own findings, or else a new one.
 func Shortfall(t *study.Trial) metrics.Findings {
-	findings := slices.DeleteFunc(t.Findings(), func(f metrics.Finding) bool { return !slo.FactsOfFindings(f).Unreached && f.Code != "empty_window" })
+	findings := slices.DeleteFunc(t.Findings(), func(f metrics.Finding) bool {
+		return !slo.FactsOfFindings(f).Unreached && f.Code != "empty_window"
+	})
 	switch l := t.Load; {
 	case len(findings) > 0:
 	case l.SpanS == 0:
-		findings.Add("load_not_reached", "No %s of the trace starts later than the first, so it is one batch and not a steady load: %s.", human.Task(l.SingleCalls),
+		findings.Add("load_not_reached",
+			"No %s of the trace starts later than the first, so it is one batch and not a steady load: %s.",
+			human.Task(l.SingleCalls),
 			advice.On("arrival.users", "ask for a constant number of users with --users N"))
 	default:
-		findings.Add("load_not_reached", "The %ss of the trace start within %s, so the run reached only %.0f %% of the load that such arrivals build up: use a longer trace, %s.",
-			human.Task(l.SingleCalls), human.Duration(1000*l.SpanS), 100*l.Level, advice.On("arrival.users", "or ask for a constant number of users with --users N"))
+		findings.Add("load_not_reached",
+			"The %ss of the trace start within %s, so the run reached only %.0f %% of the load that such arrivals build up: use a longer trace, %s.",
+			human.Task(l.SingleCalls),
+			human.Duration(1000*l.SpanS),
+			100*l.Level,
+			advice.On("arrival.users", "or ask for a constant number of users with --users N"))
 	}
 	return findings
 }

@@ -35,15 +35,20 @@ func (s *kneeSearch) pointAt(load float64) (*Point, error) {
 	return s.builder.pointAt(s.base, s.grid.At(load), s.pointIndex)
 }
 
-func (s *kneeSearch) runLoad(ctx context.Context, load float64, purpose study.Purpose, r Repetition) (study.Row, error) {
+func (s *kneeSearch) runLoad(
+	ctx context.Context, load float64, purpose study.Purpose, r Repetition,
+) (study.Row, error) {
 	opts := rowOptions{purpose: purpose, repetition: r, slower: s.predictedKnee != nil}
 	opts.rangeCheck = purpose == study.Given && !opts.slower && r.Copies == 0
-	return s.builder.runRow(ctx, s.base, s.grid.At(load), s.grid.Choice(s.pointIndex), opts)
+	return s.builder.runRow(ctx, s.base, s.grid.At(load),
+		s.grid.Choice(s.pointIndex), opts)
 }
 
 // holds reports whether a row has had its load and meets the target.
 func (s *kneeSearch) holds(row *study.Row) bool {
-	return row.Meets(&s.builder.Target) && !row.Unreached && !hasIdleSlots(s.grid.Names(), row)
+	return row.Meets(&s.builder.Target) &&
+		!row.Unreached &&
+		!hasIdleSlots(s.grid.Names(), row)
 }
 
 // runAll runs the search, and then the slower one if the builder asks for that.
@@ -53,8 +58,17 @@ func (s *kneeSearch) runAll(ctx context.Context) error {
 	}
 
 	// A load far above the knee takes long to simulate, and would miss again.
-	loads := slices.DeleteFunc(slices.Clone(s.explicitLoads), func(load float64) bool { return s.knee.Fails != nil && load >= *s.knee.Fails })
-	slow := kneeSearch{builder: s.builder, base: s.base, grid: s.grid, pointIndex: s.pointIndex, explicitLoads: loads, predictedKnee: &s.knee}
+	loads := slices.DeleteFunc(slices.Clone(s.explicitLoads), func(load float64) bool {
+		return s.knee.Fails != nil && load >= *s.knee.Fails
+	})
+	slow := kneeSearch{
+		builder:       s.builder,
+		base:          s.base,
+		grid:          s.grid,
+		pointIndex:    s.pointIndex,
+		explicitLoads: loads,
+		predictedKnee: &s.knee,
+	}
 	err := slow.search(ctx)
 	s.slowerRows = slow.rows
 	return err
@@ -71,7 +85,8 @@ func (s *kneeSearch) search(ctx context.Context) error {
 			return err
 		}
 		s.rows = append(s.rows, row)
-		if isTooHigh(&row, &s.builder.Target) && !lacksSlots(s.grid.Names(), &row, &s.builder.Target) {
+		if isTooHigh(&row, &s.builder.Target) &&
+			!lacksSlots(s.grid.Names(), &row, &s.builder.Target) {
 			minMissedLoad = min(minMissedLoad, load)
 		}
 	}
@@ -84,15 +99,16 @@ func (s *kneeSearch) search(ctx context.Context) error {
 	}
 
 	first := firstLoad(s.axis(), max(1, instances))
-	searchRows, err := searchMaxLoad(s.grid.Names(), first, minMissedLoad, &s.builder.Target, func(load float64) (study.Row, error) {
-		// An explicit load has already run, so its row is reused.
-		if i := slices.Index(s.explicitLoads, load); i >= 0 {
-			row := s.rows[i]
-			row.Purpose = study.Searching
-			return row, nil
-		}
-		return s.tryLoad(ctx, load, study.Searching)
-	})
+	searchRows, err := searchMaxLoad(s.grid.Names(), first, minMissedLoad,
+		&s.builder.Target, func(load float64) (study.Row, error) {
+			// An explicit load has already run, so its row is reused.
+			if i := slices.Index(s.explicitLoads, load); i >= 0 {
+				row := s.rows[i]
+				row.Purpose = study.Searching
+				return row, nil
+			}
+			return s.tryLoad(ctx, load, study.Searching)
+		})
 	s.rows = append(searchRows, s.rows...)
 
 	if err == nil {
@@ -151,7 +167,8 @@ func (s *kneeSearch) addLoads(ctx context.Context) error {
 	}
 	for _, fraction := range []float64{0.25, 0.5} {
 		load := NewBracket(s.axis()).Times(*knee, fraction)
-		if load < minScale || slices.ContainsFunc(s.rows, func(r study.Row) bool { return r.AtLoad == load }) {
+		if load < minScale ||
+			slices.ContainsFunc(s.rows, func(r study.Row) bool { return r.AtLoad == load }) {
 			continue
 		}
 
@@ -197,8 +214,11 @@ func (s *kneeSearch) confirmMaxLoad(ctx context.Context, searchRows []study.Row,
 
 	// Sensitivity cases need an answer at the predicted speed: a highest load, or that even the lowest load misses.
 	lowest := &s.rows[0]
-	nothingMeets := lowest.Status == study.OK && lowest.Reason == "" && !lowest.Meets(&s.builder.Target) && !lowest.Undecided()
-	if s.predictedKnee != nil || maxLoad == 0 && !nothingMeets {
+	nothingMeets := lowest.Status == study.OK &&
+		lowest.Reason == "" &&
+		!lowest.Meets(&s.builder.Target) &&
+		!lowest.Undecided()
+	if s.predictedKnee != nil || (maxLoad == 0 && !nothingMeets) {
 		return nil
 	}
 
@@ -267,7 +287,9 @@ func (s *kneeSearch) confirmByLongerRuns(ctx context.Context, passedLoad float64
 
 	if lastHoldingRow >= 0 && maxLoad <= wellBelow*passedLoad {
 		findings := s.rows[lastHoldingRow].Findings()
-		findings.AddAtMost(metrics.Note, "fragile", "A load of %v seemed sustainable on the given traffic, but only %v is in a longer run with another seed.", passedLoad, maxLoad)
+		findings.AddAtMost(metrics.Note, "fragile",
+			"A load of %v seemed sustainable on the given traffic, but only %v is in a longer run with another seed.",
+			passedLoad, maxLoad)
 		s.rows[lastHoldingRow].Trial = s.rows[lastHoldingRow].WithFindings(findings)
 	}
 	return maxLoad, err

@@ -47,15 +47,17 @@ func (g Grid) SearchLast() (Grid, error) {
 	search, others := g[i], slices.Delete(slices.Clone(g), i, i+1)
 	switch {
 	case !slices.Contains(Searchable, search.Name):
-		return nil, atAxis(&search, usererr.New("max finds only the highest scale, users, concurrency or rate, not %s", search.Name).
-			Remedy("List the values to try in place of max."))
+		return nil, atAxis(&search,
+			usererr.New("max finds only the highest scale, users, concurrency or rate, not %s", search.Name).
+				Remedy("List the values to try in place of max."))
 	case !hasValidLoads(search):
 		loads := "numbers"
 		if CountsSlots(search.Name) {
 			loads = "whole numbers"
 		}
-		return nil, atAxis(&search, usererr.New("the values beside max must be %s above 0, and no value may be repeated", loads).
-			Remedy("Write them like 2,4,max."))
+		return nil, atAxis(&search,
+			usererr.New("the values beside max must be %s above 0, and no value may be repeated", loads).
+				Remedy("Write them like 2,4,max."))
 	case slices.ContainsFunc(others, isSearchAxis):
 		return nil, atAxis(&search, usererr.New("max can be used for only one setting at a time").
 			Remedy("Give the others numbers."))
@@ -95,7 +97,10 @@ func hasValidLoads(a keys.Axis) bool {
 func (g Grid) At(load float64) Grid {
 	g = slices.Clone(g)
 	axis, label := &g[len(g)-1], labelOf(load)
-	axis.Values = []keys.Value{{Label: label, Set: []keys.Assignment{keys.Assign(axis.At, axis.Name, label)}}}
+	axis.Values = []keys.Value{{
+		Label: label,
+		Set:   []keys.Assignment{keys.Assign(axis.At, axis.Name, label)},
+	}}
 	return g
 }
 
@@ -148,8 +153,9 @@ func (l *TrialBuilder) prepareSearch(base *config.Base, g Grid) error {
 func CheckSearch(g Grid, mode string, target *study.Target) error {
 	axis := &g[len(g)-1]
 	if closedLoop := CountsSlots(axis.Name) || mode == workload.ModeConcurrency; closedLoop && target.SLA == nil {
-		return atAxis(axis, usererr.Needs("max", "an SLO").Because("users wait for a slow fleet, so any number of them would fit").
-			Remedy(example.AddSLO))
+		return atAxis(axis,
+			usererr.Needs("max", "an SLO").Because("users wait for a slow fleet, so any number of them would fit").
+				Remedy(example.AddSLO))
 	}
 	return nil
 }
@@ -158,7 +164,13 @@ func CheckSearch(g Grid, mode string, target *study.Target) error {
 func (l *TrialBuilder) searchKnees(ctx context.Context, base *config.Base, g Grid, shard Shard) (*study.Sweep, error) {
 	searches := make([]kneeSearch, shard.Size(g.At(1)))
 	err := l.Runner.Each(ctx, len(searches), func(ctx context.Context, i int) error {
-		searches[i] = kneeSearch{builder: l, base: base, grid: g.At(1), pointIndex: shard.Index + i*shard.Of, explicitLoads: explicitLoads(g[len(g)-1])}
+		searches[i] = kneeSearch{
+			builder:       l,
+			base:          base,
+			grid:          g.At(1),
+			pointIndex:    shard.Index + i*shard.Of,
+			explicitLoads: explicitLoads(g[len(g)-1]),
+		}
 		return searches[i].runAll(ctx)
 	})
 	if err != nil {
@@ -187,14 +199,15 @@ func (l *TrialBuilder) searchKnees(ctx context.Context, base *config.Base, g Gri
 
 // SearchLive is [RunRising] for a grid of one axis that searches.
 func SearchLive(g Grid, target study.Target, try func(label string) (*study.Trial, error)) (*study.Sweep, error) {
-	rows, err := searchMaxLoad(g.Names(), firstLoad(g[0].Name, 1), math.Inf(1), &target, func(load float64) (row study.Row, err error) {
-		row = liveRow(g[0].Name, labelOf(load), study.Searching)
-		row.Trial, err = try(row.Labels[0])
-		if err != nil {
-			row.Trial = &study.Trial{Status: study.Skipped, Reason: "the sweep ended early"}
-		}
-		return row, err
-	})
+	rows, err := searchMaxLoad(g.Names(), firstLoad(g[0].Name, 1), math.Inf(1),
+		&target, func(load float64) (row study.Row, err error) {
+			row = liveRow(g[0].Name, labelOf(load), study.Searching)
+			row.Trial, err = try(row.Labels[0])
+			if err != nil {
+				row.Trial = &study.Trial{Status: study.Skipped, Reason: "the sweep ended early"}
+			}
+			return row, err
+		})
 
 	s := summarizeSearch(g.Names(), rows, target)
 	s.Live = true
@@ -247,7 +260,9 @@ func searchFindings(s *study.Sweep) metrics.Findings {
 // searchMaxLoad searches for the highest load, and returns the rows by rising load, also with an error. A load that
 // cannot run, or that passes without being reached, ends the search. No load from minMissedLoad on holds, even if it
 // passes by chance.
-func searchMaxLoad(axes []string, first, minMissedLoad float64, target *study.Target, try func(load float64) (study.Row, error)) (rows []study.Row, err error) {
+func searchMaxLoad(
+	axes []string, first, minMissedLoad float64, target *study.Target, try func(load float64) (study.Row, error),
+) (rows []study.Row, err error) {
 	err = NewBracket(axes[len(axes)-1]).Narrow(first, func(load float64) (Verdict, error) {
 		row, err := try(load)
 		rows = append(rows, row)
@@ -259,12 +274,14 @@ func searchMaxLoad(axes []string, first, minMissedLoad float64, target *study.Ta
 		}
 
 		// A row that misses only for lack of slots sends the search upwards too.
-		return VerdictOf(row.Meets(target) && load < minMissedLoad || lacksSlots(axes, &row, target)), nil
+		return VerdictOf((row.Meets(target) && load < minMissedLoad) || lacksSlots(axes, &row, target)), nil
 	})
 	sortByLoad(rows)
 	return rows, err
 }
 
 func sortByLoad(rows []study.Row) {
-	slices.SortStableFunc(rows, func(a, b study.Row) int { return cmp.Compare(a.AtLoad, b.AtLoad) })
+	slices.SortStableFunc(rows, func(a, b study.Row) int {
+		return cmp.Compare(a.AtLoad, b.AtLoad)
+	})
 }

@@ -45,7 +45,8 @@ func (p *Point) WithKeptTrace(b *config.Base, dir string) *config.Base {
 func checkVariedPaths(base, varied *config.Base) error {
 	for _, path := range varied.Written().Trace.Path {
 		if path != traffic.RedactURL(path) && !slices.Contains(base.Written().Trace.Path, path) {
-			return usererr.New("a URL that is varied cannot have a user or a query, because the results would show them").
+			return usererr.New(
+				"a URL that is varied cannot have a user or a query, because the results would show them").
 				At(traffic.RedactURL(path)).
 				Remedy("Remove them, and put a token into the environment variable REPRISE_PROMETHEUS_TOKEN.")
 		}

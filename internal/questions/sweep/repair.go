@@ -58,6 +58,8 @@ func (r Repair) Limits() (sequences, context int, ok bool) {
 	if r.Start(sequences, maxContext) != nil {
 		return sequences, maxContext, true
 	}
-	steps := sort.Search((maxContext-minContext)/ContextStep, func(i int) bool { return r.Start(sequences, minContext+(i+1)*ContextStep) == nil })
+	steps := sort.Search((maxContext-minContext)/ContextStep, func(i int) bool {
+		return r.Start(sequences, minContext+(i+1)*ContextStep) == nil
+	})
 	return sequences, minContext + steps*ContextStep, true
 }

@@ -29,7 +29,8 @@ func hitRateFindings(results *study.Results) (findings metrics.Findings) {
 	for i := range results.Rows {
 		row := &results.Rows[i]
 		load := trafficKey(results.Axes, row)
-		if row.Meets(results.Target) && (winners[load] == nil || hitRateOf(row) > hitRateOf(winners[load])) {
+		if row.Meets(results.Target) &&
+			(winners[load] == nil || hitRateOf(row) > hitRateOf(winners[load])) {
 			winners[load] = row
 		}
 	}
@@ -37,11 +38,18 @@ func hitRateFindings(results *study.Results) (findings metrics.Findings) {
 	for i := range results.Rows {
 		loser := &results.Rows[i]
 		winner := winners[trafficKey(results.Axes, loser)]
-		if winner == nil || loser.Meets(results.Target) || !isRouted(loser) || loser.GPUs == nil || winner.GPUs == nil {
+		if winner == nil ||
+			loser.Meets(results.Target) ||
+			!isRouted(loser) ||
+			loser.GPUs == nil ||
+			winner.GPUs == nil {
 			continue
 		}
-		if *loser.GPUs >= *winner.GPUs && hitRateOf(winner)-hitRateOf(loser) >= minHitRateGap && !differOnlyInReuse(loser, winner) {
-			findings.Add("reuse_differs", "With %s, the SLO is missed and the prefix cache hit rate is %s, against %s with %s, so another router may reverse the ranking: add --vary router=cache_aware,kv_router,session_affinity.",
+		if *loser.GPUs >= *winner.GPUs &&
+			hitRateOf(winner)-hitRateOf(loser) >= minHitRateGap &&
+			!differOnlyInReuse(loser, winner) {
+			findings.Add("reuse_differs",
+				"With %s, the SLO is missed and the prefix cache hit rate is %s, against %s with %s, so another router may reverse the ranking: add --vary router=cache_aware,kv_router,session_affinity.",
 				name(loser), human.Percent(hitRateOf(loser)), human.Percent(hitRateOf(winner)), name(winner))
 			break
 		}
@@ -81,5 +89,7 @@ func trafficKey(axes []string, row *study.Row) (load string) {
 
 // isRouted reports whether a router chose among several caches in some pool.
 func isRouted(row *study.Row) bool {
-	return slices.ContainsFunc(row.Deployments(), func(d metrics.Deployment) bool { return d.Instances*d.DataParallel > 1 })
+	return slices.ContainsFunc(row.Deployments(), func(d metrics.Deployment) bool {
+		return d.Instances*d.DataParallel > 1
+	})
 }

@@ -45,21 +45,110 @@ type SensitivityCase struct {
 var sensitivityCases = []SensitivityCase{
 	{Name: "harder_traffic", Harder: true, prepare: harderTraffic, remedy: "a request log"},
 	{Name: "easier_traffic", prepare: easierTraffic, remedy: "a request log"},
-	{Name: "longer_requests", Harder: true, prepare: otherLengths, condition: "real requests are longer than the few in the trace", remedy: "more rows"},
-	{Name: "shorter_requests", prepare: otherLengths, condition: "real requests are shorter than the few in the trace", remedy: "more rows"},
-	{Name: "bursts", Harder: true, prepare: burstsOfFewRows, condition: burstsCondition, remedy: "a log with timestamps"},
-	{Name: tasks.LengthsOnly, prepare: mayBeConversations, poolChanges: withRouter("cache_aware"), condition: "prompts continue conversations, under a cache-aware router", remedy: "a column cached_tokens"},
-	{Name: tasks.InferredSessions, Harder: true, prepare: readerAssumes, condition: "the cache hits come from older requests than assumed", remedy: "a column session_id"},
-	{Name: tasks.LostHits, prepare: readerAssumes, poolChanges: withRouter("least_loaded"), condition: "the fleet gets all cache hits that the log shows", remedy: "a log of whole sessions"},
-	{Name: tasks.NewSessions, prepare: readerAssumesTimes, condition: "the first sessions began before the log", remedy: "a longer log with cached_tokens"},
-	{Name: tasks.WholeMinutes, Harder: true, prepare: readerAssumesTimes, condition: "the requests of each minute arrive within 30 s", remedy: "finer timestamps"},
-	{Name: tasks.WholeSteps, Harder: true, prepare: readerAssumesTimes, condition: "the requests of each sampling interval arrive in one half of it", remedy: "reprise record"},
-	{Name: tasks.AssumedConversations, prepare: readerAssumes, poolChanges: withRouter("least_loaded"), condition: "the cache hits come from one shared prefix", remedy: "reprise record"},
-	{Name: tasks.TodaysHits, prepare: underBetterRouter, condition: "prompts repeat far more than today's router finds", remedy: "reprise record"},
-	{Name: tasks.FailedAnswers, Harder: true, prepare: readerAssumes, condition: "the failed outputs were cut to a third", remedy: "uncut outputs"},
-	{Name: "assumed_acceptance", Harder: true, prepare: assumesAcceptance, poolChanges: fewerAccepted, condition: "a fifth fewer draft tokens are accepted", remedy: "your server's acceptance rates"},
-	{Name: "random_tokens", prepare: assumesText, condition: "the prompts are random tokens, as measured", remedy: "a fit to real text"},
-	{Name: "tight_memory", Harder: true, prepare: hasTightCache, poolChanges: smallerCache, condition: "the KV cache is one GB smaller", remedy: "the server's start-up log", findingCode: "tight_memory"},
+	{
+		Name:      "longer_requests",
+		Harder:    true,
+		prepare:   otherLengths,
+		condition: "real requests are longer than the few in the trace",
+		remedy:    "more rows",
+	},
+	{
+		Name:      "shorter_requests",
+		prepare:   otherLengths,
+		condition: "real requests are shorter than the few in the trace",
+		remedy:    "more rows",
+	},
+	{
+		Name:      "bursts",
+		Harder:    true,
+		prepare:   burstsOfFewRows,
+		condition: burstsCondition,
+		remedy:    "a log with timestamps",
+	},
+	{
+		Name:        tasks.LengthsOnly,
+		prepare:     mayBeConversations,
+		poolChanges: withRouter("cache_aware"),
+		condition:   "prompts continue conversations, under a cache-aware router",
+		remedy:      "a column cached_tokens",
+	},
+	{
+		Name:      tasks.InferredSessions,
+		Harder:    true,
+		prepare:   readerAssumes,
+		condition: "the cache hits come from older requests than assumed",
+		remedy:    "a column session_id",
+	},
+	{
+		Name:        tasks.LostHits,
+		prepare:     readerAssumes,
+		poolChanges: withRouter("least_loaded"),
+		condition:   "the fleet gets all cache hits that the log shows",
+		remedy:      "a log of whole sessions",
+	},
+	{
+		Name:      tasks.NewSessions,
+		prepare:   readerAssumesTimes,
+		condition: "the first sessions began before the log",
+		remedy:    "a longer log with cached_tokens",
+	},
+	{
+		Name:      tasks.WholeMinutes,
+		Harder:    true,
+		prepare:   readerAssumesTimes,
+		condition: "the requests of each minute arrive within 30 s",
+		remedy:    "finer timestamps",
+	},
+	{
+		Name:      tasks.WholeSteps,
+		Harder:    true,
+		prepare:   readerAssumesTimes,
+		condition: "the requests of each sampling interval arrive in one half of it",
+		remedy:    "reprise record",
+	},
+	{
+		Name:        tasks.AssumedConversations,
+		prepare:     readerAssumes,
+		poolChanges: withRouter("least_loaded"),
+		condition:   "the cache hits come from one shared prefix",
+		remedy:      "reprise record",
+	},
+	{
+		Name:      tasks.TodaysHits,
+		prepare:   underBetterRouter,
+		condition: "prompts repeat far more than today's router finds",
+		remedy:    "reprise record",
+	},
+	{
+		Name:      tasks.FailedAnswers,
+		Harder:    true,
+		prepare:   readerAssumes,
+		condition: "the failed outputs were cut to a third",
+		remedy:    "uncut outputs",
+	},
+	{
+		Name:        "assumed_acceptance",
+		Harder:      true,
+		prepare:     assumesAcceptance,
+		poolChanges: fewerAccepted,
+		condition:   "a fifth fewer draft tokens are accepted",
+		remedy:      "your server's acceptance rates",
+	},
+	{
+		Name:      "random_tokens",
+		prepare:   assumesText,
+		condition: "the prompts are random tokens, as measured",
+		remedy:    "a fit to real text",
+	},
+	{
+		Name:        "tight_memory",
+		Harder:      true,
+		prepare:     hasTightCache,
+		poolChanges: smallerCache,
+		condition:   "the KV cache is one GB smaller",
+		remedy:      "the server's start-up log",
+		findingCode: "tight_memory",
+	},
 }
 
 // Opposites returns the sensitivity case of each assumption that a point makes.
@@ -74,7 +163,11 @@ func (p *Point) Opposites() (cases []*SensitivityCase) {
 
 // Dependence returns the entry of a case that does not move the answer, without its value.
 func (c *SensitivityCase) Dependence() *study.Dependence {
-	d := &study.Dependence{Assumption: c.Name, Harder: c.Harder, Text: fmt.Sprintf("if %s; %s would settle it", c.condition, c.remedy)}
+	d := &study.Dependence{
+		Assumption: c.Name,
+		Harder:     c.Harder,
+		Text:       fmt.Sprintf("if %s; %s would settle it", c.condition, c.remedy),
+	}
 	d.Condition = "if " + cmp.Or(c.plainCondition, c.condition)
 	d.Settings = c.easedSettings
 	return d
@@ -109,7 +202,10 @@ func (p *Point) InPools(key string, value func(*run.Pool) any) (set []keys.Assig
 
 const burstsCondition = "requests come in bursts"
 
-var burstyArrivals = []keys.Assignment{newAssignment("arrival.process", "gamma"), newAssignment("arrival.cv", frommeans.BurstCV)}
+var burstyArrivals = []keys.Assignment{
+	newAssignment("arrival.process", "gamma"),
+	newAssignment("arrival.cv", frommeans.BurstCV),
+}
 
 // assumesPoisson reports whether the user has given a rate, but no process.
 func (p *Point) assumesPoisson() bool {
@@ -140,7 +236,11 @@ func harderTraffic(c *SensitivityCase, p *Point) bool {
 	case t.OpenSpread && t.Spread == 0: // a job or a benchmark gets the spread of other traffic, as far as its context allows
 		t.Spread = frommeans.DefaultSpread
 		if _, err := t.Sample(uint64(p.Plan.Seed)); err == nil && t.Spread > 0 {
-			c.addCondition("the lengths vary", fmt.Sprintf("(trace.spread=%v)", t.Spread), newAssignment("trace.spread", t.Spread))
+			c.addCondition(
+				"the lengths vary",
+				fmt.Sprintf("(trace.spread=%v)", t.Spread),
+				newAssignment("trace.spread", t.Spread),
+			)
 		}
 	case p.allowsSpread(spread):
 		c.addCondition("lengths vary more", "", newAssignment("trace.spread", spread))
@@ -167,9 +267,12 @@ func easierTraffic(c *SensitivityCase, p *Point) bool {
 	}
 
 	cachedTokens := int(t.Cached * t.Input)
-	hasPauses := p.Plan.Arrival.Mode == workload.ModeTrace && p.Plan.Arrival.Rate != nil && p.trace.Header().Extended
+	hasPauses := p.Plan.Arrival.Mode == workload.ModeTrace &&
+		p.Plan.Arrival.Rate != nil &&
+		p.trace.Header().Extended
 	if cachedTokens > t.SystemPrompt && !p.Base.Mentions("trace.shared_prefix") {
-		c.easeTraffic("the cached tokens are one shared prefix", fmt.Sprintf("(--shared-prefix %d)", cachedTokens), "trace.shared_prefix", cachedTokens)
+		c.easeTraffic("the cached tokens are one shared prefix",
+			fmt.Sprintf("(--shared-prefix %d)", cachedTokens), "trace.shared_prefix", cachedTokens)
 	} else if hasPauses && p.Base.Written().Trace.PauseS == nil {
 		c.easeTraffic("think times are shorter", "", "trace.pause_s", 5)
 	}
@@ -242,9 +345,12 @@ func withRouter(mode string) func(*Point) []keys.Assignment {
 // also show a sign of conversations, or else every such log would get the row.
 func mayBeConversations(c *SensitivityCase, p *Point) bool {
 	a := &p.Plan.Arrival
-	hasTimes := a.Rate != nil || a.Mode == workload.ModeTrace && a.Users == nil && a.DrawnArrivals() == nil
+	hasTimes := a.Rate != nil ||
+		(a.Mode == workload.ModeTrace && a.Users == nil && a.DrawnArrivals() == nil)
 	c.continuesConversations = true
-	hasPrefixCache := slices.ContainsFunc(p.Plan.Pools, func(pool run.Pool) bool { return pool.Engine.EnablePrefixCaching })
+	hasPrefixCache := slices.ContainsFunc(p.Plan.Pools, func(pool run.Pool) bool {
+		return pool.Engine.EnablePrefixCaching
+	})
 	if !hasTimes || !hasPrefixCache || !readerAssumes(c, p) {
 		return false
 	}

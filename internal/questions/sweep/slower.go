@@ -14,7 +14,9 @@ func (l *TrialBuilder) slowerConfig(b *config.Base) (*config.Base, error) {
 	if err != nil {
 		return nil, err
 	}
-	return b.With(p.InPools("latency.speedup", func(pool *run.Pool) any { return cmp.Or(pool.Latency.Speedup, 1) / l.SlowerFactor })...)
+	return b.With(p.InPools("latency.speedup", func(pool *run.Pool) any {
+		return cmp.Or(pool.Latency.Speedup, 1) / l.SlowerFactor
+	})...)
 }
 
 // addSlower adds the rows with slower passes to a sweep of loads, as points and knees. They have the same series.

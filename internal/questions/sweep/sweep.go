@@ -101,10 +101,15 @@ func (l *TrialBuilder) Sweep(ctx context.Context, base *config.Base, g Grid, sha
 }
 
 // runRows runs the points of a grid that does not search.
-func (l *TrialBuilder) runRows(ctx context.Context, base *config.Base, g Grid, shard Shard, slower bool) ([]study.Row, error) {
+func (l *TrialBuilder) runRows(
+	ctx context.Context, base *config.Base, g Grid, shard Shard, slower bool,
+) ([]study.Row, error) {
 	rows := make([]study.Row, shard.Size(g))
 	err := l.Runner.Each(ctx, len(rows), func(ctx context.Context, i int) (err error) {
-		rows[i], err = l.runRow(ctx, base, g, g.Choice(shard.Index+i*shard.Of), rowOptions{purpose: study.Given, slower: slower})
+		rows[i], err = l.runRow(ctx, base, g, g.Choice(shard.Index+i*shard.Of), rowOptions{
+			purpose: study.Given,
+			slower:  slower,
+		})
 		l.finishRow(&rows[i])
 		return err
 	})
@@ -120,7 +125,9 @@ type rowOptions struct {
 }
 
 // runRow runs one point of a grid. Pass the result to [TrialBuilder.finishRow].
-func (l *TrialBuilder) runRow(ctx context.Context, base *config.Base, g Grid, choice []int, opts rowOptions) (row study.Row, err error) {
+func (l *TrialBuilder) runRow(
+	ctx context.Context, base *config.Base, g Grid, choice []int, opts rowOptions,
+) (row study.Row, err error) {
 	b, err := g.Apply(base, choice)
 	row.Labels, row.Settings = g.Labels(choice), ChangedSettings(b, base)
 	if len(g) > 0 {
@@ -185,7 +192,13 @@ func describePoint(axes, labels []string) string {
 
 // Summarize sums up the rows of a grid.
 func Summarize(axes []string, rows []study.Row, target study.Target) *study.Sweep {
-	sweep := &study.Sweep{Schema: study.SweepSchema, Version: study.Version, Target: target, Axes: axes, DependsOn: []study.Dependence{}}
+	sweep := &study.Sweep{
+		Schema:    study.SweepSchema,
+		Version:   study.Version,
+		Target:    target,
+		Axes:      axes,
+		DependsOn: []study.Dependence{},
+	}
 	sweep.Rows = study.Results{Axes: axes, Rows: rows, Target: &sweep.Target}
 
 	// The first row that names a system supplies the description of the sweep.
@@ -220,7 +233,9 @@ func Summarize(axes []string, rows []study.Row, target study.Target) *study.Swee
 
 	sweep.Findings = groupFindings(&sweep.Rows)
 	if i := slices.IndexFunc(rows, func(r study.Row) bool { return hasIdleSlots(axes, &r) }); i >= 0 {
-		sweep.Findings.AddAtMost(metrics.Caution, "load_not_reached", "No arrival waited at the concurrency limit of %d, so that limit did not set the load: leave out --rate to reach it.", *rows[i].Load.Concurrency)
+		sweep.Findings.AddAtMost(metrics.Caution, "load_not_reached",
+			"No arrival waited at the concurrency limit of %d, so that limit did not set the load: leave out --rate to reach it.",
+			*rows[i].Load.Concurrency)
 	}
 
 	var pools []metrics.Deployment
@@ -239,13 +254,16 @@ func Summarize(axes []string, rows []study.Row, target study.Target) *study.Swee
 func areJobs(axes []string, rows []study.Row) bool {
 	isJob := func(r study.Row) bool { return r.Load.IsJob() }
 	isOther := func(r study.Row) bool { return r.Status == study.OK && !isJob(r) }
-	return !slices.Contains(axes, Concurrency) && slices.ContainsFunc(rows, isJob) && !slices.ContainsFunc(rows, isOther)
+	return !slices.Contains(axes, Concurrency) &&
+		slices.ContainsFunc(rows, isJob) &&
+		!slices.ContainsFunc(rows, isOther)
 }
 
 // lacksWindows reports whether trials ran, and none had a window that counts.
 func lacksWindows(rows []study.Row) bool {
 	ran := func(r study.Row) bool { return r.Status == study.OK }
-	return slices.ContainsFunc(rows, ran) && !slices.ContainsFunc(rows, func(r study.Row) bool { return r.WorstWindow != nil })
+	return slices.ContainsFunc(rows, ran) &&
+		!slices.ContainsFunc(rows, func(r study.Row) bool { return r.WorstWindow != nil })
 }
 
 // UnusedWindowFinding returns the finding for a target with windows of which none counts.
@@ -253,7 +271,9 @@ func UnusedWindowFinding(t *study.Target) metrics.Findings {
 	if t.WindowMs == nil {
 		return nil
 	}
-	return metrics.Findings{metrics.NoEffect("--window", fmt.Sprintf("no window has %d arrivals with an SLO", trial.MinWindowCalls))}
+	return metrics.Findings{
+		metrics.NoEffect("--window", fmt.Sprintf("no window has %d arrivals with an SLO", trial.MinWindowCalls)),
+	}
 }
 
 // groupFindings returns one finding for each kind that the trials have, with their number and an example.
@@ -290,7 +310,8 @@ func groupFindings(results *study.Results) (findings metrics.Findings) {
 			k.numTrials = k.numTrials + 1
 			k.allEqual = k.allEqual && k.Finding == f
 			seen = append(seen, k)
-			if f.Code == "peak_missed" && hidesWorsePeak(&results.Rows[i], &results.Rows[k.exampleRow], results.Target) {
+			if f.Code == "peak_missed" &&
+				hidesWorsePeak(&results.Rows[i], &results.Rows[k.exampleRow], results.Target) {
 				k.Finding = f
 				k.exampleRow = i
 			}
@@ -301,14 +322,17 @@ func groupFindings(results *study.Results) (findings metrics.Findings) {
 		if k.numTrials < numRan {
 			k.Finding = k.AtMost(metrics.Caution) // the other rows are answers
 		}
-		switch where := study.PointName(results.Axes, func(i int) string { return results.Rows[k.exampleRow].Labels[i] }); {
+		switch where := study.PointName(results.Axes, func(i int) string {
+			return results.Rows[k.exampleRow].Labels[i]
+		}); {
 		case k.Setting != "" && hasEffect(results.Rows, k.Setting):
 		case k.allEqual && k.numTrials == numRan:
 			findings.Join(k.Finding)
 		case k.numTrials == 1:
 			findings.Join(k.Reworded("With %s: %s", where, k.Text))
 		default:
-			findings.Join(k.Reworded("With %s, and in %s: %s", where, human.Plural(k.numTrials-1, "other trial"), k.Text))
+			findings.Join(k.Reworded("With %s, and in %s: %s",
+				where, human.Plural(k.numTrials-1, "other trial"), k.Text))
 		}
 	}
 	return findings
@@ -323,7 +347,7 @@ func hasEffect(rows []study.Row, setting string) (used bool) {
 			}
 		}
 		saysUnused := func(f metrics.Finding) bool { return f.Setting == setting }
-		used = used || r.Status == study.OK && !slices.ContainsFunc(r.Findings(), saysUnused)
+		used = used || (r.Status == study.OK && !slices.ContainsFunc(r.Findings(), saysUnused))
 	}
 	return used
 }

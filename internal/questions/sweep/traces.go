@@ -29,7 +29,9 @@ func (l *TrialBuilder) Open(base *config.Base, g Grid) error {
 	l.Target.SLA = base.Written().SLA
 
 	// Only the axes that change the trace matter here.
-	g = slices.DeleteFunc(slices.Clone(g), func(a keys.Axis) bool { return !Grid{a}.Sets(base, "trace") })
+	g = slices.DeleteFunc(slices.Clone(g), func(a keys.Axis) bool {
+		return !Grid{a}.Sets(base, "trace")
+	})
 	var opened []trace.Trace
 	for i := range g.Size() {
 		cfg, err := g.Apply(base, g.Choice(i))

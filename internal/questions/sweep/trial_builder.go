@@ -76,13 +76,19 @@ func (l *TrialBuilder) Point(b *config.Base) (*Point, error) {
 		return nil, err
 	}
 
-	p := &Point{Base: b, Plan: resolved.Plan(), Sections: resolved.Sections(), resolved: resolved, trace: l.Trace(b)}
+	p := &Point{
+		Base:     b,
+		Plan:     resolved.Plan(),
+		Sections: resolved.Sections(),
+		resolved: resolved,
+		trace:    l.Trace(b),
+	}
 	p.traceDigest = l.tracesBySettings[traceKey(b)].digest
 
 	var prices []keys.Assignment
 	for i, pool := range p.Plan.Pools {
 		usd, known := l.Prices[pool.GPUName()]
-		if !known || pool.USDPerGPUHour != nil && *pool.USDPerGPUHour == usd {
+		if !known || (pool.USDPerGPUHour != nil && *pool.USDPerGPUHour == usd) {
 			continue
 		}
 
@@ -141,9 +147,18 @@ func (l *TrialBuilder) runWith(
 	}
 
 	target := l.Target
-	spec := trial.Spec{Plan: p.Plan, Trace: p.trace, Target: &target, Abort: abort, Today: p.Today,
-		RangeCheck: p.RangeCheck, Variation: p.Variation, Digest: digest,
-		NoGaps: p.NoGaps, Refusal: func(err error) *study.Trial { return RefusedTrial(p.resolved.Explain(err)) }}
+	spec := trial.Spec{
+		Plan:       p.Plan,
+		Trace:      p.trace,
+		Target:     &target,
+		Abort:      abort,
+		Today:      p.Today,
+		RangeCheck: p.RangeCheck,
+		Variation:  p.Variation,
+		Digest:     digest,
+		NoGaps:     p.NoGaps,
+		Refusal:    func(err error) *study.Trial { return RefusedTrial(p.resolved.Explain(err)) },
+	}
 	if p.Inner {
 		spec.CapacityCheck = run.Never
 	} else if p.Longer {

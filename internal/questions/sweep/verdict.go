@@ -17,13 +17,17 @@ func CheckSLO(s *study.Sweep) error {
 		return checkAnswers(s)
 	}
 
-	unmetRows := lists.Filter(s.Rows.Rows, func(r study.Row) bool { return r.WhyNotMet(&s.Target) != "" })
+	unmetRows := lists.Filter(s.Rows.Rows, func(r study.Row) bool {
+		return r.WhyNotMet(&s.Target) != ""
+	})
 	if len(unmetRows) == 0 {
 		return nil
 	}
 	first := &unmetRows[0]
 	return fmt.Errorf("in %s, first with %s: %s",
-		human.Plural(len(unmetRows), "trial"), describePoint(s.Axes, first.Labels), first.WhyNotMet(&s.Target))
+		human.Plural(len(unmetRows), "trial"),
+		describePoint(s.Axes, first.Labels),
+		first.WhyNotMet(&s.Target))
 }
 
 // isSearch reports whether rows come from a search for the highest load.

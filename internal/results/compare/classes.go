@@ -29,7 +29,10 @@ func (c *comparison) classGroups() (groups []Group) {
 	for _, name := range slices.Sorted(maps.Keys(entriesByClass)) {
 		g := Group{Name: name}
 		for _, m := range c.groupMeasures() {
-			values := valuesOf(classMean(entriesByClass[name][0], &m), classMean(entriesByClass[name][1], &m))
+			values := valuesOf(
+				classMean(entriesByClass[name][0], &m),
+				classMean(entriesByClass[name][1], &m),
+			)
 			g.Figures = append(g.Figures, GroupFigure{m.Key, m.Label, m.Unit, values})
 		}
 		groups = append(groups, g)

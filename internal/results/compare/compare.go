@@ -16,7 +16,10 @@ import (
 
 // Columns are the columns of per_request.csv that a comparison reads.
 var Columns = runs.Columns{Texts: []string{"bucket", "class", "reason"}, Numbers: slices.Concat(
-	[]string{"input_tokens", "output_tokens", "requested_output_tokens", "cached_tokens", "ttft_ms", "tpot_ms", "e2e_ms"}, partColumns)}
+	[]string{
+		"input_tokens", "output_tokens", "requested_output_tokens", "cached_tokens", "ttft_ms", "tpot_ms", "e2e_ms",
+	},
+	partColumns)}
 
 // Failures selects how lost requests count.
 type Failures string
@@ -109,7 +112,8 @@ func newComparison(base, new []*runs.Run, options Options) (*comparison, error) 
 	c.findEquivalentRuns()
 	obstacle := c.pairRuns()
 	c.allRuns = slices.Concat(c.runsBySide[:]...)
-	c.IsTimedLoop = (options.SameWorkload || c.repeatsAReplaysLoad()) && !slices.ContainsFunc(c.allRuns, func(r *comparedRun) bool { return !r.Timed() })
+	c.IsTimedLoop = (options.SameWorkload || c.repeatsAReplaysLoad()) &&
+		!slices.ContainsFunc(c.allRuns, func(r *comparedRun) bool { return !r.Timed() })
 	c.excuseTimeLimit()
 
 	c.Base = describeSide(base, new)
@@ -121,7 +125,8 @@ func newComparison(base, new []*runs.Run, options Options) (*comparison, error) 
 
 	// Choose the figures first, because prepareRun loads the tasks only if a figure needs them.
 	c.findOverlap()
-	c.lostAsInfinite = options.Failures == FailuresInfinite || options.Failures != FailuresIgnore && slices.ContainsFunc(c.allRuns, (*comparedRun).hasFailures)
+	c.lostAsInfinite = options.Failures == FailuresInfinite ||
+		(options.Failures != FailuresIgnore && slices.ContainsFunc(c.allRuns, (*comparedRun).hasFailures))
 	c.fallBackToPrefixHits()
 	c.chooseFigures()
 	if err := c.forEachRun(c.prepareRun); err != nil {
@@ -184,7 +189,8 @@ func validateSide(side []*runs.Run) error {
 		case err != nil:
 			return err
 		case r.IsLive() != side[0].IsLive():
-			return usererr.New("%s and %s cannot be on the same side, because one is simulated and one is live", side[0].Dir, r.Dir).
+			return usererr.New("%s and %s cannot be on the same side, because one is simulated and one is live",
+				side[0].Dir, r.Dir).
 				Remedy("Put the simulated runs before -- and the live runs after it, or remove one kind.")
 		case r.IsLive() && seen[dir]:
 			return usererr.New("%s is named twice on one side, but a live run counts as only one sample", r.Dir).
@@ -197,7 +203,10 @@ func validateSide(side []*runs.Run) error {
 
 func describeSide(side, other []*runs.Run) Side {
 	r := side[0]
-	s := Side{Live: r.IsLive(), Log: r.IsLive() && r.Info.Live == nil && !r.Live.Exists()}
+	s := Side{
+		Live: r.IsLive(),
+		Log:  r.IsLive() && r.Info.Live == nil && !r.Live.Exists(),
+	}
 	s.setCounts(r)
 	s.Name = r.Name
 	s.Measured = new(r.Measured())
@@ -207,10 +216,13 @@ func describeSide(side, other []*runs.Run) Side {
 	}
 
 	// Several runs are named after their folder if all are repetitions in it, and the other side has none there.
-	isSibling := func(o *runs.Run) bool { return o.IsRepetition() && filepath.Dir(o.Dir) == filepath.Dir(r.Dir) }
+	isSibling := func(o *runs.Run) bool {
+		return o.IsRepetition() && filepath.Dir(o.Dir) == filepath.Dir(r.Dir)
+	}
 	switch {
 	case len(side) == 1:
-	case !slices.ContainsFunc(other, isSibling) && !slices.ContainsFunc(side, func(o *runs.Run) bool { return !isSibling(o) }):
+	case !slices.ContainsFunc(other, isSibling) &&
+		!slices.ContainsFunc(side, func(o *runs.Run) bool { return !isSibling(o) }):
 		s.Name = r.FolderName()
 	default:
 		s.Name = fmt.Sprintf("%s and %d more", r.Name, len(side)-1)
@@ -233,7 +245,9 @@ func (s *Side) setCounts(list ...*runs.Run) {
 }
 
 func (c *comparison) forEachRun(work func(*comparedRun) error) error {
-	return runs.Parallel(len(c.allRuns), func(i int) error { return work(c.allRuns[i]) })
+	return runs.Parallel(len(c.allRuns), func(i int) error {
+		return work(c.allRuns[i])
+	})
 }
 
 func (r *comparedRun) hasFailures() bool { return r.Lost > r.numCutOff }
@@ -264,7 +278,9 @@ func (c *comparison) chooseFigures() {
 	if len(c.options.Primary) == 0 {
 		withDefaults := Options{Primary: c.defaultPrimary(), Gates: c.options.Gates}.explicitPrimary()
 		// Too few live runs for all of them may still suffice for the gates.
-		if len(primary) == 0 || !c.Base.Live || hasEnoughRuns(len(c.runsBySide[0]), len(c.runsBySide[1]), len(withDefaults)) {
+		if len(primary) == 0 ||
+			!c.Base.Live ||
+			hasEnoughRuns(len(c.runsBySide[0]), len(c.runsBySide[1]), len(withDefaults)) {
 			primary = withDefaults
 		}
 	}
@@ -286,7 +302,7 @@ func (c *comparison) chooseFigures() {
 		case slices.Contains(primary, m.Key):
 			c.Figures = append(c.Figures, Figure{Measure: m, Primary: true})
 		case c.measureApplies(&m):
-			mattersHere := m.Key == cacheHitRatioKey && c.reuseMatters() || m.perUnit && c.overlap.onlyTasks
+			mattersHere := (m.Key == cacheHitRatioKey && c.reuseMatters()) || (m.perUnit && c.overlap.onlyTasks)
 			m.Common = m.Common || mattersHere
 			others = append(others, Figure{Measure: m})
 		}
@@ -310,9 +326,14 @@ func (c *comparison) measureApplies(m *Measure) bool {
 	case modelTimeKey:
 		return c.overlap.onlyTasks
 	case uncachedTokensKey:
-		return c.overlap.onlyTasks && !slices.ContainsFunc(c.allRuns, func(r *comparedRun) bool { return math.IsNaN(r.summaryValue(m)) })
+		return c.overlap.onlyTasks &&
+			!slices.ContainsFunc(c.allRuns, func(r *comparedRun) bool {
+				return math.IsNaN(r.summaryValue(m))
+			})
 	case gpuHoursKey, costKey:
-		return !slices.ContainsFunc(c.allRuns, func(r *comparedRun) bool { return !(r.summaryValue(m) > 0) })
+		return !slices.ContainsFunc(c.allRuns, func(r *comparedRun) bool {
+			return !(r.summaryValue(m) > 0)
+		})
 	}
 	return (m.latency != Makespan || c.Unit == PerTask) && c.allSummariesHave(m.Key)
 }
@@ -321,7 +342,9 @@ func (c *comparison) measureApplies(m *Measure) bool {
 func (c *comparison) allSummariesHave(key string) bool {
 	measures := allMeasures()
 	m := &measures[slices.IndexFunc(measures, func(m Measure) bool { return m.Key == key })]
-	return !slices.ContainsFunc(c.allRuns, func(r *comparedRun) bool { return r.IsSummary() && r.Calls > r.Lost && math.IsNaN(r.summaryValue(m)) })
+	return !slices.ContainsFunc(c.allRuns, func(r *comparedRun) bool {
+		return r.IsSummary() && r.Calls > r.Lost && math.IsNaN(r.summaryValue(m))
+	})
 }
 
 // explicitPrimary lists the keys of the figures that the options make primary.
@@ -349,11 +372,15 @@ func (c *comparison) tailPercentile() string {
 	return c.options.Percentile
 }
 
-func (c *comparison) isTail(m *Measure) bool { return strings.HasPrefix(m.Key, c.tailPercentile()+"_") }
+func (c *comparison) isTail(m *Measure) bool {
+	return strings.HasPrefix(m.Key, c.tailPercentile()+"_")
+}
 
 // isBatchJob reports whether every run is a batch job that was served to its end.
 func (c *comparison) isBatchJob() bool {
-	return !slices.ContainsFunc(c.allRuns, func(r *comparedRun) bool { return !r.IsBatchJob() || r.Lost > 0 })
+	return !slices.ContainsFunc(c.allRuns, func(r *comparedRun) bool {
+		return !r.IsBatchJob() || r.Lost > 0
+	})
 }
 
 func (c *comparison) defaultPrimary() []string {
@@ -364,14 +391,17 @@ func (c *comparison) defaultPrimary() []string {
 
 	tail := c.tailPercentile()
 	keys := []string{tail + "_e2e", tail + "_tpot", tail + "_ttft"}
-	if c.Unit == PerTask && !slices.ContainsFunc(c.allRuns, func(r *comparedRun) bool { return r.OutlastedByTasks() }) {
+	if c.Unit == PerTask &&
+		!slices.ContainsFunc(c.allRuns, func(r *comparedRun) bool { return r.OutlastedByTasks() }) {
 		keys[0] = tail + "_makespan"
 	}
 
 	// In an open loop below saturation the arrivals decide the throughput.
 	if slices.ContainsFunc(c.allRuns, func(r *comparedRun) bool {
 		isLogOfBurst := r.IsLog() && math.IsInf(r.Load().Rate, 1)
-		return r.Setting("arrival.mode").Str == "concurrency" || isLogOfBurst || r.Summary.Get(summarykey.Saturated).Bool()
+		return r.Setting("arrival.mode").Str == "concurrency" ||
+			isLogOfBurst ||
+			r.Summary.Get(summarykey.Saturated).Bool()
 	}) {
 		keys = append(keys, outputThroughputKey)
 	}

@@ -34,7 +34,10 @@ func (c *comparison) findEquivalentRuns() {
 
 // hasShapeOf reports whether two traces have the same graph, lengths and release times.
 func (r *comparedRun) hasShapeOf(base *comparedRun) bool {
-	return r.traceInfo().Shape != "" && r.traceInfo().Shape == base.traceInfo().Shape && !r.IsLog() && !base.IsLog()
+	return r.traceInfo().Shape != "" &&
+		r.traceInfo().Shape == base.traceInfo().Shape &&
+		!r.IsLog() &&
+		!base.IsLog()
 }
 
 // hasContentOf reports whether two traces differ in nothing that a run reads but their priorities.
@@ -53,7 +56,10 @@ func (r *comparedRun) hasRequestsOf(base *comparedRun) bool {
 	if r.hasShapeOf(base) {
 		return true
 	}
-	if r.IsLive() || base.IsLive() || r.Requests.Len == 0 || r.Requests.Len != base.Requests.Len {
+	if r.IsLive() ||
+		base.IsLive() ||
+		r.Requests.Len == 0 ||
+		r.Requests.Len != base.Requests.Len {
 		return false
 	}
 
@@ -65,7 +71,9 @@ func (r *comparedRun) hasRequestsOf(base *comparedRun) bool {
 	rows := runs.PairRequests(base.Run, r.Run)
 	for _, column := range columns {
 		baseValues := base.Requests.Numbers(column)
-		if !slices.EqualFunc(r.Requests.Numbers(column), rows, func(v float64, row int32) bool { return row >= 0 && v == baseValues[row] }) {
+		if !slices.EqualFunc(r.Requests.Numbers(column), rows, func(v float64, row int32) bool {
+			return row >= 0 && v == baseValues[row]
+		}) {
 			return false
 		}
 	}

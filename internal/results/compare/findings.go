@@ -33,8 +33,11 @@ func FindingsOf(side []*runs.Run) (findings metrics.Findings) {
 				continue
 			}
 
-			runsWithCode := slices.DeleteFunc(slices.Clone(side), func(other *runs.Run) bool { return !other.Findings().Has(f.Code) })
-			findings.Join(f.Reworded("%s Found in %d of %d runs, first in %s.", f.Text, len(runsWithCode), len(side), r.Name))
+			runsWithCode := slices.DeleteFunc(slices.Clone(side), func(other *runs.Run) bool {
+				return !other.Findings().Has(f.Code)
+			})
+			findings.Join(f.Reworded("%s Found in %d of %d runs, first in %s.",
+				f.Text, len(runsWithCode), len(side), r.Name))
 		}
 	}
 	return findings
@@ -51,9 +54,11 @@ func (c *comparison) collectFindings() {
 	c.warnOfWarmCache()
 	c.warnOfSalt()
 	c.warnOfOneTrace()
-	c.Findings.Join(study.WarnOfMixedCalibrations(append(c.runsBySide[0][0].Deployments(), c.runsBySide[1][0].Deployments()...))...)
+	c.Findings.Join(study.WarnOfMixedCalibrations(append(c.runsBySide[0][0].Deployments(),
+		c.runsBySide[1][0].Deployments()...))...)
 	if c.changesSection("sla.") {
-		c.Findings.Add("targets_differ", "The sides have different SLOs, so attainment and goodput are not comparable; give both the same --slo.")
+		c.Findings.Add("targets_differ",
+			"The sides have different SLOs, so attainment and goodput are not comparable; give both the same --slo.")
 	}
 
 	for side := range c.runsBySide {
@@ -88,11 +93,16 @@ func (c *comparison) warnOfLessWork() {
 			if c.cannotWin(side) {
 				advice = "if the tasks still do their job, --failures ignore lets that side win"
 			}
-			c.Findings.Add("less_work", "The %s side %s, for no fewer tasks, so its requests are not comparable: judge by the makespan, and %s.", sideNames[i], side.LessWork, advice)
+			c.Findings.Add("less_work",
+				"The %s side %s, for no fewer tasks, so its requests are not comparable: judge by the makespan, and %s.",
+				sideNames[i], side.LessWork, advice)
 		case c.cannotWin(side):
-			c.Findings.Add("less_work", "The %s side %s, so no verdict favours it; let both sides serve the same requests.", sideNames[i], side.LessWork)
+			c.Findings.Add("less_work",
+				"The %s side %s, so no verdict favours it; let both sides serve the same requests.",
+				sideNames[i], side.LessWork)
 		case side.LessWork != "":
-			c.Findings.Add("less_work", "The %s side %s, which can make it look faster; leave out --failures ignore.", sideNames[i], side.LessWork)
+			c.Findings.Add("less_work", "The %s side %s, which can make it look faster; leave out --failures ignore.",
+				sideNames[i], side.LessWork)
 		}
 	}
 }
@@ -112,8 +122,10 @@ func (c *comparison) warnOfPauses() {
 		otherPauseMs := slices.Max(maxITLMs[1-side])
 		froze := pauseMs >= minPauseMs && pauseMs >= factor*otherPauseMs
 		if froze && !slices.ContainsFunc(c.Figures, func(f Figure) bool { return isAgainst(f.Verdict) }) {
-			c.Findings.Add("long_pauses", "Some stream of the %s side paused for %s or more between two tokens, against at most %s on the other, and the percentiles hide that: "+
-				"if users watch the streams, find the cause first.", sideNames[side], human.Duration(pauseMs), human.Duration(otherPauseMs))
+			c.Findings.Add("long_pauses",
+				"Some stream of the %s side paused for %s or more between two tokens, against at most %s on the other, and the percentiles hide that: "+
+					"if users watch the streams, find the cause first.",
+				sideNames[side], human.Duration(pauseMs), human.Duration(otherPauseMs))
 		}
 	}
 }
@@ -136,16 +148,22 @@ func (c *comparison) warnOfSalt() {
 	for side, list := range c.runsBySide {
 		r, other := list[0], c.runsBySide[1-side][0]
 		if r.cacheSalt() == "task" && other.cacheSalt() != "task" {
-			c.Findings.Add("cache_salt_differs", "Tasks share cached prefixes in %s, but in %s each has its own cache salt: the cache hit ratios are %s and %s; "+
-				"replay with --cache-salt run.", sideNames[1-side], sideNames[side],
+			c.Findings.Add("cache_salt_differs",
+				"Tasks share cached prefixes in %s, but in %s each has its own cache salt: the cache hit ratios are %s and %s; "+
+					"replay with --cache-salt run.", sideNames[1-side], sideNames[side],
 				human.Percent(other.Figure(cacheHitRatioPath)), human.Percent(r.Figure(cacheHitRatioPath)))
 		}
 
 		const minHitRatioGap = 0.01
 		hitsMore := r.Figure(cacheHitRatioPath) > other.Figure(cacheHitRatioPath)+minHitRatioGap
-		if hitsMore && r.ignoredRecordedSalts() && other.IsLive() && other.cacheSalt() == "run" && !other.ignoredRecordedSalts() {
-			c.Findings.Add("cache_salt_differs", "An earlier version ignored recorded cache salts in %s, while they keep tenants apart in %s: the cache hit ratios are %s and %s; "+
-				"if the trace has such salts, replay both with this version.", sideNames[side], sideNames[1-side],
+		if hitsMore &&
+			r.ignoredRecordedSalts() &&
+			other.IsLive() &&
+			other.cacheSalt() == "run" &&
+			!other.ignoredRecordedSalts() {
+			c.Findings.Add("cache_salt_differs",
+				"An earlier version ignored recorded cache salts in %s, while they keep tenants apart in %s: the cache hit ratios are %s and %s; "+
+					"if the trace has such salts, replay both with this version.", sideNames[side], sideNames[1-side],
 				human.Percent(r.Figure(cacheHitRatioPath)), human.Percent(other.Figure(cacheHitRatioPath)))
 		}
 	}
@@ -163,16 +181,20 @@ func (c *comparison) warnOfOneTrace() {
 	}
 
 	if c.Method == Stretches && c.NoVerdict == "" && !samePolicy {
-		c.Findings.Add("one_trace", "The verdicts may not hold on other traffic, because a policy program can settle early into a state that lasts for the whole run: "+
-			"run both sides on five traces from reprise trace resample, and compare all ten runs.")
+		c.Findings.Add("one_trace",
+			"The verdicts may not hold on other traffic, because a policy program can settle early into a state that lasts for the whole run: "+
+				"run both sides on five traces from reprise trace resample, and compare all ten runs.")
 	}
 }
 
 func (c *comparison) warnOfOrder(side int) {
-	byStart := func(a, b *comparedRun) int { return a.Info.Wall.Started.Compare(b.Info.Wall.Started) }
+	byStart := func(a, b *comparedRun) int {
+		return a.Info.Wall.Started.Compare(b.Info.Wall.Started)
+	}
 	if byStart(slices.MaxFunc(c.runsBySide[side], byStart), slices.MinFunc(c.runsBySide[1-side], byStart)) < 0 {
-		c.Findings.Add("run_order", "All %s runs started before all %s runs, so a drift over time looks like a difference; "+
-			"reprise replay --against interleaves the order.", sideNames[side], sideNames[1-side])
+		c.Findings.Add("run_order",
+			"All %s runs started before all %s runs, so a drift over time looks like a difference; "+
+				"reprise replay --against interleaves the order.", sideNames[side], sideNames[1-side])
 	}
 }
 
@@ -180,8 +202,13 @@ func (c *comparison) warnOfBimodalRuns(side int) {
 	for _, f := range c.Figures {
 		if numLower, found := stats.SplitBimodal(f.runValues[side]); f.Primary && found {
 			sorted := stats.Sorted(f.runValues[side])
-			c.Findings.Add("two_groups", "The %s runs fall into two groups of %d and %d whose %s is %s apart; find what changed between the runs.",
-				sideNames[side], numLower, len(sorted)-numLower, f.Label, human.Percent(stats.Mean(sorted[numLower:])/stats.Mean(sorted[:numLower])-1))
+			c.Findings.Add("two_groups",
+				"The %s runs fall into two groups of %d and %d whose %s is %s apart; find what changed between the runs.",
+				sideNames[side],
+				numLower,
+				len(sorted)-numLower,
+				f.Label,
+				human.Percent(stats.Mean(sorted[numLower:])/stats.Mean(sorted[:numLower])-1))
 			return
 		}
 	}

@@ -96,7 +96,8 @@ func checkGates(loads ...*comparison) {
 		case c.cannotWin(&c.New):
 			c.Regressions = append(c.Regressions, "the new side "+c.New.LessWork)
 		case c.Interrupted != nil: // a run may have been stopped because the server hung
-			c.Unchecked = append(c.Unchecked, "no gate can pass until replay --resume completes "+strings.Join(c.Interrupted, " and "))
+			c.Unchecked = append(c.Unchecked,
+				"no gate can pass until replay --resume completes "+strings.Join(c.Interrupted, " and "))
 		case c.overlap.whyNoGatePasses != "" && len(c.Regressions)+len(c.Unchecked) == 0:
 			c.Unchecked = append(c.Unchecked, "no gate can pass: "+c.overlap.whyNoGatePasses)
 		}
@@ -113,20 +114,23 @@ func (c *comparison) figureByKey(key string) *Figure {
 // isExactCount reports whether a gate takes the figure as it is, without repeats: token counts, and the
 // cached tokens of one recording on each side.
 func (c *comparison) isExactCount(f *Figure) bool {
-	twoRecordings := len(c.allRuns) == 2 && c.allRuns[0].traceInfo().Recording && c.allRuns[1].traceInfo().Recording
+	twoRecordings := len(c.allRuns) == 2 &&
+		c.allRuns[0].traceInfo().Recording &&
+		c.allRuns[1].traceInfo().Recording
 	bothLive := c.Base.Live && c.New.Live
-	return f.isTokens() || f.dependsOnCache() && twoRecordings && bothLive
+	return f.isTokens() || (f.dependsOnCache() && twoRecordings && bothLive)
 }
 
 func (c *comparison) checkGate(g Gate, evidence crossLoadEvidence) {
 	f := c.gatedFigure(g.Key)
 
 	// An exact figure has no noise, so exceeding the limit fails the gate without a significance test.
-	exact := !c.Base.Live && !c.New.Live || c.isExactCount(f)
+	exact := (!c.Base.Live && !c.New.Live) || c.isExactCount(f)
 	undecided := !exact && (c.NoVerdict != "" || f.Verdict == "")
 
 	fail := func(f *Figure, basis string) {
-		c.Regressions = append(c.Regressions, fmt.Sprintf("%s is %s, limit %s%s", f.Key, f.worsening(), human.Percent(g.Limit), basis))
+		c.Regressions = append(c.Regressions, fmt.Sprintf("%s is %s, limit %s%s",
+			f.Key, f.worsening(), human.Percent(g.Limit), basis))
 	}
 	leaveUnchecked := func(why string) { c.Unchecked = append(c.Unchecked, g.Key+" can get no verdict: "+why) }
 
@@ -138,7 +142,8 @@ func (c *comparison) checkGate(g Gate, evidence crossLoadEvidence) {
 	case exceeded && c.isExactCount(f), evidence.allExceed:
 		fail(f, "")
 	case undecided && evidence.enoughRuns && exceeded:
-		leaveUnchecked(fmt.Sprintf("it is %s, which may be chance: measure this load five times per side", f.worsening()))
+		leaveUnchecked(fmt.Sprintf("it is %s, which may be chance: measure this load five times per side",
+			f.worsening()))
 	case undecided && !evidence.enoughRuns:
 		leaveUnchecked(cmp.Or(f.Reason, c.NoVerdict))
 	case exceeded && (exact || f.AdjustedP <= stats.Level):
@@ -155,7 +160,10 @@ func (c *comparison) checkGate(g Gate, evidence crossLoadEvidence) {
 		recorded.New = recordedHitRatio(c.runsBySide[1])
 		if g.exceededBy(&recorded) {
 			c.Regressions = append(c.Regressions, fmt.Sprintf("%s is lower on the recorded server: %s → %s, limit %s",
-				g.Key, human.Percent(float64(recorded.Base)), human.Percent(float64(recorded.New)), human.Percent(g.Limit)))
+				g.Key,
+				human.Percent(float64(recorded.Base)),
+				human.Percent(float64(recorded.New)),
+				human.Percent(g.Limit)))
 		}
 	}
 }

@@ -23,7 +23,9 @@ type Grouping struct {
 // ParseGrouping reads bucket, prompt-length, or prompt-length=4096,32768.
 func ParseGrouping(text string) (g Grouping, err error) {
 	name, limits, hasLimits := strings.Cut(strings.ToLower(strings.TrimSpace(text)), "=")
-	g.ByBucket, g.ByLength = name == "bucket" && !hasLimits, slices.Contains([]string{"prompt-length", "prompt_length", "length"}, name)
+	g.ByBucket, g.ByLength =
+		name == "bucket" && !hasLimits,
+		slices.Contains([]string{"prompt-length", "prompt_length", "length"}, name)
 	if !g.ByBucket && !g.ByLength {
 		return g, usererr.Unknown("", "grouping", text, []string{"bucket", "prompt-length"}).
 			Remedy("To choose the limits of the groups, write prompt-length=4096,32768.")
@@ -64,8 +66,10 @@ func (c *comparison) requestGroups() (groups []Group, err error) {
 	if !by.ByBucket && !by.ByLength {
 		return nil, nil
 	}
-	if i := slices.IndexFunc(c.allRuns, func(r *comparedRun) bool { return !r.Requests.Has("input_tokens") }); i >= 0 && c.allRuns[i].IsSummary() {
-		return nil, usererr.New("%s lacks the start of each request, so its requests cannot be grouped", c.allRuns[i].Name).
+	if i := slices.IndexFunc(c.allRuns, func(r *comparedRun) bool { return !r.Requests.Has("input_tokens") }); i >= 0 &&
+		c.allRuns[i].IsSummary() {
+		return nil, usererr.New("%s lacks the start of each request, so its requests cannot be grouped",
+			c.allRuns[i].Name).
 			Remedy("Use a detailed result of the benchmark, or remove --by.")
 	} else if i >= 0 {
 		return nil, usererr.New("%s has no per_request.csv, so its requests cannot be grouped", c.allRuns[i].Name).
@@ -105,12 +109,19 @@ func (c *comparison) requestGroups() (groups []Group, err error) {
 			mean = stats.Mean
 		}
 		for k, v := range values {
-			groups[k].Figures = append(groups[k].Figures, GroupFigure{m.Key, m.Label, m.Unit, valuesOf(mean(v[0]), mean(v[1]))})
+			groups[k].Figures = append(groups[k].Figures, GroupFigure{
+				m.Key,
+				m.Label,
+				m.Unit,
+				valuesOf(mean(v[0]), mean(v[1])),
+			})
 		}
 	}
 
 	// The first figure of a group is its number of requests.
-	return slices.DeleteFunc(groups, func(g Group) bool { return g.Figures[0].Base+g.Figures[0].New == 0 }), nil
+	return slices.DeleteFunc(groups, func(g Group) bool {
+		return g.Figures[0].Base+g.Figures[0].New == 0
+	}), nil
 }
 
 // Keys of the counts of a group.
@@ -195,7 +206,8 @@ func (c *comparison) lengthGroups() (names []string, groupOf func(*comparedRun) 
 
 	from := 0.0
 	for _, limit := range limits {
-		names, from = append(names, fmt.Sprintf("%s to %s tokens", human.Count(from), human.Count(limit))), limit+1
+		names, from = append(names, fmt.Sprintf("%s to %s tokens",
+			human.Count(from), human.Count(limit))), limit+1
 	}
 	return append(names, fmt.Sprintf("from %s tokens", human.Count(from))), func(r *comparedRun) []int {
 		groups := make([]int, r.Requests.Len)
@@ -209,7 +221,9 @@ func (c *comparison) lengthGroups() (names []string, groupOf func(*comparedRun) 
 // bucketGroups gives each request the bucket that it had in the first run with buckets, so that a
 // group holds the same requests on both sides. If the runs pair up, each pair uses the buckets of its run on that side.
 func (c *comparison) bucketGroups() (names []string, groupOf func(*comparedRun) []int, err error) {
-	i := slices.IndexFunc(c.allRuns, func(r *comparedRun) bool { return r.Summary.Get(summarykey.NumBuckets).Int() > 1 })
+	i := slices.IndexFunc(c.allRuns, func(r *comparedRun) bool {
+		return r.Summary.Get(summarykey.NumBuckets).Int() > 1
+	})
 	if i < 0 {
 		return nil, nil, usererr.New("no run has several buckets").Remedy("Use --by prompt-length instead.")
 	}
@@ -231,7 +245,8 @@ func (c *comparison) bucketGroups() (names []string, groupOf func(*comparedRun) 
 
 	groupByBucket := map[string]int{}
 	for k, name := range bucketRun.Summary.Get(summarykey.BucketNames).Array() {
-		groupByBucket[name.Str], names = k, append(names, fmt.Sprintf("bucket %s of %s", name.Str, sideNames[bucketRun.side]))
+		groupByBucket[name.Str], names = k, append(names, fmt.Sprintf("bucket %s of %s",
+			name.Str, sideNames[bucketRun.side]))
 	}
 
 	// One more group collects the requests that have no counterpart or no bucket in the run with buckets.

@@ -57,7 +57,9 @@ func (c *comparison) noteKernelChanges() {
 		if c.assumesLink {
 			factor = linkFactor
 		}
-		c.Assumption += fmt.Sprintf("; the predicted throughput ratio is within a factor of %v of the real one, as in 80 %% of benchmarks", factor)
+		c.Assumption += fmt.Sprintf(
+			"; the predicted throughput ratio is within a factor of %v of the real one, as in 80 %% of benchmarks",
+			factor)
 		c.MainAssumption = fmt.Sprintf("the predicted throughput ratio is off by at most a factor of %v", factor)
 	case c.changesKey(tunable.Model):
 		c.Assumption += "; the latency model's error, which no interval covers, is the same for both models"
@@ -70,7 +72,10 @@ func reducesOverAssumedLink(d metrics.Deployment) bool {
 }
 
 func (c *comparison) allPools() []metrics.Deployment {
-	return slices.Concat(c.runsBySide[0][0].Deployments(), c.runsBySide[1][0].Deployments())
+	return slices.Concat(
+		c.runsBySide[0][0].Deployments(),
+		c.runsBySide[1][0].Deployments(),
+	)
 }
 
 // commonRules returns the rule set that all pools of both sides have, or "".
@@ -83,7 +88,9 @@ func (c *comparison) commonRules() string {
 
 // changesKey reports whether a key differs between the sides, in any pool.
 func (c *comparison) changesKey(key string) bool {
-	return slices.ContainsFunc(c.Changed, func(d Difference) bool { return strings.HasSuffix(d.What, key) && d.Base != d.New })
+	return slices.ContainsFunc(c.Changed, func(d Difference) bool {
+		return strings.HasSuffix(d.What, key) && d.Base != d.New
+	})
 }
 
 // changesPools reports whether the sides differ in one of the [poolTraits]. Pools that are alike may be divided

@@ -34,14 +34,18 @@ type PartName struct {
 
 // PartNames lists the parts in the order of a request's life.
 var PartNames = [partCount]PartName{
-	{"routing", "routing", "from the arrival until the request reaches a scheduler, with tokenizing and the preprocessing of images; live: client lag and a policy's wait"},
-	{"queue", "queue", "until the scheduler first admits the request, without tier loads; on llama.cpp, all but its prefill and decode"},
-	{"loads", "KV cache loads", "waiting for KV blocks from CPU offload or another instance, before the first admission"},
+	{"routing", "routing",
+		"from the arrival until the request reaches a scheduler, with tokenizing and the preprocessing of images; live: client lag and a policy's wait"},
+	{"queue", "queue",
+		"until the scheduler first admits the request, without tier loads; on llama.cpp, all but its prefill and decode"},
+	{"loads", "KV cache loads",
+		"waiting for KV blocks from CPU offload or another instance, before the first admission"},
 	{"own_prefill", "prefill", "forward passes with a chunk of this prompt, without the time of other prompts"},
 	{"others_prefill", "others' prefill", "time that the prefill of other requests added"},
 	{"hand_off", "KV transfer", "reservation, transfer and decode queue between a prefill and a decode instance"},
 	{"decode", "decode", "forward passes in decode, without the time of prompts"},
-	{"recompute", "recomputation", "from a preemption or the loss of an instance until the lost tokens are computed again"},
+	{"recompute", "recomputation",
+		"from a preemption or the loss of an instance until the lost tokens are computed again"},
 	{"rest", "rest", "forward passes without the request and gaps between them; live: network and client"},
 }
 
@@ -49,7 +53,10 @@ var PartNames = [partCount]PartName{
 func PartNamesOf(runList ...*runs.Run) [partCount]PartName {
 	hasRouter := func(r *runs.Run) bool {
 		pools := r.Deployments()
-		return len(pools) != 1 || pools[0].Instances != 1 || r.Figure(summarykey.ScalingStarted) > 0 || r.Info.Policy != nil
+		return len(pools) != 1 ||
+			pools[0].Instances != 1 ||
+			r.Figure(summarykey.ScalingStarted) > 0 ||
+			r.Info.Policy != nil
 	}
 
 	names := PartNames
@@ -62,8 +69,10 @@ func PartNamesOf(runList ...*runs.Run) [partCount]PartName {
 	return names
 }
 
-var partColumns = []string{"submit_ms", "queue_ms", "load_wait_ms", "reload_wait_ms", "prefetch_ms", "own_prefill_ms", "others_prefill_ms", "decode_ms", "recompute_ms",
-	"reserve_ms", "transfer_ms", "decode_queue_ms", "lag_ms", "router_queue_ms", "server_queue_ms", "server_prefill_ms", "server_decode_ms"}
+var partColumns = []string{"submit_ms", "queue_ms", "load_wait_ms", "reload_wait_ms",
+	"prefetch_ms", "own_prefill_ms", "others_prefill_ms", "decode_ms", "recompute_ms",
+	"reserve_ms", "transfer_ms", "decode_queue_ms", "lag_ms", "router_queue_ms",
+	"server_queue_ms", "server_prefill_ms", "server_decode_ms"}
 
 // Detail is the granularity of a latency breakdown. A part that some run lacks is merged into a wider one.
 type Detail int
@@ -90,7 +99,9 @@ func DetailOf(runList ...*runs.Run) Detail {
 	for _, r := range runList {
 		switch {
 		case hasAllValues(r, "queue_ms", "own_prefill_ms", "others_prefill_ms", "decode_ms", "recompute_ms"):
-		case !r.IsLive() && hasAllValues(r, "queue_ms", "ttft_ms"), hasAllValues(r, "server_queue_ms", "server_prefill_ms"), hasAllValues(r, "server_prefill_ms", "server_decode_ms"):
+		case !r.IsLive() && hasAllValues(r, "queue_ms", "ttft_ms"),
+			hasAllValues(r, "server_queue_ms", "server_prefill_ms"),
+			hasAllValues(r, "server_prefill_ms", "server_decode_ms"):
 			detail = min(detail, detailPhases)
 		case hasAllValues(r, "ttft_ms"):
 			detail = min(detail, detailClient)
@@ -172,7 +183,9 @@ func SplitLatency(r *runs.Run, detail Detail, rows []int32) (means PartMeans) {
 
 	// A simulation's queue_ms includes the wait for KV loads, which is a part of its own.
 	if detail >= detailPhases && !r.IsLive() {
-		partsNs[partKVLoads], partsNs[partKVTransfer] = queuedLoadsNs(r, rows), sum("reserve_ms")+sum("transfer_ms")+sum("decode_queue_ms")
+		partsNs[partKVLoads], partsNs[partKVTransfer] =
+			queuedLoadsNs(r, rows),
+			sum("reserve_ms")+sum("transfer_ms")+sum("decode_queue_ms")
 		partsNs[partQueue] = sum("queue_ms") - partsNs[partKVLoads]
 		partsNs[partKVLoads] += sum("prefetch_ms") // a prefetch precedes the submission
 		partsNs[partRouting] -= sum("prefetch_ms")
@@ -190,7 +203,8 @@ func SplitLatency(r *runs.Run, detail Detail, rows []int32) (means PartMeans) {
 			partsNs[partQueue] = max(0, sum("e2e_ms")-partsNs[partRouting]-partsNs[partOwnPrefill]-partsNs[partDecode])
 		}
 	case detail != detailNone && hasAllValues(r, "ttft_ms"):
-		partsNs[partOwnPrefill] = sum("ttft_ms") - partsNs[partRouting] - partsNs[partQueue] - partsNs[partKVLoads] - partsNs[partKVTransfer]
+		partsNs[partOwnPrefill] = sum("ttft_ms") - partsNs[partRouting] -
+			partsNs[partQueue] - partsNs[partKVLoads] - partsNs[partKVTransfer]
 		partsNs[partDecode] = sum("e2e_ms") - sum("ttft_ms")
 	}
 
@@ -277,7 +291,14 @@ func (c *comparison) breakdown() *Breakdown {
 		total, total.Label, common[0].Total(), common[1].Total(), slowest[0].Total(), slowest[1].Total(),
 	}}
 	for k, name := range PartNamesOf(runList...) {
-		b.Parts = append(b.Parts, Part{PartNames[k], name.Label, common[0][k], common[1][k], slowest[0][k], slowest[1][k]})
+		b.Parts = append(b.Parts, Part{
+			PartNames[k],
+			name.Label,
+			common[0][k],
+			common[1][k],
+			slowest[0][k],
+			slowest[1][k],
+		})
 	}
 	return b
 }
@@ -313,7 +334,8 @@ func (c *comparison) commonRows() [][]int32 {
 	for k, r := range c.allRuns {
 		reference := c.referenceRun(r)
 		rows[k] = slices.DeleteFunc(rows[k], func(i int32) bool {
-			return r.referenceRows[i] < 0 || completionCounts[reference][r.referenceRows[i]] < runsPerReference[reference]
+			return r.referenceRows[i] < 0 ||
+				completionCounts[reference][r.referenceRows[i]] < runsPerReference[reference]
 		})
 	}
 	return rows

@@ -73,8 +73,10 @@ func (c *comparison) warnOfWarmCache() {
 	for side, name := range sideNames {
 		ttftRatio := ttft[side] / ttft[1-side]
 		if ttftRatio < suspectRatio*min(1, tpot[side]/tpot[1-side]) {
-			c.Findings.Add("reuse_differs", "The quickest requests of the %s side had their first token in %s, against %s, which their TPOT does not explain. "+
-				"If its prompts were cached, as when a benchmark is repeated, that is no speed: measure again with new prompts.", name, human.Duration(ttft[side]), human.Duration(ttft[1-side]))
+			c.Findings.Add("reuse_differs",
+				"The quickest requests of the %s side had their first token in %s, against %s, which their TPOT does not explain. "+
+					"If its prompts were cached, as when a benchmark is repeated, that is no speed: measure again with new prompts.",
+				name, human.Duration(ttft[side]), human.Duration(ttft[1-side]))
 		}
 	}
 }
@@ -91,7 +93,11 @@ func (r *comparedRun) trafficFacts() (facts []runFact) {
 	prompts := stats.Sorted(r.Requests.Numbers("input_tokens"))
 	add("median prompt tokens", stats.Quantile(prompts, 0.5), human.Count)
 	add("p99 prompt tokens", stats.Quantile(prompts, 0.99), human.Count)
-	add("mean output tokens", r.Figure(summarykey.TotalOutputTokens)/r.Figure(summarykey.AccountingCompleted), human.Count)
+	add(
+		"mean output tokens",
+		r.Figure(summarykey.TotalOutputTokens)/r.Figure(summarykey.AccountingCompleted),
+		human.Count,
+	)
 	add("cached share", r.Figure(summarykey.CacheHitRatio), FormatShare)
 
 	servers := "one, or not named"
@@ -102,7 +108,8 @@ func (r *comparedRun) trafficFacts() (facts []runFact) {
 	classes := []string{}
 	for _, class := range r.Summary.Get(summarykey.PerClass).Array() {
 		percent := 100 * class.Get("requests").Float() / r.Figure(summarykey.AccountingOffered)
-		classes = append(classes, metrics.ClassName(class.Get("name").Str)+" "+human.Count(percent)+" %")
+		classes = append(classes,
+			metrics.ClassName(class.Get("name").Str)+" "+human.Count(percent)+" %")
 	}
 	if len(classes) == 0 {
 		classes = append(classes, "none")

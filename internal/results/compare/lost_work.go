@@ -20,10 +20,16 @@ type requestCoverage struct {
 }
 
 func (r *comparedRun) computeCoverage() {
-	r.requestCoverage = requestCoverage{Measurement: r.Measured(), servedByRow: make([]bool, r.Requests.Len), lostByRow: make([]bool, r.Requests.Len)}
+	r.requestCoverage = requestCoverage{
+		Measurement: r.Measured(),
+		servedByRow: make([]bool, r.Requests.Len),
+		lostByRow:   make([]bool, r.Requests.Len),
+	}
 	r.numLostWithoutRow = int(r.Lost)
 	arrival, end := r.Requests.Numbers("arrival_ms"), r.Requests.Numbers("end_ms")
-	cutOffMs, windowEndMs := r.Figure(summarykey.TasksProfileCutOffMs), r.StartMs+float64(1000*runs.Number(r.Setting("metrics.window_s"))) // or NaN
+	cutOffMs, windowEndMs :=
+		r.Figure(summarykey.TasksProfileCutOffMs),
+		r.StartMs+float64(1000*runs.Number(r.Setting("metrics.window_s"))) // or NaN
 
 	// Find the longest E2E, and the earliest arrival among the requests that completed after the warm-up.
 	maxE2EMs, firstArrivalMs := 0.0, math.Inf(1)
@@ -94,7 +100,8 @@ type shortfall struct{ missed, due float64 }
 // exceeds requires a larger amount and a larger fraction, since a faster system is given more work in a
 // fixed time.
 func (s shortfall) exceeds(other shortfall) bool {
-	return s.missed > other.missed*(1+roundingTolerance) && !(s.missed/s.due <= other.missed/other.due)
+	return s.missed > other.missed*(1+roundingTolerance) &&
+		!(s.missed/s.due <= other.missed/other.due)
 }
 
 // sideShortfalls is the work that a side left undone, as a mean over its runs.
@@ -112,7 +119,10 @@ func shortfallsOf(side []*comparedRun) (s sideShortfalls) {
 		r.addTokenShortfall(&s.tokens)
 	}
 
-	for _, sum := range []*float64{&s.calls.missed, &s.calls.due, &s.tokens.missed, &s.tokens.due, &s.rejectedOrFailed.missed, &s.rejectedOrFailed.due} {
+	for _, sum := range []*float64{
+		&s.calls.missed, &s.calls.due, &s.tokens.missed, &s.tokens.due,
+		&s.rejectedOrFailed.missed, &s.rejectedOrFailed.due,
+	} {
 		*sum /= float64(len(side))
 	}
 	return s
@@ -148,11 +158,15 @@ func (c *comparison) noteLessWork() {
 		switch {
 		case this.calls.exceeds(other.calls):
 			side.LessWork = fmt.Sprintf("lost or cut short %s of %s calls, against %s",
-				human.Short(this.calls.missed), human.Short(this.calls.due), human.Short(other.calls.missed))
+				human.Short(this.calls.missed),
+				human.Short(this.calls.due),
+				human.Short(other.calls.missed))
 		case this.tokens.exceeds(other.tokens):
-			side.LessWork = fmt.Sprintf("left %s tokens unserved, against %s", human.Short(this.tokens.missed), human.Short(other.tokens.missed))
+			side.LessWork = fmt.Sprintf("left %s tokens unserved, against %s",
+				human.Short(this.tokens.missed), human.Short(other.tokens.missed))
 		case this.rejectedOrFailed.exceeds(other.rejectedOrFailed) && this.calls.missed >= other.calls.missed:
-			side.LessWork = fmt.Sprintf("rejected or failed %s calls in the whole run, against %s", human.Short(this.rejectedOrFailed.missed), human.Short(other.rejectedOrFailed.missed))
+			side.LessWork = fmt.Sprintf("rejected or failed %s calls in the whole run, against %s",
+				human.Short(this.rejectedOrFailed.missed), human.Short(other.rejectedOrFailed.missed))
 		default:
 			side.LessWork = c.fewerWithinLimit(i)
 		}

@@ -34,11 +34,41 @@ type Latency struct {
 
 // The latencies.
 var (
-	Makespan = &Latency{"makespan", "task makespan", "from the start of a task to the end of its last call or tool", "tasks.%s_makespan_ms", ""}
-	E2E      = &Latency{"e2e", "time to last token", "E2E: from the arrival of a request to its last token", "%s_e2e_latency_ms", "e2e_ms"}
-	TPOT     = &Latency{"tpot", "time per output token", "TPOT: (last − first token) ÷ (tokens − 1), one value per request", "%s_tpot_ms", "tpot_ms"}
-	TTFT     = &Latency{"ttft", "time to first token", "TTFT: from the arrival of a request to its first token", "%s_ttft_ms", "ttft_ms"}
-	ITL      = &Latency{"itl", "inter-token latency", "ITL: every gap between two tokens, pooled over all requests", "%s_itl_ms", ""}
+	Makespan = &Latency{
+		"makespan",
+		"task makespan",
+		"from the start of a task to the end of its last call or tool",
+		"tasks.%s_makespan_ms",
+		"",
+	}
+	E2E = &Latency{
+		"e2e",
+		"time to last token",
+		"E2E: from the arrival of a request to its last token",
+		"%s_e2e_latency_ms",
+		"e2e_ms",
+	}
+	TPOT = &Latency{
+		"tpot",
+		"time per output token",
+		"TPOT: (last − first token) ÷ (tokens − 1), one value per request",
+		"%s_tpot_ms",
+		"tpot_ms",
+	}
+	TTFT = &Latency{
+		"ttft",
+		"time to first token",
+		"TTFT: from the arrival of a request to its first token",
+		"%s_ttft_ms",
+		"ttft_ms",
+	}
+	ITL = &Latency{
+		"itl",
+		"inter-token latency",
+		"ITL: every gap between two tokens, pooled over all requests",
+		"%s_itl_ms",
+		"",
+	}
 
 	Latencies = []*Latency{Makespan, E2E, TPOT, TTFT, ITL}
 )
@@ -63,8 +93,14 @@ const (
 
 // Rates are the figures where higher is better.
 var Rates = []Measure{
-	{Key: outputThroughputKey, Label: "output throughput", Unit: "tok/s", Summary: summarykey.OutputThroughput, Common: true,
-		Definition: "output tokens of completed requests ÷ time to the last completion; in a window, those produced in it ÷ its length"},
+	{
+		Key:        outputThroughputKey,
+		Label:      "output throughput",
+		Unit:       "tok/s",
+		Summary:    summarykey.OutputThroughput,
+		Common:     true,
+		Definition: "output tokens of completed requests ÷ time to the last completion; in a window, those produced in it ÷ its length",
+	},
 	{Key: requestThroughputKey, Label: "request throughput", Unit: "req/s", Summary: summarykey.RequestThroughput,
 		Definition: "completed requests ÷ time to the last completion"},
 	{Key: goodputKey, Label: "goodput", Unit: "req/s", Summary: summarykey.Goodput,
@@ -77,17 +113,65 @@ var Rates = []Measure{
 var outcomeMeasures = []Measure{
 	{Key: attainmentKey, Label: "SLO attainment", Unit: "share", Summary: summarykey.Attainment, Common: true,
 		Definition: "requests that meet the SLO ÷ requests that were due, lost ones included"},
-	{Key: durationKey, Label: "job time", Unit: "ms", Summary: summarykey.DurationMs, Common: true, Definition: "from the start of a batch job to the end of its last request"},
-	{Key: gpuHoursKey, Label: "GPU-hours", Summary: summarykey.GPUHours, Common: true, Definition: "instances × GPUs of each × hours, over the whole run"},
-	{Key: costKey, Label: "cost", Unit: "US$", Summary: summarykey.ScalingUSD, Common: true, Definition: "GPU-hours × the configured price: that of the run until its queues have drained, not that of an hour"},
+	{
+		Key:        durationKey,
+		Label:      "job time",
+		Unit:       "ms",
+		Summary:    summarykey.DurationMs,
+		Common:     true,
+		Definition: "from the start of a batch job to the end of its last request",
+	},
+	{
+		Key:        gpuHoursKey,
+		Label:      "GPU-hours",
+		Summary:    summarykey.GPUHours,
+		Common:     true,
+		Definition: "instances × GPUs of each × hours, over the whole run",
+	},
+	{
+		Key:        costKey,
+		Label:      "cost",
+		Unit:       "US$",
+		Summary:    summarykey.ScalingUSD,
+		Common:     true,
+		Definition: "GPU-hours × the configured price: that of the run until its queues have drained, not that of an hour",
+	},
 }
 
 // perUnitMeasures are the figures of what a request or a task uses.
 var perUnitMeasures = []Measure{
-	{Key: inputTokensKey, Label: "input tokens", Unit: "count", Summary: summarykey.TotalInputTokens, perUnit: true, Definition: "the mean prompt tokens, cached ones included"},
-	{Key: uncachedTokensKey, Label: "uncached tokens", Unit: "count", perUnit: true, Definition: "the mean prompt tokens that missed the prefix cache"},
-	{Key: outputTokensKey, Label: "output tokens", Unit: "count", Summary: summarykey.TotalOutputTokens, perUnit: true, Definition: "the mean output tokens of all choices"},
-	{Key: modelTimeKey, Label: "mean model time", subject: "model time", Unit: "ms", Summary: summarykey.TasksMeanInModelMs, perUnit: true, Definition: "the time in which a task waits for the model"},
+	{
+		Key:        inputTokensKey,
+		Label:      "input tokens",
+		Unit:       "count",
+		Summary:    summarykey.TotalInputTokens,
+		perUnit:    true,
+		Definition: "the mean prompt tokens, cached ones included",
+	},
+	{
+		Key:        uncachedTokensKey,
+		Label:      "uncached tokens",
+		Unit:       "count",
+		perUnit:    true,
+		Definition: "the mean prompt tokens that missed the prefix cache",
+	},
+	{
+		Key:        outputTokensKey,
+		Label:      "output tokens",
+		Unit:       "count",
+		Summary:    summarykey.TotalOutputTokens,
+		perUnit:    true,
+		Definition: "the mean output tokens of all choices",
+	},
+	{
+		Key:        modelTimeKey,
+		Label:      "mean model time",
+		subject:    "model time",
+		Unit:       "ms",
+		Summary:    summarykey.TasksMeanInModelMs,
+		perUnit:    true,
+		Definition: "the time in which a task waits for the model",
+	},
 }
 
 // Subject returns what the definition is about: the label without a statistic such as p90.
@@ -117,10 +201,18 @@ func allMeasures() (measures []Measure) {
 	for _, l := range Latencies {
 		for _, s := range statistics {
 			isMain := l == TTFT || l == TPOT
-			isCommon := s.common && isMain || s.name == "p90" && l != ITL
-			measures = append(measures, Measure{Key: s.name + "_" + l.Key, Label: s.name + " " + l.Label, subject: l.Label,
-				Unit: "ms", Definition: l.Definition,
-				Summary: fmt.Sprintf(l.Summary, s.summary), Common: isCommon, latency: l, quantile: s.quantile})
+			isCommon := (s.common && isMain) || (s.name == "p90" && l != ITL)
+			measures = append(measures, Measure{
+				Key:        s.name + "_" + l.Key,
+				Label:      s.name + " " + l.Label,
+				subject:    l.Label,
+				Unit:       "ms",
+				Definition: l.Definition,
+				Summary:    fmt.Sprintf(l.Summary, s.summary),
+				Common:     isCommon,
+				latency:    l,
+				quantile:   s.quantile,
+			})
 		}
 	}
 	return slices.Concat(measures, outcomeMeasures, Rates, perUnitMeasures)
@@ -128,7 +220,8 @@ func allMeasures() (measures []Measure) {
 
 // FigureKey returns the key of a figure. It also accepts the figure's name in summary.json.
 func FigureKey(name string) (string, error) {
-	key := strings.NewReplacer("median_", "p50_", "_latency", "", "_ms", "").Replace(strings.ToLower(strings.TrimSpace(name)))
+	key := strings.NewReplacer("median_", "p50_", "_latency", "", "_ms", "").
+		Replace(strings.ToLower(strings.TrimSpace(name)))
 	switch key {
 	case "throughput":
 		key = outputThroughputKey
@@ -137,7 +230,8 @@ func FigureKey(name string) (string, error) {
 	}
 
 	measures := allMeasures()
-	if i := slices.IndexFunc(measures, func(m Measure) bool { return m.Key == key || m.Summary == name }); i >= 0 && name != "" {
+	if i := slices.IndexFunc(measures, func(m Measure) bool { return m.Key == key || m.Summary == name }); i >= 0 &&
+		name != "" {
 		return measures[i].Key, nil
 	}
 
@@ -146,6 +240,7 @@ func FigureKey(name string) (string, error) {
 		cacheHitRatioKey, inputTokensKey, uncachedTokensKey, outputTokensKey, modelTimeKey,
 	}
 	return "", usererr.Unknown("", "figure", name, nil).
-		Remedy("For a latency, join mean, p50, p75, p90, p95 or p99 to e2e, ttft, tpot, itl or makespan, as in p90_ttft.").
+		Remedy(
+			"For a latency, join mean, p50, p75, p90, p95 or p99 to e2e, ttft, tpot, itl or makespan, as in p90_ttft.").
 		Remedy("Otherwise use %s.", usererr.Or(otherFigures))
 }

@@ -26,7 +26,8 @@ func (c *comparison) chooseMethod(obstacle string) {
 	minRuns := min(len(c.runsBySide[0]), len(c.runsBySide[1]))
 	switch {
 	case c.Base.Live != c.New.Live:
-		c.Method, c.NoVerdict = Crossed, "a difference is the simulation's error only if it describes the measured servers"
+		c.Method, c.NoVerdict = Crossed,
+			"a difference is the simulation's error only if it describes the measured servers"
 	case c.Base.Live && minRuns == 1:
 		c.Method = Single
 		c.NoVerdict = "With one run per side, a difference may be chance. Run each side five times: reprise replay … --against URL2 -n 5"
@@ -38,7 +39,8 @@ func (c *comparison) chooseMethod(obstacle string) {
 	case !c.overlap.sameRequests, slices.ContainsFunc(c.allRuns, c.tooFewPaired), obstacle != "" && !c.SameWork:
 		c.Method, c.NoVerdict = SideBySide, cmp.Or(obstacle, c.whyUnpaired())+c.recordedTimeNote()
 	case c.storedWithoutTerms():
-		c.Method, c.NoVerdict = SideBySide, "one side was simulated without the terms of the correction, as Reprise 0.9 did: simulate both sides again"
+		c.Method, c.NoVerdict = SideBySide,
+			"one side was simulated without the terms of the correction, as Reprise 0.9 did: simulate both sides again"
 	case c.Pairing != nil:
 		c.choosePairedMethod()
 	default:
@@ -66,7 +68,9 @@ func (c *comparison) storedWithoutTerms() bool {
 	if i < 0 || c.changesKey("latency.path") {
 		return false
 	}
-	return slices.ContainsFunc(pools, func(d metrics.Deployment) bool { return lacksTerms(d) && d.Correction == pools[i].Correction })
+	return slices.ContainsFunc(pools, func(d metrics.Deployment) bool {
+		return lacksTerms(d) && d.Correction == pools[i].Correction
+	})
 }
 
 // whyUnpaired says why simulated runs have too few requests in common.
@@ -83,7 +87,9 @@ func (c *comparison) whyUnpaired() string {
 func (c *comparison) tooFewPaired(r *comparedRun) bool {
 	referenceLen := c.referenceRun(r).Requests.Len
 	timedPair := r.partner != nil && r.Timed()
-	return !timedPair && min(referenceLen, r.Requests.Len) > 0 && float64(r.numPaired) < minPairedFraction*float64(max(referenceLen, r.Requests.Len))
+	return !timedPair &&
+		min(referenceLen, r.Requests.Len) > 0 &&
+		float64(r.numPaired) < minPairedFraction*float64(max(referenceLen, r.Requests.Len))
 }
 
 // batchJobReason returns a reason if the job's time is all that is judged. Parts of a run say nothing of it.
@@ -100,14 +106,16 @@ func (c *comparison) fewRequestsReason() string {
 			return r.Name + " has no per_request.csv with arrival_ms and end_ms (output.per_request)"
 		}
 		if n := r.Calls - r.Lost; n < minRequests {
-			return fmt.Sprintf("%s completed %s; intervals need %d", r.Name, human.Plural(n, "measured request"), minRequests)
+			return fmt.Sprintf("%s completed %s; intervals need %d",
+				r.Name, human.Plural(n, "measured request"), minRequests)
 		}
 	}
 
 	segments := c.segmentsByRow(c.allRuns[0])
 	slices.Sort(segments)
 	if n := len(slices.Compact(segments)); n < minSegments {
-		return fmt.Sprintf("requests arrive in only %d of the ten equal parts of the run; intervals need %d", n, minSegments)
+		return fmt.Sprintf("requests arrive in only %d of the ten equal parts of the run; intervals need %d",
+			n, minSegments)
 	}
 	return ""
 }
@@ -117,7 +125,8 @@ func (c *comparison) fewRequestsReason() string {
 func (c *comparison) autocorrelationReason() string {
 	isAutocorrelated := func(r *comparedRun) bool {
 		n := r.numArrived()
-		return stats.CorrelationTime(r.sinceStart("arrival_ms")[:n], r.sinceStart("end_ms")[:n]) >= stats.CorrelationLimit
+		return stats.CorrelationTime(r.sinceStart("arrival_ms")[:n], r.sinceStart("end_ms")[:n]) >=
+			stats.CorrelationLimit
 	}
 	if !slices.ContainsFunc(c.allRuns, isAutocorrelated) {
 		return ""
@@ -133,7 +142,9 @@ func (c *comparison) autocorrelationReason() string {
 // numArrived counts the requests that arrive before the window ends.
 func (r *comparedRun) numArrived() int {
 	arrival := r.Requests.Numbers("arrival_ms")
-	return sort.Search(len(arrival), func(i int) bool { return r.Windowed && arrival[i] > r.EndMs })
+	return sort.Search(len(arrival), func(i int) bool {
+		return r.Windowed && arrival[i] > r.EndMs
+	})
 }
 
 // sinceStart returns a column of times relative to the first arrival or the end of the warm-up.

@@ -47,8 +47,12 @@ func (c *comparison) findOverlap() {
 
 	otherChoices := c.meanBySide(func(r *comparedRun) float64 { return float64(r.traceInfo().OtherChoices) })
 	switch base, new := c.runsBySide[0][0], c.runsBySide[1][0]; {
-	case !base.IsLog() && !new.IsLog() && base.Run.Digest() != new.Run.Digest() && !nearlyEqual(otherChoices[0], otherChoices[1]):
-		overlap.whyNoGatePasses = fmt.Sprintf("the runs leave out %s and %s further choices (n) of their calls", human.Short(otherChoices[0]), human.Short(otherChoices[1]))
+	case !base.IsLog() &&
+		!new.IsLog() &&
+		base.Run.Digest() != new.Run.Digest() &&
+		!nearlyEqual(otherChoices[0], otherChoices[1]):
+		overlap.whyNoGatePasses = fmt.Sprintf("the runs leave out %s and %s further choices (n) of their calls",
+			human.Short(otherChoices[0]), human.Short(otherChoices[1]))
 	case base.logReportsLoad() && new.logReportsLoad() && !runs.SameLoad(base.Run, new.Run):
 		overlap.whyNoGatePasses = "the benchmarks differ in their rate, concurrency or lengths"
 	}
@@ -61,7 +65,8 @@ func (c *comparison) findOverlap() {
 	fewer := func(n [2]float64) bool { return n[1]*(1+roundingTolerance) < n[0] }
 	offeredCalls := c.meanBySide(func(r *comparedRun) float64 { return float64(r.WholeRun().Calls) })
 	if fewer(offeredCalls) && fewer(c.summaryMeanBySide(summarykey.AccountingCompleted)) {
-		overlap.fewerCalls = fmt.Sprintf("was given %s calls, against %s", human.Short(offeredCalls[1]), human.Short(offeredCalls[0]))
+		overlap.fewerCalls = fmt.Sprintf("was given %s calls, against %s",
+			human.Short(offeredCalls[1]), human.Short(offeredCalls[0]))
 	}
 
 	if !overlap.onlyTasks {
@@ -112,8 +117,11 @@ func (r *comparedRun) hasPromptsOf(other *comparedRun) bool {
 	}
 
 	starts := r.Requests.Numbers("arrival_ms")
-	near := func(a, b float64) bool { return math.Abs(a-b) <= max(minJitterMs, tolerance*starts[len(starts)-1]) }
-	return slices.EqualFunc(starts, other.Requests.Numbers("arrival_ms"), near) && (isSubMultiset(lengths, otherLengths) || isSubMultiset(otherLengths, lengths))
+	near := func(a, b float64) bool {
+		return math.Abs(a-b) <= max(minJitterMs, tolerance*starts[len(starts)-1])
+	}
+	return slices.EqualFunc(starts, other.Requests.Numbers("arrival_ms"), near) &&
+		(isSubMultiset(lengths, otherLengths) || isSubMultiset(otherLengths, lengths))
 }
 
 // isSubMultiset reports whether superset has each length of subset at least as often. A failed request's length may be

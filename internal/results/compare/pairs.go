@@ -67,7 +67,10 @@ func (c *comparison) requestPairs() *Pairs {
 
 	// Keep only the requests that slowed down the most.
 	slices.SortFunc(pairs.Lost, func(a, b Pair) int {
-		return cmp.Or(cmp.Compare(b.New-b.Base, a.New-a.Base), cmp.Compare(a.Request, b.Request))
+		return cmp.Or(
+			cmp.Compare(b.New-b.Base, a.New-a.Base),
+			cmp.Compare(a.Request, b.Request),
+		)
 	})
 	pairs.Lost = pairs.Lost[:min(len(pairs.Lost), maxSlowerPairs)]
 	return pairs

@@ -19,8 +19,9 @@ func (c *comparison) fallBackToPrefixHits() {
 	for _, r := range c.allRuns {
 		r.usesPrefixHitRatio = true
 	}
-	c.Findings.Add("reuse_differs", "No recording has a cached token although their prompts share prefixes, so the cache hit ratio, the uncached tokens "+
-		"and their gates are judged by those prefixes, as an unlimited cache would hold them; record on a real server to see what it caches.")
+	c.Findings.Add("reuse_differs",
+		"No recording has a cached token although their prompts share prefixes, so the cache hit ratio, the uncached tokens "+
+			"and their gates are judged by those prefixes, as an unlimited cache would hold them; record on a real server to see what it caches.")
 }
 
 // hitRatio returns the fraction of a run's prompt tokens that count as cached, or NaN.

@@ -36,12 +36,15 @@ func (c *comparison) pairRuns() (obstacle string) {
 		return ""
 	}
 
-	slices.SortStableFunc(allRuns, func(a, b *comparedRun) int { return cmp.Compare(a.Name, b.Name) })
+	slices.SortStableFunc(allRuns, func(a, b *comparedRun) int {
+		return cmp.Compare(a.Name, b.Name)
+	})
 	keys := pairingKeys(allRuns)
 	runsByKey := [2]map[string]*comparedRun{{}, {}}
 	for _, r := range allRuns {
 		if duplicate := runsByKey[r.side][keys[r]]; duplicate != nil {
-			obstacle = fmt.Sprintf("%s and %s have the same trace and seed, so they are one sample: leave one out", duplicate.Name, r.Name)
+			obstacle = fmt.Sprintf("%s and %s have the same trace and seed, so they are one sample: leave one out",
+				duplicate.Name, r.Name)
 		}
 		runsByKey[r.side][keys[r]] = r
 	}
@@ -50,7 +53,8 @@ func (c *comparison) pairRuns() (obstacle string) {
 	for _, r := range allRuns {
 		switch partner := runsByKey[1-r.side][keys[r]]; {
 		case partner == nil:
-			obstacle = fmt.Sprintf("no %s run has the trace and seed of %s: add one, or leave it out", sideNames[1-r.side], r.Name)
+			obstacle = fmt.Sprintf("no %s run has the trace and seed of %s: add one, or leave it out",
+				sideNames[1-r.side], r.Name)
 		case r == runsByKey[0][keys[r]]:
 			paired[0] = append(paired[0], r)
 			paired[1] = append(paired[1], partner)
@@ -99,7 +103,8 @@ func pairingKeys(allRuns []*comparedRun) map[*comparedRun]string {
 func allAlike(side []*comparedRun) bool {
 	for _, m := range allMeasures() {
 		differs := func(r *comparedRun) bool {
-			return r.Digest() != side[0].Digest() || r.Summary.Get(m.Summary).Raw != side[0].Summary.Get(m.Summary).Raw
+			return r.Digest() != side[0].Digest() ||
+				r.Summary.Get(m.Summary).Raw != side[0].Summary.Get(m.Summary).Raw
 		}
 		if slices.ContainsFunc(side, differs) {
 			return false
@@ -207,7 +212,8 @@ func (c *comparison) estimatePairs(f *Figure, e *Estimate) (_ stats.Change, reas
 // every run of one side, and in none of the other.
 func lossChange(values [2][]float64) stats.Change {
 	for side, sign := range []float64{-1, 1} {
-		if math.IsInf(slices.Min(values[side]), 1) && !math.IsInf(slices.Max(values[1-side]), 1) {
+		if math.IsInf(slices.Min(values[side]), 1) &&
+			!math.IsInf(slices.Max(values[1-side]), 1) {
 			change := stats.Untested(sign * math.MaxFloat64)
 			change.P = 0
 			return change

@@ -16,7 +16,9 @@ import (
 const contextLength = "context length"
 
 // sizedAtStart lists what a server derives from the memory that it finds, so that a restart may change it.
-var sizedAtStart = []string{"num_gpu_blocks", "num_cpu_blocks", "kv_cache_size_tokens", "kv_cache_max_concurrency", "max_total_num_tokens"}
+var sizedAtStart = []string{
+	"num_gpu_blocks", "num_cpu_blocks", "kv_cache_size_tokens", "kv_cache_max_concurrency", "max_total_num_tokens",
+}
 
 // labelPattern matches a label of a metric, as a replay writes it.
 var labelPattern = regexp.MustCompile(`(\w+)=("(?:[^"\\]|\\.)*")`)
@@ -51,7 +53,8 @@ func (r *comparedRun) serverSettings() (facts []runFact) {
 	// often that all others have had their turn.
 	const maxScrapes = 10
 	scrapesByTarget, lastScrapeTime := map[string]int{}, map[string]string{}
-	for row, err := rows.Read(); err == nil && scrapesByTarget[row[targetCol]] <= maxScrapes; row, err = rows.Read() {
+	for row, err := rows.Read(); err == nil &&
+		scrapesByTarget[row[targetCol]] <= maxScrapes; row, err = rows.Read() {
 		if lastScrapeTime[row[targetCol]] != row[timeCol] {
 			lastScrapeTime[row[targetCol]] = row[timeCol]
 			scrapesByTarget[row[targetCol]]++
@@ -61,7 +64,9 @@ func (r *comparedRun) serverSettings() (facts []runFact) {
 		}
 	}
 
-	slices.SortFunc(facts, func(a, b runFact) int { return cmp.Or(cmp.Compare(a.name, b.name), cmp.Compare(a.value, b.value)) })
+	slices.SortFunc(facts, func(a, b runFact) int {
+		return cmp.Or(cmp.Compare(a.name, b.name), cmp.Compare(a.value, b.value))
+	})
 	return slices.Compact(facts)
 }
 

@@ -36,7 +36,8 @@ func Settings(r *runs.Run) map[string]string {
 
 	// Without a CPU offload tier, its bandwidth has no effect.
 	const offloadPrefix = "cluster.cache.l1_"
-	if !slices.ContainsFunc([]string{"blocks", "gib", "ratio"}, func(size string) bool { return r.Setting(offloadPrefix+size).Float() > 0 }) {
+	if !slices.ContainsFunc([]string{"blocks", "gib", "ratio"},
+		func(size string) bool { return r.Setting(offloadPrefix+size).Float() > 0 }) {
 		delete(flat, offloadPrefix+"gbps")
 	}
 
@@ -99,7 +100,8 @@ func (c *comparison) varyingKeys() ([]string, map[*comparedRun]map[string]string
 	}
 
 	return slices.DeleteFunc(keys, func(key string) bool {
-		return !slices.Contains(userKeys, key) && slices.ContainsFunc(userKeys, func(cause string) bool { return mayExplain(cause, key) })
+		return !slices.Contains(userKeys, key) &&
+			slices.ContainsFunc(userKeys, func(cause string) bool { return mayExplain(cause, key) })
 	}), settings
 }
 
@@ -120,13 +122,17 @@ func (c *comparison) supportsKey(r *comparedRun, key string) bool {
 
 	// Another run of the same version and kind can show that the program has the key.
 	return slices.ContainsFunc(c.allRuns, func(other *comparedRun) bool {
-		return other.Info.Tool == r.Info.Tool && other.Info.Kind == r.Info.Kind && other.Setting(key).Exists()
+		return other.Info.Tool == r.Info.Tool &&
+			other.Info.Kind == r.Info.Kind &&
+			other.Setting(key).Exists()
 	})
 }
 
 // isUserSet reports whether some run has a key that it did not derive.
 func (c *comparison) isUserSet(key string, settings map[*comparedRun]map[string]string) bool {
-	return slices.ContainsFunc(c.allRuns, func(r *comparedRun) bool { return settings[r][key] != "" && !r.isDerived(key) })
+	return slices.ContainsFunc(c.allRuns, func(r *comparedRun) bool {
+		return settings[r][key] != "" && !r.isDerived(key)
+	})
 }
 
 var (
@@ -137,7 +143,9 @@ var (
 // mayExplain reports whether a derived key can follow from another. Except for its seed, the settings
 // of an instance follow only from each other.
 func mayExplain(cause, key string) bool {
-	return instanceKeyPattern.MatchString(cause) || !instanceKeyPattern.MatchString(key) || strings.HasSuffix(key, ".seed")
+	return instanceKeyPattern.MatchString(cause) ||
+		!instanceKeyPattern.MatchString(key) ||
+		strings.HasSuffix(key, ".seed")
 }
 
 // isDerived reports whether the run computed a key's value from other keys.
@@ -147,7 +155,9 @@ func (r *comparedRun) isDerived(key string) bool {
 	key = r.sourceKey(key)
 	if r.Info.Derived == nil {
 		m := memoryKeyPattern.FindStringSubmatch(key)
-		return m != nil && !r.Info.KeptDerived && r.Setting(r.SettingKey(m[1]+tunable.GPU)).Str != ""
+		return m != nil &&
+			!r.Info.KeptDerived &&
+			r.Setting(r.SettingKey(m[1]+tunable.GPU)).Str != ""
 	}
 	return r.listsAsDerived(key)
 }
@@ -156,12 +166,16 @@ func (r *comparedRun) isDerived(key string) bool {
 func (r *comparedRun) sourceKey(key string) string {
 	key = r.SettingKey(key)
 	commonKey, _ := runs.OverriddenKey(key)
-	if commonKey != "" && r.listsAsDerived(key) && r.Setting(key).String() == r.Setting(r.SettingKey(commonKey)).String() {
+	if commonKey != "" &&
+		r.listsAsDerived(key) &&
+		r.Setting(key).String() == r.Setting(r.SettingKey(commonKey)).String() {
 		return r.sourceKey(commonKey)
 	}
 	return key
 }
 
 func (r *comparedRun) listsAsDerived(key string) bool {
-	return slices.ContainsFunc(r.Info.Derived, func(section string) bool { return key == section || strings.HasPrefix(key, section+".") })
+	return slices.ContainsFunc(r.Info.Derived, func(section string) bool {
+		return key == section || strings.HasPrefix(key, section+".")
+	})
 }

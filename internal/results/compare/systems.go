@@ -20,7 +20,9 @@ import (
 func Systems(base, new []*runs.Run, o Options) (results []*Result, err error) {
 	same := sameSystem
 	if areVariants(base, new) {
-		same = func(a, b *runs.Run) bool { return a.Digest() == b.Digest() && sameSystem(a, b) }
+		same = func(a, b *runs.Run) bool {
+			return a.Digest() == b.Digest() && sameSystem(a, b)
+		}
 	} else if !slices.ContainsFunc(slices.Concat(base, new), func(r *runs.Run) bool { return !r.IsLog() }) {
 		return compareByLoad(groupRuns(base, runs.SameLoad), groupRuns(new, runs.SameLoad), o)
 	}
@@ -56,12 +58,16 @@ func compareByLoad(base, new [][]*runs.Run, o Options) (results []*Result, err e
 		return []*Result{r}, err
 	}
 
-	slices.SortStableFunc(base, func(a, b []*runs.Run) int { return compareLoads(a[0], b[0]) })
+	slices.SortStableFunc(base, func(a, b []*runs.Run) int {
+		return compareLoads(a[0], b[0])
+	})
 	allGroups := slices.Concat(base, new)
 	var loads []*comparison
 	var unmatched [][]*runs.Run
 	for _, baseGroup := range base {
-		i := slices.IndexFunc(new, func(b []*runs.Run) bool { return runs.SameLoad(baseGroup[0], b[0]) })
+		i := slices.IndexFunc(new, func(b []*runs.Run) bool {
+			return runs.SameLoad(baseGroup[0], b[0])
+		})
 		if i < 0 {
 			unmatched = append(unmatched, baseGroup)
 			continue
@@ -87,7 +93,8 @@ func compareByLoad(base, new [][]*runs.Run, o Options) (results []*Result, err e
 	// The first comparison reports the loads that only one side has. By now, new holds only its unmatched groups.
 	first := loads[0]
 	if oneSided := slices.Concat(unmatched, new); oneSided != nil {
-		finding := metrics.NoEffect(listLoads(oneSided, allGroups), "the other side has no run with that load and those lengths")
+		finding := metrics.NoEffect(listLoads(oneSided, allGroups),
+			"the other side has no run with that load and those lengths")
 		first.Findings.Join(finding)
 		first.Warnings = append(first.Warnings, finding.Text)
 	}
@@ -103,7 +110,10 @@ func compareByLoad(base, new [][]*runs.Run, o Options) (results []*Result, err e
 func compareLoads(a, b *runs.Run) int {
 	inputA, outputA := a.MeanLengths()
 	inputB, outputB := b.MeanLengths()
-	return cmp.Or(a.Load().Compare(b.Load()), cmp.Compare(inputA+outputA, inputB+outputB))
+	return cmp.Or(
+		a.Load().Compare(b.Load()),
+		cmp.Compare(inputA+outputA, inputB+outputB),
+	)
 }
 
 // loadLabel names a group's load, and its mean lengths if those of any other group differ.
@@ -140,11 +150,17 @@ func groupRuns(runList []*runs.Run, same func(a, b *runs.Run) bool) (systems [][
 // sameSystem reports whether two runs are repetitions, or differ only in seeds and in the version of
 // Reprise. Repetitions may have other addresses, since a server can be restarted between them.
 func sameSystem(a, b *runs.Run) bool {
-	if a.IsRepetition() && b.IsRepetition() && filepath.Dir(a.Dir) == filepath.Dir(b.Dir) {
+	if a.IsRepetition() &&
+		b.IsRepetition() &&
+		filepath.Dir(a.Dir) == filepath.Dir(b.Dir) {
 		return true
 	}
 	pair := &comparison{allRuns: []*comparedRun{{Run: a}, {Run: b, side: 1}}}
-	return a.IsLive() == b.IsLive() && !slices.ContainsFunc(pair.changedSettings(), func(d Difference) bool {
-		return d.Base != d.New && d.What != "reprise" && !slices.Contains(sizedAtStart, d.What) && !strings.HasSuffix(d.What, "seed")
-	})
+	return a.IsLive() == b.IsLive() &&
+		!slices.ContainsFunc(pair.changedSettings(), func(d Difference) bool {
+			return d.Base != d.New &&
+				d.What != "reprise" &&
+				!slices.Contains(sizedAtStart, d.What) &&
+				!strings.HasSuffix(d.What, "seed")
+		})
 }

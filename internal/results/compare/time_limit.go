@@ -14,7 +14,9 @@ import (
 // of dropping work like any other.
 func (c *comparison) excuseTimeLimit() {
 	const key = "limits.max_sim_time_ms"
-	if slices.ContainsFunc(c.allRuns, func(r *comparedRun) bool { return r.Setting(key).Num != c.allRuns[0].Setting(key).Num }) {
+	if slices.ContainsFunc(c.allRuns, func(r *comparedRun) bool {
+		return r.Setting(key).Num != c.allRuns[0].Setting(key).Num
+	}) {
 		return
 	}
 	for _, r := range c.allRuns {
@@ -52,7 +54,8 @@ func (r *comparedRun) excuseCutOff() {
 
 	// A timed run has not counted its unsent calls as lost.
 	if !r.Timed() {
-		unsent := min(r.numLostWithoutRow, int(r.Summary.Get(summarykey.AccountingReasons).Get("not_released."+string(metrics.TimeCap)).Int()))
+		unsent := min(r.numLostWithoutRow,
+			int(r.Summary.Get(summarykey.AccountingReasons).Get("not_released."+string(metrics.TimeCap)).Int()))
 		r.numLostWithoutRow -= unsent
 		r.numCutOff += int64(unsent)
 	}
@@ -61,11 +64,14 @@ func (r *comparedRun) excuseCutOff() {
 // fewerWithinLimit says how a side did less of the work if the time limit stopped it far behind the other side, and
 // otherwise returns "". In a timed run the number of calls is a result.
 func (c *comparison) fewerWithinLimit(side int) string {
-	wasStopped := slices.ContainsFunc(c.runsBySide[side], func(r *comparedRun) bool { return r.numCutOff > 0 && !r.Timed() })
+	wasStopped := slices.ContainsFunc(c.runsBySide[side], func(r *comparedRun) bool {
+		return r.numCutOff > 0 && !r.Timed()
+	})
 	completed := c.summaryMeanBySide(summarykey.AccountingCompleted)
 	numCompleted, otherCompleted := completed[side], completed[1-side]
 	if wasStopped && numCompleted+1 < minPairedFraction*otherCompleted { // one call decides nothing, however few there are
-		return fmt.Sprintf("completed %s calls within the time limit, against %s", human.Short(numCompleted), human.Short(otherCompleted))
+		return fmt.Sprintf("completed %s calls within the time limit, against %s",
+			human.Short(numCompleted), human.Short(otherCompleted))
 	}
 	return ""
 }
@@ -74,7 +80,9 @@ func (c *comparison) fewerWithinLimit(side int) string {
 func (c *comparison) gatedFigure(key string) *Figure {
 	f := *c.figureByKey(key)
 	if key == attainmentKey && slices.ContainsFunc(c.allRuns, func(r *comparedRun) bool { return r.numCutOff > 0 }) {
-		countedFraction := c.meanBySide(func(r *comparedRun) float64 { return float64(r.Calls-r.numCutOff) / float64(r.Calls) })
+		countedFraction := c.meanBySide(func(r *comparedRun) float64 {
+			return float64(r.Calls-r.numCutOff) / float64(r.Calls)
+		})
 		f.Base = min(1, f.Base/Number(countedFraction[0]))
 		f.New = min(1, f.New/Number(countedFraction[1]))
 		f.Ratio = valuesOf(float64(f.Base), float64(f.New)).Ratio

@@ -20,7 +20,7 @@ func (c *comparison) computeFigures(r *comparedRun) error {
 
 	// A value of NaN leaves the lost requests out, and +Inf counts them as infinitely slow.
 	for _, l := range Latencies {
-		if l == Makespan || l.Column != "" && c.bootstrap != nil {
+		if l == Makespan || (l.Column != "" && c.bootstrap != nil) {
 			c.resampleLatency(r, l, bootstrap, r.latencySample(l, segments, math.NaN()), false)
 		}
 		if c.lostAsInfinite && (l == Makespan || r.Requests.Has(l.Column)) {
@@ -34,9 +34,15 @@ func (c *comparison) computeFigures(r *comparedRun) error {
 	// The summary's value replaces the one computed from the rows, but the resamples stay.
 	for _, f := range c.Figures {
 		if f.perUnit {
-			r.figureValues[figureVariant{key: f.Key}] = stats.Resampled{All: c.amountPerUnit(r, &f.Measure)}
-		} else if resampled := r.figureValues[figureVariant{key: f.Key}]; f.latency != Makespan || r.Summary.Get(f.Summary).Exists() {
-			r.figureValues[figureVariant{key: f.Key}] = stats.Resampled{All: r.summaryValue(&f.Measure), Each: resampled.Each}
+			r.figureValues[figureVariant{key: f.Key}] = stats.Resampled{
+				All: c.amountPerUnit(r, &f.Measure),
+			}
+		} else if resampled := r.figureValues[figureVariant{key: f.Key}]; f.latency != Makespan ||
+			r.Summary.Get(f.Summary).Exists() {
+			r.figureValues[figureVariant{key: f.Key}] = stats.Resampled{
+				All:  r.summaryValue(&f.Measure),
+				Each: resampled.Each,
+			}
 		}
 	}
 	return nil
@@ -85,7 +91,8 @@ func (r *comparedRun) latencySample(l *Latency, segments []uint8, ifLost float64
 	}
 
 	values, segments := r.latencies(l, ifLost), slices.Clip(segments)
-	if r.Calls > r.Lost && !slices.ContainsFunc(values, func(ms float64) bool { return ms < math.Inf(1) }) {
+	if r.Calls > r.Lost &&
+		!slices.ContainsFunc(values, func(ms float64) bool { return ms < math.Inf(1) }) {
 		return stats.NewSample(nil, nil) // completed calls lack this latency
 	}
 
@@ -96,7 +103,9 @@ func (r *comparedRun) latencySample(l *Latency, segments []uint8, ifLost float64
 	return stats.NewSample(values, segments)
 }
 
-func (c *comparison) resampleLatency(r *comparedRun, l *Latency, bootstrap *stats.Bootstrap, s *stats.Sample, lostAsInfinite bool) {
+func (c *comparison) resampleLatency(
+	r *comparedRun, l *Latency, bootstrap *stats.Bootstrap, s *stats.Sample, lostAsInfinite bool,
+) {
 	for _, f := range c.Figures {
 		switch v := (figureVariant{f.Key, lostAsInfinite}); {
 		case f.latency != l:
@@ -120,7 +129,9 @@ func (r *comparedRun) resampleRates(bootstrap *stats.Bootstrap, segments []uint8
 	sumServed := func(name string) stats.SegmentTotals { return sumBySegment(r.servedByRow, r.Requests.Numbers(name)) }
 
 	// Clamp the arrivals to the window's start, so that no segment's duration includes the warm-up.
-	ones, arrival := slices.Repeat([]float64{1}, r.Requests.Len), slices.Clone(r.Requests.Numbers("arrival_ms"))
+	ones, arrival :=
+		slices.Repeat([]float64{1}, r.Requests.Len),
+		slices.Clone(r.Requests.Numbers("arrival_ms"))
 	for i, arrivalMs := range arrival {
 		arrival[i] = max(arrivalMs, r.StartMs)
 	}
@@ -133,11 +144,17 @@ func (r *comparedRun) resampleRates(bootstrap *stats.Bootstrap, segments []uint8
 		due[k] += served[k] + float64(r.numLostWithoutRow)/stats.NumSegments
 	}
 
-	r.figureValues[figureVariant{key: outputThroughputKey}] = bootstrap.Ratio(r.scaleToProduced(sumServed("output_tokens")), durationsMs)
+	r.figureValues[figureVariant{key: outputThroughputKey}] = bootstrap.Ratio(
+		r.scaleToProduced(sumServed("output_tokens")),
+		durationsMs,
+	)
 	r.figureValues[figureVariant{key: requestThroughputKey}] = bootstrap.Ratio(served, durationsMs)
 	r.figureValues[figureVariant{key: goodputKey}] = bootstrap.Ratio(good, durationsMs)
 	r.figureValues[figureVariant{key: attainmentKey}] = bootstrap.Ratio(good, due)
-	r.figureValues[figureVariant{key: cacheHitRatioKey}] = bootstrap.Ratio(sumServed("cached_tokens"), sumServed("input_tokens"))
+	r.figureValues[figureVariant{key: cacheHitRatioKey}] = bootstrap.Ratio(
+		sumServed("cached_tokens"),
+		sumServed("input_tokens"),
+	)
 }
 
 // scaleToProduced scales the output tokens of the requests that ended in a window to those that were produced in it,
@@ -164,7 +181,9 @@ func (r *comparedRun) meetsSLOByRow() []bool {
 	good := make([]bool, r.Requests.Len)
 	for i := range good {
 		limits := sla.For(classes.At(i))
-		isLate := above(ttft[i], limits.TTFTMs) || above(tpot[i], limits.ITLMs) || above(e2e[i], limits.E2EMs)
+		isLate := above(ttft[i], limits.TTFTMs) ||
+			above(tpot[i], limits.ITLMs) ||
+			above(e2e[i], limits.E2EMs)
 		isCutShort := r.Clipped > 0 && output[i] < requested[i]
 		good[i] = r.servedByRow[i] && !isLate && !isCutShort
 	}

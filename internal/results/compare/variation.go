@@ -133,11 +133,19 @@ func CompareVariation(free, replayed []Totals) (*Variation, error) {
 	free = dropInterrupted(free)
 	replayed = dropInterrupted(replayed)
 	if n := min(len(free), len(replayed)); n < 2 {
-		return nil, usererr.New("--variation needs at least 2 repetitions on each side that ran to their end, but a side has %d", n).
+		return nil, usererr.New(
+			"--variation needs at least 2 repetitions on each side that ran to their end, but a side has %d",
+			n).
 			Remedy("Name more runs on that side, or repeat the replay with -n 5")
 	}
 
-	v := &Variation{Schema: "reprise.variation", Version: 1, Free: len(free), Replayed: len(replayed), Interrupted: interruptedDirs}
+	v := &Variation{
+		Schema:      "reprise.variation",
+		Version:     1,
+		Free:        len(free),
+		Replayed:    len(replayed),
+		Interrupted: interruptedDirs,
+	}
 	for _, total := range variedTotals {
 		describe := func(side []Totals) (mean, cv Number) {
 			var values []float64

@@ -15,7 +15,9 @@ import (
 // so its last digits depend on when it happened.
 const roundingTolerance = 1e-9
 
-func nearlyEqual(a, b float64) bool { return max(a, b) <= min(a, b)*(1+roundingTolerance) }
+func nearlyEqual(a, b float64) bool {
+	return max(a, b) <= min(a, b)*(1+roundingTolerance)
+}
 
 // estimateAll compares every figure and gives the primary ones their verdicts.
 func (c *comparison) estimateAll() {
@@ -37,7 +39,8 @@ func (c *comparison) estimateAll() {
 // sides, only the completed requests can tell them apart.
 func (c *comparison) countLostAsInfinite(f *Figure) {
 	f.Infinite = c.estimate(f, true)
-	if f.Infinite.Verdict == NotMeasured || f.Infinite.Base.Infinite() && f.Infinite.New.Infinite() {
+	if f.Infinite.Verdict == NotMeasured ||
+		(f.Infinite.Base.Infinite() && f.Infinite.New.Infinite()) {
 		return
 	}
 	if slices.ContainsFunc(c.allRuns, (*comparedRun).hasFailures) {
@@ -49,7 +52,14 @@ func (c *comparison) countLostAsInfinite(f *Figure) {
 }
 
 func (c *comparison) estimate(f *Figure, lostAsInfinite bool) *Estimate {
-	e := &Estimate{Ratio: missingNumber, Low: missingNumber, High: missingNumber, P: missingNumber, AdjustedP: missingNumber, change: stats.Untested(math.NaN())}
+	e := &Estimate{
+		Ratio:     missingNumber,
+		Low:       missingNumber,
+		High:      missingNumber,
+		P:         missingNumber,
+		AdjustedP: missingNumber,
+		change:    stats.Untested(math.NaN()),
+	}
 	var resampled [2][]stats.Resampled
 	for _, r := range c.allRuns {
 		d, ok := r.figureValues[figureVariant{f.Key, lostAsInfinite}]
@@ -58,14 +68,22 @@ func (c *comparison) estimate(f *Figure, lostAsInfinite bool) *Estimate {
 			e.Verdict = NotMeasured
 			e.Reason = r.whyMissing(f, lostAsInfinite)
 		}
-		resampled[r.side], e.runValues[r.side] = append(resampled[r.side], d), append(e.runValues[r.side], d.All)
+		resampled[r.side], e.runValues[r.side] =
+			append(resampled[r.side], d),
+			append(e.runValues[r.side], d.All)
 	}
 
-	e.Base, e.New = Number(stats.GeometricMean(e.runValues[0])), Number(stats.GeometricMean(e.runValues[1]))
+	e.Base, e.New =
+		Number(stats.GeometricMean(e.runValues[0])),
+		Number(stats.GeometricMean(e.runValues[1]))
 	if f.Key == attainmentKey { // one run with 0 would make the geometric mean 0
-		e.Base, e.New = Number(stats.Mean(e.runValues[0])), Number(stats.Mean(e.runValues[1]))
+		e.Base, e.New =
+			Number(stats.Mean(e.runValues[0])),
+			Number(stats.Mean(e.runValues[1]))
 	}
-	e.BaseSpread, e.NewSpread = Number(stats.Variation(e.runValues[0])), Number(stats.Variation(e.runValues[1]))
+	e.BaseSpread, e.NewSpread =
+		Number(stats.Variation(e.runValues[0])),
+		Number(stats.Variation(e.runValues[1]))
 
 	if f.dependsOnCache() && !e.Base.Known() && !e.New.Known() {
 		e.Reason = "neither side reports cached tokens"
@@ -95,7 +113,8 @@ func (c *comparison) estimate(f *Figure, lostAsInfinite bool) *Estimate {
 	e.Low, e.High = Number(math.Exp(low)), Number(math.Exp(high))
 
 	// Equal values are the same whatever the test says. Paired runs need to be equal only within each pair.
-	if nearlyEqual(slices.Min(allValues), slices.Max(allValues)) || c.Method == Paired && slices.EqualFunc(e.runValues[0], e.runValues[1], nearlyEqual) {
+	if nearlyEqual(slices.Min(allValues), slices.Max(allValues)) ||
+		(c.Method == Paired && slices.EqualFunc(e.runValues[0], e.runValues[1], nearlyEqual)) {
 		e.change.P = max(e.change.P, 1) // NaN stays NaN
 		e.Verdict = Same
 		e.Ratio = 1
@@ -123,7 +142,8 @@ func (r *comparedRun) whyMissing(f *Figure, lostAsInfinite bool) string {
 	case f.latency == TPOT && r.Figure(summarykey.TotalOutputTokens) == r.Figure(summarykey.AccountingCompleted):
 		return "1-token outputs"
 	case r.IsSummary() && f.latency != nil:
-		return r.Name + " has no " + f.Label + "; use a statistic that it states, such as p50_tpot, or a detailed result"
+		return r.Name + " has no " + f.Label +
+			"; use a statistic that it states, such as p50_tpot, or a detailed result"
 	case lostAsInfinite:
 		return r.Name + " has no values by request"
 	}
@@ -140,20 +160,24 @@ func (r *comparedRun) fleetResized() bool {
 
 // testChange applies the method to positive, finite values. reason explains a missing interval if the
 // method normally has one.
-func (c *comparison) testChange(f *Figure, e *Estimate, resampled [2][]stats.Resampled) (_ stats.Change, reason string) {
+func (c *comparison) testChange(
+	f *Figure, e *Estimate, resampled [2][]stats.Resampled,
+) (_ stats.Change, reason string) {
 	base, new := e.runValues[0], e.runValues[1]
 	untested := stats.Untested(math.Log(float64(e.Ratio)))
-	hasLiveRepeats := c.Base.Live && len(base) > 1 || c.New.Live && len(new) > 1
+	hasLiveRepeats := (c.Base.Live && len(base) > 1) || (c.New.Live && len(new) > 1)
 	switch {
 	case c.Method == Repeats && f.Primary:
 		return stats.Repeats(base, new, resampleSeed), ""
 	case c.Method == Repeats, c.Method == Crossed && hasLiveRepeats:
 		return stats.Welch(base, new), ""
-	case c.bootstrap == nil, f.perUnit, f.Key == durationKey && !f.Primary, f.isCost() && !f.Primary && !slices.ContainsFunc(c.allRuns, (*comparedRun).fleetResized):
+	case c.bootstrap == nil, f.perUnit, f.Key == durationKey && !f.Primary,
+		f.isCost() && !f.Primary && !slices.ContainsFunc(c.allRuns, (*comparedRun).fleetResized):
 		return untested, ""
 	case f.isCost(), f.Key == durationKey:
 		return untested, "a run has only one total" + needsSeeds
-	case f.Key == attainmentKey && slices.ContainsFunc(c.allRuns, func(r *comparedRun) bool { return r.Targets().BoundsTasks() }):
+	case f.Key == attainmentKey &&
+		slices.ContainsFunc(c.allRuns, func(r *comparedRun) bool { return r.Targets().BoundsTasks() }):
 		return untested, "the SLO covers tasks" + needsSeeds
 	case f.latency == ITL:
 		return untested, "runs do not store individual gaps" + needsSeeds
@@ -212,7 +236,9 @@ func (c *comparison) assignVerdicts(figures []*Figure) {
 	numTested := len(stats.Sorted(pValues))
 	numBase, numNew := len(c.runsBySide[0]), len(c.runsBySide[1])
 	if c.Method == Repeats && c.NoVerdict == "" && !hasEnoughRuns(numBase, numNew, numTested) {
-		c.NoVerdict = fmt.Sprintf("%d and %d runs are too few for %d primary figures: add runs, or name fewer with --primary", numBase, numNew, numTested)
+		c.NoVerdict = fmt.Sprintf(
+			"%d and %d runs are too few for %d primary figures: add runs, or name fewer with --primary",
+			numBase, numNew, numTested)
 	}
 
 	for i, adjusted := range stats.Holm(pValues) {
@@ -232,12 +258,15 @@ func (c *comparison) assignVerdicts(figures []*Figure) {
 		switch {
 		case f.Verdict != "" && f.Verdict != NotShown, !f.Low.Known():
 		case c.Method == Paired:
-			f.RunsNeeded = stats.PairsNeeded(f.change, numTested, c.Show, stats.Level) * len(c.runsBySide[0]) / len(c.pairsBySample)
+			f.RunsNeeded = stats.PairsNeeded(f.change, numTested, c.Show, stats.Level) *
+				len(c.runsBySide[0]) / len(c.pairsBySample)
 			f.Reason = cmp.Or(f.Reason, f.spreadOfPairs())
 		case c.Method == Repeats:
-			f.RunsNeeded = stats.RunsNeeded(f.runValues[0], f.runValues[1], numTested, c.Show, stats.Level)
+			f.RunsNeeded = stats.RunsNeeded(
+				f.runValues[0], f.runValues[1], numTested, c.Show, stats.Level)
 		default:
-			f.LongerTrace = max(1, int(math.Ceil(stats.TraceFactorNeeded(f.change, numTested, c.Show, stats.Level))))
+			f.LongerTrace = max(1,
+				int(math.Ceil(stats.TraceFactorNeeded(f.change, numTested, c.Show, stats.Level))))
 		}
 	}
 }
@@ -283,9 +312,12 @@ func (f *Figure) disagreement(numTested int) string {
 	case !f.Low.Known(), excludesZero == isSignificant:
 		return ""
 	case isSignificant:
-		return fmt.Sprintf("the interval includes 0, but the test assumes no normal distribution and gives p = %.3f", f.AdjustedP)
+		return fmt.Sprintf("the interval includes 0, but the test assumes no normal distribution and gives p = %.3f",
+			f.AdjustedP)
 	case numTested > 1:
-		return fmt.Sprintf("the interval excludes 0, but corrected for %d figures p is %.3f, and a verdict needs %v or less", numTested, roundedUp, stats.Level)
+		return fmt.Sprintf(
+			"the interval excludes 0, but corrected for %d figures p is %.3f, and a verdict needs %v or less",
+			numTested, roundedUp, stats.Level)
 	}
 	return fmt.Sprintf("the interval excludes 0, but p is %.3f, and a verdict needs %v or less", roundedUp, stats.Level)
 }

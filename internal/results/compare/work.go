@@ -51,7 +51,8 @@ func (c *comparison) differences(factsOf func(*comparedRun) []runFact) []Differe
 		base := valuesByName[name][0]
 		new := valuesByName[name][1]
 		seedsOfLogs := c.Base.Log && c.New.Log && c.overlap.sameRequests // they vary alike on both sides
-		alike := (len(base) == 1 || seedsOfLogs) && slices.Equal(slices.Sorted(slices.Values(base)), slices.Sorted(slices.Values(new)))
+		alike := (len(base) == 1 || seedsOfLogs) &&
+			slices.Equal(slices.Sorted(slices.Values(base)), slices.Sorted(slices.Values(new)))
 		if base != nil && new != nil && !alike {
 			differences = append(differences, Difference{name, joinFew(base), joinFew(new)})
 		}
@@ -94,7 +95,10 @@ func (c *comparison) collectWorkFacts(r *comparedRun) ([]runFact, error) {
 
 	for _, t := range r.Info.Traces {
 		if t.Partitions != nil { // the digest does not cover them
-			facts = append(facts, runFact{"folders of the trace", fmt.Sprintf("%s (%.8x)", joinFew(t.Partitions), sha256.Sum256(fmt.Append(nil, t.Partitions)))})
+			facts = append(facts, runFact{
+				"folders of the trace",
+				fmt.Sprintf("%s (%.8x)", joinFew(t.Partitions), sha256.Sum256(fmt.Append(nil, t.Partitions))),
+			})
 		}
 	}
 	if hits := r.traceInfo().RecordedHitRatio; hits != nil && !bothLogs && !c.overlap.sameRequests {
@@ -126,7 +130,9 @@ func (c *comparison) collectWorkFacts(r *comparedRun) ([]runFact, error) {
 		addCount("further choices", float64(r.traceInfo().OtherChoices))
 	}
 
-	if reference := c.referenceRun(r); reference.Requests.Len > 0 && r.Requests.Len > 0 && reference.Digest() == r.Digest() {
+	if reference := c.referenceRun(r); reference.Requests.Len > 0 &&
+		r.Requests.Len > 0 &&
+		reference.Digest() == r.Digest() {
 		name := reference.Name
 		if r.partner != nil {
 			name = "the base run"
@@ -136,8 +142,12 @@ func (c *comparison) collectWorkFacts(r *comparedRun) ([]runFact, error) {
 	}
 
 	// Each entry holds a fact's name and its path in the replay's summary.
-	for _, f := range []runFact{{"forced tokens", "fidelity.tokens_forced"}, {"verified tokens", "fidelity.tokens_verified"},
-		{"executed tools", "tools.run"}, {"failed tools", "tools.failed"}} {
+	for _, f := range []runFact{
+		{"forced tokens", "fidelity.tokens_forced"},
+		{"verified tokens", "fidelity.tokens_verified"},
+		{"executed tools", "tools.run"},
+		{"failed tools", "tools.failed"},
+	} {
 		addCount(f.name, runs.Number(r.Live.Get(f.value)))
 	}
 
@@ -145,7 +155,10 @@ func (c *comparison) collectWorkFacts(r *comparedRun) ([]runFact, error) {
 	if forced := r.Live.Get("fidelity.experts_forced"); forced.Exists() {
 		verified := r.Live.Get("fidelity.experts_verified").Int()
 		answer := map[bool]string{false: "no", true: "yes"}
-		facts = append(facts, runFact{"forced experts", answer[forced.Int() > 0]}, runFact{"verified experts", answer[verified > 0 && verified == forced.Int()]})
+		facts = append(facts,
+			runFact{"forced experts", answer[forced.Int() > 0]},
+			runFact{"verified experts", answer[verified > 0 && verified == forced.Int()]},
+		)
 	}
 
 	calls, ms, err := r.Tools()
@@ -169,7 +182,9 @@ func (c *comparison) collectWorkFacts(r *comparedRun) ([]runFact, error) {
 func (c *comparison) repeatsAReplaysLoad() bool {
 	load := c.allRuns[0].storedLoad()
 	hasOtherLoad := func(r *comparedRun) bool { return !reflect.DeepEqual(r.storedLoad(), load) }
-	return load != nil && slices.ContainsFunc(c.allRuns, (*comparedRun).IsLive) && !slices.ContainsFunc(c.allRuns, hasOtherLoad)
+	return load != nil &&
+		slices.ContainsFunc(c.allRuns, (*comparedRun).IsLive) &&
+		!slices.ContainsFunc(c.allRuns, hasOtherLoad)
 }
 
 // storedLoad returns the settings that decide when the calls of a trace are sent. It returns nil if the run lacks
@@ -201,7 +216,10 @@ func (r *comparedRun) countLengthMismatches(reference *comparedRun) (n float64) 
 	in, out := r.Requests.Numbers("input_tokens"), r.Requests.Numbers("output_tokens")
 	referenceIn, referenceOut := reference.Requests.Numbers("input_tokens"), reference.Requests.Numbers("output_tokens")
 	for i, row := range r.referenceRows {
-		if row >= 0 && r.Completed[i] && reference.Completed[row] && math.Abs(in[i]-referenceIn[row])+math.Abs(out[i]-referenceOut[row]) > 0 {
+		if row >= 0 &&
+			r.Completed[i] &&
+			reference.Completed[row] &&
+			math.Abs(in[i]-referenceIn[row])+math.Abs(out[i]-referenceOut[row]) > 0 {
 			n++
 		}
 	}
@@ -221,7 +239,10 @@ func (c *comparison) changedSettings() []Difference {
 			facts = append(facts, runFact{"content of " + in.Name, fmt.Sprintf("%.12s", in.Digest)})
 		}
 		if slices.ContainsFunc(c.runsBySide[1], (*comparedRun).differsOnlyInPriorities) {
-			facts = append(facts, runFact{"file with the priorities", fmt.Sprintf("%s (%.12s)", r.traceInfo().Path, strings.TrimPrefix(r.Run.Digest(), "sha256:"))})
+			facts = append(facts, runFact{
+				"file with the priorities",
+				fmt.Sprintf("%s (%.12s)", r.traceInfo().Path, strings.TrimPrefix(r.Run.Digest(), "sha256:")),
+			})
 		}
 		if c.Base.Live != c.New.Live && r.cacheSalt() != "" {
 			facts = append(facts, runFact{"cache_salt", r.cacheSalt()})
@@ -229,20 +250,29 @@ func (c *comparison) changedSettings() []Difference {
 
 		if live := r.Info.Live; live != nil {
 			for _, t := range live.Targets {
-				facts = append(facts, runFact{"server", cmp.Or(t.Server, "unknown")}, runFact{"served model", t.Model})
+				facts = append(facts,
+					runFact{"server", cmp.Or(t.Server, "unknown")},
+					runFact{"served model", t.Model},
+				)
 				if t.MaxModelLen > 0 {
 					facts = append(facts, runFact{contextLength, human.Count(float64(t.MaxModelLen))})
 				}
 			}
 		} else {
 			flags := cmp.Or(r.Info.ServerCommand, &rundir.ServerCommand{}).Unmodelled
-			facts = append(facts, runFact{"flags that the simulation ignores", cmp.Or(strings.Join(flags, " "), "none")})
+			facts = append(facts, runFact{
+				"flags that the simulation ignores",
+				cmp.Or(strings.Join(flags, " "), "none"),
+			})
 		}
 
 		facts = append(facts, r.serverSettings()...)
 		if r.Info.Tool.Version == "" { // a program that uses the library wrote the run
 			return facts
 		}
-		return append(facts, runFact{"reprise", fmt.Sprintf("%s (%.7s)", r.Info.Tool.Version, r.Info.Tool.Commit)})
+		return append(facts, runFact{
+			"reprise",
+			fmt.Sprintf("%s (%.7s)", r.Info.Tool.Version, r.Info.Tool.Commit),
+		})
 	})
 }

@@ -48,7 +48,8 @@ var metricsByName = map[string]summaryMetric{
 	"findings":           {path: summarykey.NumFindings, units: plainUnits},
 }
 
-var latencyNamePattern = regexp.MustCompile(`^(mean|min|max|median|p50|p75|p90|p95|p99)_(ttft|tpot|itl|e2e|makespan)(?:_latency)?(?:_ms)?$`)
+var latencyNamePattern = regexp.MustCompile(
+	`^(mean|min|max|median|p50|p75|p90|p95|p99)_(ttft|tpot|itl|e2e|makespan)(?:_latency)?(?:_ms)?$`)
 
 // lookupMetric finds a metric by its short name or its key in summary.json.
 func lookupMetric(name string) (summaryMetric, bool) {
@@ -212,9 +213,10 @@ func (c Condition) whyHolds(r *runSummary) string {
 }
 
 func (c Condition) holdsFor(v float64) bool {
-	isBeyond := c.operator[0] == '>' && v > c.limit || c.operator[0] == '<' && v < c.limit
+	isBeyond := (c.operator[0] == '>' && v > c.limit) ||
+		(c.operator[0] == '<' && v < c.limit)
 	includesLimit := len(c.operator) == 2 // <= or >=
-	return isBeyond || includesLimit && v == c.limit
+	return isBeyond || (includesLimit && v == c.limit)
 }
 
 // classesBelowLimit names the classes that miss a lower limit on attainment, or returns "".

@@ -43,8 +43,11 @@ type unitScale struct {
 }
 
 var (
-	timeUnits = unitScale{map[string]string{"": "", "ms": "", "s": "e3", "us": "e-3", "µs": "e-3", "m": "e4", "min": "e4", "h": "e5"},
-		map[string]float64{"m": 6, "min": 6, "h": 36}, "a time in us, ms, s, m or h"}
+	timeUnits = unitScale{
+		map[string]string{"": "", "ms": "", "s": "e3", "us": "e-3", "µs": "e-3", "m": "e4", "min": "e4", "h": "e5"},
+		map[string]float64{"m": 6, "min": 6, "h": 36},
+		"a time in us, ms, s, m or h",
+	}
 	fractionUnits = unitScale{map[string]string{"": "", "%": "e-2"}, nil, "a share such as 0.99 or 99%"}
 	factorUnits   = unitScale{map[string]string{"": "", "x": ""}, nil, "a factor such as 1.5"}
 	plainUnits    = unitScale{map[string]string{"": "", "/s": ""}, nil, "a number without a unit"}
@@ -63,14 +66,23 @@ func (c comparison) value(s unitScale) (float64, error) {
 
 // slaKeys maps the names of latencies to keys of the sla section. itl_ms bounds a
 // request's mean gap between tokens, which is its TPOT.
-var slaKeys = map[string]string{"ttft": "ttft_ms", "tpot": "itl_ms", "itl": "itl_ms", "e2e": "e2e_ms", "e2el": "e2e_ms", "e2e_latency": "e2e_ms",
-	"makespan": "makespan_ms", "slowdown": "slowdown"}
+var slaKeys = map[string]string{
+	"ttft":        "ttft_ms",
+	"tpot":        "itl_ms",
+	"itl":         "itl_ms",
+	"e2e":         "e2e_ms",
+	"e2el":        "e2e_ms",
+	"e2e_latency": "e2e_ms",
+	"makespan":    "makespan_ms",
+	"slowdown":    "slowdown",
+}
 
 // CutClass splits a target like "batch:e2e<=10m" into its class and the rest. The class is "" if it
 // names none, and may contain colons.
 func CutClass(target string) (class, rest string) {
 	for i, r := range target {
-		if r == ':' && comparisonPattern.MatchString(strings.ToLower(toASCIIOperators.Replace(strings.TrimSpace(target[i+1:])))) {
+		if r == ':' &&
+			comparisonPattern.MatchString(strings.ToLower(toASCIIOperators.Replace(strings.TrimSpace(target[i+1:])))) {
 			return strings.TrimSpace(target[:i]), target[i+1:]
 		}
 	}
@@ -88,7 +100,8 @@ func ParseSLO(list string) (map[string]*float64, error) {
 	for target := range strings.SplitSeq(toASCIIOperators.Replace(list), ",") {
 		if m := bareTime.FindStringSubmatch(strings.TrimSpace(target)); m != nil {
 			return nil, usererr.New("%q does not say which latency it limits", m[0]).
-				Remedy("Write 'ttft<=%[1]s' for the first token, 'tpot<=%[1]s' for each further one, or 'e2e<=%[1]s' for the whole request.", m[1])
+				Remedy("Write 'ttft<=%[1]s' for the first token, 'tpot<=%[1]s' for each further one, or 'e2e<=%[1]s' for the whole request.",
+					m[1])
 		}
 	}
 
@@ -109,11 +122,13 @@ func ParseSLO(list string) (map[string]*float64, error) {
 		switch {
 		case key == "" && attainmentFlags(terms) != "":
 			return nil, usererr.New("%q limits a percentile, but an SLO limits each request", term.text).
-				Remedy("Give the percentile as the share of requests that must meet the SLO: %s", attainmentFlags(terms)).
+				Remedy("Give the percentile as the share of requests that must meet the SLO: %s",
+					attainmentFlags(terms)).
 				Remedy(percentileRemedy)
 		case key == "" && speedToTPOTMs(term) > 0:
 			return nil, usererr.New("%q limits a speed, but an SLO limits latencies", term.text).
-				Remedy("For %s output tokens per second in each request, write 'tpot<=%.6gms'.", term.number, speedToTPOTMs(term)).
+				Remedy("For %s output tokens per second in each request, write 'tpot<=%.6gms'.",
+					term.number, speedToTPOTMs(term)).
 				Remedy("To check the throughput of the whole run, use --fail-on.")
 		case key == "":
 			return nil, usererr.New("%q names no latency that an SLO can limit", term.text).
@@ -123,7 +138,8 @@ func ParseSLO(list string) (map[string]*float64, error) {
 			return nil, usererr.New("%q is a lower limit, but an SLO sets upper limits", term.text).
 				Remedy("Write '%s<=%s%s'.", term.name, term.number, term.unit)
 		case targets[key] != nil:
-			return nil, usererr.New("%q is the second limit for the same latency", term.text).Remedy("Remove one of the two.")
+			return nil, usererr.New("%q is the second limit for the same latency", term.text).
+				Remedy("Remove one of the two.")
 		case err != nil:
 			return nil, err
 		}
@@ -133,7 +149,8 @@ func ParseSLO(list string) (map[string]*float64, error) {
 }
 
 // tokenSpeedName matches the usual names for the output tokens per second of a request.
-var tokenSpeedName = regexp.MustCompile(`^(o?tps|tok(en)?s?_(per_)?s(ec(ond)?)?|speed|interactivity|output_token_throughput_per_user)$`)
+var tokenSpeedName = regexp.MustCompile(
+	`^(o?tps|tok(en)?s?_(per_)?s(ec(ond)?)?|speed|interactivity|output_token_throughput_per_user)$`)
 
 // speedToTPOTMs returns the milliseconds per token of a minimum speed such as tps>20, and 0 for any other comparison.
 func speedToTPOTMs(t comparison) float64 {

@@ -163,7 +163,8 @@ func (r *Run) newCauseTester(sample []*Miss, ofTasks bool) *causeTester {
 
 // soloUntil reports whether the call had its ranks to itself from its arrival.
 func (c *Call) soloUntil(atMs float64) bool {
-	return c.prefillRank.openCalls.loadDuring(c.arrivalMs, atMs).calls <= 1 && c.decodeRank.openCalls.loadDuring(c.arrivalMs, atMs).calls <= 1
+	return c.prefillRank.openCalls.loadDuring(c.arrivalMs, atMs).calls <= 1 &&
+		c.decodeRank.openCalls.loadDuring(c.arrivalMs, atMs).calls <= 1
 }
 
 // delaysOf examines each way in which a call was late.
@@ -191,7 +192,8 @@ func (t *causeTester) locateDelays(m *Miss, b latencyBound) []*callDelay {
 	beforeFirstToken := b == boundTTFT
 	if b == boundE2E {
 		usualTPOTMs := optional.IfNaN(m.LoneTPOTMs, min(t.minTPOTMs, m.tpotMs()))
-		beforeFirstToken = m.ttftMs()-optional.IfNaN(m.LoneTTFTMs, 0) >= float64((m.tpotMs()-usualTPOTMs)*m.numTokenGaps())
+		beforeFirstToken = m.ttftMs()-optional.IfNaN(m.LoneTTFTMs, 0) >=
+			float64((m.tpotMs()-usualTPOTMs)*m.numTokenGaps())
 	}
 
 	delayOn := func(k *rank) *callDelay {
@@ -240,7 +242,7 @@ func (t *causeTester) assignCauses(d *callDelay) {
 		ClientLag:      d.beforeFirstToken && m.partsMs[partClientLag] >= m.ttftMs()/2,
 		SlowTransfer:   d.beforeFirstToken && d.hasSlowTransfer(),
 		Alone:          t.missesAlone(d),
-		Fault:          m.lostInstance || t.faultsMatter && t.duringFault(m.Call),
+		Fault:          m.lostInstance || (t.faultsMatter && t.duringFault(m.Call)),
 		SlowStore:      d.hasSlowStore(),
 		ImageQueue:     d.beforeFirstToken && m.partsMs[partImageQueue] >= m.ttftMs()/3,
 		LongPrompts:    d.workFraction(d.work.longPromptTokens) >= 0.5,
@@ -261,7 +263,7 @@ func (t *causeTester) assignCauses(d *callDelay) {
 // waitsForDecodes reports whether a held call waited for blocks or slots that decoding calls had. Evicted
 // prefixes then took too little of its wait to be the cause. Without prefix caching they cost blocks as well.
 func (d *callDelay) waitsForDecodes() bool {
-	noRoom := d.limit == limitMaxSeqs || d.limit == limitKVMemory && !d.rank.pool.NoPrefixCache
+	noRoom := d.limit == limitMaxSeqs || (d.limit == limitKVMemory && !d.rank.pool.NoPrefixCache)
 	return noRoom && d.work.passMs*d.workFraction(d.work.evictedTokens) < repeatFraction*d.ttftMs()
 }
 
@@ -274,7 +276,8 @@ func (d *callDelay) workFraction(tokens float64) float64 {
 // rank's blocks, or those of the decode pool, were then held by calls that had not moved on.
 func (c *Call) blockedMs() float64 {
 	waitedMs := c.partsMs[partQueue] + c.reservedFirstMs
-	if c.prefillRank.prefills.sumBetween(c.arrivalMs, c.prefillEndMs).passMs >= busyFraction*(c.prefillEndMs-c.arrivalMs) {
+	if c.prefillRank.prefills.sumBetween(c.arrivalMs, c.prefillEndMs).passMs >=
+		busyFraction*(c.prefillEndMs-c.arrivalMs) {
 		return 0
 	}
 	return waitedMs
@@ -296,7 +299,8 @@ func (d *callDelay) hasSlowTransfer() bool {
 		return false
 	}
 	ms := d.partsMs[partTransfer]
-	return ms >= (d.firstTokenMs-d.prefillEndMs)/2 && ms >= min(d.limitMs(boundTTFT), d.ttftMs())/2
+	return ms >= (d.firstTokenMs-d.prefillEndMs)/2 &&
+		ms >= min(d.limitMs(boundTTFT), d.ttftMs())/2
 }
 
 // missesAlone tests whether the call misses its bound with the fleet to itself. Without a lone run, only calls
@@ -309,9 +313,12 @@ func (t *causeTester) missesAlone(d *callDelay) bool {
 	case !math.IsNaN(d.LoneTTFTMs):
 		return [numBounds]float64{d.LoneTTFTMs, d.LoneTPOTMs, d.loneE2EMs()}[d.bound] > d.limitMs(d.bound)
 	case d.bound == boundTTFT:
-		avoidable := float64(d.evictedTokens+d.elsewhereTokens) >= d.computedTokens()/2 || d.partsMs[partKVLoads] >= d.ttftMs()/2
+		avoidable := float64(d.evictedTokens+d.elsewhereTokens) >= d.computedTokens()/2 ||
+			d.partsMs[partKVLoads] >= d.ttftMs()/2
 		return d.soloUntil(d.firstTokenMs) && !avoidable
-	case d.bound == boundTPOT && len(t.soloTPOTs) >= minSoloCalls && t.soloTPOTs[len(t.soloTPOTs)/10] > d.limitMs(boundTPOT):
+	case d.bound == boundTPOT &&
+		len(t.soloTPOTs) >= minSoloCalls &&
+		t.soloTPOTs[len(t.soloTPOTs)/10] > d.limitMs(boundTPOT):
 		return true
 	}
 	return d.soloUntil(d.endMs)
@@ -362,7 +369,8 @@ func (d *callDelay) hasUnevenLoad() bool {
 	if p.numIdle > 0 {
 		return rankCalls >= 4
 	}
-	return numOtherRanks > 0 && rankCalls >= float64(2*(p.openCalls.loadBefore(atMs).calls-rankCalls)/float64(numOtherRanks))+4
+	return numOtherRanks > 0 &&
+		rankCalls >= float64(2*(p.openCalls.loadBefore(atMs).calls-rankCalls)/float64(numOtherRanks))+4
 }
 
 // checkHeldBack tests whether the call mostly queued although its rank had time to spare, and notes the limit.
@@ -401,7 +409,8 @@ func (t *causeTester) checkHeldBack(d *callDelay) bool {
 func (t *causeTester) wasInterrupted(d *callDelay) bool {
 	othersMs := d.partsMs[partInterruptions]
 	if t.Live() {
-		othersMs = d.rank.prefills.sumThrough(d.endMs).passMs - d.rank.prefills.sumThrough(d.firstTokenMs).passMs
+		othersMs = d.rank.prefills.sumThrough(d.endMs).passMs -
+			d.rank.prefills.sumThrough(d.firstTokenMs).passMs
 	}
 	return d.ttftMs() <= d.limitMs(boundTTFT)/2 && othersMs > (d.endMs-d.firstTokenMs)/2
 }

@@ -50,7 +50,10 @@ type Reason struct {
 
 // Latencies returns the latencies whose bounds were missed.
 func (x *Explanation) Latencies() []*Latency {
-	return slices.DeleteFunc([]*Latency{x.Makespan, x.TTFT, x.TPOT, x.E2E}, func(l *Latency) bool { return l == nil || l.Missed == 0 })
+	return slices.DeleteFunc(
+		[]*Latency{x.Makespan, x.TTFT, x.TPOT, x.E2E},
+		func(l *Latency) bool { return l == nil || l.Missed == 0 },
+	)
 }
 
 // ShareIn returns the fraction of the completed misses that lost their time in a pool.
@@ -104,7 +107,8 @@ func mostCommon[T comparable](delays delayList, valueOf func(*callDelay) T) (val
 			continue
 		}
 		seen[v] = true
-		if fraction := delays.filter(func(o *callDelay) bool { return valueOf(o) == v }).weight() / delays.weight(); fraction > maxFraction {
+		if fraction := delays.filter(func(o *callDelay) bool { return valueOf(o) == v }).weight() /
+			delays.weight(); fraction > maxFraction {
 			value = v
 			maxFraction = fraction
 		}
@@ -142,9 +146,17 @@ type diagnosis struct {
 func (r *Run) Explain(sample []*Miss) *Explanation {
 	counts, ofTasks := r.decidingCounts()
 	result := &Explanation{
-		Causes: []Reason{}, Evidence: map[Cause]float64{}, Judged: "calls",
-		Measured: counts.total, Missed: counts.numMissed, Lost: counts.numLost, Attainment: study.FiniteOrNil(counts.attainment()),
-		TTFT: r.latencyBreakdown(boundTTFT), TPOT: r.latencyBreakdown(boundTPOT), Makespan: r.makespanBreakdown(), fractionByPool: map[poolKey]float64{},
+		Causes:         []Reason{},
+		Evidence:       map[Cause]float64{},
+		Judged:         "calls",
+		Measured:       counts.total,
+		Missed:         counts.numMissed,
+		Lost:           counts.numLost,
+		Attainment:     study.FiniteOrNil(counts.attainment()),
+		TTFT:           r.latencyBreakdown(boundTTFT),
+		TPOT:           r.latencyBreakdown(boundTPOT),
+		Makespan:       r.makespanBreakdown(),
+		fractionByPool: map[poolKey]float64{},
 	}
 	if ofTasks {
 		result.Judged = "tasks"
@@ -166,7 +178,10 @@ func (r *Run) Explain(sample []*Miss) *Explanation {
 		result.Bucket = result.Causes[0].Bucket
 		result.Pool = result.Causes[0].Pool
 		for _, p := range r.fleet.pools {
-			result.fractionByPool[p.poolKey] = diag.delays.filter(func(d *callDelay) bool { return poolOf(d) == p }).weight() / float64(max(1, counts.numMissed-counts.numLost))
+			result.fractionByPool[p.poolKey] = diag.delays.filter(func(d *callDelay) bool {
+				return poolOf(d) == p
+			}).
+				weight() / float64(max(1, counts.numMissed-counts.numLost))
 		}
 	}
 
@@ -175,7 +190,10 @@ func (r *Run) Explain(sample []*Miss) *Explanation {
 	if name, c := r.lowestClass(); c.numMissed > 0 {
 		result.Lowest = new(min(counts.attainment(), c.attainment()))
 		result.Text += fmt.Sprintf(" The lowest class, %s, has an SLO attainment of %s: %s of its %s missed.",
-			metrics.ClassName(name), human.Attainment(c.attainment()), human.Count(float64(c.numMissed)), human.Counted(c.total, "request"))
+			metrics.ClassName(name),
+			human.Attainment(c.attainment()),
+			human.Count(float64(c.numMissed)),
+			human.Counted(c.total, "request"))
 	}
 	return result
 }
@@ -217,7 +235,9 @@ func (v *diagnosis) mainCause() Cause {
 		return specific[i]
 	}
 
-	strongest := slices.MaxFunc(specific, func(a, b Cause) int { return cmp.Compare(v.evidence[a], v.evidence[b]) })
+	strongest := slices.MaxFunc(specific, func(a, b Cause) int {
+		return cmp.Compare(v.evidence[a], v.evidence[b])
+	})
 	if v.evidence[Load] < mainFraction && v.evidence[strongest] >= v.evidence[Load] {
 		return strongest
 	}
@@ -251,7 +271,9 @@ func (v *diagnosis) reasons() []Reason {
 	first, unexplained := v.takeCause(v.mainCause(), v.delays)
 	reasons := []Reason{first}
 	isNamed := func(c Cause) bool {
-		return slices.ContainsFunc(reasons, func(r Reason) bool { return r.Cause == c || isCache(r.Cause) && isCache(c) })
+		return slices.ContainsFunc(reasons, func(r Reason) bool {
+			return r.Cause == c || (isCache(r.Cause) && isCache(c))
+		})
 	}
 
 	// Load may be named again, because the load of another pool is a separate cause.
@@ -261,14 +283,17 @@ func (v *diagnosis) reasons() []Reason {
 		}
 		further, rest := v.takeCause(c, unexplained)
 		isSymptom := c == Load || c == Interrupted || c == Uneven
-		if further.Share >= symptomFraction || further.Share >= furtherFraction && !isSymptom {
+		if further.Share >= symptomFraction || (further.Share >= furtherFraction && !isSymptom) {
 			reasons = append(reasons, further)
 			unexplained = rest
 		}
 	}
 
 	for _, c := range causesByPriority {
-		if !isNamed(c) && v.holdsOverall(c) && v.isIndependent(c, first.Cause) && first.Cause != Tools {
+		if !isNamed(c) &&
+			v.holdsOverall(c) &&
+			v.isIndependent(c, first.Cause) &&
+			first.Cause != Tools {
 			further, _ := v.takeCause(c, v.delays)
 			reasons = append(reasons, further)
 		}
@@ -288,7 +313,12 @@ func isCache(c Cause) bool { return c == CacheTooSmall || c == CacheElsewhere }
 // of its own.
 func (v *diagnosis) takeCause(c Cause, candidates delayList) (Reason, delayList) {
 	if c == Lost {
-		return Reason{Cause: c, Share: v.evidence[c], Text: v.whyLost(), holdsOverall: v.holdsOverall(c)}, candidates
+		return Reason{
+			Cause:        c,
+			Share:        v.evidence[c],
+			Text:         v.whyLost(),
+			holdsOverall: v.holdsOverall(c),
+		}, candidates
 	}
 
 	// A reason names a pool only if two thirds of its misses were delayed there. Load always has one pool.

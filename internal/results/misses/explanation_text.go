@@ -18,7 +18,8 @@ func (r *Run) explanationText(x *Explanation) string {
 	case x.Measured == 0:
 		return "The run measured no request."
 	case x.Missed == 0 && r.targetIsAssumed:
-		return fmt.Sprintf("The run has no SLO, and none of its %s took longer than its %s.", measured, r.assumedTargetName)
+		return fmt.Sprintf("The run has no SLO, and none of its %s took longer than its %s.",
+			measured, r.assumedTargetName)
 	case x.Missed == 0 && r.numUnchecked > 0:
 		return fmt.Sprintf("None of %s is known to have missed the SLO.", measured)
 	case x.Missed == 0:
@@ -36,9 +37,11 @@ func (r *Run) explanationText(x *Explanation) string {
 	if !first.holdsOverall && len(x.Causes) > 1 {
 		extent = percent(first.Share) + " of them"
 	}
-	text := fmt.Sprintf("%s of %s %s, %s because %s.", human.Count(float64(x.Missed)), measured, outcome, extent, first.Text)
+	text := fmt.Sprintf("%s of %s %s, %s because %s.",
+		human.Count(float64(x.Missed)), measured, outcome, extent, first.Text)
 	for i, further := range x.Causes[1:] {
-		text += fmt.Sprintf(" A %s cause, for %s of them, is that %s.", [maxCauses - 1]string{"second", "third"}[i], percent(further.Share), further.Text)
+		text += fmt.Sprintf(" A %s cause, for %s of them, is that %s.",
+			[maxCauses - 1]string{"second", "third"}[i], percent(further.Share), further.Text)
 	}
 	return text
 }
@@ -71,7 +74,8 @@ func (v *diagnosis) causeText(r *Reason, delays delayList, p *pool) string {
 	if r.location() != "" {
 		in = " in " + r.location()
 	}
-	repeated := percent(delays.meanWorkFraction(evictedTokens)+delays.meanWorkFraction(elsewhereTokens)) + " of the work that delayed them was repeated prefill"
+	repeated := percent(delays.meanWorkFraction(evictedTokens)+delays.meanWorkFraction(elsewhereTokens)) +
+		" of the work that delayed them was repeated prefill"
 
 	switch r.Cause {
 	case Tools:
@@ -90,12 +94,15 @@ func (v *diagnosis) causeText(r *Reason, delays delayList, p *pool) string {
 		}
 		return "forward passes" + in + " waited until their blocks were stored in the CPU offload cache"
 	case ImageQueue:
-		return "they waited in the queue in which the CPU of an instance" + in + " preprocesses images, so that more instances help and more GPUs in each do not"
+		return "they waited in the queue in which the CPU of an instance" + in +
+			" preprocesses images, so that more instances help and more GPUs in each do not"
 	case LongPrompts:
-		return fmt.Sprintf("a few very long prompts%s held them up: these were %s of the work that delayed them", in, percent(delays.meanWorkFraction(longPromptTokens)))
+		return fmt.Sprintf("a few very long prompts%s held them up: these were %s of the work that delayed them",
+			in, percent(delays.meanWorkFraction(longPromptTokens)))
 	case Burst:
 		if v.arrivedBeforeScaleUp(delays, p) {
-			return "the load" + in + " rose to more than twice its mean before the autoscaler had added the instances for it"
+			return "the load" + in +
+				" rose to more than twice its mean before the autoscaler had added the instances for it"
 		}
 		return "they arrived in a burst" + in + ", at more than twice the mean rate"
 	case CacheTooSmall:
@@ -170,5 +177,9 @@ func (v *diagnosis) whyLost() string {
 }
 
 var outcomeTexts = map[string]string{
-	"completed": "were cut short", "rejected": "were rejected", "failed": "failed", "cancelled": "were cancelled", "unfinished": "did not finish",
+	"completed":  "were cut short",
+	"rejected":   "were rejected",
+	"failed":     "failed",
+	"cancelled":  "were cancelled",
+	"unfinished": "did not finish",
 }

@@ -17,7 +17,10 @@ const aftermathMs = 60_000
 
 // readFaults returns the periods of the faults in fleet.csv.
 func readFaults(dir string) (periods []faultPeriod, err error) {
-	t, err := (&runs.Run{Dir: dir}).Table(rundir.FleetFile, runs.Columns{Texts: []string{"order"}, Numbers: []string{"time_ms"}})
+	t, err := (&runs.Run{Dir: dir}).Table(rundir.FleetFile, runs.Columns{
+		Texts:   []string{"order"},
+		Numbers: []string{"time_ms"},
+	})
 
 	// Overlapping faults make one period, which ends after the last of them has recovered.
 	numActive := 0
@@ -39,7 +42,9 @@ func readFaults(dir string) (periods []faultPeriod, err error) {
 }
 
 func (r *Run) duringFault(c *Call) bool {
-	return slices.ContainsFunc(r.faults, func(p faultPeriod) bool { return c.endMs >= p.fromMs && c.arrivalMs <= p.toMs })
+	return slices.ContainsFunc(r.faults, func(p faultPeriod) bool {
+		return c.endMs >= p.fromMs && c.arrivalMs <= p.toMs
+	})
 }
 
 // faultsMatter reports whether calls missed at least three times as often during faults as at other times.
@@ -69,7 +74,7 @@ func (r *Run) faultText(in string) string {
 	f := r.Summary.Faults
 	// The words name the kind of fault only if the run had nothing but crashes, or nothing but hangs.
 	switch {
-	case f == nil || f.Slowdowns+f.Restarts > 0 || f.Crashes > 0 && f.Hangs > 0:
+	case f == nil || f.Slowdowns+f.Restarts > 0 || (f.Crashes > 0 && f.Hangs > 0):
 		return "an instance" + in + " had failed, slowed down or was restarting"
 	case f.Hangs > 0:
 		return instancesText(f.Hangs) + in + " had hung"

@@ -53,8 +53,14 @@ type prefillWork struct {
 
 //lint:ignore U1000 a type parameter calls it, which staticcheck does not see
 func (w prefillWork) plus(o prefillWork, sign float64) prefillWork {
-	return prefillWork{w.computedTokens + float64(sign*o.computedTokens), w.evictedTokens + float64(sign*o.evictedTokens), w.elsewhereTokens + float64(sign*o.elsewhereTokens),
-		w.longPromptTokens + float64(sign*o.longPromptTokens), w.passMs + float64(sign*o.passMs), w.loadMs + float64(sign*o.loadMs)}
+	return prefillWork{
+		w.computedTokens + float64(sign*o.computedTokens),
+		w.evictedTokens + float64(sign*o.evictedTokens),
+		w.elsewhereTokens + float64(sign*o.elsewhereTokens),
+		w.longPromptTokens + float64(sign*o.longPromptTokens),
+		w.passMs + float64(sign*o.passMs),
+		w.loadMs + float64(sign*o.loadMs),
+	}
 }
 
 // callLoad sums up calls.
@@ -73,7 +79,9 @@ type timedAmount[T any] struct {
 }
 
 func (s timeSeries[T]) accumulate() {
-	slices.SortStableFunc(s, func(a, b timedAmount[T]) int { return cmp.Compare(a.atMs, b.atMs) })
+	slices.SortStableFunc(s, func(a, b timedAmount[T]) int {
+		return cmp.Compare(a.atMs, b.atMs)
+	})
 	for i := 1; i < len(s); i++ {
 		s[i].amount = s[i].amount.plus(s[i-1].amount, 1)
 	}
@@ -212,8 +220,13 @@ func (c *Call) addToRanks() {
 		addStay(c.decodeRank, c.arrivalMs, c.admitMs, c.endMs)
 	}
 
-	w := prefillWork{computedTokens: c.computedTokens(), evictedTokens: float64(c.evictedTokens), elsewhereTokens: float64(c.elsewhereTokens),
-		passMs: c.partsMs[partOwnPrefill] + c.inPassLoadMs, loadMs: c.inPassLoadMs}
+	w := prefillWork{
+		computedTokens:  c.computedTokens(),
+		evictedTokens:   float64(c.evictedTokens),
+		elsewhereTokens: float64(c.elsewhereTokens),
+		passMs:          c.partsMs[partOwnPrefill] + c.inPassLoadMs,
+		loadMs:          c.inPassLoadMs,
+	}
 	if c.Input > c.prefillRank.pool.longPromptThreshold {
 		w.longPromptTokens = w.computedTokens - w.evictedTokens - w.elsewhereTokens
 	}
@@ -249,7 +262,8 @@ func (r *Run) sizeOf(p *pool) (ranks, idle int) {
 	var requests []int64
 	var maxRequests int64
 	for _, instance := range s.PerInstance {
-		if instance.Bucket == r.bucketName(p.bucket) && cmp.Or(instance.Pool, metrics.Aggregated.String()) == p.role.String() {
+		if instance.Bucket == r.bucketName(p.bucket) &&
+			cmp.Or(instance.Pool, metrics.Aggregated.String()) == p.role.String() {
 			requests = append(requests, instance.Requests)
 			maxRequests = max(maxRequests, instance.Requests)
 		}

@@ -49,25 +49,35 @@ const (
 // partNames holds the key of each part, and the sentences for many calls and for one. Parts on both sides of the
 // first token may share a key.
 var partNames = [partCount]struct{ key, plural, singular string }{
-	partRouting:        {"routing", "They were tokenized and sent to the engine.", "It was tokenized and sent to the engine."},
-	partClientLag:      {"routing", "The client sent them late.", "The client sent it late."},
-	partImageQueue:     {"image_queue", "They waited while the CPU preprocessed other images.", "It waited while the CPU preprocessed other images."},
-	partOwnImages:      {"own_images", "The CPU preprocessed their images.", "The CPU preprocessed its images."},
-	partQueue:          {"queue", "They waited in the queue.", "It waited in the queue."},
-	partKVLoads:        {"loads", "Their cached blocks were loaded.", "Its cached blocks were loaded."},
-	partOwnPrefill:     {"own_prefill", "Their new prompt tokens were prefilled.", "Its prompt was prefilled."},
-	partMissedCache:    {"missed_cache", "Prefixes seen before missed the cache and were prefilled again.", ""},
-	partOthersPrefill:  {"others_prefill", "Other requests delayed their forward passes.", "Other requests delayed its forward passes."},
-	partRecompute:      {"recompute", "They were preempted and recomputed.", "It was preempted and recomputed."},
-	partReserve:        {"reserve", "They waited for KV blocks in the decode pool.", "It waited for KV blocks in the decode pool."},
-	partTransfer:       {"transfer", "Their KV cache moved to the decode pool.", "Its KV cache moved to the decode pool."},
-	partDecodeQueue:    {"decode_queue", "They waited in the queue of the decode pool.", "It waited in the queue of the decode pool."},
-	partFirstStep:      {"first_step", "The decode pool computed their first token.", "The decode pool computed its first token."},
-	partRouterHold:     {"held", "The router held them.", "The router held it."},
-	partUnreported:     {"rest", "They were at a server that does not report its queue.", "It was at a server that does not report its queue."},
-	partRest:           {"rest", "They were between forward passes, or on the network.", "It was between forward passes, or on the network."},
-	partDecode:         {"decode", "They were decoded.", "It was decoded."},
-	partInterruptions:  {"others_prefill", "Other requests' prefills interrupted them.", "Other requests' prefills interrupted it."},
+	partRouting: {"routing", "They were tokenized and sent to the engine.",
+		"It was tokenized and sent to the engine."},
+	partClientLag: {"routing", "The client sent them late.", "The client sent it late."},
+	partImageQueue: {"image_queue", "They waited while the CPU preprocessed other images.",
+		"It waited while the CPU preprocessed other images."},
+	partOwnImages:   {"own_images", "The CPU preprocessed their images.", "The CPU preprocessed its images."},
+	partQueue:       {"queue", "They waited in the queue.", "It waited in the queue."},
+	partKVLoads:     {"loads", "Their cached blocks were loaded.", "Its cached blocks were loaded."},
+	partOwnPrefill:  {"own_prefill", "Their new prompt tokens were prefilled.", "Its prompt was prefilled."},
+	partMissedCache: {"missed_cache", "Prefixes seen before missed the cache and were prefilled again.", ""},
+	partOthersPrefill: {"others_prefill", "Other requests delayed their forward passes.",
+		"Other requests delayed its forward passes."},
+	partRecompute: {"recompute", "They were preempted and recomputed.", "It was preempted and recomputed."},
+	partReserve: {"reserve", "They waited for KV blocks in the decode pool.",
+		"It waited for KV blocks in the decode pool."},
+	partTransfer: {"transfer", "Their KV cache moved to the decode pool.",
+		"Its KV cache moved to the decode pool."},
+	partDecodeQueue: {"decode_queue", "They waited in the queue of the decode pool.",
+		"It waited in the queue of the decode pool."},
+	partFirstStep: {"first_step", "The decode pool computed their first token.",
+		"The decode pool computed its first token."},
+	partRouterHold: {"held", "The router held them.", "The router held it."},
+	partUnreported: {"rest", "They were at a server that does not report its queue.",
+		"It was at a server that does not report its queue."},
+	partRest: {"rest", "They were between forward passes, or on the network.",
+		"It was between forward passes, or on the network."},
+	partDecode: {"decode", "They were decoded.", "It was decoded."},
+	partInterruptions: {"others_prefill", "Other requests' prefills interrupted them.",
+		"Other requests' prefills interrupted it."},
 	partRecomputeLater: {"recompute", "They were preempted and recomputed.", "It was preempted and recomputed."},
 	partTools:          {"tools", "Their tools ran.", ""},
 	partPauses:         {"pauses", "They were in think time.", ""},
@@ -139,7 +149,8 @@ func (s *timeSplitter) assignSimulatedParts(r *rundir.Record) {
 		s.assign(partOwnImages, m.HostMs)
 		s.assign(partImageQueue, m.QueueMs-m.HostMs)
 	}
-	s.assign(partRouting, r.SubmitMs-r.ArrivalMs-reserveMs-prefetchMs-s.partTimes[partOwnImages]-s.partTimes[partImageQueue])
+	s.assign(partRouting,
+		r.SubmitMs-r.ArrivalMs-reserveMs-prefetchMs-s.partTimes[partOwnImages]-s.partTimes[partImageQueue])
 	s.assign(partKVLoads, prefetchMs+queuedLoadsMs)
 	s.assign(partQueue, r.QueueMs-queuedLoadsMs)
 
@@ -304,7 +315,8 @@ func (l *Latency) Lines() []string {
 	if l == nil || l.Missed == 0 {
 		return nil
 	}
-	heading := fmt.Sprintf("%s: %s, %s on average", l.heading, human.Counted(l.Missed, l.unit), inUnitOf(l.MeanMs, l.MeanMs))
+	heading := fmt.Sprintf("%s: %s, %s on average",
+		l.heading, human.Counted(l.Missed, l.unit), inUnitOf(l.MeanMs, l.MeanMs))
 	return append([]string{heading}, l.Parts.lines(l.MeanMs)...)
 }
 

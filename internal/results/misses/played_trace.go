@@ -20,7 +20,9 @@ func (r *Run) Played(t trace.Trace) (_ trace.Trace, err error) {
 	}
 
 	var stored struct{ Arrival workload.Settings }
-	if r.Live() || json.Unmarshal(r.Info.Config, &stored) != nil || stored.Arrival.Scale == nil {
+	if r.Live() ||
+		json.Unmarshal(r.Info.Config, &stored) != nil ||
+		stored.Arrival.Scale == nil {
 		return t, nil
 	}
 
@@ -46,16 +48,20 @@ func (r *Run) repeatedTasks(t trace.Trace, joinsSessions bool) (_ trace.Trace, e
 	}
 	positions := r.positionsIn(pool)
 
-	return &tasks.Derived{Head: t.Header(), Counts: *t.Report(), Open: func() (trace.Source, error) {
-		next := 0
-		return tasks.Func(func() (*trace.Task, error) {
-			if next == len(positions) {
-				return nil, io.EOF
-			}
-			next++
-			return pool.Repeated(positions[next-1]), nil
-		}), nil
-	}}, nil
+	return &tasks.Derived{
+		Head:   t.Header(),
+		Counts: *t.Report(),
+		Open: func() (trace.Source, error) {
+			next := 0
+			return tasks.Func(func() (*trace.Task, error) {
+				if next == len(positions) {
+					return nil, io.EOF
+				}
+				next++
+				return pool.Repeated(positions[next-1]), nil
+			}), nil
+		},
+	}, nil
 }
 
 // positionsIn lists the arguments of [transform.Pool.Repeated] that give the run's tasks, and the whole first round.

@@ -63,12 +63,14 @@ type Call struct {
 // Reusable returns the tokens of the prompt that a cache without limits would have held.
 func (c *Call) Reusable() int32 { return max(c.cachedTokens, 0) + c.evictedTokens + c.elsewhereTokens }
 
-func (c *Call) computedTokens() float64 { return float64(max(1, c.Input-max(c.cachedTokens, 0))) }
-func (c *Call) ttftMs() float64         { return c.firstTokenMs - c.arrivalMs }
-func (c *Call) numTokenGaps() float64   { return float64(max(1, c.Output-1)) }
-func (c *Call) tpotMs() float64         { return (c.endMs - c.firstTokenMs) / c.numTokenGaps() }
-func (c *Call) missesSLO() bool         { return c.missedBounds != [numBounds]bool{} }
-func (c *Call) handedOff() bool         { return c.prefillRank != c.decodeRank }
+func (c *Call) computedTokens() float64 {
+	return float64(max(1, c.Input-max(c.cachedTokens, 0)))
+}
+func (c *Call) ttftMs() float64       { return c.firstTokenMs - c.arrivalMs }
+func (c *Call) numTokenGaps() float64 { return float64(max(1, c.Output-1)) }
+func (c *Call) tpotMs() float64       { return (c.endMs - c.firstTokenMs) / c.numTokenGaps() }
+func (c *Call) missesSLO() bool       { return c.missedBounds != [numBounds]bool{} }
+func (c *Call) handedOff() bool       { return c.prefillRank != c.decodeRank }
 
 // Run is a run folder, checked against a target.
 type Run struct {
@@ -172,7 +174,11 @@ func (r *Run) readCalls(queues *metrics.Queues) error {
 	for numRows := int64(0); ; numRows++ {
 		switch err := rows.Next(&row); {
 		case err == io.EOF && numRows != r.Summary.Accounting.Offered-runs.NumWithoutRow(&r.Info):
-			return runs.RequestCountError(filepath.Join(r.Dir, rundir.RequestsFile), numRows, r.Summary.Accounting.Offered)
+			return runs.RequestCountError(
+				filepath.Join(r.Dir, rundir.RequestsFile),
+				numRows,
+				r.Summary.Accounting.Offered,
+			)
 		case err == io.EOF:
 			return nil
 		case err != nil:
@@ -196,7 +202,8 @@ func (r *Run) readCalls(queues *metrics.Queues) error {
 		c.checkSLO(&row, &window)
 
 		// A log's row with neither a first nor a last token has no latency to check.
-		c.isMeasured = c.isMeasured && !(r.Logged() && math.IsNaN(row.FirstMs) && math.IsNaN(row.LastMs))
+		c.isMeasured = c.isMeasured &&
+			!(r.Logged() && math.IsNaN(row.FirstMs) && math.IsNaN(row.LastMs))
 		r.calls = append(r.calls, c)
 	}
 }
@@ -224,10 +231,20 @@ func (r *Run) Unjudged() int { return r.numUnchecked }
 
 func (r *Run) newCall(row *rundir.Record) *Call {
 	c := &Call{
-		ID: row.Request, Task: row.Task, class: row.Class, Bucket: max(row.Bucket, 0),
-		Input: row.InputTokens, Output: row.OutputTokens, cachedTokens: row.CachedTokens,
-		arrivalMs: row.ArrivalMs, firstTokenMs: optional.IfNaN(row.FirstMs, row.EndMs), endMs: optional.IfNaN(row.LastMs, row.EndMs),
-		admitMs: optional.IfNaN(row.AdmitMs, row.ArrivalMs), partsMs: splitLatency(row), lostInstance: row.Loss != nil, Images: row.Images,
+		ID:           row.Request,
+		Task:         row.Task,
+		class:        row.Class,
+		Bucket:       max(row.Bucket, 0),
+		Input:        row.InputTokens,
+		Output:       row.OutputTokens,
+		cachedTokens: row.CachedTokens,
+		arrivalMs:    row.ArrivalMs,
+		firstTokenMs: optional.IfNaN(row.FirstMs, row.EndMs),
+		endMs:        optional.IfNaN(row.LastMs, row.EndMs),
+		admitMs:      optional.IfNaN(row.AdmitMs, row.ArrivalMs),
+		partsMs:      splitLatency(row),
+		lostInstance: row.Loss != nil,
+		Images:       row.Images,
 	}
 
 	// A log has no times between the arrival and the first token.
@@ -244,7 +261,8 @@ func (r *Run) newCall(row *rundir.Record) *Call {
 
 	// Blame the loads on the tier that supplied the most blocks, or on the store if prefetching took most of the wait.
 	for source := tier.Device + 1; source < tier.Count; source++ {
-		if blocks := *row.Tiers.From(source); blocks > 0 && (c.loadTier == tier.Device || blocks > *row.Tiers.From(c.loadTier)) {
+		if blocks := *row.Tiers.From(source); blocks > 0 &&
+			(c.loadTier == tier.Device || blocks > *row.Tiers.From(c.loadTier)) {
 			c.loadTier = source
 		}
 	}
@@ -255,7 +273,11 @@ func (r *Run) newCall(row *rundir.Record) *Call {
 
 	c.prefillEndMs = c.firstTokenMs
 	c.decodeAdmitMs = c.admitMs
-	c.decodeRank = r.fleet.ensureRank(poolKey{c.Bucket, row.Pool()}, row.Instance, row.Rank)
+	c.decodeRank = r.fleet.ensureRank(
+		poolKey{c.Bucket, row.Pool()},
+		row.Instance,
+		row.Rank,
+	)
 	c.prefillRank = c.decodeRank
 	if h := row.Handoff; h != nil {
 		c.prefillRank = r.fleet.ensureRank(poolKey{c.Bucket, metrics.PrefillPool}, h.PrefillInstance, h.PrefillRank)
@@ -285,7 +307,10 @@ func (c *Call) checkSLO(row *rundir.Record, window *metrics.Measurement) {
 
 // limitMs returns one of the call's bounds, or +Inf.
 func (c *Call) limitMs(b latencyBound) float64 {
-	return *cmp.Or([numBounds]*float64{c.slo.TTFTMs, c.slo.ITLMs, c.slo.E2EMs}[b], new(math.Inf(1)))
+	return *cmp.Or(
+		[numBounds]*float64{c.slo.TTFTMs, c.slo.ITLMs, c.slo.E2EMs}[b],
+		new(math.Inf(1)),
+	)
 }
 
 // missCounts counts the measured calls or tasks, and those that missed. numMissed includes numLost.
@@ -316,7 +341,9 @@ func (r *Run) lowestClass() (name string, lowest missCounts) {
 		return "", missCounts{}
 	}
 	for _, class := range r.Summary.PerClass {
-		classCalls := slices.DeleteFunc(slices.Clone(r.calls), func(c *Call) bool { return c.class != class.Name })
+		classCalls := slices.DeleteFunc(slices.Clone(r.calls), func(c *Call) bool {
+			return c.class != class.Name
+		})
 		if n := countMisses(classCalls, class.Measured); lowest.total == 0 || n.attainment() < lowest.attainment() {
 			name, lowest = class.Name, n
 		}
@@ -336,7 +363,7 @@ func (r *Run) decidingCounts() (n missCounts, ofTasks bool) {
 	}
 
 	onlyTasks := r.Target.For("") == metrics.SLA{} && r.Target.Classes == nil
-	onlyTasksMatter := onlyTasks && n.numMissed == 0 || n.total == 0
+	onlyTasksMatter := (onlyTasks && n.numMissed == 0) || n.total == 0
 	if onlyTasksMatter || t.attainment() < n.attainment() {
 		return t.missCounts, true
 	}

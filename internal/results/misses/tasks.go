@@ -52,7 +52,8 @@ func (r *Run) JudgeTasks(aloneMs func(task string) float64) error {
 	waiting := rows.Numbers("waiting_ms")
 
 	for i, makespanMs := range rows.Numbers("makespan_ms") {
-		if table.NormalizeBool(rows.Texts("resumed").At(i)) == "true" || !r.startsInside(starts[i]) {
+		if table.NormalizeBool(rows.Texts("resumed").At(i)) == "true" ||
+			!r.startsInside(starts[i]) {
 			continue
 		}
 
@@ -123,7 +124,11 @@ func (r *Run) makespanBreakdown() *Latency {
 		limitTexts = append(limitTexts, human.Short(*factor)+" times that on an idle fleet")
 	}
 
-	l := &Latency{Missed: int64(len(seen)), heading: "Task time above " + strings.Join(limitTexts, " or "), unit: "task"}
+	l := &Latency{
+		Missed:  int64(len(seen)),
+		heading: "Task time above " + strings.Join(limitTexts, " or "),
+		unit:    "task",
+	}
 	l.Parts, l.MeanMs = sum.meanParts(l.Missed)
 	return l
 }
@@ -133,5 +138,6 @@ func (t *lateTask) outsideTooLong() bool { return t.toolsMs+t.pausesMs >= t.limi
 
 // missesAlone reports whether the task would be late if each of its calls had the fleet to itself.
 func (t *lateTask) missesAlone() bool {
-	return t.sampledMs > 0 && t.toolsMs+t.pausesMs+float64(t.inModelMs*(t.aloneMs/t.sampledMs)) > t.limitMs
+	return t.sampledMs > 0 &&
+		t.toolsMs+t.pausesMs+float64(t.inModelMs*(t.aloneMs/t.sampledMs)) > t.limitMs
 }

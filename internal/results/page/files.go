@@ -32,7 +32,8 @@ func (f *Files) Add(path string, render func(io.Writer) error) error {
 		return usererr.New("%s is named for two outputs", path).Remedy("Give each output a file of its own.")
 	case err != nil:
 	case !info.Mode().IsRegular():
-		return usererr.New("%s is a folder or a device, but this output is a file", path).Remedy("Give the name of a file.")
+		return usererr.New("%s is a folder or a device, but this output is a file", path).
+			Remedy("Give the name of a file.")
 	case !f.Overwrite && info.Size() > 0 && !isGenerated(path):
 		return usererr.New("the file %s already exists", path).Remedy("Choose another name, or add --overwrite.")
 	}
@@ -53,7 +54,8 @@ func isGenerated(path string) bool {
 	}
 	defer file.Close()
 	head, _ := io.ReadAll(io.LimitReader(file, 512))
-	return bytes.Contains(head, []byte(`name="generator" content="`+Generator)) || bytes.Contains(head, []byte("<metadata>"+Generator))
+	return bytes.Contains(head, []byte(`name="generator" content="`+Generator)) ||
+		bytes.Contains(head, []byte("<metadata>"+Generator))
 }
 
 // Write writes all files under temporary names and then renames them, so that a full disk leaves an

@@ -25,7 +25,11 @@ func Section(id, title string, content ...g.Node) g.Node {
 
 // FoldedSection renders a section of which only the heading shows, until the reader opens it.
 func FoldedSection(id, title string, content ...g.Node) g.Node {
-	return h.Section(h.ID(id), h.Class("folded"), h.Details(h.Summary(h.H2(g.Text(title))), g.Group(content)))
+	return h.Section(
+		h.ID(id),
+		h.Class("folded"),
+		h.Details(h.Summary(h.H2(g.Text(title))), g.Group(content)),
+	)
 }
 
 var spaceBeforeUnit = regexp.MustCompile(`(\d) (%|(?:ms|s|min|h|GB)\b)`)
@@ -39,7 +43,9 @@ func Paragraph(class, text string) g.Node {
 }
 
 // Toolbar renders a row of controls or of keys.
-func Toolbar(content ...g.Node) g.Node { return h.P(h.Class("tools"), g.Group(content)) }
+func Toolbar(content ...g.Node) g.Node {
+	return h.P(h.Class("tools"), g.Group(content))
+}
 
 // WithTooltip renders text with an optional tooltip.
 func WithTooltip(text, help string) g.Node {
@@ -53,7 +59,9 @@ func WithTooltip(text, help string) g.Node {
 func RunAttr(run int) g.Node { return h.Data("run", strconv.Itoa(run)) }
 
 // Labelled gives an element its role and its label for screen readers.
-func Labelled(role, label string) g.Node { return g.Group{h.Role(role), h.Aria("label", label)} }
+func Labelled(role, label string) g.Node {
+	return g.Group{h.Role(role), h.Aria("label", label)}
+}
 
 // cssColour refers to a colour of base.css.
 func cssColour(name string) string { return "var(--" + name + ")" }
@@ -70,7 +78,8 @@ func swatch(colour string, opacity float64) g.Node {
 
 // rectangle fills a part of the width of an svg element. from and width are fractions of it.
 func rectangle(from, width float64, colour string, opacity float64) g.Node {
-	return g.Rawf(`<rect x="%.2f%%" width="%.2f%%" height="100%%" fill="%s" fill-opacity="%g"/>`, 100*from, 100*width, cssColour(colour), opacity)
+	return g.Rawf(`<rect x="%.2f%%" width="%.2f%%" height="100%%" fill="%s" fill-opacity="%g"/>`,
+		100*from, 100*width, cssColour(colour), opacity)
 }
 
 // BandKey renders the shade of a band beside what it stands for.
@@ -90,17 +99,31 @@ func htmlFinding(f metrics.Finding) g.Node {
 // htmlNotes folds routine findings into one block under their topics.
 func htmlNotes(notes metrics.Findings) g.Node {
 	topics := strings.ReplaceAll(strings.Join(notes.Codes(), ", "), "_", " ")
-	return g.If(notes != nil, h.Details(h.ID("notes"), h.Summary(g.Text("Notes: "+topics)), g.Map(notes, htmlFinding)))
+	return g.If(notes != nil, h.Details(
+		h.ID("notes"),
+		h.Summary(g.Text("Notes: "+topics)),
+		g.Map(notes, htmlFinding),
+	))
 }
 
 // HTMLTable renders a table with its title, its findings and its note.
 func HTMLTable(t Table) g.Node {
-	return h.Div(h.Class("table"), RunAttr(t.Run), g.If(t.Title != "", h.H3(g.Text(t.Title))), htmlGrid(t))
+	return h.Div(
+		h.Class("table"),
+		RunAttr(t.Run),
+		g.If(t.Title != "", h.H3(g.Text(t.Title))),
+		htmlGrid(t),
+	)
 }
 
 // Collapsible renders tables in a details element, under the first one's title.
 func Collapsible(open bool, tables ...Table) g.Node {
-	return h.Details(RunAttr(tables[0].Run), g.If(open, g.Attr("open")), h.Summary(g.Text(tables[0].Title)), g.Map(tables, htmlGrid))
+	return h.Details(
+		RunAttr(tables[0].Run),
+		g.If(open, g.Attr("open")),
+		h.Summary(g.Text(tables[0].Title)),
+		g.Map(tables, htmlGrid),
+	)
 }
 
 // htmlGrid renders a table without its title.
@@ -108,7 +131,8 @@ func htmlGrid(t Table) g.Node {
 	head := h.Class("list")
 	if len(t.Head) > 0 {
 		head = h.THead(h.Tr(g.Map(t.Head, func(c Cell) g.Node {
-			return h.Th(h.Scope("col"), h.Class(c.Style), RunAttr(c.Run), WithTooltip(c.Text, c.Help))
+			return h.Th(h.Scope("col"), h.Class(c.Style),
+				RunAttr(c.Run), WithTooltip(c.Text, c.Help))
 		})))
 	}
 
@@ -119,9 +143,16 @@ func htmlGrid(t Table) g.Node {
 			bodies, rows = append(bodies, h.TBody(rows)), nil
 			continue
 		}
-		rows = append(rows, h.Tr(h.Th(h.Scope("row"), WithTooltip(row[0].Text, row[0].Help)), g.Map(row[1:], HTMLCell)))
+		rows = append(rows, h.Tr(
+			h.Th(h.Scope("row"), WithTooltip(row[0].Text, row[0].Help)),
+			g.Map(row[1:], HTMLCell),
+		))
 	}
-	return g.Group{g.Map(t.Findings, htmlFinding), h.Div(h.Class("scroll"), h.Table(head, bodies, h.TBody(rows))), Paragraph("note", t.Note)}
+	return g.Group{
+		g.Map(t.Findings, htmlFinding),
+		h.Div(h.Class("scroll"), h.Table(head, bodies, h.TBody(rows))),
+		Paragraph("note", t.Note),
+	}
 }
 
 // HTMLCell renders a cell that is not the head of its row or its column.
@@ -130,14 +161,22 @@ func HTMLCell(c Cell) g.Node {
 	if c.Style != "" {
 		text = Prose(c.Text)
 	}
-	return h.Td(g.If(c.Style != "", h.Class(c.Style)), g.If(c.Run != 0, RunAttr(c.Run)), g.If(c.Key != "", h.Data("key", c.Key)), text)
+	return h.Td(
+		g.If(c.Style != "", h.Class(c.Style)),
+		g.If(c.Run != 0, RunAttr(c.Run)),
+		g.If(c.Key != "", h.Data("key", c.Key)),
+		text,
+	)
 }
 
 // HTMLPlot renders a plot for a usual width and a fixed height, in pixels, and what goes below it.
 func HTMLPlot(p Plot, width, height float64, below ...g.Node) g.Node {
 	content := Paragraph("empty", p.Empty)
 	if len(p.Series) > 0 {
-		content = g.Group{h.Div(h.Class("plot"), Labelled("img", p.Title), g.Raw(p.inlineSVG(width, height))), g.Group(below)}
+		content = g.Group{
+			h.Div(h.Class("plot"), Labelled("img", p.Title), g.Raw(p.inlineSVG(width, height))),
+			g.Group(below),
+		}
 	}
 
 	var targets g.Group
@@ -146,7 +185,11 @@ func HTMLPlot(p Plot, width, height float64, below ...g.Node) g.Node {
 			targets = append(targets, h.Span(h.Class("target"), g.Text(s.Name)))
 		}
 	}
-	return h.Figure(h.ID("plot-"+p.Key), h.FigCaption(WithTooltip(p.Title, p.Help), targets), content)
+	return h.Figure(
+		h.ID("plot-"+p.Key),
+		h.FigCaption(WithTooltip(p.Title, p.Help), targets),
+		content,
+	)
 }
 
 // BaseStyle holds the colours of both themes and the styles of plots, keys and memory bars. These components have

@@ -23,14 +23,21 @@ type Memory struct {
 // MemoryOf returns the bar of a memory plan. All that is neither weights nor KV blocks counts as runtime.
 func MemoryOf(m *metrics.Memory) Memory {
 	runtime := m.Activations + m.Runtime + m.Positions + m.States
-	return Memory{Total: m.Total, Usable: m.Usable, Weights: m.Weights, Runtime: runtime, Cache: m.Cache}
+	return Memory{
+		Total:   m.Total,
+		Usable:  m.Usable,
+		Weights: m.Weights,
+		Runtime: runtime,
+		Cache:   m.Cache,
+	}
 }
 
 // PoolMemory returns the bar of a pool that has a memory plan, and says how many requests its cache holds.
 func PoolMemory(d metrics.Deployment) Memory {
 	m := MemoryOf(d.Memory)
 	if d.Holds != nil {
-		m.Remark = "room for " + Requests(float64(d.Holds.Requests)) + " of " + human.Count(float64(d.Holds.Tokens)) + " tokens"
+		m.Remark = "room for " + Requests(float64(d.Holds.Requests)) +
+			" of " + human.Count(float64(d.Holds.Tokens)) + " tokens"
 	}
 	return m
 }
@@ -40,7 +47,11 @@ func MemoryBars(name string, colour int, pools []metrics.Deployment) (bars []Mem
 	for _, d := range pools {
 		if d.Memory != nil {
 			m := PoolMemory(d)
-			m.Title = human.Join(": ", human.Join(", ", name, d.Name), "one "+strings.ToUpper(d.GPU)+" with "+d.Layout)
+			m.Title = human.Join(
+				": ",
+				human.Join(", ", name, d.Name),
+				"one "+strings.ToUpper(d.GPU)+" with "+d.Layout,
+			)
 			m.Colour = colour
 			bars = append(bars, m)
 		}
@@ -57,7 +68,12 @@ func MemorySection(note string, bars []Memory) g.Node {
 	if len(bars) > maxUnfolded {
 		section = FoldedSection
 	}
-	return g.If(bars != nil, section("memory", "Memory", Paragraph("note", human.Join(" ", note, meaning)), h.Div(h.Class("plots two"), g.Map(bars, Memory.Bar))))
+	return g.If(bars != nil, section(
+		"memory",
+		"Memory",
+		Paragraph("note", human.Join(" ", note, meaning)),
+		h.Div(h.Class("plots two"), g.Map(bars, Memory.Bar)),
+	))
 }
 
 // Bar renders the memory as a bar with its key.
@@ -74,7 +90,11 @@ func (m Memory) Bar() g.Node {
 	addSegment := func(name string, from, bytes float64, colour string, opacity float64) {
 		if bytes > 0 {
 			bar = append(bar, rectangle(from/barBytes, bytes/barBytes, colour, opacity))
-			keys = append(keys, h.Span(h.Class("key"), swatch(colour, opacity), g.Text(name+" "+human.Fixed(bytes/1e9, 1))))
+			keys = append(keys, h.Span(
+				h.Class("key"),
+				swatch(colour, opacity),
+				g.Text(name+" "+human.Fixed(bytes/1e9, 1)),
+			))
 		}
 	}
 
@@ -84,5 +104,10 @@ func (m Memory) Bar() g.Node {
 	addSegment("too much", m.Usable, m.Excess, "bad", 1)
 
 	title := cmp.Or(m.Title, "Memory per GPU") + ", " + human.Fixed(m.Total/1e9, 1) + " GB"
-	return h.Div(h.Class("memory"), h.P(h.Span(g.Text(title)), h.Span(g.Text(m.Remark))), h.SVG(h.Aria("hidden", "true"), bar), h.P(keys))
+	return h.Div(
+		h.Class("memory"),
+		h.P(h.Span(g.Text(title)), h.Span(g.Text(m.Remark))),
+		h.SVG(h.Aria("hidden", "true"), bar),
+		h.P(keys),
+	)
 }

@@ -53,9 +53,18 @@ type Card struct {
 func (o *Opening) Render(controls ...g.Node) g.Node {
 	o = o.adjustedForFindings()
 	return g.Group{
-		h.Header(h.Div(Paragraph("origin", o.Origin), h.H1(g.Text(o.Title)), Paragraph("lead", o.Lead)), g.Group(controls)),
-		h.Div(h.ID("answer"), h.Class(o.Answer.Style), h.Strong(Prose(o.Answer.Headline)), Paragraph("price", o.Answer.Price),
-			g.Map(o.Answer.Reasons, func(text string) g.Node { return Paragraph("reason", text) }), Paragraph("reason range", o.Answer.Range)),
+		h.Header(
+			h.Div(
+				Paragraph("origin", o.Origin),
+				h.H1(g.Text(o.Title)),
+				Paragraph("lead", o.Lead),
+			),
+			g.Group(controls),
+		),
+		h.Div(h.ID("answer"), h.Class(o.Answer.Style),
+			h.Strong(Prose(o.Answer.Headline)), Paragraph("price", o.Answer.Price),
+			g.Map(o.Answer.Reasons, func(text string) g.Node { return Paragraph("reason", text) }),
+			Paragraph("reason range", o.Answer.Range)),
 		g.Map(o.Findings.Of(metrics.Caution), htmlFinding),
 		o.Changes,
 		g.If(o.Tiles != nil, h.Div(h.Class("tiles"), g.Map(o.Tiles, Tile.render))),
@@ -96,19 +105,29 @@ func withoutGoodStyle(tiles []Tile) []Tile {
 	tiles = slices.Clone(tiles)
 	for i, t := range tiles {
 		if t.style == Good {
-			tiles[i] = Tile{Value: cmp.Or(t.plainValue, t.Value), Name: t.Name, Remark: t.Remark}
+			tiles[i] = Tile{
+				Value:  cmp.Or(t.plainValue, t.Value),
+				Name:   t.Name,
+				Remark: t.Remark,
+			}
 		}
 	}
 	return tiles
 }
 
 func (t Tile) render() g.Node {
-	return h.Div(h.B(h.Class(t.style), g.Text(t.Value)), h.Span(g.Text(t.Name)), g.If(t.Remark != "", h.Small(Prose(t.Remark))))
+	return h.Div(
+		h.B(h.Class(t.style), g.Text(t.Value)),
+		h.Span(g.Text(t.Name)),
+		g.If(t.Remark != "", h.Small(Prose(t.Remark))),
+	)
 }
 
 func (c Card) render() g.Node {
-	return h.Div(h.Style("border-top-color:"+cssColour(c.Colour)), h.Strong(g.Text(c.Name)), Paragraph("note", c.Settings),
-		h.Div(h.Class("tiles"), g.Map(c.Tiles, Tile.render)), Paragraph("note range", c.Range))
+	return h.Div(h.Style("border-top-color:"+cssColour(c.Colour)),
+		h.Strong(g.Text(c.Name)), Paragraph("note", c.Settings),
+		h.Div(h.Class("tiles"), g.Map(c.Tiles, Tile.render)),
+		Paragraph("note range", c.Range))
 }
 
 // OriginOf returns the word for [Opening].Origin.
@@ -162,7 +181,8 @@ func (w Hardware) Title(count float64) string {
 func ListOf(names []string) string {
 	const maxNames = 4
 	if len(names) > maxNames {
-		names = append(slices.Clone(names[:maxNames-1]), human.Plural(len(names)-maxNames+1, "other"))
+		names = append(slices.Clone(names[:maxNames-1]),
+			human.Plural(len(names)-maxNames+1, "other"))
 	}
 	if last := len(names) - 1; last > 0 {
 		return strings.Join(names[:last], ", ") + " and " + names[last]
@@ -185,7 +205,11 @@ func AtRate(perSecond float64) string {
 func CostTile(usdPerHour, usdPerMillion, gpus float64) Tile {
 	switch {
 	case usdPerHour > 0 && usdPerMillion > 0 && !math.IsInf(usdPerMillion, 0):
-		return Tile{Value: Dollars(usdPerHour), Name: "an hour", Remark: Dollars(usdPerMillion) + " per M output tokens"}
+		return Tile{
+			Value:  Dollars(usdPerHour),
+			Name:   "an hour",
+			Remark: Dollars(usdPerMillion) + " per M output tokens",
+		}
 	case usdPerHour > 0:
 		return Tile{Value: Dollars(usdPerHour), Name: "an hour"}
 	case gpus > 0:
@@ -197,7 +221,12 @@ func CostTile(usdPerHour, usdPerMillion, gpus float64) Tile {
 // AttainmentTile shows the fraction of the requests within the target, and whether that is enough.
 func AttainmentTile(attainment *float64, met bool) Tile {
 	if met {
-		return Tile{Value: FormatAttainment(attainment) + " ✓", plainValue: FormatAttainment(attainment), Name: "within the SLO", style: Good}
+		return Tile{
+			Value:      FormatAttainment(attainment) + " ✓",
+			plainValue: FormatAttainment(attainment),
+			Name:       "within the SLO",
+			style:      Good,
+		}
 	}
 	return Tile{Value: FormatAttainment(attainment) + " ✗", Name: "within the SLO", style: Bad}
 }

@@ -151,7 +151,10 @@ func clipCurve(curve [][2]float64, from, to float64) (part [][2]float64) {
 			continue
 		}
 		for _, x := range [...]float64{max(p[0], from), min(q[0], to)} {
-			part = append(part, [2]float64{x, p[1] + (q[1]-p[1])*(x-p[0])/(q[0]-p[0])})
+			part = append(part, [2]float64{
+				x,
+				p[1] + (q[1]-p[1])*(x-p[0])/(q[0]-p[0]),
+			})
 		}
 	}
 	return slices.Compact(part)

@@ -17,7 +17,10 @@ type axisScale struct {
 }
 
 // TimeSteps are the round distances between ticks on a time axis, in ms. Longer ones are whole days.
-var TimeSteps = []float64{1, 5, 20, 50, 100, 200, 500, 1e3, 2e3, 5e3, 10e3, 20e3, 30e3, 60e3, 120e3, 300e3, 600e3, 1200e3, 1800e3, 3600e3, 7200e3, 21600e3}
+var TimeSteps = []float64{
+	1, 5, 20, 50, 100, 200, 500, 1e3, 2e3, 5e3, 10e3, 20e3, 30e3, 60e3,
+	120e3, 300e3, 600e3, 1200e3, 1800e3, 3600e3, 7200e3, 21600e3,
+}
 
 // scaleOf returns axis 0 or 1 for a length in pixels.
 func (p *Plot) scaleOf(axis int, pixels float64) axisScale {
@@ -30,7 +33,8 @@ func (p *Plot) scaleOf(axis int, pixels float64) axisScale {
 		s.high = s.Max
 		s.ticks = multiples(s.tickStep(s.Max-s.From, pixels), s.From, s.Max)
 	case s.Unit == Tail:
-		s.high, s.ticks = s.To, append([]float64{math.Log10(2)}, multiples(1, 1, s.To)...)
+		s.high, s.ticks = s.To, append([]float64{math.Log10(2)},
+			multiples(1, 1, s.To)...)
 	case s.Unit == ClockTime:
 		s.low = s.From
 		s.high = s.To
@@ -78,7 +82,9 @@ func (s *axisScale) tickStep(span, pixels float64) float64 {
 }
 
 // inRange reports whether a value is not beyond a fixed end.
-func (s *axisScale) inRange(v float64) bool { return s.Max <= 0 || s.From <= v && v <= s.Max }
+func (s *axisScale) inRange(v float64) bool {
+	return s.Max <= 0 || (s.From <= v && v <= s.Max)
+}
 
 // multiples lists the multiples of step in a closed interval, with a margin for rounding errors.
 func multiples(step, from, to float64) (list []float64) {
@@ -123,7 +129,8 @@ func (s *axisScale) fractionOf(v float64) float64 {
 func (s *axisScale) tickLabel(v float64) string {
 	switch {
 	case s.Unit == Tail:
-		return "p" + strconv.FormatFloat(100-float64(100*math.Pow(10, -v)), 'f', max(0, int(v)-2), 64)
+		return "p" + strconv.FormatFloat(100-float64(100*math.Pow(10, -v)),
+			'f', max(0, int(v)-2), 64)
 	case s.Unit == ClockTime:
 		return Clock(v)
 	case s.Unit == USD:
@@ -141,7 +148,8 @@ func (s *axisScale) tickLabel(v float64) string {
 // Clock formats a time of the run: 1:02:03, 2:03 or 2:03.25.
 func Clock(ms float64) string {
 	n := int64(math.Round(ms))
-	seconds := fmt.Sprintf("%02d", n/1000%60) + strings.TrimRight(fmt.Sprintf(".%03d", n%1000), ".0")
+	seconds := fmt.Sprintf("%02d", n/1000%60) +
+		strings.TrimRight(fmt.Sprintf(".%03d", n%1000), ".0")
 	if n >= 3_600_000 {
 		return fmt.Sprintf("%d:%02d:%s", n/3_600_000, n/60_000%60, seconds)
 	}

@@ -17,8 +17,10 @@ import (
 const Generator = "reprise report"
 
 // lightTheme holds the colours of a file, which are the light ones of base.css.
-var lightTheme = map[string]string{"bg": "#fff", "ink": "#1c2330", "soft": "#5b6575", "line": "#dde2e9", "grid": "#eef1f5", "bad": "#b3261e",
-	"run0": "#2563b0", "run1": "#d9730d", "run2": "#14866d", "run3": "#a8438f", "run4": "#8a6d00", "run5": "#0e93b0", "run6": "#c8372d", "run7": "#6b4fc8"}
+var lightTheme = map[string]string{"bg": "#fff", "ink": "#1c2330",
+	"soft": "#5b6575", "line": "#dde2e9", "grid": "#eef1f5", "bad": "#b3261e",
+	"run0": "#2563b0", "run1": "#d9730d", "run2": "#14866d", "run3": "#a8438f",
+	"run4": "#8a6d00", "run5": "#0e93b0", "run6": "#c8372d", "run7": "#6b4fc8"}
 
 // RunColour names the colour of a 1-based run.
 func RunColour(run int) string { return "run" + strconv.Itoa((run-1)%8) }
@@ -48,7 +50,8 @@ func (p *Plot) WriteSVG(w io.Writer) error {
 	const width, left, top = 720.0, 76.0, 56.0
 	c := &canvas{width: 604, height: 320, colour: func(name string) string { return lightTheme[name] }}
 	text := func(x, y float64, anchor, colour, text string) {
-		c.printf(`<text x="%g" y="%g" text-anchor="%s" fill="%s">%s</text>`+"\n", x, y, anchor, c.colour(colour), escape(text))
+		c.printf(`<text x="%g" y="%g" text-anchor="%s" fill="%s">%s</text>`+"\n",
+			x, y, anchor, c.colour(colour), escape(text))
 	}
 
 	text(16, 40, "start", "soft", p.Help)
@@ -123,14 +126,17 @@ func (c *canvas) drawAxes() {
 		} else {
 			prevLabelEnd = x + half
 		}
-		c.printf(`<svg x="%.2f%%" overflow="visible">`+line+`<text y="100%%" dy="17">%s</text></svg>`+"\n", 100*c.x.fractionOf(v), "y2", c.colour("grid"), label)
+		c.printf(`<svg x="%.2f%%" overflow="visible">`+line+`<text y="100%%" dy="17">%s</text></svg>`+"\n",
+			100*c.x.fractionOf(v), "y2", c.colour("grid"), label)
 	}
 
 	c.printf(`</g><g class="y" text-anchor="end" fill="%s">`, c.colour("soft"))
 	for _, v := range c.y.ticks {
-		c.printf(`<svg y="%.2f%%" overflow="visible">`+line+`<text x="-8" y="4">%s</text></svg>`+"\n", 100*(1-c.y.fractionOf(v)), "x2", c.colour("grid"), c.y.tickLabel(v))
+		c.printf(`<svg y="%.2f%%" overflow="visible">`+line+`<text x="-8" y="4">%s</text></svg>`+"\n",
+			100*(1-c.y.fractionOf(v)), "x2", c.colour("grid"), c.y.tickLabel(v))
 	}
-	c.printf(`</g><line y1="100%%" x2="100%%" y2="100%%" stroke="%s" shape-rendering="crispEdges"/>`+"\n", c.colour("line"))
+	c.printf(`</g><line y1="100%%" x2="100%%" y2="100%%" stroke="%s" shape-rendering="crispEdges"/>`+"\n",
+		c.colour("line"))
 }
 
 func (c *canvas) drawSeries(s Series) {
@@ -150,7 +156,9 @@ func (c *canvas) drawSeries(s Series) {
 	if s.Band != nil {
 		c.printf(`<polygon fill="%s" fill-opacity="%g" points="%s"/>`, colour, bandOpacity, c.formatPoints(s.Band))
 	}
-	c.printf(`<polyline fill="none" stroke="%s" stroke-width="%g" vector-effect="non-scaling-stroke" points="%s"/></g>`+"\n", colour, thickness, c.formatPoints(line))
+	c.printf(
+		`<polyline fill="none" stroke="%s" stroke-width="%g" vector-effect="non-scaling-stroke" points="%s"/></g>`+"\n",
+		colour, thickness, c.formatPoints(line))
 }
 
 // drawRules draws the lines across the area. Each may be nil.
@@ -164,7 +172,10 @@ func (c *canvas) drawRules(limit, floor, here *Rule) {
 	if floor != nil && c.y.inRange(floor.At) {
 		c.printf(`<g class="limit" fill="%s"><rect y="%.2f%%" width="100%%" height="%.2f%%" fill-opacity="0.05"/>`+
 			`<line x2="100%%" y1="%.2[2]f%%" y2="%.2[2]f%%" stroke="%[1]s" stroke-dasharray="5 4"/><text x="6" y="%.2[2]f%%" dy="15">%[4]s</text></g>`+"\n",
-			c.colour("bad"), 100*(1-c.y.fractionOf(floor.At)), 100*c.y.fractionOf(floor.At), escape(floor.Label))
+			c.colour("bad"),
+			100*(1-c.y.fractionOf(floor.At)),
+			100*c.y.fractionOf(floor.At),
+			escape(floor.Label))
 	}
 
 	if here != nil && c.x.fractionOf(here.At) <= 1 {
@@ -178,8 +189,11 @@ func (c *canvas) drawPhases(phases []Phase) {
 	for i, p := range phases {
 		from := c.x.fractionOf(p.FromMs)
 		to := c.x.fractionOf(p.ToMs)
-		c.printf(`<svg class="phase" data-from="%g" data-to="%g" x="%.2f%%" width="%.2f%%"><title>%s, not measured</title>`, p.FromMs, p.ToMs, 100*from, 100*(to-from), p.Name)
-		c.printf(`<rect width="100%%" height="100%%" fill="%s" fill-opacity="%.2f"/>`, c.colour("soft"), 0.12*float64(len(phases)-i))
+		c.printf(
+			`<svg class="phase" data-from="%g" data-to="%g" x="%.2f%%" width="%.2f%%"><title>%s, not measured</title>`,
+			p.FromMs, p.ToMs, 100*from, 100*(to-from), p.Name)
+		c.printf(`<rect width="100%%" height="100%%" fill="%s" fill-opacity="%.2f"/>`,
+			c.colour("soft"), 0.12*float64(len(phases)-i))
 
 		// A name that has no room on a phone gets the class "wide".
 		if room := float64(c.width * (to - from)); room >= textWidth(p.Name) {
@@ -187,7 +201,8 @@ func (c *canvas) drawPhases(phases []Phase) {
 			if float64(phoneWidth*(to-from)) < textWidth(p.Name) {
 				class = "wide"
 			}
-			c.printf(`<text class="%s" x="50%%" y="12" text-anchor="middle" fill="%s">%s</text>`, class, c.colour("soft"), p.Name)
+			c.printf(`<text class="%s" x="50%%" y="12" text-anchor="middle" fill="%s">%s</text>`,
+				class, c.colour("soft"), p.Name)
 		}
 		c.WriteString("</svg>\n")
 	}
@@ -199,7 +214,12 @@ func (c *canvas) drawEvents(events []Event) {
 	for _, e := range events {
 		c.printf(`<svg class="event" data-run="%d" data-at="%g" x="%.2f%%" overflow="visible"><title>%s</title><line y2="100%%" stroke="%s" stroke-dasharray="2 2"/>`,
 			e.Run, e.AtMs, 100*c.x.fractionOf(e.AtMs), escape(e.Detail), c.colour("bad"))
-		label := box{float64(phoneWidth * c.x.fractionOf(e.AtMs)), 0, textWidth(e.Name), 14}
+		label := box{
+			float64(phoneWidth * c.x.fractionOf(e.AtMs)),
+			0,
+			textWidth(e.Name),
+			14,
+		}
 		if !slices.ContainsFunc(taken, label.overlaps) {
 			taken = append(taken, label)
 			c.printf(`<text y="-2" text-anchor="middle" fill="%s">%s</text>`, c.colour("bad"), escape(e.Name))
@@ -210,8 +230,11 @@ func (c *canvas) drawEvents(events []Event) {
 
 func (c *canvas) formatPoints(line [][2]float64) (text []byte) {
 	for _, p := range line {
-		text = append(strconv.AppendFloat(text, c.width*c.x.fractionOf(p[0]), 'f', 1, 64), ',')
-		text = append(strconv.AppendFloat(text, c.height*(1-c.y.fractionOf(p[1])), 'f', 1, 64), ' ')
+		text = append(strconv.AppendFloat(text, c.width*c.x.fractionOf(p[0]), 'f', 1, 64),
+			',')
+		text = append(strconv.AppendFloat(
+			text, c.height*(1-c.y.fractionOf(p[1])), 'f', 1, 64),
+			' ')
 	}
 	return text
 }
@@ -220,14 +243,17 @@ func (c *canvas) formatPoints(line [][2]float64) (text []byte) {
 type box struct{ x, y, width, height float64 }
 
 func (a box) overlaps(b box) bool {
-	return 2*max(a.x-b.x, b.x-a.x) < a.width+b.width && 2*max(a.y-b.y, b.y-a.y) < a.height+b.height
+	return 2*max(a.x-b.x, b.x-a.x) < a.width+b.width &&
+		2*max(a.y-b.y, b.y-a.y) < a.height+b.height
 }
 
 // fits reports whether a box covers nothing, and does not reach far beyond the sides of an area.
 func (a box) fits(areaWidth float64, taken []box) bool {
 	const overhang = 20
 	half := float64(a.width / 2)
-	return a.x-half >= -overhang && a.x+half <= areaWidth+overhang && !slices.ContainsFunc(taken, a.overlaps)
+	return a.x-half >= -overhang &&
+		a.x+half <= areaWidth+overhang &&
+		!slices.ContainsFunc(taken, a.overlaps)
 }
 
 func textWidth(text string) float64 { return float64(letterWidth * float64(screen.TextWidth(text))) }
@@ -236,8 +262,12 @@ func textWidth(text string) float64 { return float64(letterWidth * float64(scree
 func (c *canvas) withinAxes(series []Series) []Series {
 	series = slices.Clone(series)
 	for i, s := range series {
-		series[i].Marks = slices.DeleteFunc(slices.Clone(s.Marks), func(m Mark) bool { return !c.x.inRange(m.At[0]) || !c.y.inRange(m.At[1]) })
-		slices.SortStableFunc(series[i].Marks, func(a, b Mark) int { return cmp.Compare(a.radius(), b.radius()) })
+		series[i].Marks = slices.DeleteFunc(slices.Clone(s.Marks), func(m Mark) bool {
+			return !c.x.inRange(m.At[0]) || !c.y.inRange(m.At[1])
+		})
+		slices.SortStableFunc(series[i].Marks, func(a, b Mark) int {
+			return cmp.Compare(a.radius(), b.radius())
+		})
 	}
 	return series
 }
@@ -256,7 +286,12 @@ func (m Mark) radius() float64 {
 // that would cover something on a phone has the class "wide".
 func (c *canvas) drawMarks(series []Series) {
 	dot := func(m Mark, width float64) box {
-		return box{float64(width * c.x.fractionOf(m.At[0])), float64(c.height * (1 - c.y.fractionOf(m.At[1]))), 10, 10}
+		return box{
+			float64(width * c.x.fractionOf(m.At[0])),
+			float64(c.height * (1 - c.y.fractionOf(m.At[1]))),
+			10,
+			10,
+		}
 	}
 
 	// Reserve the boxes of all dots first, so that no name covers a later dot.
@@ -277,9 +312,11 @@ func (c *canvas) drawMarks(series []Series) {
 			}
 			c.printf(`<svg class="mark" data-run="%d" x="%.2f%%" y="%.2f%%" overflow="visible"><circle r="%g" %s><title>%s at %s</title></circle>`,
 				m.Run, 100*point.x/c.width, 100*point.y/c.height, m.radius(), paint,
-				human.Join(": ", escape(m.Name), human.Number(m.At[1])), human.Number(m.At[0]))
+				human.Join(": ", escape(m.Name), human.Number(m.At[1])),
+				human.Number(m.At[0]))
 			if m.Letter != "" {
-				c.printf(`<text class="letter" y="3.7" text-anchor="middle" font-size="10.5" font-weight="bold" pointer-events="none" fill="%s">%s</text>`, c.colour("bg"), escape(m.Letter))
+				c.printf(`<text class="letter" y="3.7" text-anchor="middle" font-size="10.5" font-weight="bold" pointer-events="none" fill="%s">%s</text>`,
+					c.colour("bg"), escape(m.Letter))
 			}
 
 			if m.Name == "" || m.Letter != "" {
@@ -294,7 +331,9 @@ func (c *canvas) drawMarks(series []Series) {
 					class, takenOnPhone = "", append(takenOnPhone, phoneLabel)
 				}
 				taken = append(taken, label)
-				c.printf(`<text class="%s" x="%.0f" y="%.0f" text-anchor="middle" fill="%s">%s</text>`, class, label.x-point.x, label.y-point.y+4, c.colour(s.ColourName()), escape(m.Name))
+				c.printf(`<text class="%s" x="%.0f" y="%.0f" text-anchor="middle" fill="%s">%s</text>`,
+					class, label.x-point.x, label.y-point.y+4,
+					c.colour(s.ColourName()), escape(m.Name))
 			}
 			c.WriteString("</svg>\n")
 		}
@@ -304,7 +343,16 @@ func (c *canvas) drawMarks(series []Series) {
 // placeLabel finds room for a text above, below or beside a point, where no other of the dots is nearer to it.
 func placeLabel(point box, width, areaWidth float64, dots, taken []box) (box, bool) {
 	side := float64(width/2) + 8
-	for _, shift := range [...][2]float64{{0, -14}, {0, 14}, {side, 0}, {-side, 0}, {side, -14}, {-side, -14}, {side, 14}, {-side, 14}} {
+	for _, shift := range [...][2]float64{
+		{0, -14},
+		{0, 14},
+		{side, 0},
+		{-side, 0},
+		{side, -14},
+		{-side, -14},
+		{side, 14},
+		{-side, 14},
+	} {
 		b := box{point.x + shift[0], point.y + shift[1], width, 14}
 		nearer := func(other box) bool { return b.distance(other) < b.distance(point) }
 		if b.fits(areaWidth, taken) && !slices.ContainsFunc(dots, nearer) {
@@ -316,5 +364,8 @@ func placeLabel(point box, width, areaWidth float64, dots, taken []box) (box, bo
 
 // distance returns how far the centre of another box lies outside this one, along the further axis.
 func (a box) distance(b box) float64 {
-	return max(max(a.x-b.x, b.x-a.x)-float64(a.width/2), max(a.y-b.y, b.y-a.y)-float64(a.height/2))
+	return max(
+		max(a.x-b.x, b.x-a.x)-float64(a.width/2),
+		max(a.y-b.y, b.y-a.y)-float64(a.height/2),
+	)
 }

@@ -78,7 +78,8 @@ func (t *Table) AddText(name, sentence string) {
 }
 
 // markdownEscaper escapes text. An underscore inside a word has no meaning and stays as it is.
-var markdownEscaper = strings.NewReplacer(`\`, `\\`, "|", `\|`, "*", `\*`, "`", "\\`", "[", `\[`, "]", `\]`, "~", `\~`, "$", `\$`,
+var markdownEscaper = strings.NewReplacer(`\`, `\\`, "|", `\|`, "*",
+	`\*`, "`", "\\`", "[", `\[`, "]", `\]`, "~", `\~`, "$", `\$`,
 	" _", ` \_`, "<", "&lt;", "&", "&amp;", "@", "@&#8203;")
 
 func escapeMarkdown(s string) string {
@@ -120,7 +121,8 @@ func (t *Table) markdown() string {
 	var b strings.Builder
 	if t.Head == nil {
 		for _, row := range t.Rows {
-			b.WriteString("- **" + escapeMarkdown(cmp.Or(row[0].Text, "and")) + "**: " + escapeMarkdown(row[1].Text) + "\n")
+			b.WriteString("- **" + escapeMarkdown(cmp.Or(row[0].Text, "and")) +
+				"**: " + escapeMarkdown(row[1].Text) + "\n")
 		}
 		return b.String()
 	}

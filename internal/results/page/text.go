@@ -34,12 +34,14 @@ func WriteText(w io.Writer, tables []Table, colour bool) error {
 	if lines := closingFindings.Closing(width, notesIn); lines != nil {
 		blocks = append(blocks, strings.Join(lines, "\n")+"\n")
 	}
-	_, err := io.WriteString(w, strings.Join(append(findings.Opening(width), strings.Join(blocks, "\n")), "\n"))
+	_, err := io.WriteString(w,
+		strings.Join(append(findings.Opening(width), strings.Join(blocks, "\n")), "\n"))
 	return err
 }
 
 // Abbreviations shortens the names of the latencies.
-var Abbreviations = strings.NewReplacer(compare.TTFT.Label, "TTFT", compare.TPOT.Label, "TPOT", compare.ITL.Label, "ITL", compare.E2E.Label, "E2E",
+var Abbreviations = strings.NewReplacer(compare.TTFT.Label, "TTFT", compare.TPOT.Label,
+	"TPOT", compare.ITL.Label, "ITL", compare.E2E.Label, "E2E",
 	"output throughput, tok/s", "output tok/s")
 
 func (t *Table) lines(width int, colour bool) []string {
@@ -48,7 +50,12 @@ func (t *Table) lines(width int, colour bool) []string {
 		grid.Rows = append(grid.Rows, screenCells(row))
 	}
 	wrap := func(text string) []string { return human.Wrap(human.Printable(text), width) }
-	return slices.Concat(wrap(t.Title), grid.Lines(width), wrap(t.Note), screen.Command(human.EscapeControls(t.Command), width))
+	return slices.Concat(
+		wrap(t.Title),
+		grid.Lines(width),
+		wrap(t.Note),
+		screen.Command(human.EscapeControls(t.Command), width),
+	)
 }
 
 func screenCells(row []Cell) (cells []screen.Cell) {

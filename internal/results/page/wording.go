@@ -77,7 +77,8 @@ func Ranges(e *metrics.Expected) string {
 	var parts []string
 	for i, r := range []*metrics.Interval{e.TTFT, e.TPOT} {
 		if r != nil {
-			parts = append(parts, "a mean "+[...]string{"TTFT", "TPOT"}[i]+" of "+human.Duration(r.Low)+" to "+human.Duration(r.High))
+			parts = append(parts, "a mean "+[...]string{"TTFT", "TPOT"}[i]+" of "+
+				human.Duration(r.Low)+" to "+human.Duration(r.High))
 		}
 	}
 	if r := e.Output; r != nil {
@@ -109,7 +110,8 @@ var PlainSection = regexp.MustCompile(`^(cluster|engine|latency)\.`)
 // IsLoad reports whether a configuration key sets the load on a GPU, not the system.
 func IsLoad(key string) bool {
 	section, _, _ := strings.Cut(key, ".")
-	return key == "cluster.num_instances" || slices.Contains([]string{"trace", "arrival", "process", "limits", "ramp_ms"}, section)
+	return key == "cluster.num_instances" ||
+		slices.Contains([]string{"trace", "arrival", "process", "limits", "ramp_ms"}, section)
 }
 
 // All reports whether a condition holds for every item of a list.

@@ -46,13 +46,16 @@ func schemaOf(header []string) (orderedGroup, error) {
 	group := pq.Group{}
 	for _, name := range header {
 		if group[name] != nil {
-			return orderedGroup{}, usererr.New("the column %q is there twice", name).At("line 1").Remedy("Remove or rename one of the two.")
+			return orderedGroup{}, usererr.New("the column %q is there twice", name).At("line 1").
+				Remedy("Remove or rename one of the two.")
 		}
 		group[name] = pq.Optional(typeOf(name))
 	}
 
 	fields := group.Fields()
-	slices.SortFunc(fields, func(a, b pq.Field) int { return slices.Index(header, a.Name()) - slices.Index(header, b.Name()) })
+	slices.SortFunc(fields, func(a, b pq.Field) int {
+		return slices.Index(header, a.Name()) - slices.Index(header, b.Name())
+	})
 	return orderedGroup{group, fields}, nil
 }
 
@@ -74,7 +77,8 @@ func FromCSV(dst io.Writer, src io.Reader) error {
 		return err
 	}
 
-	out := pq.NewWriter(dst, pq.NewSchema("reprise", schema), pq.Compression(&pq.Zstd), pq.MaxRowsPerRowGroup(1<<17))
+	out := pq.NewWriter(dst, pq.NewSchema("reprise", schema),
+		pq.Compression(&pq.Zstd), pq.MaxRowsPerRowGroup(1<<17))
 	rows := []pq.Row{make(pq.Row, len(in.Names))}
 	for {
 		cells, err := in.Next()
@@ -89,7 +93,8 @@ func FromCSV(dst io.Writer, src io.Reader) error {
 			rows[0][i], err = parseCell(in.Header, cells[i], field.Type().Kind(), i)
 			if err != nil {
 				valid := validCellsByKind[field.Type().Kind()]
-				return usererr.Invalid(field.Name(), string(cells[i]), valid).At(fmt.Sprint("line ", in.LineOf(i)))
+				return usererr.Invalid(field.Name(), string(cells[i]), valid).
+					At(fmt.Sprint("line ", in.LineOf(i)))
 			}
 		}
 		if _, err := out.WriteRows(rows); err != nil {

@@ -20,7 +20,8 @@ import (
 
 // Deployments says what each pool of a simulation ran. It returns nil for a replay.
 func (r *Run) Deployments() (list []metrics.Deployment) {
-	if stored := r.Summary.Get(summarykey.Deployments); stored.IsArray() && json.Unmarshal([]byte(stored.Raw), &list) == nil {
+	if stored := r.Summary.Get(summarykey.Deployments); stored.IsArray() &&
+		json.Unmarshal([]byte(stored.Raw), &list) == nil {
 		return list
 	}
 	if r.IsLive() {
@@ -38,10 +39,13 @@ func (r *Run) Deployments() (list []metrics.Deployment) {
 		order[i] = i
 	}
 	minInputLength := func(i int) int64 { return buckets[i].Get("input_length_min").Int() }
-	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(minInputLength(a), minInputLength(b)) })
+	slices.SortStableFunc(order, func(a, b int) int {
+		return cmp.Compare(minInputLength(a), minInputLength(b))
+	})
 
 	for _, i := range order {
-		list = append(list, r.configuredPools(buckets[i].Get("name").Str, fmt.Sprint("cluster.buckets.", i))...)
+		list = append(list,
+			r.configuredPools(buckets[i].Get("name").Str, fmt.Sprint("cluster.buckets.", i))...)
 	}
 	if len(list) == 1 {
 		list[0].Name = ""
@@ -71,8 +75,11 @@ func (r *Run) configuredPool(name, section string) metrics.Deployment {
 	size := func(key string) int { return max(1, int(setting(key).Int())) }
 
 	layout := work.Layout{
-		TP: size(tunable.TensorParallel), DP: size("engine.dp_size"),
-		PP: size("latency.pipeline_parallel_size"), ExpertEP: size("latency.expert_parallel_size"), DCP: size("engine.decode_context_parallel_size"),
+		TP:       size(tunable.TensorParallel),
+		DP:       size("engine.dp_size"),
+		PP:       size("latency.pipeline_parallel_size"),
+		ExpertEP: size("latency.expert_parallel_size"),
+		DCP:      size("engine.decode_context_parallel_size"),
 	}
 	if setting("latency.enable_expert_parallel").Bool() && setting("latency.expert_parallel_size").Int() == 0 {
 		layout.ExpertEP = layout.StageGPUs()
@@ -89,10 +96,20 @@ func (r *Run) configuredPool(name, section string) metrics.Deployment {
 	}
 
 	return metrics.Deployment{
-		Name: name, Instances: max(1, int(r.Setting(section+".num_instances").Int())), Model: nameOf(setting("latency.model_name").Str), GPU: gpu,
-		TensorParallel: layout.TP, DataParallel: layout.DP, PipelineParallel: layout.PP, ExpertParallel: layout.ExpertEP, Layout: layout.String(),
-		Rules: setting("engine.rules").Str, Blocks: size(tunable.Blocks), BlockSize: size(tunable.BlockSize) * layout.DCP,
-		Router: setting(tunable.Router).Str, CalibratedAs: calibratedAs,
+		Name:             name,
+		Instances:        max(1, int(r.Setting(section+".num_instances").Int())),
+		Model:            nameOf(setting("latency.model_name").Str),
+		GPU:              gpu,
+		TensorParallel:   layout.TP,
+		DataParallel:     layout.DP,
+		PipelineParallel: layout.PP,
+		ExpertParallel:   layout.ExpertEP,
+		Layout:           layout.String(),
+		Rules:            setting("engine.rules").Str,
+		Blocks:           size(tunable.Blocks),
+		BlockSize:        size(tunable.BlockSize) * layout.DCP,
+		Router:           setting(tunable.Router).Str,
+		CalibratedAs:     calibratedAs,
 	}
 }
 
@@ -108,7 +125,8 @@ func nameOf(setting string) string {
 }
 
 // overrideKey splits a pool or bucket key into parent path, pool, section and remainder.
-var overrideKey = regexp.MustCompile(`^(cluster\.(?:buckets\.\d+\.)?)(prefill\.|decode\.|buckets\.\d+\.)(engine|latency|router|scaling)(\..+)$`)
+var overrideKey = regexp.MustCompile(
+	`^(cluster\.(?:buckets\.\d+\.)?)(prefill\.|decode\.|buckets\.\d+\.)(engine|latency|router|scaling)(\..+)$`)
 
 // OverriddenKey returns the key that a pool's or bucket's key overrides, and the section that the key is
 // in. Both are empty for other keys.

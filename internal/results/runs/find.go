@@ -47,7 +47,8 @@ func Find(path string) ([]string, error) {
 		return nil, usererr.New("%s holds both sides of a comparison", path).
 			Remedy("Give it alone to reprise compare, or name one side: %s.", usererr.Or(sides))
 	} else if dirs == nil {
-		return nil, usererr.New("the folder %s holds no run, because it has no %s", path, rundir.InfoFile).Remedy(remedy)
+		return nil, usererr.New("the folder %s holds no run, because it has no %s", path, rundir.InfoFile).
+			Remedy(remedy)
 	}
 
 	slices.SortStableFunc(dirs, func(a, b string) int { return len(a) - len(b) }) // 9 before 10
@@ -71,7 +72,9 @@ func (r *Run) FolderName() string {
 // Sides returns the folders base and new in one that replay --against wrote, and otherwise nil.
 func Sides(path string) []string {
 	sides := []string{filepath.Join(path, "base"), filepath.Join(path, "new")}
-	lacksRuns := func(dir string) bool { return !isRun(dir) && !isRun(filepath.Join(dir, repetitionPrefix+"1")) }
+	lacksRuns := func(dir string) bool {
+		return !isRun(dir) && !isRun(filepath.Join(dir, repetitionPrefix+"1"))
+	}
 	if isRun(path) || slices.ContainsFunc(sides, lacksRuns) {
 		return nil
 	}
@@ -93,8 +96,11 @@ func OpenGroups(paths [][]string, want Columns) ([][]*Run, error) {
 			if err != nil {
 				return nil, err
 			}
-			unfinishedByRun = append(unfinishedByRun, slices.Repeat([]*usererr.Error{unfinishedReplayError(path)}, len(runDirs))...)
-			dirs, groupOf = append(dirs, runDirs...), append(groupOf, slices.Repeat([]int{g}, len(runDirs))...)
+			unfinishedByRun = append(unfinishedByRun,
+				slices.Repeat([]*usererr.Error{unfinishedReplayError(path)}, len(runDirs))...)
+			dirs, groupOf =
+				append(dirs, runDirs...),
+				append(groupOf, slices.Repeat([]int{g}, len(runDirs))...)
 		}
 	}
 

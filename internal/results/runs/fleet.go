@@ -30,7 +30,9 @@ func (r *Run) Fleet() (f Fleet, err error) {
 			rowsByTime = append(rowsByTime, i)
 		}
 	}
-	slices.SortStableFunc(rowsByTime, func(a, b int) int { return cmp.Compare(times[a], times[b]) })
+	slices.SortStableFunc(rowsByTime, func(a, b int) int {
+		return cmp.Compare(times[a], times[b])
+	})
 
 	sum := func(values []float64) (total float64) {
 		for _, i := range currentRows {
@@ -53,8 +55,12 @@ func (r *Run) Fleet() (f Fleet, err error) {
 		if k+1 < len(rowsByTime) && times[rowsByTime[k+1]] == times[i] {
 			continue
 		}
-		f.TimeMs, f.Instances = append(f.TimeMs, times[i]), append(f.Instances, countServing(&t, currentRows))
-		f.Waiting, f.Running = append(f.Waiting, sum(waiting)), append(f.Running, sum(running))
+		f.TimeMs, f.Instances =
+			append(f.TimeMs, times[i]),
+			append(f.Instances, countServing(&t, currentRows))
+		f.Waiting, f.Running =
+			append(f.Waiting, sum(waiting)),
+			append(f.Running, sum(running))
 		f.KVShare = append(f.KVShare, sum(used)/sum(blocks))
 		if !r.IsLive() {
 			currentRows = currentRows[:0]

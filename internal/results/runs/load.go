@@ -78,7 +78,9 @@ func (r *Run) MeanLengths() (input, output float64) {
 // the same rate within the 2 % by which guidellm's derived rates may vary.
 func SameLoad(a, b *Run) bool {
 	const maxRateRatio = 1.02
-	return a.Load().Concurrency == b.Load().Concurrency && !differByFactor(a.Load().Rate, b.Load().Rate, maxRateRatio) && !LengthsDiffer(a, b)
+	return a.Load().Concurrency == b.Load().Concurrency &&
+		!differByFactor(a.Load().Rate, b.Load().Rate, maxRateRatio) &&
+		!LengthsDiffer(a, b)
 }
 
 // LengthsDiffer reports whether the mean lengths of two benchmarks differ more than those of two samples of a data set.
@@ -86,7 +88,8 @@ func LengthsDiffer(a, b *Run) bool {
 	const maxLengthRatio = 1.5
 	inputA, outputA := a.MeanLengths()
 	inputB, outputB := b.MeanLengths()
-	return a.Load() != Load{} && (differByFactor(inputA, inputB, maxLengthRatio) || differByFactor(outputA, outputB, maxLengthRatio))
+	return a.Load() != Load{} &&
+		(differByFactor(inputA, inputB, maxLengthRatio) || differByFactor(outputA, outputB, maxLengthRatio))
 }
 
 func differByFactor(x, y, factor float64) bool { return max(x, y) > factor*min(x, y) }

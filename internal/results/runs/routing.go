@@ -40,7 +40,8 @@ func (r *Run) Routing() ([]Decisions, error) {
 		// The reasons follow the candidates, which make up most of a line.
 		offset := bytes.LastIndex(lines.Bytes(), []byte(`"global_reason"`))
 		if offset < 0 {
-			return nil, usererr.New("%s:%d: the line is not a routing decision, because it has no global_reason", f.Name(), lineNumber).
+			return nil, usererr.New("%s:%d: the line is not a routing decision, because it has no global_reason",
+				f.Name(), lineNumber).
 				Remedy(restoreRemedy)
 		}
 

@@ -53,7 +53,8 @@ func Open(dir string, want Columns) (*Run, error) {
 		return nil, err
 	}
 	if err := jsonfield.UnmarshalText([]byte(info.Raw), &r.Info); err != nil {
-		return nil, usererr.New("%s is not as Reprise wrote it, because %w", r.Path(rundir.InfoFile), err).Remedy(restoreRemedy)
+		return nil, usererr.New("%s is not as Reprise wrote it, because %w", r.Path(rundir.InfoFile), err).
+			Remedy(restoreRemedy)
 	}
 
 	r.Summary, err = r.readJSON(rundir.SummaryFile, metrics.SummarySchema, metrics.SummaryVersion)
@@ -92,7 +93,8 @@ const restoreRemedy = "Restore the file as Reprise wrote it, or repeat the run."
 
 // RequestCountError is the error for a per_request.csv whose number of rows contradicts the run's summary.
 func RequestCountError(path string, numRows, numOffered int64) error {
-	return usererr.New("%s has %s, but %s counts %d", path, human.Plural(numRows, "request"), rundir.SummaryFile, numOffered).
+	return usererr.New("%s has %s, but %s counts %d",
+		path, human.Plural(numRows, "request"), rundir.SummaryFile, numOffered).
 		Remedy(restoreRemedy)
 }
 
@@ -106,7 +108,8 @@ func (r *Run) readRequests(want Columns) (err error) {
 	if !r.Requests.Has("status") {
 		return usererr.New("%s:1: the column status is missing", path).Remedy(restoreRemedy)
 	}
-	if offered.Type == gjson.Number && int64(r.Requests.Len)+NumWithoutRow(&r.Info) != offered.Int() {
+	if offered.Type == gjson.Number &&
+		int64(r.Requests.Len)+NumWithoutRow(&r.Info) != offered.Int() {
 		return RequestCountError(path, int64(r.Requests.Len), offered.Int())
 	}
 
@@ -118,7 +121,13 @@ func (r *Run) readRequests(want Columns) (err error) {
 			status, ok = metrics.ParseStatus(strings.ToLower(strings.TrimSpace(names.At(i))))
 		}
 		if !ok {
-			return &rundir.CellError{File: path, Line: i + 2, Field: "status", Value: names.At(i), Want: "a status such as completed"}
+			return &rundir.CellError{
+				File:  path,
+				Line:  i + 2,
+				Field: "status",
+				Value: names.At(i),
+				Want:  "a status such as completed",
+			}
 		}
 		r.Completed[i] = status == metrics.Completed
 	}
@@ -141,7 +150,9 @@ func NumWithoutRow(info *rundir.Info) int64 {
 }
 
 // Table reads another CSV file of the run. A file that the run did not write has no rows.
-func (r *Run) Table(file string, want Columns) (Table, error) { return r.loadTable(file, want, 0) }
+func (r *Run) Table(file string, want Columns) (Table, error) {
+	return r.loadTable(file, want, 0)
+}
 
 func (r *Run) loadTable(file string, want Columns, expectedRows int64) (Table, error) {
 	f, err := os.Open(r.Path(file))

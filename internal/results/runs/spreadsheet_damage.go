@@ -20,14 +20,25 @@ func (r *Run) validateDigits() error {
 	if strings.Contains(ids.buffer.String(), "E+") {
 		for i := range r.Requests.Len {
 			if table.IsRounded(ids.At(i)) {
-				cell := &rundir.CellError{File: path, Line: i + 2, Field: "request_id", Value: ids.At(i), Want: "an id with all its digits"}
-				return usererr.Of(cell).Remedy("Restore the original file. In a spreadsheet, import this column as text.")
+				cell := &rundir.CellError{
+					File:  path,
+					Line:  i + 2,
+					Field: "request_id",
+					Value: ids.At(i),
+					Want:  "an id with all its digits",
+				}
+				return usererr.Of(cell).
+					Remedy("Restore the original file. In a spreadsheet, import this column as text.")
 			}
 		}
 	}
 
 	// A column was rounded if it lacks the summary's maximum, but has that maximum with three decimals or fewer.
-	for _, names := range [][2]string{{"ttft_ms", summarykey.MaxTTFTMs}, {"tpot_ms", summarykey.MaxTPOTMs}, {"e2e_ms", summarykey.MaxE2EMs}} {
+	for _, names := range [][2]string{
+		{"ttft_ms", summarykey.MaxTTFTMs},
+		{"tpot_ms", summarykey.MaxTPOTMs},
+		{"e2e_ms", summarykey.MaxE2EMs},
+	} {
 		c, maxMs := r.Requests.columns[names[0]], r.Figure(names[1])
 		if c == nil || slices.ContainsFunc(c.numbers, func(v float64) bool { return math.Abs(v-maxMs) <= 1e-7*maxMs }) {
 			continue
@@ -35,8 +46,15 @@ func (r *Run) validateDigits() error {
 		for _, scale := range []float64{1000, 100, 10, 1} {
 			if i := slices.Index(c.numbers, math.Round(maxMs*scale)/scale); i >= 0 {
 				exact := fmt.Sprintf("%v, as in %s", maxMs, rundir.SummaryFile)
-				cell := &rundir.CellError{File: path, Line: i + 2, Field: c.name, Value: fmt.Sprint(c.numbers[i]), Want: exact}
-				return usererr.Of(cell).Remedy("Restore the original file, because the column was rounded when it was saved.")
+				cell := &rundir.CellError{
+					File:  path,
+					Line:  i + 2,
+					Field: c.name,
+					Value: fmt.Sprint(c.numbers[i]),
+					Want:  exact,
+				}
+				return usererr.Of(cell).
+					Remedy("Restore the original file, because the column was rounded when it was saved.")
 			}
 		}
 	}
@@ -54,7 +72,9 @@ func (r *Run) sortByArrival() {
 	for i := range order {
 		order[i] = i
 	}
-	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(arrivals[a], arrivals[b]) })
+	slices.SortStableFunc(order, func(a, b int) int {
+		return cmp.Compare(arrivals[a], arrivals[b])
+	})
 
 	r.Completed = reorder(r.Completed, order)
 	for _, c := range r.Requests.columns {

@@ -31,7 +31,10 @@ func (r *Run) Timed() bool { return r.Summary.Get(summarykey.TasksProfile).IsObj
 // benchmark sends such a burst in order to measure latencies.
 func (r *Run) IsBatchJob() bool {
 	var l *metrics.Load
-	return !r.IsLog() && r.decodeSection(summarykey.Load, &l) && l.IsJob() && l.Concurrency == nil
+	return !r.IsLog() &&
+		r.decodeSection(summarykey.Load, &l) &&
+		l.IsJob() &&
+		l.Concurrency == nil
 }
 
 // WholeRun counts the run's calls without regard to a window.
@@ -97,17 +100,21 @@ func (r *Run) Findings() (findings metrics.Findings) {
 
 func (r *Run) olderFindings() (findings metrics.Findings) {
 	if r.Summary.Get(summarykey.Saturated).Bool() {
-		findings.Add("saturated", "The queue keeps growing, so the latencies depend on the length of the trace; add instances or lower the load.")
+		findings.Add("saturated",
+			"The queue keeps growing, so the latencies depend on the length of the trace; add instances or lower the load.")
 	}
 	if r.Setting("metrics.warm_up").IsObject() || r.Setting("metrics.window_s").Num > 0 {
-		findings.Add("window_ignored", "The version that wrote this run applied its window to task figures only; run it again.")
+		findings.Add("window_ignored",
+			"The version that wrote this run applied its window to task figures only; run it again.")
 	}
 
 	if faithful := r.Live.Get("faithful"); faithful.Exists() && !faithful.Bool() {
-		findings.Add("unfaithful", "The run is not faithful: calls failed or differ from the recording; live.json lists them.")
+		findings.Add("unfaithful",
+			"The run is not faithful: calls failed or differ from the recording; live.json lists them.")
 	}
 	if n := r.Live.Get("warm_cache.calls").Int(); n > 0 {
-		findings.Add("warm_cache", "The prompts of %s were in a warm cache; replay with a cache salt.", human.Plural(n, "call"))
+		findings.Add("warm_cache", "The prompts of %s were in a warm cache; replay with a cache salt.",
+			human.Plural(n, "call"))
 	}
 	if gone := r.Live.Get("failures.servers_gone.0"); gone.Exists() {
 		findings.Add("server_lost", "The server %s stopped answering; replay again.", gone)
@@ -115,7 +122,8 @@ func (r *Run) olderFindings() (findings metrics.Findings) {
 	if valid := r.Live.Get("valid"); valid.Exists() && !valid.Bool() {
 		findings.Add("invalid_run", "The run is invalid: the client did not keep up; replay from a larger machine.")
 	} else if r.Live.Get("lag.degraded").Bool() {
-		findings.Add("client_lag", "Calls were sent late, by %s at p99; replay from a larger machine.", human.Duration(r.Live.Get("lag.p99_ms").Num))
+		findings.Add("client_lag", "Calls were sent late, by %s at p99; replay from a larger machine.",
+			human.Duration(r.Live.Get("lag.p99_ms").Num))
 	}
 	return findings
 }

@@ -47,7 +47,10 @@ func (t *Texts) At(row int) string {
 }
 
 func (t *Texts) equal(other *Texts) bool {
-	return t != nil && other != nil && t.buffer.String() == other.buffer.String() && slices.Equal(t.offsets, other.offsets)
+	return t != nil &&
+		other != nil &&
+		t.buffer.String() == other.buffer.String() &&
+		slices.Equal(t.offsets, other.offsets)
 }
 
 // Has reports whether a requested column exists.
@@ -91,7 +94,13 @@ func readTable(r io.Reader, file string, want Columns, expectedRows int) (t Tabl
 			case c.texts != nil:
 				c.texts.add(textfile.ToUTF8(cells[i]))
 			case !c.addNumber(cells[i], in.Header):
-				return t, &rundir.CellError{File: file, Line: in.LineOf(i), Field: c.name, Value: string(cells[i]), Want: "a finite number or empty"}
+				return t, &rundir.CellError{
+					File:  file,
+					Line:  in.LineOf(i),
+					Field: c.name,
+					Value: string(cells[i]),
+					Want:  "a finite number or empty",
+				}
 			}
 		}
 	}

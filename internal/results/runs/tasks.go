@@ -26,7 +26,8 @@ func (r *Run) HasTasks() bool {
 	if hasOtherNodes && r.Requests.Len > 0 {
 		return true
 	}
-	if !r.Requests.Has("task_id") || r.Requests.Texts("task_id").equal(r.Requests.Texts("request_id")) {
+	if !r.Requests.Has("task_id") ||
+		r.Requests.Texts("task_id").equal(r.Requests.Texts("request_id")) {
 		return false
 	}
 	tasks, _ := r.tasksOfRequests()
@@ -61,7 +62,9 @@ func (r *Run) Users() int64 { return r.Summary.Get(summarykey.TasksProfileUsers)
 // OutlastedByTasks reports whether a population's run has no makespans, because only its short tasks
 // began and ended in it.
 func (r *Run) OutlastedByTasks() bool {
-	return r.Users() > 0 && r.Figure(summarykey.TasksMeasured) > 0 && math.IsNaN(r.Figure(summarykey.TasksMeanMakespanMs))
+	return r.Users() > 0 &&
+		r.Figure(summarykey.TasksMeasured) > 0 &&
+		math.IsNaN(r.Figure(summarykey.TasksMeanMakespanMs))
 }
 
 // tasksOfRequests spans each task from its first arrival to its last end.
@@ -77,7 +80,9 @@ func (r *Run) tasksOfRequests() (tasks []Task, indexByID map[string]int) {
 			indexByID[ids.At(i)], tasks = k, append(tasks, Task{FirstRow: i, Completed: true})
 		}
 		t := &tasks[k]
-		t.MakespanMs, t.Completed = max(t.MakespanMs, end[i]-arrival[t.FirstRow]), t.Completed && r.Completed[i]
+		t.MakespanMs, t.Completed =
+			max(t.MakespanMs, end[i]-arrival[t.FirstRow]),
+			t.Completed && r.Completed[i]
 	}
 	return tasks, indexByID
 }
@@ -86,7 +91,10 @@ func (r *Run) tasksOfRequests() (tasks []Task, indexByID map[string]int) {
 // follow from the requests if the run has no such file.
 func (r *Run) Tasks() ([]Task, error) {
 	tasks, indexByID := r.tasksOfRequests()
-	file, err := r.Table(rundir.TasksFile, Columns{Texts: []string{"task_id", "complete", "measured", "resumed"}, Numbers: []string{"start_ms", "makespan_ms"}})
+	file, err := r.Table(rundir.TasksFile, Columns{
+		Texts:   []string{"task_id", "complete", "measured", "resumed"},
+		Numbers: []string{"start_ms", "makespan_ms"},
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -133,7 +141,7 @@ func StartsInside(m metrics.Measurement, s *metrics.TaskSummary, startMs float64
 	if s != nil && s.Profile != nil && startMs >= s.Profile.CutOffMs-s.Profile.OvertimeMs-roundingMs {
 		return false
 	}
-	return !m.Windowed || startMs >= m.StartMs && startMs < m.EndMs
+	return !m.Windowed || (startMs >= m.StartMs && startMs < m.EndMs)
 }
 
 // Makespans lists the makespans of tasks, with fallback for a task that did not complete.
@@ -150,7 +158,10 @@ func Makespans(tasks []Task, fallback float64) []float64 {
 
 // Tools returns the count and total time of the run's tool calls, or NaN if not recorded.
 func (r *Run) Tools() (calls, ms float64, err error) {
-	file, err := r.Table(rundir.TasksFile, Columns{Texts: []string{"task_id"}, Numbers: []string{"tool_calls", "tool_ms"}})
+	file, err := r.Table(rundir.TasksFile, Columns{
+		Texts:   []string{"task_id"},
+		Numbers: []string{"tool_calls", "tool_ms"},
+	})
 	return file.Sum("tool_calls"), file.Sum("tool_ms"), err
 }
 

@@ -28,7 +28,9 @@ func unfinishedReplayError(dir string) *usererr.Error {
 		numPlanned = max(numPlanned, int(info.Get("live.repetitions").Int()))
 		if rundir.HasJournal(runDir) {
 			killed = append(killed, e.Name())
-		} else if info.Exists() && !info.Get("interrupted").Bool() && !live.Get("failures.servers_gone").Exists() {
+		} else if info.Exists() &&
+			!info.Get("interrupted").Bool() &&
+			!live.Get("failures.servers_gone").Exists() {
 			numComplete++
 		}
 	}

@@ -61,7 +61,10 @@ type Resampled struct {
 }
 
 func (d *Bootstrap) resample(statistic func(weights *SegmentTotals) float64) Resampled {
-	result := Resampled{statistic(&SegmentTotals{1, 1, 1, 1, 1, 1, 1, 1, 1, 1}), make([]float64, len(d.weights))}
+	result := Resampled{
+		statistic(&SegmentTotals{1, 1, 1, 1, 1, 1, 1, 1, 1, 1}),
+		make([]float64, len(d.weights)),
+	}
 	for i := range d.weights {
 		result.Each[i] = statistic(&d.weights[i])
 	}
@@ -135,7 +138,10 @@ const blockLen = 64
 
 // NewSample sorts values with their segments. It leaves out NaN.
 func NewSample(values []float64, segments []uint8) *Sample {
-	s := &Sample{values: make([]float64, 0, len(values)), segments: make([]uint8, 0, len(values))}
+	s := &Sample{
+		values:   make([]float64, 0, len(values)),
+		segments: make([]uint8, 0, len(values)),
+	}
 	var bySegment [NumSegments][]float64
 	for i, v := range values {
 		if !math.IsNaN(v) {
@@ -179,7 +185,9 @@ func (s *Sample) quantile(weights *SegmentTotals, q float64) float64 {
 
 	// Each value counts as often as its segment was picked. Find the block with the wanted index, then scan it.
 	wantedIndex := float64(quantileIndex(n, q))
-	block := sort.Search(len(s.countsBeforeBlock), func(b int) bool { return s.countsBeforeBlock[b].weightedSum(weights) > wantedIndex }) - 1
+	block := sort.Search(len(s.countsBeforeBlock), func(b int) bool {
+		return s.countsBeforeBlock[b].weightedSum(weights) > wantedIndex
+	}) - 1
 	for i, seen := block*blockLen, s.countsBeforeBlock[block].weightedSum(weights); ; i++ {
 		seen += weights[s.segments[i]]
 		if seen > wantedIndex {
@@ -196,7 +204,9 @@ func CorrelationTime(arrival, end []float64) float64 {
 		return 0
 	}
 
-	offsets, random := slices.Repeat([]float64{0.5}, numTimePoints), rand.New(rand.NewPCG(0, 0))
+	offsets, random :=
+		slices.Repeat([]float64{0.5}, numTimePoints),
+		rand.New(rand.NewPCG(0, 0))
 	regular := correlationTimeAt(offsets, arrival, end)
 	for i := range offsets {
 		offsets[i] = random.Float64()

@@ -28,7 +28,9 @@ const (
 type Change struct{ Log, Error, Freedom, P float64 }
 
 // Untested returns a change without an interval or a test.
-func Untested(log float64) Change { return Change{log, math.NaN(), math.NaN(), math.NaN()} }
+func Untested(log float64) Change {
+	return Change{log, math.NaN(), math.NaN(), math.NaN()}
+}
 
 // Interval returns Student's interval around Log.
 func (c Change) Interval(level float64) (low, high float64) {
@@ -77,6 +79,7 @@ func varianceBound(freedom float64) float64 {
 // precisionNeeded returns the inverse squared standard error at which a test detects a relative change
 // with the target power. The level is split among the primary figures.
 func precisionNeeded(freedom float64, numPrimary int, change, level float64) float64 {
-	x := (studentQuantile(1-level/2/float64(numPrimary), freedom) + studentQuantile(targetPower, freedom)) / math.Log1p(change)
+	x := (studentQuantile(1-level/2/float64(numPrimary), freedom) + studentQuantile(targetPower, freedom)) /
+		math.Log1p(change)
 	return x * x
 }

@@ -33,7 +33,12 @@ func PairedMeans(base, new []float64) Change {
 // studentTest tests a change whose error is that of the mean of some samples.
 func studentTest(log float64, samples []float64) Change {
 	n := float64(len(samples))
-	c := Change{Log: log, Error: math.Sqrt(variance(samples) / n), Freedom: n - 1, P: 1}
+	c := Change{
+		Log:     log,
+		Error:   math.Sqrt(variance(samples) / n),
+		Freedom: n - 1,
+		P:       1,
+	}
 	if log != 0 {
 		c.P = studentTails(log/c.Error, c.Freedom)
 	}

@@ -34,7 +34,12 @@ func Welch(base, new []float64) Change {
 			weights += v * v / (n - 1)
 		}
 	}
-	return Change{Log: Mean(b) - Mean(a), Error: math.Sqrt(total), Freedom: total * total / weights, P: math.NaN()}
+	return Change{
+		Log:     Mean(b) - Mean(a),
+		Error:   math.Sqrt(total),
+		Freedom: total * total / weights,
+		P:       math.NaN(),
+	}
 }
 
 // permutationTest returns the fraction of arrangements whose sides differ at least as much as a and b.

@@ -104,7 +104,13 @@ func SplitBimodal(values []float64) (lower int, found bool) {
 
 // groupLimits holds the fraction of the sum of squares that the best split of n normal samples
 // exceeds in 1 % of cases, found by simulation.
-var groupLimits = [...]struct{ n, fraction float64 }{{8, 0.936}, {10, 0.909}, {15, 0.860}, {20, 0.831}, {30, 0.794}}
+var groupLimits = [...]struct{ n, fraction float64 }{
+	{8, 0.936},
+	{10, 0.909},
+	{15, 0.860},
+	{20, 0.831},
+	{30, 0.794},
+}
 
 func groupLimit(n float64) float64 {
 	for i, high := range groupLimits[1:] {

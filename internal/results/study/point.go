@@ -70,11 +70,21 @@ func (r *Row) Point(target *Target) Point {
 	}
 
 	return Point{
-		Purpose: r.Purpose, Status: r.Status, Reason: r.Reason, ReasonAdvice: r.ReasonAdvice, Meets: r.meetsTarget(target),
-		Attainment: r.Attainment, Latency: r.LatencyAt(target),
-		Overloaded: r.Verdict(target) == slo.Overloaded,
-		GPUs:       r.GPUs, USDPerHour: r.USDPerHour, USDPerMillion: usdPerMillion,
-		OutputPerS: FiniteOrNil(rate), PerUser: FiniteOrNil(PerUser(r.Figure(summarykey.MeanTPOTMs))), Expected: r.Expected(), Job: job,
+		Purpose:       r.Purpose,
+		Status:        r.Status,
+		Reason:        r.Reason,
+		ReasonAdvice:  r.ReasonAdvice,
+		Meets:         r.meetsTarget(target),
+		Attainment:    r.Attainment,
+		Latency:       r.LatencyAt(target),
+		Overloaded:    r.Verdict(target) == slo.Overloaded,
+		GPUs:          r.GPUs,
+		USDPerHour:    r.USDPerHour,
+		USDPerMillion: usdPerMillion,
+		OutputPerS:    FiniteOrNil(rate),
+		PerUser:       FiniteOrNil(PerUser(r.Figure(summarykey.MeanTPOTMs))),
+		Expected:      r.Expected(),
+		Job:           job,
 	}
 }
 

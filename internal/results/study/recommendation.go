@@ -216,7 +216,12 @@ type Latency struct {
 // LatencyAt returns the latencies of a trial at the percentile of an SLO.
 func (t *Trial) LatencyAt(target *Target) Latency {
 	ms := func(latency string) *float64 { return FiniteOrNil(t.Figure(target.FigureOf(latency))) }
-	return Latency{Percentile: target.Percentile(), TTFTMs: ms("ttft"), TPOTMs: ms("tpot"), E2EMs: ms("e2e_latency")}
+	return Latency{
+		Percentile: target.Percentile(),
+		TTFTMs:     ms("ttft"),
+		TPOTMs:     ms("tpot"),
+		E2EMs:      ms("e2e_latency"),
+	}
 }
 
 // Load is the best fleet under a multiple of the load.
@@ -289,5 +294,6 @@ func EndRange(endMs float64, e *metrics.Expected) string {
 		return ""
 	}
 	rate := e.Output
-	return human.Duration(endMs*rate.Predicted/rate.High) + " to " + human.Duration(endMs*rate.Predicted/rate.Low)
+	return human.Duration(endMs*rate.Predicted/rate.High) + " to " +
+		human.Duration(endMs*rate.Predicted/rate.Low)
 }

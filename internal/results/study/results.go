@@ -140,7 +140,15 @@ func (r *Results) rowColumns(row *Row) (columns Object) {
 	for i, label := range row.Labels {
 		columns = append(columns, Member{r.Axes[i], LabelJSON(label)})
 	}
-	for i, value := range []any{row.Status, row.Reason, row.GPUs, row.USDPerHour, row.Attainment, row.meetsTarget(r.Target), row.Digest} {
+	for i, value := range []any{
+		row.Status,
+		row.Reason,
+		row.GPUs,
+		row.USDPerHour,
+		row.Attainment,
+		row.meetsTarget(r.Target),
+		row.Digest,
+	} {
 		columns.Add(TrialColumns[i], value)
 	}
 

@@ -128,7 +128,8 @@ func Read(path, schema string, v any) error {
 
 // SchemaError is the error for a JSON file of another kind or version than its reader knows.
 func SchemaError(schema string, version int64, knownSchema string, knownVersion int64) *usererr.Error {
-	return usererr.New("the schema must be %q version %d, but is %q version %d", knownSchema, knownVersion, schema, version).
+	return usererr.New("the schema must be %q version %d, but is %q version %d",
+		knownSchema, knownVersion, schema, version).
 		Remedy("Read the file with the release of Reprise that wrote it, or repeat the command that wrote it.")
 }
 

@@ -167,7 +167,9 @@ func (t *Trial) Strain() metrics.Strain {
 }
 
 // Verdict judges a trial.
-func (t *Trial) Verdict(target *Target) slo.Verdict { return t.Facts(target).Judge(target.Attain) }
+func (t *Trial) Verdict(target *Target) slo.Verdict {
+	return t.Facts(target).Judge(target.Attain)
+}
 
 // Meets reports whether a search may go on with a trial. If it has lacked its load, a longer run decides.
 func (t *Trial) Meets(target *Target) bool { return t.Verdict(target) >= slo.Unreached }
@@ -252,7 +254,11 @@ func (t *Trial) Job() *Job {
 	if !t.Load.IsJob() || math.IsNaN(endMs) {
 		return nil
 	}
-	return &Job{EndMs: endMs, GPUHours: t.Figure(summarykey.GPUHours), USD: FiniteOrNil(t.Figure(summarykey.USD))}
+	return &Job{
+		EndMs:    endMs,
+		GPUHours: t.Figure(summarykey.GPUHours),
+		USD:      FiniteOrNil(t.Figure(summarykey.USD)),
+	}
 }
 
 // System describes what ran.

@@ -30,11 +30,23 @@ func (r *Recommendation) ApplyVerdict() {
 	closest := *r.Best
 	closest.Meets = false
 	voided := Recommendation{
-		Schema: r.Schema, Version: r.Version, Target: r.Target, Trace: r.Trace, NotRead: r.NotRead,
-		Closest: &closest, Baseline: r.Baseline, Confirmation: r.Confirmation,
-		Comparisons: []Comparison{}, CheaperIf: []Saving{}, Loads: []Load{}, Alternatives: []Alternative{},
-		Sensitivity: Sensitivity{Factor: r.Sensitivity.Factor}, DependsOn: r.DependsOn,
-		Frontier: r.Frontier, Search: r.Search, Findings: r.Findings,
+		Schema:       r.Schema,
+		Version:      r.Version,
+		Target:       r.Target,
+		Trace:        r.Trace,
+		NotRead:      r.NotRead,
+		Closest:      &closest,
+		Baseline:     r.Baseline,
+		Confirmation: r.Confirmation,
+		Comparisons:  []Comparison{},
+		CheaperIf:    []Saving{},
+		Loads:        []Load{},
+		Alternatives: []Alternative{},
+		Sensitivity:  Sensitivity{Factor: r.Sensitivity.Factor},
+		DependsOn:    r.DependsOn,
+		Frontier:     r.Frontier,
+		Search:       r.Search,
+		Findings:     r.Findings,
 	}
 	voided.Search.Proven = false
 	if r.Refuted() && r.CheaperIf != nil { // a lever can make a fleet hold, but cannot build up a load
@@ -79,8 +91,9 @@ func WarnOfMixedCalibrations(pools []metrics.Deployment) (findings metrics.Findi
 	for _, d := range pools {
 		first = cmp.Or(first, d.CalibratedAs)
 		if d.CalibratedAs != "" && d.CalibratedAs != first {
-			findings.Add("calibration", "Each engine's times are calibrated on other measurements, which may decide between them: "+
-				"compare their schedulers alone with --set latency.calibration=off, and the real engines with reprise replay --against.")
+			findings.Add("calibration",
+				"Each engine's times are calibrated on other measurements, which may decide between them: "+
+					"compare their schedulers alone with --set latency.calibration=off, and the real engines with reprise replay --against.")
 		}
 	}
 	return findings

@@ -53,7 +53,8 @@ func PlaceTask(t *trace.Task, speedup float64, observed map[string]Observed) Tas
 			n := &t.Nodes[i]
 			dueMs := releaseMs + n.NotBeforeMs/speedup
 			for _, e := range n.After {
-				dueMs = max(dueMs, edgeFireMs(e, &t.Nodes[e.From], times[e.From])+e.DelayMs/speedup)
+				dueMs = max(dueMs,
+					edgeFireMs(e, &t.Nodes[e.From], times[e.From])+e.DelayMs/speedup)
 			}
 
 			o, isObserved := observed[n.ID]
@@ -91,7 +92,8 @@ func edgeFireMs(e trace.Edge, source *trace.Node, o Observed) float64 {
 	case !o.Completed:
 		return math.NaN()
 	case e.Trigger == trace.Output && e.AtOutput < source.OutputTokens && !math.IsNaN(o.FirstMs):
-		return o.FirstMs + (o.EndMs-o.FirstMs)*float64(e.AtOutput-1)/float64(source.OutputTokens-1)
+		return o.FirstMs +
+			(o.EndMs-o.FirstMs)*float64(e.AtOutput-1)/float64(source.OutputTokens-1)
 	}
 	return o.EndMs
 }
@@ -99,14 +101,18 @@ func edgeFireMs(e trace.Edge, source *trace.Node, o Observed) float64 {
 // Task adds a task. Tasks may come in any order.
 func (w *Writer) Task(t Task) {
 	if len(t.Steps) > 0 && w.window.Touches(t.Span()) {
-		slices.SortStableFunc(t.Steps, func(a, b Step) int { return cmp.Compare(a.StartMs, b.StartMs) })
+		slices.SortStableFunc(t.Steps, func(a, b Step) int {
+			return cmp.Compare(a.StartMs, b.StartMs)
+		})
 		w.tasks = append(w.tasks, t)
 	}
 }
 
 // writeTasks gives each concurrent step of a task its own lane, because slices must nest.
 func (w *Writer) writeTasks() {
-	slices.SortStableFunc(w.tasks, func(a, b Task) int { return cmp.Compare(a.Steps[0].StartMs, b.Steps[0].StartMs) })
+	slices.SortStableFunc(w.tasks, func(a, b Task) int {
+		return cmp.Compare(a.Steps[0].StartMs, b.Steps[0].StartMs)
+	})
 	for _, t := range w.tasks {
 		p := w.Process("tasks")
 		start, end := t.Span()
@@ -118,7 +124,8 @@ func (w *Writer) writeTasks() {
 				tracks = append(tracks, p.takeLane(start, end))
 				p.writeSlice(tracks[n], "task", t.ID, start, end, "")
 			}
-			p.writeSlice(tracks[n], s.Kind.String(), cmp.Or(s.Name, s.ID), s.StartMs, s.EndMs, "")
+			p.writeSlice(tracks[n], s.Kind.String(),
+				cmp.Or(s.Name, s.ID), s.StartMs, s.EndMs, "")
 		}
 	}
 }

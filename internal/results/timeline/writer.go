@@ -32,7 +32,12 @@ type Writer struct {
 
 // New starts a trace of the events that overlap the window.
 func New(out io.Writer, window Window) *Writer {
-	w := &Writer{window: window, zip: gzip.NewWriter(out), processes: map[string]*Process{}, separator: "\n"}
+	w := &Writer{
+		window:    window,
+		zip:       gzip.NewWriter(out),
+		processes: map[string]*Process{},
+		separator: "\n",
+	}
 	w.out = bufio.NewWriterSize(w.zip, 1<<16)
 	w.out.WriteString(`{"displayTimeUnit":"ms","traceEvents":[`)
 	return w
@@ -139,17 +144,20 @@ func (p *Process) Pass(pass Pass) {
 	} else if pass.Decodes == 0 {
 		name = "prefill"
 	}
-	p.writeSlice(passTrack, "pass", name, pass.StartMs, pass.EndMs, fmt.Sprintf(`"prefill_tokens":%d,"decodes":%d`, pass.PrefillTokens, pass.Decodes))
+	p.writeSlice(passTrack, "pass", name, pass.StartMs, pass.EndMs,
+		fmt.Sprintf(`"prefill_tokens":%d,"decodes":%d`, pass.PrefillTokens, pass.Decodes))
 }
 
 // Request writes a request with its phases inside. Requests must come in order of arrival.
 // A request with a hand-off is on its prefill instance too, until that releases its blocks.
 func (w *Writer) Request(bucket string, r *metrics.Row) {
 	if h := r.Handoff; h != nil && w.window.Touches(r.ArrivalMs, h.ReleasedMs) {
-		w.Process(InstanceName(bucket, metrics.PrefillPool.String(), int(h.PrefillInstance))).writeRequest(r, h.ReleasedMs)
+		w.Process(InstanceName(bucket, metrics.PrefillPool.String(), int(h.PrefillInstance))).
+			writeRequest(r, h.ReleasedMs)
 	}
 	if w.window.Touches(r.ArrivalMs, r.EndMs) {
-		w.Process(InstanceName(bucket, r.Pool().String(), int(r.Instance))).writeRequest(r, r.EndMs)
+		w.Process(InstanceName(bucket, r.Pool().String(), int(r.Instance))).
+			writeRequest(r, r.EndMs)
 	}
 }
 
@@ -183,7 +191,12 @@ func phasesOf(r *metrics.Row) []phase {
 		return []phase{{"routing", r.SubmitMs}, {"queue", r.AdmitMs}, {"prefill", h.HeldMs}, {"reserve", h.ReservedMs},
 			{"transfer", h.ActivatedMs}, {"decode queue", h.DecodeAdmitMs}, {"decode", r.LastMs}}
 	}
-	return []phase{{"routing", r.SubmitMs}, {"queue", r.AdmitMs}, {"prefill", r.FirstMs}, {"decode", r.LastMs}}
+	return []phase{
+		{"routing", r.SubmitMs},
+		{"queue", r.AdmitMs},
+		{"prefill", r.FirstMs},
+		{"decode", r.LastMs},
+	}
 }
 
 // Counters writes a sample of the instance. It leaves out values that are NaN.

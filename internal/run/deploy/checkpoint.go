@@ -20,5 +20,6 @@ func (r *resolver) noteCheckpoint() {
 		effect = fmt.Sprintf("so the layers take %.2f times their estimated memory", scale)
 	}
 	size := cmp.Or(r.Latency.CheckpointBytes, r.Checkpoint().CheckpointBytes)
-	r.notes.Lines = append(r.notes.Lines, fmt.Sprintf("%s: %.1f GB, %s", key, float64(size)/1e9, effect))
+	r.notes.Lines = append(r.notes.Lines, fmt.Sprintf("%s: %.1f GB, %s",
+		key, float64(size)/1e9, effect))
 }

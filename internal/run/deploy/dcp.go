@@ -77,11 +77,13 @@ func (d *Deployment) dcpObstacle(n int, kinds *attentionKinds, use Use) string {
 	case kinds.hasWindows:
 		return "the server cannot divide the sliding windows or chunks of " + kinds.modelName
 	case use.HandOff && kinds.gqaLayers != nil:
-		return "KV transfer supports decode context parallelism only with MLA, which " + kinds.modelName + " does not use"
+		return "KV transfer supports decode context parallelism only with MLA, which " +
+			kinds.modelName + " does not use"
 	case use.HandOff && isVLLM && n != tp:
 		return fmt.Sprintf("vLLM's NIXL connector needs the context divided among all %d GPUs or not at all", tp)
 	case use.Host && !isVLLM && kinds.gqaLayers != nil:
-		return "SGLang's HiCache supports decode context parallelism only with MLA, which " + kinds.modelName + " does not use"
+		return "SGLang's HiCache supports decode context parallelism only with MLA, which " +
+			kinds.modelName + " does not use"
 	case isVLLM:
 		return gqaObstacle(n, tp, kinds)
 	}
@@ -93,7 +95,9 @@ func gqaObstacle(n, tp int, k *attentionKinds) string {
 	for _, a := range k.gqaLayers {
 		switch group := a.Heads / a.KVHeads; {
 		case n > tp/a.KVHeads:
-			return fmt.Sprintf("vLLM divides the context only among GPUs with the same KV head, and %s has %d for %d GPUs", k.modelName, a.KVHeads, tp)
+			return fmt.Sprintf(
+				"vLLM divides the context only among GPUs with the same KV head, and %s has %d for %d GPUs",
+				k.modelName, a.KVHeads, tp)
 		case group%n != 0:
 			return fmt.Sprintf("the size must divide the %d query heads of a KV head of %s", group, k.modelName)
 		}
@@ -148,7 +152,8 @@ func (d *Deployment) CheckDCP(use Use) error {
 	}
 
 	message := usererr.New("%s cannot be %d", usererr.This, n).Because("%s", obstacle)
-	return invalid.Setting(DCPKey, n, message.Remedy("Use %s.", usererr.Or(d.dcpSizes(&k, use))))
+	return invalid.Setting(DCPKey, n,
+		message.Remedy("Use %s.", usererr.Or(d.dcpSizes(&k, use))))
 }
 
 // LargestDCP returns the largest size with which the server starts and that only divides what its GPUs
@@ -161,7 +166,9 @@ func (d *Deployment) LargestDCP(use Use) int {
 
 	// Under GQA, only the GPUs that share a KV head hold copies of its cache.
 	for _, n := range slices.Backward(d.dcpSizes(&k, use)) {
-		if !slices.ContainsFunc(k.gqaLayers, func(a *arch.Attention) bool { return n > d.Engine.TensorParallelSize/a.KVHeads }) {
+		if !slices.ContainsFunc(k.gqaLayers, func(a *arch.Attention) bool {
+			return n > d.Engine.TensorParallelSize/a.KVHeads
+		}) {
 			return n
 		}
 	}
@@ -188,7 +195,8 @@ func (d *Deployment) CheckHandOff(decode *Deployment) error {
 		return nil
 	}
 
-	mismatch := usererr.New("%s cannot be %d beside the prefill pool's %d", usererr.This, decodeDCP, prefillDCP).Because("%s", obstacle)
+	mismatch := usererr.New("%s cannot be %d beside the prefill pool's %d", usererr.This, decodeDCP, prefillDCP).
+		Because("%s", obstacle)
 	return invalid.Setting(DCPKey, decodeDCP, mismatch.Remedy("Give both pools the same size."))
 }
 
@@ -199,7 +207,8 @@ func (d *Deployment) checkDividedContext(refusals *refusalList) {
 	}
 	k := d.attentionKinds()
 	if obstacle := d.likelyDCPObstacle(&k, d.use); obstacle != "" {
-		refusals.add(BadCombination, "under %s it does not combine decode context parallelism with %s; set %s=1", d.Engine.Rules, obstacle, DCPKey)
+		refusals.add(BadCombination, "under %s it does not combine decode context parallelism with %s; set %s=1",
+			d.Engine.Rules, obstacle, DCPKey)
 	}
 }
 
@@ -210,11 +219,14 @@ func (d *Deployment) DCPFindings() (findings metrics.Findings) {
 	}
 	k := d.attentionKinds()
 	if d.UnderVLLM() && d.Engine.EnablePrefixCaching && d.Engine.Layout.Has(capacity.State) {
-		findings.Add("approximate_cache", "With decode context parallelism, hits on the Mamba states of %s are multiples of %d tokens here, while vLLM also hits inside such a block: the prefix cache hit rate may be too low.",
+		findings.Add("approximate_cache",
+			"With decode context parallelism, hits on the Mamba states of %s are multiples of %d tokens here, while vLLM also hits inside such a block: the prefix cache hit rate may be too low.",
 			k.modelName, d.Engine.Layout.Groups[0].BlockSize)
 	}
 	if !d.UsesRoofline() && d.Latency.Model != "fitted" && d.Latency.Model != "table" {
-		findings.Add("unpriced_dcp", "Decode context parallelism enlarges the cache of this run, but the latency model %s ignores its effect on speed: name a GPU and a model to include that.", d.Latency.Model)
+		findings.Add("unpriced_dcp",
+			"Decode context parallelism enlarges the cache of this run, but the latency model %s ignores its effect on speed: name a GPU and a model to include that.",
+			d.Latency.Model)
 	}
 	return findings
 }

@@ -193,7 +193,8 @@ func (d *Deployment) MemoryUnder(e engine.Settings) (capacity.Breakdown, error) 
 	memory, err := d.loader.Memory(d.Latency, server, settings)
 
 	// vLLM measures a larger buffer as it starts, and keeps its safety margin beside it.
-	if extraBytes := d.dispatchBufferBytes(e.MaxNumBatchedTokens - defaultDispatchBudget); extraBytes > 0 && memory.Total > 0 {
+	if extraBytes := d.dispatchBufferBytes(e.MaxNumBatchedTokens - defaultDispatchBudget); extraBytes > 0 &&
+		memory.Total > 0 {
 		const minUtilization = 0.01 // 0 would stand for the default
 		settings.Utilization = max(minUtilization, (memory.Usable-min(extraBytes, maxDispatchBufferBytes))/memory.Total)
 		memory, err = d.loader.Memory(d.Latency, server, settings)
@@ -215,7 +216,12 @@ func (d *Deployment) Server() latency.Deployment {
 // Server returns the engine settings that a latency model needs.
 func Server(e engine.Settings) latency.Deployment {
 	_ = engine.Resolve(&e) // for the full name of the rules; errors are reported under engine
-	d := latency.Deployment{Backend: e.Backend, Rules: e.Rules, TensorParallel: e.TensorParallelSize, DataParallel: e.DPSize}
+	d := latency.Deployment{
+		Backend:        e.Backend,
+		Rules:          e.Rules,
+		TensorParallel: e.TensorParallelSize,
+		DataParallel:   e.DPSize,
+	}
 	serialSGLang := e.SGLang.DisableOverlap && strings.HasPrefix(e.Rules, "sglang")
 	serialVLLM := !e.VLLM.AsyncScheduling && strings.HasPrefix(e.Rules, "vllm")
 	d.Serial = serialSGLang || serialVLLM
@@ -231,10 +237,14 @@ func Server(e engine.Settings) latency.Deployment {
 }
 
 // NewModel builds the latency model that predicts the pass times.
-func (d *Deployment) NewModel() (latency.Model, error) { return d.loader.NewFor(d.Latency, d.Server()) }
+func (d *Deployment) NewModel() (latency.Model, error) {
+	return d.loader.NewFor(d.Latency, d.Server())
+}
 
 // Roofline returns the inputs of the deployment's roofline model.
-func (d *Deployment) Roofline() (roofline.Setup, error) { return d.loader.Setup(d.Latency, d.Server()) }
+func (d *Deployment) Roofline() (roofline.Setup, error) {
+	return d.loader.Setup(d.Latency, d.Server())
+}
 
 // Correction returns how a correction from reprise fit bears on the deployment, or nil if it has none.
 func (d *Deployment) Correction() *predict.Correction {
@@ -255,7 +265,9 @@ func (d *Deployment) UsesRoofline() bool {
 // AssumesDeepEP reports whether tokens reach the experts by DeepEP, although the settings do not ask for
 // it and the server needs a flag for it.
 func (d *Deployment) AssumesDeepEP() bool {
-	return d.Sharded != nil && d.Sharded.Exchange == work.DeepEP && d.loader.AssumesDeepEP(d.Latency, d.Server())
+	return d.Sharded != nil &&
+		d.Sharded.Exchange == work.DeepEP &&
+		d.loader.AssumesDeepEP(d.Latency, d.Server())
 }
 
 // Layout returns the parallel sizes. Those of the experts are known only for a named model.
@@ -263,7 +275,13 @@ func (d *Deployment) Layout() work.Layout {
 	if d.Sharded != nil {
 		return d.Sharded.Layout
 	}
-	return work.Layout{TP: d.Engine.TensorParallelSize, DP: d.Engine.DPSize, PP: max(1, d.Latency.Pipeline), ExpertEP: 1, DCP: d.Engine.DCP()}
+	return work.Layout{
+		TP:       d.Engine.TensorParallelSize,
+		DP:       d.Engine.DPSize,
+		PP:       max(1, d.Latency.Pipeline),
+		ExpertEP: 1,
+		DCP:      d.Engine.DCP(),
+	}
 }
 
 // GPUs returns the number of GPUs.

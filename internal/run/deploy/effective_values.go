@@ -40,7 +40,9 @@ func (d *Deployment) StateFormat() string {
 	switch {
 	case d.Sharded == nil || !mambaLayers.appliesTo(d):
 		return ""
-	case anyAttention(d.Sharded.Model, func(a *arch.Attention) bool { return a.Linear != nil && a.Linear.BF16 }):
+	case anyAttention(d.Sharded.Model, func(a *arch.Attention) bool {
+		return a.Linear != nil && a.Linear.BF16
+	}):
 		return "16 bits"
 	}
 	return "float32"

@@ -87,7 +87,8 @@ func (e *NoLayoutError) Message() *usererr.Error {
 	for _, offer := range e.Offers {
 		ways = append(ways, offer.Flags+" "+offer.Purpose)
 	}
-	return usererr.New("%d GPUs were given, but not how to use them", e.GPUs).Remedy("Add %s:", strings.Join(ways, ", or "))
+	return usererr.New("%d GPUs were given, but not how to use them", e.GPUs).
+		Remedy("Add %s:", strings.Join(ways, ", or "))
 }
 
 // Completions returns the flags of each offer.
@@ -109,5 +110,8 @@ func OfferOf(gpus, tp int) LayoutOffer {
 	case 1:
 		return LayoutOffer{fmt.Sprint("--instances ", gpus), "for a replica on each"}
 	}
-	return LayoutOffer{fmt.Sprintf("--tp %d --instances %d", tp, gpus/tp), fmt.Sprintf("to shard each replica over %d of them", tp)}
+	return LayoutOffer{
+		fmt.Sprintf("--tp %d --instances %d", tp, gpus/tp),
+		fmt.Sprintf("to shard each replica over %d of them", tp),
+	}
 }

@@ -39,7 +39,9 @@ func (d *Deployment) FeaturesStayOnGPU() bool {
 	if transport := d.Latency.FeatureTransport; transport != "" || d.Sharded == nil || d.GPU == nil {
 		return d.Engine.Backend == "sglang" && strings.HasPrefix(transport, "cuda")
 	}
-	largeHopper := d.GPU.Generation == "hopper" && d.GPU.Memory >= 60<<30 && d.GPUs() <= int64(NodeGPUs(d.GPU))
+	largeHopper := d.GPU.Generation == "hopper" &&
+		d.GPU.Memory >= 60<<30 &&
+		d.GPUs() <= int64(NodeGPUs(d.GPU))
 	current := strings.HasPrefix(d.Engine.Rules, "sglang") && !strings.HasPrefix(d.Engine.Rules, "sglang-0")
 	return current && largeHopper && strings.HasPrefix(d.Sharded.Model.Type, "qwen3_vl")
 }
@@ -85,9 +87,15 @@ func (d *Deployment) Images() *latency.Images {
 	flopsPerMs := encoderComputeEfficiency * d.GPU.BF16 / 1000 * speedup
 	queueMs, unpackMs := d.ImageMs()
 	model := &latency.Images{
-		QueueMs: queueMs * encoderWork.Megapixels / cmp.Or(d.Latency.Speedup, 1), UnpackMs: unpackMs * encoderWork.Megapixels / speedup, Queues: 1,
-		TokenMs: encoderWork.FLOPs / flopsPerMs, PairMs: encoderWork.PairFLOPs / flopsPerMs, LaunchMs: encoderLayerMs * float64(vision.Layers) / speedup,
-		GPUs: gpus, WholeImages: d.Latency.EncoderMode == "data", Largest: int32(encoderWork.Largest),
+		QueueMs:     queueMs * encoderWork.Megapixels / cmp.Or(d.Latency.Speedup, 1),
+		UnpackMs:    unpackMs * encoderWork.Megapixels / speedup,
+		Queues:      1,
+		TokenMs:     encoderWork.FLOPs / flopsPerMs,
+		PairMs:      encoderWork.PairFLOPs / flopsPerMs,
+		LaunchMs:    encoderLayerMs * float64(vision.Layers) / speedup,
+		GPUs:        gpus,
+		WholeImages: d.Latency.EncoderMode == "data",
+		Largest:     int32(encoderWork.Largest),
 	}
 
 	if gpus > 1 && d.GPU.Link > 0 { // a ring sends all but its own part twice
@@ -95,7 +103,8 @@ func (d *Deployment) Images() *latency.Images {
 		if support.JoinedByPCIe(d.GPU) {
 			efficiency = support.PCIeEfficiency
 		}
-		model.SendMs = 2 * encoderWork.Reduced * float64(gpus-1) / float64(gpus) / (efficiency * d.GPU.Link / 1000 * speedup)
+		model.SendMs = 2 * encoderWork.Reduced * float64(gpus-1) /
+			float64(gpus) / (efficiency * d.GPU.Link / 1000 * speedup)
 	}
 	if d.Engine.Backend == "vllm" { // it starts an API server for each data-parallel rank
 		model.Queues = max(1, d.Engine.DPSize)

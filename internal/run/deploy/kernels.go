@@ -23,10 +23,22 @@ const (
 
 // capabilityByGeneration holds the minimum compute capability of each of NVIDIA's generations.
 var capabilityByGeneration = map[string]int{
-	"volta": volta, "turing": turing, "ampere": ampere, "ada": ada, "hopper": hopper, "blackwell": blackwell, "blackwell-consumer": 120,
+	"volta":              volta,
+	"turing":             turing,
+	"ampere":             ampere,
+	"ada":                ada,
+	"hopper":             hopper,
+	"blackwell":          blackwell,
+	"blackwell-consumer": 120,
 }
 
-var generationNames = map[int]string{turing: "Turing", ampere: "Ampere", ada: "Ada", hopper: "Hopper", blackwell: "Blackwell"}
+var generationNames = map[int]string{
+	turing:    "Turing",
+	ampere:    "Ampere",
+	ada:       "Ada",
+	hopper:    "Hopper",
+	blackwell: "Blackwell",
+}
 
 // kernelSupport holds the minimum compute capability that an engine needs.
 type kernelSupport struct {
@@ -39,9 +51,21 @@ type kernelSupport struct {
 // and SGLang 1.0, SGLang's maybe_downgrade_dtype_for_legacy_gpu, and the hardware matrix on TensorRT-LLM's
 // page on quantization. That matrix lacks MXFP4 on Hopper, on which gpt-oss has been measured.
 var engineKernels = map[string]kernelSupport{
-	"vllm":   {"vLLM", volta, map[string]int{"int4": turing, "int8": turing, "w8a8": turing, "fp8": turing, "fp8-block": turing, "nvfp4": turing, "mxfp4": ampere, "mxfp4-fp8": ampere}},
-	"sglang": {"SGLang", turing, map[string]int{"fp8": ampere, "fp8-block": ampere, "nvfp4": ampere, "mxfp4": ampere, "mxfp4-fp8": ampere}},
-	"trtllm": {"TensorRT-LLM", ampere, map[string]int{"fp8": ada, "fp8-block": hopper, "nvfp4": blackwell, "mxfp4": hopper, "mxfp4-fp8": blackwell}},
+	"vllm": {"vLLM", volta,
+		map[string]int{
+			"int4":      turing,
+			"int8":      turing,
+			"w8a8":      turing,
+			"fp8":       turing,
+			"fp8-block": turing,
+			"nvfp4":     turing,
+			"mxfp4":     ampere,
+			"mxfp4-fp8": ampere,
+		}},
+	"sglang": {"SGLang", turing,
+		map[string]int{"fp8": ampere, "fp8-block": ampere, "nvfp4": ampere, "mxfp4": ampere, "mxfp4-fp8": ampere}},
+	"trtllm": {"TensorRT-LLM", ampere,
+		map[string]int{"fp8": ada, "fp8-block": hopper, "nvfp4": blackwell, "mxfp4": hopper, "mxfp4-fp8": blackwell}},
 }
 
 // checkKernels finds the first thing for which the engine has no kernel on the GPU. Of other makers'
@@ -62,14 +86,16 @@ func (d *Deployment) checkKernels(refusals *refusalList) {
 
 	for _, n := range d.requiredKernels(k) {
 		if capability < n.minCapability {
-			refusals.add(NoKernel, "%s has "+n.description+" only from %s on, not on %s", k.engineName, generationNames[n.minCapability], d.GPU.Name)
+			refusals.add(NoKernel, "%s has "+n.description+" only from %s on, not on %s",
+				k.engineName, generationNames[n.minCapability], d.GPU.Name)
 			return
 		}
 	}
 
 	// Every attention backend of vLLM for CUDA takes multiples of 16; for states, vLLM raises the size itself.
 	if block := d.Stated().BlockSize; d.UnderVLLM() && block%16 != 0 && !d.Engine.Layout.Has(capacity.State) {
-		refusals.add(NoKernel, "vLLM has no attention kernel for blocks of %d tokens; %s", block, advice.On("engine.block_size", "set engine.block_size to a multiple of 16"))
+		refusals.add(NoKernel, "vLLM has no attention kernel for blocks of %d tokens; %s",
+			block, advice.On("engine.block_size", "set engine.block_size to a multiple of 16"))
 	}
 }
 
@@ -91,7 +117,10 @@ func (d *Deployment) requiredKernels(k kernelSupport) []kernelRequirement {
 	gptq := strings.Contains(strings.ToLower(d.Latency.ModelName+d.Latency.Weights), "gptq")
 	for component, params := range sharded.Model.Params() {
 		if f := sharded.Weights[component]; params > 0 && !(gptq && strings.HasPrefix(f.Name, "int")) {
-			required = append(required, kernelRequirement{"kernels for " + f.Name + " weights", k.minByWeightFormat[f.Name]})
+			required = append(required, kernelRequirement{
+				"kernels for " + f.Name + " weights",
+				k.minByWeightFormat[f.Name],
+			})
 		}
 	}
 
@@ -99,19 +128,26 @@ func (d *Deployment) requiredKernels(k kernelSupport) []kernelRequirement {
 		required = append(required, kernelRequirement{"kernels for this model with an FP8 KV cache", ada})
 	}
 	if d.inFloat32() && sharded.Weights[arch.MLP] != precision.FP32 { // get_supported_act_dtypes of the quantization methods
-		required = append(required, kernelRequirement{"kernels for quantized weights of this model, which overflows in float16,", ampere})
+		required = append(required, kernelRequirement{
+			"kernels for quantized weights of this model, which overflows in float16,",
+			ampere,
+		})
 	}
 	return required
 }
 
 // inFloat32 reports whether the server computes in float32, for want of a 16-bit format.
 func (d *Deployment) inFloat32() bool {
-	return d.Sharded != nil && d.GPU != nil && support.NeedsFloat32(d.Engine.Backend, d.Sharded.Model, d.GPU)
+	return d.Sharded != nil &&
+		d.GPU != nil &&
+		support.NeedsFloat32(d.Engine.Backend, d.Sharded.Model, d.GPU)
 }
 
 // hasAmpereKernels reports whether vLLM 0.35 runs DeepSeek V4.1 with its kernels for compute capability 8.0.
 func (d *Deployment) hasAmpereKernels() bool {
-	sm80 := strings.HasPrefix(d.GPU.Name, "a100") || strings.HasPrefix(d.GPU.Name, "a800") || d.GPU.Name == "a30"
+	sm80 := strings.HasPrefix(d.GPU.Name, "a100") ||
+		strings.HasPrefix(d.GPU.Name, "a800") ||
+		d.GPU.Name == "a30"
 	return sm80 && d.Sharded.Model.Type == "deepseek_v41" && d.Engine.Backend == "vllm" && d.Engine.Rules != "vllm-0.32"
 }
 

@@ -62,8 +62,14 @@ func (d *Deployment) HostCopies(perGPU bool) float64 {
 // replicated_layout in offloading/config.py and kv_offload/cpu/spec.py).
 func (d *Deployment) sharesHostRegion() bool {
 	rocm := d.GPU != nil && strings.HasPrefix(d.GPU.Generation, "cdna")
-	recurrent := slices.ContainsFunc(d.Sharded.Model.Layers, func(l arch.Layer) bool { return l.Attention.Linear != nil })
-	return d.Engine.Backend == "vllm" && d.Sharded.Layout.PP == 1 && d.Engine.DCP() == 1 && !rocm && !recurrent
+	recurrent := slices.ContainsFunc(d.Sharded.Model.Layers, func(l arch.Layer) bool {
+		return l.Attention.Linear != nil
+	})
+	return d.Engine.Backend == "vllm" &&
+		d.Sharded.Layout.PP == 1 &&
+		d.Engine.DCP() == 1 &&
+		!rocm &&
+		!recurrent
 }
 
 // hostLinkEfficiency is the fraction of a link's nominal rate that copies of KV reach. vLLM's post on its offloading

@@ -77,7 +77,7 @@ func (d *Deployment) numStateBlocks() int {
 
 // checkStateBlocks applies a check that vLLM makes only before it captures full CUDA graphs (CompilationConfig).
 func (d *Deployment) checkStateBlocks(refusals *refusalList) {
-	eager := d.Latency.GraphTokens != nil && *d.Latency.GraphTokens == 0 || d.Latency.Engine == "vllm-eager"
+	eager := (d.Latency.GraphTokens != nil && *d.Latency.GraphTokens == 0) || d.Latency.Engine == "vllm-eager"
 	uncapturable := d.Sharded != nil && d.Sharded.Exchange == work.HighThroughput
 	if eager || uncapturable || d.use.NoFullGraphs {
 		return
@@ -85,7 +85,9 @@ func (d *Deployment) checkStateBlocks(refusals *refusalList) {
 
 	sequences := d.ServerSequences()
 	if blocks := d.numStateBlocks(); blocks > 0 && sequences > blocks {
-		refusals.add(NoMemory, "with CUDA graphs vLLM needs a block for the state of each sequence, and has %d; %s", blocks,
-			advice.On("engine.max_num_seqs", "lower engine.max_num_seqs from %d, which also frees memory", sequences).To(blocks))
+		refusals.add(NoMemory, "with CUDA graphs vLLM needs a block for the state of each sequence, and has %d; %s",
+			blocks,
+			advice.On("engine.max_num_seqs", "lower engine.max_num_seqs from %d, which also frees memory",
+				sequences).To(blocks))
 	}
 }

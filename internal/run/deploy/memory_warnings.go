@@ -19,10 +19,12 @@ func (d *Deployment) addMemoryWarnings(findings *metrics.Findings) {
 	if d.weightsAssumed() {
 		findings.Add("assumed_weights", "The weights of %s may be larger and slower than simulated, because %s: %s.",
 			d.ModelName(), d.Sharded.Model.Assumed,
-			advice.On("latency.model_name", "give --model its config.json, or set latency.checkpoint_bytes to the size of its files, or latency.weights, such as 'int4 attention=bf16'"))
+			advice.On("latency.model_name",
+				"give --model its config.json, or set latency.checkpoint_bytes to the size of its files, or latency.weights, such as 'int4 attention=bf16'"))
 	}
 	if d.requestedMaxSeqs > 0 {
-		findings.Add("approximate_cache", "Unlike the server, Reprise reserves this model's Mamba states for every sequence, so this run has at most %d on a DP rank instead of %d.",
+		findings.Add("approximate_cache",
+			"Unlike the server, Reprise reserves this model's Mamba states for every sequence, so this run has at most %d on a DP rank instead of %d.",
 			d.Engine.MaxNumSeqs, d.requestedMaxSeqs)
 	}
 
@@ -41,17 +43,30 @@ func (d *Deployment) addMemoryWarnings(findings *metrics.Findings) {
 
 	switch cacheBytes := memory.Bytes(memory.Blocks); {
 	case d.repacksExperts() && memory.Weights >= cacheBytes:
-		findings.Add("tight_memory", "Only %.1f GB are left for the KV cache, and on this GPU the server repacks MXFP4 experts, which has added a quarter to such weights (%.1f GB): %s.",
-			cacheBytes/1e9, memory.Weights/1e9, advice.On("engine.kv_cache_memory_bytes", "set engine.kv_cache_memory_bytes to %s in its start-up log", logHint))
+		findings.Add("tight_memory",
+			"Only %.1f GB are left for the KV cache, and on this GPU the server repacks MXFP4 experts, which has added a quarter to such weights (%.1f GB): %s.",
+			cacheBytes/1e9,
+			memory.Weights/1e9,
+			advice.On("engine.kv_cache_memory_bytes", "set engine.kv_cache_memory_bytes to %s in its start-up log",
+				logHint))
 	case cacheBytes <= tightCacheBytes:
-		findings.Add("tight_memory", "Only %.1f GB are left for the KV cache, so one GB more or less would change it by %.0f %%%s: %s.",
-			cacheBytes/1e9, 100*estimateErrorBytes/cacheBytes, d.riskAtStart(), advice.On("engine.kv_cache_memory_bytes", "set engine.kv_cache_memory_bytes to %s in the server's start-up log", logHint))
+		findings.Add("tight_memory",
+			"Only %.1f GB are left for the KV cache, so one GB more or less would change it by %.0f %%%s: %s.",
+			cacheBytes/1e9,
+			100*estimateErrorBytes/cacheBytes,
+			d.riskAtStart(),
+			advice.On("engine.kv_cache_memory_bytes",
+				"set engine.kv_cache_memory_bytes to %s in the server's start-up log",
+				logHint))
 	}
 }
 
 // derivesCache reports whether the size of the KV cache is estimated from the GPU's memory.
 func (d *Deployment) derivesCache() bool {
-	return d.Memory != nil && d.Shortage == nil && d.Engine.KVCacheMemoryBytes == 0 && d.Engine.NumGPUBlocks == d.Memory.Blocks
+	return d.Memory != nil &&
+		d.Shortage == nil &&
+		d.Engine.KVCacheMemoryBytes == 0 &&
+		d.Engine.NumGPUBlocks == d.Memory.Blocks
 }
 
 // hasUncertainCache reports whether the size of the KV cache is an estimate that no server has confirmed.
@@ -99,5 +114,8 @@ func (d *Deployment) weightsAssumed() bool {
 // SGLang loaded 135 on H200s (InferenceX issue 2128).
 func (d *Deployment) repacksExperts() bool {
 	w := d.Sharded
-	return w.Model.MoE() && w.Weights[arch.Experts] == precision.MXFP4 && d.GPU.FP4 == 0 && w.Model.Type != "gpt_oss"
+	return w.Model.MoE() &&
+		w.Weights[arch.Experts] == precision.MXFP4 &&
+		d.GPU.FP4 == 0 &&
+		w.Model.Type != "gpt_oss"
 }

@@ -30,7 +30,8 @@ func (d *Deployment) Needs() (needs []LaunchRequirement) {
 		}
 
 		const defaultDepth = 1024 // deep_ep.Buffer.low_latency_dispatch; SGLang raises it by itself
-		if depth := 2 * (d.Engine.MaxNumBatchedTokens + 1); d.Sharded.Exchange == work.LowLatency && depth > defaultDepth {
+		if depth := 2 * (d.Engine.MaxNumBatchedTokens + 1); d.Sharded.Exchange == work.LowLatency &&
+			depth > defaultDepth {
 			needs = append(needs, LaunchRequirement{Variable: "NVSHMEM_QP_DEPTH", Value: strconv.Itoa(depth)})
 		}
 	case "sglang":
@@ -39,7 +40,10 @@ func (d *Deployment) Needs() (needs []LaunchRequirement) {
 			requests = d.maxGraphRequests()
 		}
 		if tokens := min(d.dispatchedTokens(requests), maxDispatchedTokens); tokens > defaultDispatchedTokens {
-			needs = append(needs, LaunchRequirement{Variable: "SGLANG_DEEPEP_NUM_MAX_DISPATCH_TOKENS_PER_RANK", Value: strconv.Itoa(tokens)})
+			needs = append(needs, LaunchRequirement{
+				Variable: "SGLANG_DEEPEP_NUM_MAX_DISPATCH_TOKENS_PER_RANK",
+				Value:    strconv.Itoa(tokens),
+			})
 		}
 
 		if draftMethodIn("dflash dspark").appliesTo(d) && attentionDP.appliesTo(d) { // _handle_dflash, _handle_dspark
@@ -73,17 +77,25 @@ func (d *Deployment) usesDeepEP() bool {
 // from Triton's kernel to DeepGEMM's (SGLang's is_deepgemm_moe_runner_backend_enabled).
 func (d *Deployment) GainsByDeepEP() bool {
 	w := d.Sharded
-	if w == nil || d.GPU == nil || w.Exchange != work.Gather || predict.NoAllToAll(w, d.Engine.Backend) != "" {
+	if w == nil ||
+		d.GPU == nil ||
+		w.Exchange != work.Gather ||
+		predict.NoAllToAll(w, d.Engine.Backend) != "" {
 		return false
 	}
 	linkedHopper := d.GPU.Generation == "hopper" && d.GPU.Link > d.GPU.Host
-	return linkedHopper && w.Weights[arch.Experts] == precision.FP8Block && support.FitsDeepEP(w.Model, d.Engine.Backend)
+	return linkedHopper &&
+		w.Weights[arch.Experts] == precision.FP8Block &&
+		support.FitsDeepEP(w.Model, d.Engine.Backend)
 }
 
 // dispatchedTokens returns the tokens that a rank of SGLang hands to DeepEP's low-latency kernels in a decode
 // pass of so many requests. It is 0 if the rank does not use them.
 func (d *Deployment) dispatchedTokens(requests int) int {
-	if d.Engine.Backend != "sglang" || !d.usesDeepEP() || d.Sharded.Exchange == work.HighThroughput || d.use.onlyPrefills() {
+	if d.Engine.Backend != "sglang" ||
+		!d.usesDeepEP() ||
+		d.Sharded.Exchange == work.HighThroughput ||
+		d.use.onlyPrefills() {
 		return 0
 	}
 	return requests * (1 + d.Server().Draft.Tokens)

@@ -32,7 +32,9 @@ func (o *ObservedCache) IsFarOff() bool {
 
 func (d *Deployment) cacheOwner() string {
 	w := d.Sharded
-	return fmt.Sprintf("%s on %s %s, %s weights, %s KV cache, %s, %d drafts", w.Model.Name, d.GPUName(), w.Layout, w.Weights, w.Cache.Name, d.Server().Rules, d.Server().Draft.Tokens)
+	return fmt.Sprintf("%s on %s %s, %s weights, %s KV cache, %s, %d drafts",
+		w.Model.Name, d.GPUName(), w.Layout, w.Weights, w.Cache.Name,
+		d.Server().Rules, d.Server().Draft.Tokens)
 }
 
 // Observe returns the cache of a server with so many simulated blocks, or nil if its memory utilization did not size
@@ -118,7 +120,8 @@ func (d *Deployment) correctCache(b capacity.Breakdown) (capacity.Breakdown, err
 	if missingBytes := float64(float64(2-blocks) * b.BlockBytes); missingBytes > 0 { // engines reserve one block
 		return b, &capacity.Shortage{
 			Model: d.ModelName(), GPU: d.GPUName(), Memory: b, Needs: b.Usable + missingBytes,
-			Text: fmt.Sprintf("the server of %s would lack %.1f GB for a KV cache with these settings", observed.Source, max(0.1, missingBytes/1e9)),
+			Text: fmt.Sprintf("the server of %s would lack %.1f GB for a KV cache with these settings",
+				observed.Source, max(0.1, missingBytes/1e9)),
 		}
 	}
 	return b, nil
@@ -127,7 +130,9 @@ func (d *Deployment) correctCache(b capacity.Breakdown) (capacity.Breakdown, err
 // hasMeasuredCache reports whether the KV cache has the size that a server reported.
 func (d *Deployment) hasMeasuredCache() bool {
 	observed := d.ObservedCache()
-	return observed != nil && d.derivesCache() && math.Abs(d.Memory.Cache-observed.CacheBytes) < d.Memory.BlockBytes
+	return observed != nil &&
+		d.derivesCache() &&
+		math.Abs(d.Memory.Cache-observed.CacheBytes) < d.Memory.BlockBytes
 }
 
 // CacheOrigin returns what the size of the KV cache owes to a server: "measured", "extrapolated" or "".

@@ -38,13 +38,28 @@ type resolver struct {
 // key, such as engine.block_size; a value other than the default counts as set too. role is that of the pool. The
 // loader may be nil. Errors name full keys, and come with the deployment as far as it is known. It is no error if the
 // model does not fit, but the user has given the number of blocks.
-func Resolve(loader *predict.Loader, e engine.Settings, l latency.Settings, role metrics.Pool, isUserSet func(key string) bool) (Deployment, Notes, error) {
+func Resolve(
+	loader *predict.Loader,
+	e engine.Settings,
+	l latency.Settings,
+	role metrics.Pool,
+	isUserSet func(key string) bool,
+) (Deployment, Notes, error) {
 	return Facts{}.Resolve(loader, e, l, role, isUserSet)
 }
 
 // Resolve is [Resolve] for a server with these facts.
-func (f Facts) Resolve(loader *predict.Loader, e engine.Settings, l latency.Settings, role metrics.Pool, isUserSet func(key string) bool) (Deployment, Notes, error) {
-	r := resolver{Deployment: Deployment{Facts: f, Engine: e, Latency: l, loader: loader, poolRole: role}, isUserSet: isUserSet}
+func (f Facts) Resolve(
+	loader *predict.Loader,
+	e engine.Settings,
+	l latency.Settings,
+	role metrics.Pool,
+	isUserSet func(key string) bool,
+) (Deployment, Notes, error) {
+	r := resolver{
+		Deployment: Deployment{Facts: f, Engine: e, Latency: l, loader: loader, poolRole: role},
+		isUserSet:  isUserSet,
+	}
 	r.hasExplicitMaxSeqs = isUserSet("engine.max_num_seqs") || e.MaxNumSeqs != engine.Defaults().MaxNumSeqs
 	r.applyVersionDefaults()
 
@@ -58,8 +73,13 @@ func (f Facts) Resolve(loader *predict.Loader, e engine.Settings, l latency.Sett
 		problems.Add(r.validate())
 	}
 
-	if context, _ := r.contextLimit(); problems.Err() == nil && r.autoFitsContext() && r.Memory != nil && context > r.Longest() {
-		r.notes.Lines = append(r.notes.Lines, fmt.Sprintf("context: %d tokens instead of %d, which is what the KV cache holds", r.Longest(), context))
+	if context, _ := r.contextLimit(); problems.Err() == nil &&
+		r.autoFitsContext() &&
+		r.Memory != nil &&
+		context > r.Longest() {
+		r.notes.Lines = append(r.notes.Lines, fmt.Sprintf(
+			"context: %d tokens instead of %d, which is what the KV cache holds",
+			r.Longest(), context))
 	}
 	if link, remedy := r.AssumedLink(); link != "" {
 		r.notes.Lines = append(r.notes.Lines, link+" "+remedy.Text)
@@ -116,8 +136,10 @@ func (r *resolver) deriveCache() error {
 
 	switch {
 	case usesBackendBlockSize && r.isUserSet("engine.num_gpu_blocks"):
-		r.notes.Findings.Add("block_size", "The %d KV blocks hold %d tokens, because a block of %s has %s by default: %s.",
-			e.NumGPUBlocks, e.NumGPUBlocks*e.BlockSize*e.DCP(), e.Backend, human.Plural(e.BlockSize*e.DCP(), "token"),
+		r.notes.Findings.Add("block_size",
+			"The %d KV blocks hold %d tokens, because a block of %s has %s by default: %s.",
+			e.NumGPUBlocks, e.NumGPUBlocks*e.BlockSize*e.DCP(), e.Backend,
+			human.Plural(e.BlockSize*e.DCP(), "token"),
 			advice.On("engine.block_size", "set engine.block_size together with engine.num_gpu_blocks"))
 	case usesBackendBlockSize && !predict.Hardware(r.Latency): // the same memory for every backend
 		e.NumGPUBlocks = defaults.NumGPUBlocks * defaults.BlockSize / e.BlockSize
@@ -143,7 +165,9 @@ func (r *resolver) fitMemory() error {
 
 	if raised := probe.Engine.MaxNumBatchedTokens; raised > e.MaxNumBatchedTokens && !predict.Hardware(r.Latency) {
 		e.MaxNumBatchedTokens = raised
-		r.notes.Lines = append(r.notes.Lines, fmt.Sprintf("engine.max_num_batched_tokens: %d, so that a forward pass holds a whole prompt", raised))
+		r.notes.Lines = append(r.notes.Lines, fmt.Sprintf(
+			"engine.max_num_batched_tokens: %d, so that a forward pass holds a whole prompt",
+			raised))
 	}
 	if u := e.GPUMemoryUtilization; predict.Hardware(r.Latency) && !(u > 0 && u <= 1) {
 		var p setting.Problems
@@ -193,22 +217,28 @@ func (r *resolver) deriveNumBlocks() error {
 
 	e.NumGPUBlocks = memory.Blocks
 	if origin := r.CacheOrigin(); origin != "" {
-		r.notes.Lines = append(r.notes.Lines, fmt.Sprintf("KV cache %s by %s, at gpu_memory_utilization %v and max_num_seqs %d", origin, r.ObservedCache().Source, e.GPUMemoryUtilization, e.MaxNumSeqs))
+		r.notes.Lines = append(r.notes.Lines, fmt.Sprintf(
+			"KV cache %s by %s, at gpu_memory_utilization %v and max_num_seqs %d",
+			origin, r.ObservedCache().Source, e.GPUMemoryUtilization, e.MaxNumSeqs))
 	}
 
 	explicitBytes := e.KVCacheMemoryBytes
 	if explicitBytes <= 0 {
-		r.notes.Lines = append(r.notes.Lines, "engine.num_gpu_blocks: "+predict.Explain(memory, e.BlockSize*e.DCP()))
+		r.notes.Lines = append(r.notes.Lines,
+			"engine.num_gpu_blocks: "+predict.Explain(memory, e.BlockSize*e.DCP()))
 		return nil
 	}
 
 	blocks := int(min((float64(explicitBytes)-memory.States)/memory.BlockBytes, math.MaxInt32))
 	if blocks < 2 { // engines reserve one
-		valid := fmt.Sprintf("at least %s bytes, for two KV blocks", human.Count(math.Ceil(memory.States+float64(2*memory.BlockBytes))))
+		valid := fmt.Sprintf("at least %s bytes, for two KV blocks",
+			human.Count(math.Ceil(memory.States+float64(2*memory.BlockBytes))))
 		return &setting.Error{Field: "engine.kv_cache_memory_bytes", Value: explicitBytes, Want: valid}
 	}
 	e.NumGPUBlocks = blocks
-	r.notes.Lines = append(r.notes.Lines, fmt.Sprintf("engine.num_gpu_blocks: %d blocks of %d tokens fit engine.kv_cache_memory_bytes", blocks, e.BlockSize*e.DCP()))
+	r.notes.Lines = append(r.notes.Lines, fmt.Sprintf(
+		"engine.num_gpu_blocks: %d blocks of %d tokens fit engine.kv_cache_memory_bytes",
+		blocks, e.BlockSize*e.DCP()))
 	return nil
 }
 
@@ -241,7 +271,8 @@ func (s gpuSetting[T]) applyDefault(chosen T, notes []string) []string {
 func (r *resolver) tokenBudgetSetting() gpuSetting[int] {
 	e, defaults := &r.Engine, engine.Defaults()
 	if e.Backend == "sglang" {
-		return newGPUSetting(r, "sglang.chunked_prefill_size", &e.SGLang.ChunkedPrefillSize, defaults.SGLang.ChunkedPrefillSize)
+		return newGPUSetting(r, "sglang.chunked_prefill_size",
+			&e.SGLang.ChunkedPrefillSize, defaults.SGLang.ChunkedPrefillSize)
 	}
 	return newGPUSetting(r, "max_num_batched_tokens", &e.MaxNumBatchedTokens, defaults.MaxNumBatchedTokens)
 }
@@ -274,7 +305,9 @@ func (r *resolver) applyGPUDefaults() error {
 	e := &r.Engine
 	defaults := engine.Defaults()
 	maxTokens := r.tokenBudgetSetting()
-	blockSize, maxSeqs := newGPUSetting(r, "block_size", &e.BlockSize, defaults.BlockSize), newGPUSetting(r, "max_num_seqs", &e.MaxNumSeqs, defaults.MaxNumSeqs)
+	blockSize, maxSeqs :=
+		newGPUSetting(r, "block_size", &e.BlockSize, defaults.BlockSize),
+		newGPUSetting(r, "max_num_seqs", &e.MaxNumSeqs, defaults.MaxNumSeqs)
 	utilization := newGPUSetting(r, "gpu_memory_utilization", &e.GPUMemoryUtilization, defaults.GPUMemoryUtilization)
 
 	// The utilization of a measured server counts as the user's, unless the user has set one.
@@ -287,13 +320,19 @@ func (r *resolver) applyGPUDefaults() error {
 	if e.Backend == "sglang" && !r.isUserSet("engine.block_size") { // deriveCache has put in the backend's
 		blockSize.userValue = 0
 	}
-	chosen, err := r.chooseDefaults(server, capacity.Settings{BlockSize: blockSize.userValue, MaxTokens: maxTokens.userValue, MaxSeqs: maxSeqs.userValue, Utilization: utilization.userValue})
+	chosen, err := r.chooseDefaults(server, capacity.Settings{
+		BlockSize:   blockSize.userValue,
+		MaxTokens:   maxTokens.userValue,
+		MaxSeqs:     maxSeqs.userValue,
+		Utilization: utilization.userValue,
+	})
 	if err != nil {
 		return err
 	}
 
 	if !e.EnableChunkedPrefill && e.Backend == "vllm" && chosen.MaxTokens > 0 { // a whole prompt must fit into a pass
-		chosen.MaxTokens = max(chosen.MaxTokens, cmp.Or(r.unchunkedBudget(), *cmp.Or(e.MaxModelLen, &defaults.MaxNumBatchedTokens)))
+		chosen.MaxTokens = max(chosen.MaxTokens,
+			cmp.Or(r.unchunkedBudget(), *cmp.Or(e.MaxModelLen, &defaults.MaxNumBatchedTokens)))
 	}
 	if e.Backend == "sglang" && chosen.BlockSize == e.BlockSize {
 		chosen.BlockSize = 0 // nothing to note
@@ -311,18 +350,23 @@ func (r *resolver) applyGPUDefaults() error {
 	}
 
 	if maxTokens.userValue == 0 && chosen.MaxTokens == r.unchunkedBudget() && chosen.MaxTokens > 0 {
-		r.memoryNote = fmt.Sprintf("Without chunked prefill a forward pass holds the whole context, %d tokens, so a shorter context frees memory", chosen.MaxTokens)
+		r.memoryNote = fmt.Sprintf("Without chunked prefill a forward pass holds the whole context, %d tokens, so a shorter context frees memory",
+			chosen.MaxTokens)
 	}
 	notes = maxTokens.applyDefault(chosen.MaxTokens, notes)
 	notes = maxSeqs.applyDefault(chosen.MaxSeqs, notes)
 	if chosen.ServerSeqs > 0 {
 		r.serverMaxSeqs = chosen.ServerSeqs
-		notes[len(notes)-1] += fmt.Sprintf(" (the server allows %d, but their linear-attention states would fill the memory)", chosen.ServerSeqs)
+		notes[len(notes)-1] += fmt.Sprintf(
+			" (the server allows %d, but their linear-attention states would fill the memory)",
+			chosen.ServerSeqs)
 	}
 
 	if chosen.Speculative {
-		r.notes.Findings.Add("speculative_batch", "With speculative decoding SGLang runs at most %s at once on a DP rank, unless it is told otherwise: %s.",
-			human.Plural(chosen.MaxSeqs, "request"), advice.On("engine.max_num_seqs", "set engine.max_num_seqs if your server has --max-running-requests"))
+		r.notes.Findings.Add("speculative_batch",
+			"With speculative decoding SGLang runs at most %s at once on a DP rank, unless it is told otherwise: %s.",
+			human.Plural(chosen.MaxSeqs, "request"),
+			advice.On("engine.max_num_seqs", "set engine.max_num_seqs if your server has --max-running-requests"))
 	}
 	if w := r.aiterWorkspaceFraction(); w > 0 {
 		notes = append(notes, fmt.Sprintf("%.0f %% of --mem-fraction-static for AITER's attention", 100*w))
@@ -332,7 +376,8 @@ func (r *resolver) applyGPUDefaults() error {
 	}
 
 	if len(notes) > 0 {
-		r.notes.Lines = append(r.notes.Lines, fmt.Sprintf("defaults of %s on %s: %s", server.Rules, r.Latency.GPU, strings.Join(notes, ", ")))
+		r.notes.Lines = append(r.notes.Lines, fmt.Sprintf("defaults of %s on %s: %s",
+			server.Rules, r.Latency.GPU, strings.Join(notes, ", ")))
 	}
 	return nil
 }

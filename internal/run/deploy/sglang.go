@@ -46,11 +46,12 @@ func (d *Deployment) aiterWorkspaceFraction() float64 {
 
 	gpus := d.Sharded.Layout.StageGPUs()
 	otherBackend := func(a *arch.Attention) bool {
-		return isSparseLatent(a) || a.Latent != nil && !slices.Contains([]int{16, 128}, a.Heads/gpus)
+		return isSparseLatent(a) ||
+			(a.Latent != nil && !slices.Contains([]int{16, 128}, a.Heads/gpus))
 	}
 	backend := d.Facts.AttentionBackend
 	isUnknown := backend == "" || strings.Contains(backend, "$") // a variable
-	usesAITER := backend == "aiter" || isUnknown && !anyAttention(d.Sharded.Model, otherBackend)
+	usesAITER := backend == "aiter" || (isUnknown && !anyAttention(d.Sharded.Model, otherBackend))
 	if !usesAITER {
 		return 0
 	}
@@ -61,18 +62,27 @@ func (d *Deployment) aiterWorkspaceFraction() float64 {
 // (KVCacheConfigurator).
 func (r *resolver) applyMaxTotalTokens() error {
 	e := &r.Engine
-	if e.SGLang.MaxTotalTokens == nil || e.Backend != "sglang" || r.isUserSet("engine.num_gpu_blocks") || e.BlockSize < 1 {
+	if e.SGLang.MaxTotalTokens == nil ||
+		e.Backend != "sglang" ||
+		r.isUserSet("engine.num_gpu_blocks") ||
+		e.BlockSize < 1 {
 		return nil
 	}
 
 	tokens := *e.SGLang.MaxTotalTokens
 	if tokens < 2*e.BlockSize {
-		return &setting.Error{Field: "engine.sglang.max_total_tokens", Value: tokens, Want: fmt.Sprintf("at least %d tokens, for two pages", 2*e.BlockSize)}
+		return &setting.Error{
+			Field: "engine.sglang.max_total_tokens",
+			Value: tokens,
+			Want:  fmt.Sprintf("at least %d tokens, for two pages", 2*e.BlockSize),
+		}
 	}
 
 	if blocks := tokens / e.BlockSize; blocks < e.NumGPUBlocks || r.Memory == nil {
 		e.NumGPUBlocks = blocks
-		r.notes.Lines = append(r.notes.Lines, fmt.Sprintf("engine.num_gpu_blocks: %d, by engine.sglang.max_total_tokens", blocks))
+		r.notes.Lines = append(r.notes.Lines, fmt.Sprintf(
+			"engine.num_gpu_blocks: %d, by engine.sglang.max_total_tokens",
+			blocks))
 	}
 	return nil
 }
@@ -80,5 +90,6 @@ func (r *resolver) applyMaxTotalTokens() error {
 // countsPages reports whether the user gives a cache of SGLang in blocks, but not their size. They then
 // keep the one token that they have without a GPU.
 func (r *resolver) countsPages() bool {
-	return r.Engine.Backend == "sglang" && slices.ContainsFunc([]string{"engine.num_gpu_blocks", "cluster.cache.l1_blocks"}, r.isUserSet)
+	return r.Engine.Backend == "sglang" &&
+		slices.ContainsFunc([]string{"engine.num_gpu_blocks", "cluster.cache.l1_blocks"}, r.isUserSet)
 }

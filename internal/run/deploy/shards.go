@@ -20,21 +20,36 @@ func (d *Deployment) checkShards(refusals *refusalList) {
 	sharded, layout := d.Sharded, d.Sharded.Layout
 
 	// A shard must hold whole quantization groups.
-	cutsGroup := func(width, shards, group int) bool { return group > 0 && shards > 1 && width%(shards*group) != 0 }
+	cutsGroup := func(width, shards, group int) bool {
+		return group > 0 && shards > 1 && width%(shards*group) != 0
+	}
 
 	for i := range sharded.Model.Layers {
 		a, f := &sharded.Model.Layers[i].Attention, &sharded.Model.Layers[i].FFN
 		switch {
 		case cutsGroup(f.ExpertWidth, layout.ExpertTP, d.expertGroupSize()):
-			refusals.add(BadShard, "a shard of an expert is %d ÷ %d wide, no multiple of the quantization block of %d; %s",
-				f.ExpertWidth, layout.ExpertTP, d.expertGroupSize(), advice.On("latency.expert_parallel_size", "use expert parallelism (latency.expert_parallel_size=%d) or fewer GPUs", layout.StageGPUs()))
+			refusals.add(BadShard,
+				"a shard of an expert is %d ÷ %d wide, no multiple of the quantization block of %d; %s",
+				f.ExpertWidth,
+				layout.ExpertTP,
+				d.expertGroupSize(),
+				advice.On("latency.expert_parallel_size",
+					"use expert parallelism (latency.expert_parallel_size=%d) or fewer GPUs",
+					layout.StageGPUs()))
 		case cutsGroup(d.storedWidth(f), layout.TP, d.denseGroupSize(f)):
-			refusals.add(BadShard, "a shard of an MLP is %d ÷ %d wide, no multiple of the quantization block of %d; %s", d.storedWidth(f), layout.TP, d.denseGroupSize(f),
+			refusals.add(BadShard, "a shard of an MLP is %d ÷ %d wide, no multiple of the quantization block of %d; %s",
+				d.storedWidth(f), layout.TP, d.denseGroupSize(f),
 				advice.On("engine.tensor_parallel_size", "choose another --tp"))
-		case a.Latent == nil && a.Linear == nil && a.KVHeads > 0 && a.KVHeads%layout.TP != 0 && layout.TP%a.KVHeads != 0:
-			refusals.add(BadShard, "%d KV heads can be neither split nor replicated over %d GPUs; %s", a.KVHeads, layout.TP, advice.On("engine.tensor_parallel_size", "choose another --tp"))
+		case a.Latent == nil &&
+			a.Linear == nil &&
+			a.KVHeads > 0 &&
+			a.KVHeads%layout.TP != 0 &&
+			layout.TP%a.KVHeads != 0:
+			refusals.add(BadShard, "%d KV heads can be neither split nor replicated over %d GPUs; %s",
+				a.KVHeads, layout.TP, advice.On("engine.tensor_parallel_size", "choose another --tp"))
 		case d.Engine.Backend == "sglang" && d.hasUnevenExperts(f): // FusedMoE
-			refusals.add(BadShard, "SGLang cannot divide %d experts evenly among %d EP ranks; %s", f.Experts+d.redundantExperts(), layout.ExpertEP,
+			refusals.add(BadShard, "SGLang cannot divide %d experts evenly among %d EP ranks; %s",
+				f.Experts+d.redundantExperts(), layout.ExpertEP,
 				advice.On("latency.expert_parallel_size", "choose another latency.expert_parallel_size"))
 		default:
 			continue
@@ -55,7 +70,9 @@ func (d *Deployment) redundantExperts() int {
 // A placement file lists its own copies.
 func (d *Deployment) hasUnevenExperts(f *arch.FFN) bool {
 	listed := d.Latency.Experts != nil && d.Latency.Experts.Listed()
-	return f.Experts > 0 && !listed && (f.Experts+d.redundantExperts())%d.Sharded.Layout.ExpertEP != 0
+	return f.Experts > 0 &&
+		!listed &&
+		(f.Experts+d.redundantExperts())%d.Sharded.Layout.ExpertEP != 0
 }
 
 // expertGroupSize returns the number of which an expert's shard must be a multiple, or 0. vLLM divides the
@@ -90,7 +107,9 @@ func (d *Deployment) denseGroupSize(f *arch.FFN) int {
 // storedWidth returns the width of an MLP in the checkpoint. Qwen pads that of its 72B models before it
 // quantizes them to integers, so that they can be sharded.
 func (d *Deployment) storedWidth(f *arch.FFN) int {
-	if w := d.Sharded; strings.HasPrefix(w.Model.Type, "qwen2") && f.Width == 29568 && w.Weights[arch.MLP] == precision.INT4 {
+	if w := d.Sharded; strings.HasPrefix(w.Model.Type, "qwen2") &&
+		f.Width == 29568 &&
+		w.Weights[arch.MLP] == precision.INT4 {
 		return 29696
 	}
 	return f.Width

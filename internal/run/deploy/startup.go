@@ -36,7 +36,12 @@ type Refusal struct {
 type refusalList []Refusal
 
 func (list *refusalList) add(kind RefusalKind, format string, args ...any) {
-	*list = append(*list, Refusal{Kind: kind, Rule: format, Text: fmt.Sprintf(format, args...), Advice: advice.FromArgs(args...)})
+	*list = append(*list, Refusal{
+		Kind:   kind,
+		Rule:   format,
+		Text:   fmt.Sprintf(format, args...),
+		Advice: advice.FromArgs(args...),
+	})
 }
 
 // Refusals finds the reasons for which the real server would not start. All commands share this check.
@@ -68,12 +73,17 @@ func (d *Deployment) StartUp(pool string) (findings metrics.Findings) {
 		if r.Kind == BadPair {
 			failure = "would get no KV from its prefill pool"
 		}
-		findings.Join(metrics.Finding{Code: "would_not_start", Text: fmt.Sprintf("%s %s: %s.", server, failure, r.Text), Advice: r.Advice})
+		findings.Join(metrics.Finding{
+			Code:   "would_not_start",
+			Text:   fmt.Sprintf("%s %s: %s.", server, failure, r.Text),
+			Advice: r.Advice,
+		})
 	}
 
 	d.addMemoryWarnings(&findings)
 	if d.inFloat32() {
-		findings.Add("missing_peak", "vLLM runs %s in float32 on %s. The memory counts that, but GEMMs are simulated at the 16-bit peak FLOPS, so prefill is too fast: choose a GPU from Ampere on.",
+		findings.Add("missing_peak",
+			"vLLM runs %s in float32 on %s. The memory counts that, but GEMMs are simulated at the 16-bit peak FLOPS, so prefill is too fast: choose a GPU from Ampere on.",
 			d.ModelName(), d.GPU.Name)
 	}
 	return findings
@@ -84,7 +94,13 @@ func (d *Deployment) checkContext(refusals *refusalList) {
 	requested, modelContext := d.Engine.MaxModelLen, d.Sharded.Model.Positions
 	if requested != nil && modelContext > 0 && *requested > modelContext && d.Engine.Backend != "trtllm" {
 		refusals.add(BeyondContext, "engine.max_model_len is %d, and the context of %s is %d; %s",
-			*requested, d.ModelName(), modelContext, advice.On("engine.max_model_len", "lower it, or set latency.max_position_embeddings=%d if the server scales RoPE", *requested).To(modelContext))
+			*requested,
+			d.ModelName(),
+			modelContext,
+			advice.On("engine.max_model_len",
+				"lower it, or set latency.max_position_embeddings=%d if the server scales RoPE",
+				*requested).
+				To(modelContext))
 	}
 }
 
@@ -98,7 +114,8 @@ func (d *Deployment) checkMemory(refusals *refusalList) (fits bool) {
 	// gpu_memory_utilization does not limit an explicit size of the cache.
 	if explicitBytes := float64(e.KVCacheMemoryBytes); explicitBytes > 0 {
 		if room := m.Total - m.Weights - m.Runtime; explicitBytes > room {
-			refusals.add(NoMemory, "engine.kv_cache_memory_bytes is %.1f GB, but the weights leave %.1f", explicitBytes/1e9, max(0, room)/1e9)
+			refusals.add(NoMemory, "engine.kv_cache_memory_bytes is %.1f GB, but the weights leave %.1f",
+				explicitBytes/1e9, max(0, room)/1e9)
 			return false
 		}
 		return true
@@ -111,7 +128,8 @@ func (d *Deployment) checkMemory(refusals *refusalList) (fits bool) {
 
 	// The slack is about how far the caches of real servers are from the estimate.
 	if slack := max(m.Blocks/20, int(estimateErrorBytes/m.BlockBytes)); e.NumGPUBlocks > m.Blocks+slack {
-		refusals.add(NoMemory, "engine.num_gpu_blocks is %d, but %d fit; leave the key out to get that many", e.NumGPUBlocks, m.Blocks)
+		refusals.add(NoMemory, "engine.num_gpu_blocks is %d, but %d fit; leave the key out to get that many",
+			e.NumGPUBlocks, m.Blocks)
 	}
 	return true
 }

@@ -11,7 +11,8 @@ const AsyncKey = "engine.vllm.async_scheduling"
 
 // applyVersionDefaults gives an old vLLM its default scheduling, unless a fit of that server assumed the other.
 func (r *resolver) applyVersionDefaults() {
-	isOld := support.SchedulesSynchronously(r.Facts.Version, r.Latency.Engine) && strings.HasPrefix(r.Server().Rules, "vllm")
+	isOld := support.SchedulesSynchronously(r.Facts.Version, r.Latency.Engine) &&
+		strings.HasPrefix(r.Server().Rules, "vllm")
 	if !isOld || r.isUserSet(AsyncKey) || r.wasFittedAsAsync() {
 		return
 	}

@@ -75,30 +75,42 @@ func (d *Deployment) checkVLLM(refusals *refusalList) {
 	e := &d.Engine
 	if e.MaxNumBatchedTokens < e.MaxNumSeqs && d.Sharded != nil {
 		refusals.add(SmallBudget, "vLLM needs a token for each sequence in a forward pass; %s",
-			advice.On("engine.max_num_batched_tokens", "raise engine.max_num_batched_tokens from %d to engine.max_num_seqs, %d", e.MaxNumBatchedTokens, e.MaxNumSeqs).To(e.MaxNumSeqs))
+			advice.On("engine.max_num_batched_tokens",
+				"raise engine.max_num_batched_tokens from %d to engine.max_num_seqs, %d",
+				e.MaxNumBatchedTokens, e.MaxNumSeqs).
+				To(e.MaxNumSeqs))
 	}
 	if d.Latency.AllExpertGPUs && d.Sharded != nil && !d.Sharded.Model.MoE() { // ModelConfig._verify_with_expert_parallelism
-		refusals.add(BadShard, "vLLM refuses expert parallelism for a model without experts; %s", advice.On("latency.enable_expert_parallel", "leave out --enable-expert-parallel"))
+		refusals.add(BadShard, "vLLM refuses expert parallelism for a model without experts; %s",
+			advice.On("latency.enable_expert_parallel", "leave out --enable-expert-parallel"))
 	}
 	if itemTokens := d.unsplittableItemTokens(); e.MaxNumBatchedTokens < itemTokens {
 		refusals.add(SmallBudget, "vLLM needs one forward pass for a whole image or video of this model; %s",
-			advice.On("engine.max_num_batched_tokens", "raise engine.max_num_batched_tokens from %d to %d, or set latency.language_model_only", e.MaxNumBatchedTokens, itemTokens).To(itemTokens))
+			advice.On("engine.max_num_batched_tokens",
+				"raise engine.max_num_batched_tokens from %d to %d, or set latency.language_model_only",
+				e.MaxNumBatchedTokens, itemTokens).
+				To(itemTokens))
 	}
 
 	context, limitName := d.contextLimit()
 	if !e.EnableChunkedPrefill && e.MaxNumBatchedTokens < context {
-		refusals.add(SmallBudget, "without chunked prefill vLLM needs one forward pass for %s, %d tokens; %s", limitName, context,
-			advice.On("engine.max_model_len", "set engine.max_model_len to at most %d", e.MaxNumBatchedTokens).To(e.MaxNumBatchedTokens))
+		refusals.add(SmallBudget, "without chunked prefill vLLM needs one forward pass for %s, %d tokens; %s",
+			limitName, context,
+			advice.On("engine.max_model_len", "set engine.max_model_len to at most %d", e.MaxNumBatchedTokens).
+				To(e.MaxNumBatchedTokens))
 	}
 	checksScheduled := !e.EnableChunkedPrefill && !beforeVLLM036.appliesTo(d) // VllmConfig.resolve_unchunked_prefill
 	if n := e.VLLM.MaxNumScheduledTokens; checksScheduled && n != nil && *n < context-1 {
 		refusals.add(SmallBudget, "without chunked prefill vLLM needs one forward pass for the longest prompt; %s",
-			advice.On("engine.vllm.max_num_scheduled_tokens", "raise engine.vllm.max_num_scheduled_tokens from %d to %d", *n, context-1))
+			advice.On("engine.vllm.max_num_scheduled_tokens",
+				"raise engine.vllm.max_num_scheduled_tokens from %d to %d",
+				*n, context-1))
 	}
 
 	d.checkStateBlocks(refusals)
 	if maxTokens, isTooSmall := d.roomForContext(); isTooSmall {
-		refusals.add(NoMemory, "vLLM needs KV cache for one request of %s, %d tokens, and has room for %d; %s", limitName, context, maxTokens,
+		refusals.add(NoMemory, "vLLM needs KV cache for one request of %s, %d tokens, and has room for %d; %s",
+			limitName, context, maxTokens,
 			advice.On("engine.max_model_len", "lower engine.max_model_len or use more GPUs"))
 	}
 }
@@ -121,7 +133,9 @@ func (d *Deployment) roomForContext() (maxTokens int, isTooSmall bool) {
 	if m := d.Memory; m != nil && e.Layout == nil && capacity.Hybrid(d.Sharded) {
 		// A request needs less than its length in approximated windows, but a pass may need more than is reserved.
 		room := float64(float64(maxTokens)*m.TokenBytes) + m.States
-		maxTokens = sort.Search(context, func(n int) bool { return capacity.RequestBytes(d.Sharded, n+1, e.MaxNumBatchedTokens) > room })
+		maxTokens = sort.Search(context, func(n int) bool {
+			return capacity.RequestBytes(d.Sharded, n+1, e.MaxNumBatchedTokens) > room
+		})
 	}
 	return maxTokens, context > maxTokens && !d.autoFitsContext()
 }

@@ -81,8 +81,10 @@ func (q Question) checkpointSize() *study.ModelSize {
 	}
 
 	size := &study.ModelSize{
-		Model: checkpoint.Title(q.Latency.ModelName, unsharded.Model), Weights: capacity.Weights(unsharded), Quantized: map[string]float64{},
-		Context: min(defaultContextTokens, cmp.Or(unsharded.Model.Positions, defaultContextTokens)),
+		Model:     checkpoint.Title(q.Latency.ModelName, unsharded.Model),
+		Weights:   capacity.Weights(unsharded),
+		Quantized: map[string]float64{},
+		Context:   min(defaultContextTokens, cmp.Or(unsharded.Model.Positions, defaultContextTokens)),
 	}
 	if q.Context != nil && *q.Context > 0 {
 		size.Context = *q.Context

@@ -44,7 +44,8 @@ func (q Question) ggufSize() *study.ModelSize {
 	}
 	q.quantizeCache(size, model)
 
-	if released, err := arch.Find(strings.TrimSuffix(name, "-bf16")); err == nil && released.Weights[arch.Experts].Bytes == precision.MXFP4.Bytes {
+	if released, err := arch.Find(strings.TrimSuffix(name, "-bf16")); err == nil &&
+		released.Weights[arch.Experts].Bytes == precision.MXFP4.Bytes {
 		size.Weights = weightsOfMXFP4(released, file)
 		size.Quantized = nil
 	} else if file.Type != "" {
@@ -64,7 +65,9 @@ func (q Question) ggufSize() *study.ModelSize {
 	size.Speeds = map[string]float64{}
 	for _, gpuName := range q.GPUs {
 		gpu, err := q.Loader.GPU(gpuName)
-		if err != nil || !deploy.IsNVIDIA(&gpu) || size.Weights > float64(max(1, q.Count))*gpu.Memory {
+		if err != nil ||
+			!deploy.IsNVIDIA(&gpu) ||
+			size.Weights > float64(max(1, q.Count))*gpu.Memory {
 			continue
 		}
 		if speed, err := q.decodeSpeed(gpuName, 8*size.Weights/float64(model.Total())); err == nil {
@@ -84,7 +87,7 @@ func hasOtherSizes(name string, model *arch.Model) bool {
 			return false
 		}
 		alias, err := arch.Find(name + sizeEnding.FindString(m.Name))
-		return strings.HasPrefix(m.Name, name+"-") || err == nil && alias.Name == m.Name
+		return strings.HasPrefix(m.Name, name+"-") || (err == nil && alias.Name == m.Name)
 	})
 }
 
@@ -108,11 +111,22 @@ func weightsOfMXFP4(m *arch.Model, file modelname.GGUF) float64 {
 	}
 
 	experts := m.Params()[arch.Experts]
-	return float64(float64(experts)*precision.MXFP4.Bytes) + float64(float64(m.Total()-experts)*bits/8)
+	return float64(float64(experts)*precision.MXFP4.Bytes) +
+		float64(float64(m.Total()-experts)*bits/8)
 }
 
 // cacheBits holds the bits of an element with its scales, for the types of llama.cpp's KV cache (ggml-common.h).
-var cacheBits = map[string]float64{"f32": 32, "f16": 16, "bf16": 16, "q8_0": 8.5, "q5_1": 6, "q5_0": 5.5, "q4_1": 5, "q4_0": 4.5, "iq4_nl": 4.5}
+var cacheBits = map[string]float64{
+	"f32":    32,
+	"f16":    16,
+	"bf16":   16,
+	"q8_0":   8.5,
+	"q5_1":   6,
+	"q5_0":   5.5,
+	"q4_1":   5,
+	"q4_0":   4.5,
+	"iq4_nl": 4.5,
+}
 
 // quantizeCache converts a KV cache of 16 bits to the question's types. The states of linear layers keep their size.
 func (q Question) quantizeCache(size *study.ModelSize, m *arch.Model) {

@@ -102,7 +102,7 @@ func Tasks(d *rundir.Draft) (func(*metrics.Task) error, error) {
 
 // NeedsTokens reports whether rows must hold the times of all tokens.
 func (f *Files) NeedsTokens() bool {
-	return f.tokens != nil || f.trace != nil && f.setup.Routing.Speculation
+	return f.tokens != nil || (f.trace != nil && f.setup.Routing.Speculation)
 }
 
 // NeedsParts reports whether rows must break down their time in the engine.

@@ -85,7 +85,8 @@ func (w *passLines) Passes(in *cluster.Instance, pass *latency.Pass, startMs flo
 	appendField(`,"waiting":`, int64(decision.Load.Waiting))
 	appendField(`,"preempted":`, int64(decision.Preempted))
 	w.text = append(w.text, `,"kv_usage":`...)
-	w.text = strconv.AppendFloat(w.text, float64(decision.Load.BlocksUsed)/float64(max(1, decision.Load.BlocksTotal)), 'g', -1, 64)
+	w.text = strconv.AppendFloat(w.text,
+		float64(decision.Load.BlocksUsed)/float64(max(1, decision.Load.BlocksTotal)), 'g', -1, 64)
 	w.text = append(w.text, ",\"force_ns\":0}\n"...)
 	w.step++
 }

@@ -26,7 +26,11 @@ type runTimeline struct {
 }
 
 func newTimeline(s *Setup, d *rundir.Draft) (t *runTimeline, err error) {
-	t = &runTimeline{buckets: s.Routing.Buckets, speedup: s.Arrival.Speedup, callsByID: map[string]timeline.Observed{}}
+	t = &runTimeline{
+		buckets:   s.Routing.Buckets,
+		speedup:   s.Arrival.Speedup,
+		callsByID: map[string]timeline.Observed{},
+	}
 	window := *cmp.Or(s.TimelineWindow, new(""))
 	t.window, err = timeline.ParseWindow(window)
 	if err != nil {
@@ -57,7 +61,8 @@ func (t *runTimeline) addRow(r *metrics.Row) {
 }
 
 func (t *runTimeline) addSample(s metrics.Sample) {
-	t.instanceProcess(s.Bucket, s.Pool, s.Instance).Counters(s.TimeMs, float64(s.Queue), float64(s.Running), float64(s.KVUsed))
+	t.instanceProcess(s.Bucket, s.Pool, s.Instance).
+		Counters(s.TimeMs, float64(s.Queue), float64(s.Running), float64(s.KVUsed))
 }
 
 // finish reads the trace again for the tools of each task, and completes the file.
@@ -96,7 +101,12 @@ func (p *passTrack) Passes(in *cluster.Instance, first *latency.Pass, startMs fl
 	p.instance = in
 	for _, endMs := range ends {
 		if p.timeline.window.Touches(startMs, endMs) {
-			p.passes = append(p.passes, timeline.Pass{StartMs: startMs, EndMs: endMs, PrefillTokens: first.PrefillNew, Decodes: first.DecodeSeqs})
+			p.passes = append(p.passes, timeline.Pass{
+				StartMs:       startMs,
+				EndMs:         endMs,
+				PrefillTokens: first.PrefillNew,
+				Decodes:       first.DecodeSeqs,
+			})
 		}
 		startMs = endMs
 	}
@@ -106,7 +116,8 @@ func (p *passTrack) flush() {
 	if len(p.passes) == 0 {
 		return
 	}
-	process := p.timeline.instanceProcess(p.instance.Bucket(), p.instance.Pool(), p.instance.ID())
+	process := p.timeline.instanceProcess(
+		p.instance.Bucket(), p.instance.Pool(), p.instance.ID())
 	for _, pass := range p.passes {
 		process.Pass(pass)
 	}

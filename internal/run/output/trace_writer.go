@@ -33,7 +33,12 @@ type callTimes struct {
 const traceFile = "trace.jsonl"
 
 func newTraceWriter(a *workload.Settings, t trace.Trace, d *rundir.Draft) (*traceWriter, error) {
-	r := &traceWriter{input: t, speedup: 1, originMs: math.NaN(), timesByCall: map[uint64]callTimes{}}
+	r := &traceWriter{
+		input:       t,
+		speedup:     1,
+		originMs:    math.NaN(),
+		timesByCall: map[uint64]callTimes{},
+	}
 	if a.Mode == workload.ModeTrace {
 		r.speedup, r.originMs = a.Speedup, 0
 		if a.Origin == workload.OriginFirst {
@@ -136,7 +141,11 @@ func (r *traceWriter) retime(t *trace.Task) {
 		r.scaleDelays(n)
 		n.Details = withRecorded(n.Details, nil)
 		if m, ok := r.timesByCall[token.Identity(n.ID)]; ok && n.Kind == trace.LLM {
-			n.Details = withRecorded(n.Details, &trace.Recorded{StartMs: m.arrivalMs, FirstTokenMs: m.firstTokenMs, EndMs: m.endMs})
+			n.Details = withRecorded(n.Details, &trace.Recorded{
+				StartMs:      m.arrivalMs,
+				FirstTokenMs: m.firstTokenMs,
+				EndMs:        m.endMs,
+			})
 			if m.acceptedTokens != nil {
 				n.Details.Accepted = m.acceptedTokens
 			}

@@ -66,9 +66,19 @@ func (g *bucketRouter) RouteBucket(r *routing.Request, buckets []routing.BucketV
 func (g *bucketRouter) stateOf(v routing.BucketView) bucketState {
 	bucket, counts := v.Bucket(), v.Counts()
 	b := bucketState{
-		ID: bucket.ID, Name: bucket.Name, Min: bucket.Min, Max: bucket.Max, MaxSeqs: bucket.MaxSeqs, BlockSize: bucket.BlockSize, AgeMs: v.AgeMs(),
-		Instances: counts.Instances, Waiting: counts.QueueSum, MostWaiting: counts.QueueMax, Active: counts.Active,
-		BlocksUsed: counts.BlocksUsed, BlocksTotal: counts.BlocksTotal,
+		ID:          bucket.ID,
+		Name:        bucket.Name,
+		Min:         bucket.Min,
+		Max:         bucket.Max,
+		MaxSeqs:     bucket.MaxSeqs,
+		BlockSize:   bucket.BlockSize,
+		AgeMs:       v.AgeMs(),
+		Instances:   counts.Instances,
+		Waiting:     counts.QueueSum,
+		MostWaiting: counts.QueueMax,
+		Active:      counts.Active,
+		BlocksUsed:  counts.BlocksUsed,
+		BlocksTotal: counts.BlocksTotal,
 	}
 	if g.process.program.declaresNeed("prefixes") {
 		b.Predicted = new(v.Predicted())
@@ -99,5 +109,8 @@ func (g *bucketRouter) decide(d *routing.Decision) (c routing.BucketChoice, err 
 	if err != nil {
 		return c, g.process.fail(err)
 	}
-	return routing.BucketChoice{Bucket: int32(*answer.Bucket), Reason: cmp.Or(answer.Reason, routing.Program)}, nil
+	return routing.BucketChoice{
+		Bucket: int32(*answer.Bucket),
+		Reason: cmp.Or(answer.Reason, routing.Program),
+	}, nil
 }

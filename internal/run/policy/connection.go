@@ -51,8 +51,13 @@ func connect(ctx context.Context, p *Program, log io.Writer) (*connection, error
 
 	ctx, kill := context.WithCancel(ctx)
 	c := &connection{
-		timeout: p.timeout, input: input, output: output, messages: json.NewEncoder(input), answers: bufio.NewReaderSize(output, maxAnswerBytes),
-		kill: kill, exited: make(chan struct{}),
+		timeout:  p.timeout,
+		input:    input,
+		output:   output,
+		messages: json.NewEncoder(input),
+		answers:  bufio.NewReaderSize(output, maxAnswerBytes),
+		kill:     kill,
+		exited:   make(chan struct{}),
 	}
 
 	cmd := shell.Command(ctx, p.command)
@@ -153,7 +158,8 @@ func (c *connection) close() error {
 	surplus, err := c.answers.ReadSlice('\n')
 	switch {
 	case len(surplus) > 0:
-		return c.fail(usererr.New("wrote more lines than answers, such as %s", excerpt(surplus)).Remedy(printOnlyAnswers))
+		return c.fail(usererr.New("wrote more lines than answers, such as %s", excerpt(surplus)).
+			Remedy(printOnlyAnswers))
 	case errors.Is(err, os.ErrDeadlineExceeded) || !c.awaitExit():
 		return c.fail(fmt.Errorf("did not exit within %v after the end of its input", c.timeout))
 	case c.exitErr != nil && !errors.Is(c.exitErr, exec.ErrWaitDelay):

@@ -39,7 +39,12 @@ type openTask struct {
 }
 
 func newEventLog(pool string) *eventLog {
-	return &eventLog{pool: pool, requestsByRow: map[int32]request{}, tasks: map[string]openTask{}, unsent: []requestEvent{}}
+	return &eventLog{
+		pool:          pool,
+		requestsByRow: map[int32]request{},
+		tasks:         map[string]openTask{},
+		unsent:        []requestEvent{},
+	}
 }
 
 // addRequest remembers a request until its end.
@@ -68,8 +73,17 @@ func (g *eventLog) add(n routing.Notice, atMs float64) {
 	}
 
 	e := requestEvent{
-		Kind: "first_token", Row: n.Row, Instance: nilIfNegative(n.Target), TimeMs: atMs, Pool: g.pool, Task: r.Task, Session: r.Session, Class: r.Class,
-		InputTokens: r.InputTokens, CachedTokens: nilIfNegative(n.CachedTokens), OutputTokens: n.OutputTokens,
+		Kind:         "first_token",
+		Row:          n.Row,
+		Instance:     nilIfNegative(n.Target),
+		TimeMs:       atMs,
+		Pool:         g.pool,
+		Task:         r.Task,
+		Session:      r.Session,
+		Class:        r.Class,
+		InputTokens:  r.InputTokens,
+		CachedTokens: nilIfNegative(n.CachedTokens),
+		OutputTokens: n.OutputTokens,
 	}
 	if n.Kind != engine.First {
 		e.Kind = "end"

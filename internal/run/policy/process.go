@@ -22,7 +22,12 @@ type Process struct {
 // NewProcess prepares the program for a run. keys has the type of [Program.DefaultKeys]. The program's
 // error output goes to log; if that is nil, errors quote its end.
 func (p *Program) NewProcess(keys any, seed int64, log io.Writer) *Process {
-	return &Process{program: p, hello: helloMessage{Type: "hello", Protocol: protocolVersion, Seed: seed, Keys: keys}, log: log, ctx: context.Background()}
+	return &Process{
+		program: p,
+		hello:   helloMessage{Type: "hello", Protocol: protocolVersion, Seed: seed, Keys: keys},
+		log:     log,
+		ctx:     context.Background(),
+	}
 }
 
 // KillWith makes the end of ctx kill the program. It must be called before the first decision.

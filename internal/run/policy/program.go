@@ -38,7 +38,10 @@ var needsByName = map[string]routing.Needs{
 
 // keyTypes are the types that a key may have.
 var keyTypes = map[string]reflect.Type{
-	"number": reflect.TypeFor[float64](), "integer": reflect.TypeFor[int](), "boolean": reflect.TypeFor[bool](), "text": reflect.TypeFor[string](),
+	"number":  reflect.TypeFor[float64](),
+	"integer": reflect.TypeFor[int](),
+	"boolean": reflect.TypeFor[bool](),
+	"text":    reflect.TypeFor[string](),
 }
 
 // identifierPattern matches the names of keys, and the reasons of a scaler.
@@ -126,9 +129,11 @@ func (p *Program) validateDeclaration() (err error) {
 
 	roles := []string{Router, BucketRouter, Scaler}
 	if len(p.Roles) == 0 {
-		return usererr.New("declared no roles").Remedy(`List %s under "roles" in the answer to hello.`, usererr.Or(roles))
+		return usererr.New("declared no roles").
+			Remedy(`List %s under "roles" in the answer to hello.`, usererr.Or(roles))
 	}
-	if err := cmp.Or(checkKnown("role", roles, p.Roles...), checkKnown("need", slices.Sorted(maps.Keys(needsByName)), p.declaration.Needs...)); err != nil {
+	if err := cmp.Or(checkKnown("role", roles, p.Roles...),
+		checkKnown("need", slices.Sorted(maps.Keys(needsByName)), p.declaration.Needs...)); err != nil {
 		return err
 	}
 
@@ -160,7 +165,8 @@ func parametersOf(keys []declaredKey) (params []parameter.Parameter, err error) 
 
 		value := reflect.New(keyTypes[k.Type])
 		if string(k.Default) == "null" || json.Unmarshal(k.Default, value.Interface()) != nil {
-			return nil, usererr.New("declared the default of %s as %s, which is not of the type %s", k.Name, excerpt(k.Default), k.Type)
+			return nil, usererr.New("declared the default of %s as %s, which is not of the type %s",
+				k.Name, excerpt(k.Default), k.Type)
 		}
 		params = append(params, parameter.Parameter{Name: k.Name, Value: value.Elem().Interface()})
 	}
@@ -171,7 +177,9 @@ func parametersOf(keys []declaredKey) (params []parameter.Parameter, err error) 
 func (p *Program) Parameters() []parameter.Parameter { return slices.Clone(p.keys) }
 
 // DefaultKeys returns a pointer to a new struct that has the program's keys with their defaults.
-func (p *Program) DefaultKeys() any { return cmp.Or(parameter.Section(p.keys), any(&struct{}{})) }
+func (p *Program) DefaultKeys() any {
+	return cmp.Or(parameter.Section(p.keys), any(&struct{}{}))
+}
 
 // Plays reports whether the program has a role.
 func (p *Program) Plays(role string) bool { return slices.Contains(p.Roles, role) }
@@ -187,7 +195,9 @@ func (p *Program) Needs() routing.Needs {
 
 // Lacks lists the declared needs that are among the missing ones.
 func (p *Program) Lacks(missing routing.Needs) []string {
-	return slices.DeleteFunc(slices.Clone(p.declaration.Needs), func(name string) bool { return needsByName[name]&missing == 0 })
+	return slices.DeleteFunc(slices.Clone(p.declaration.Needs), func(name string) bool {
+		return needsByName[name]&missing == 0
+	})
 }
 
 // Prioritizes reports whether the program's router gives priorities, which an engine must then schedule by.

@@ -85,7 +85,10 @@ func (p *holdingPlacement) Cancel(row int32) bool {
 	_, held := p.heldByRow[row]
 	if held {
 		delete(p.heldByRow, row)
-		p.events.add(routing.Notice{Kind: engine.Finished, Row: row, Target: -1, CachedTokens: -1}, math.NaN())
+		p.events.add(
+			routing.Notice{Kind: engine.Finished, Row: row, Target: -1, CachedTokens: -1},
+			math.NaN(),
+		)
 		p.scheduleRelease(p.nowMs)
 	}
 	return held
@@ -156,7 +159,8 @@ func (p *holdingPlacement) applyRelease(answer *releaseAnswer) (choices []routin
 
 // DeadEnd is the error of a run in which only held requests are left, and no timer.
 func DeadEnd(numHeld int) error {
-	return usererr.New("the run is at a dead end: the router holds %s, and nothing more can happen", human.Plural(numHeld, "request")).
+	return usererr.New("the run is at a dead end: the router holds %s, and nothing more can happen",
+		human.Plural(numHeld, "request")).
 		Remedy("Let the router release them, or name a time to wake it.")
 }
 
@@ -180,7 +184,8 @@ func (w *Watchdog) Check(stalled int, nowMs float64) error {
 }
 
 func errStalled(numHeld int) error {
-	return usererr.New("the run is at a dead end: the router holds %s, and has been woken for a minute without releasing any",
+	return usererr.New(
+		"the run is at a dead end: the router holds %s, and has been woken for a minute without releasing any",
 		human.Plural(numHeld, "request")).
 		Remedy("Let the router name the time at which it will release one, because nothing else can happen.")
 }

@@ -71,7 +71,8 @@ type verdict struct {
 // logScores checks that there is a score for each of n candidates, if there are any, and logs them.
 func (v *verdict) logScores(n int, log func(candidate int, score float64)) error {
 	if v.Scores != nil && len(v.Scores) != n {
-		return usererr.New("gave %s for %s", human.Plural(len(v.Scores), "score"), human.Plural(n, "candidate")).
+		return usererr.New("gave %s for %s",
+			human.Plural(len(v.Scores), "score"), human.Plural(n, "candidate")).
 			Remedy("Give one score for each candidate, or remove the scores.")
 	}
 	for i, score := range v.Scores {
@@ -254,7 +255,8 @@ func (l *placement) acceptChoice(answer *choice, row int32, d *routing.Decision)
 	case !l.process.program.Prioritizes():
 		return c, errors.New(`gave a priority, but has not declared the need "priority"`)
 	case *answer.Priority < -math.MaxInt32 || *answer.Priority > math.MaxInt32:
-		return c, usererr.New("gave the priority %d, but it must be from -%s to %[2]s", *answer.Priority, human.Count(math.MaxInt32))
+		return c, usererr.New("gave the priority %d, but it must be from -%s to %[2]s",
+			*answer.Priority, human.Count(math.MaxInt32))
 	default:
 		priority := int32(*answer.Priority)
 		if d != nil {
@@ -268,9 +270,17 @@ func (l *placement) acceptChoice(answer *choice, row int32, d *routing.Decision)
 		c.Priority = &priority
 	}
 
-	c = routing.Choice{Row: row, Target: int32(*answer.Instance), Reason: cmp.Or(answer.Reason, routing.Program), DelayMs: answer.DelayMs, Priority: c.Priority}
+	c = routing.Choice{
+		Row:      row,
+		Target:   int32(*answer.Instance),
+		Reason:   cmp.Or(answer.Reason, routing.Program),
+		DelayMs:  answer.DelayMs,
+		Priority: c.Priority,
+	}
 	offered := l.message.Instances
-	return c, answer.logScores(len(offered), func(i int, score float64) { d.Score(offered[i].ID, score) })
+	return c, answer.logScores(len(offered), func(i int, score float64) {
+		d.Score(offered[i].ID, score)
+	})
 }
 
 func (l *placement) isCandidate(id int64) bool {
@@ -291,7 +301,12 @@ func (l *placement) describeCandidates() string {
 }
 
 // needByQuestion maps what a program may ask to the need that it must have declared.
-var needByQuestion = map[string]string{"block_keys": "keys", "resident_tokens": "probes", "prefill_ms": "prices", "remote_ms": "prices"}
+var needByQuestion = map[string]string{
+	"block_keys":      "keys",
+	"resident_tokens": "probes",
+	"prefill_ms":      "prices",
+	"remote_ms":       "prices",
+}
 
 // answerQuestion answers a question about the view.
 func (l *placement) answerQuestion(question string, arg int64, r *routing.Request, v routing.View) (any, error) {
@@ -302,7 +317,8 @@ func (l *placement) answerQuestion(question string, arg int64, r *routing.Reques
 	case !l.process.program.declaresNeed(need):
 		return nil, fmt.Errorf("asked for %s, but has not declared the need %q", question, need)
 	case arg < 0 || arg > math.MaxInt32:
-		return nil, usererr.New("asked for %s of %d, but that number must be from 0 to %s", question, arg, human.Count(math.MaxInt32))
+		return nil, usererr.New("asked for %s of %d, but that number must be from 0 to %s",
+			question, arg, human.Count(math.MaxInt32))
 	}
 
 	switch question {

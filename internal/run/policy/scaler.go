@@ -47,7 +47,13 @@ func (s *scaler) buildMessage(snapshot *fleet.Snapshot, size int) map[string]any
 	maps.Copy(window, window["traffic"].(map[string]any))
 	delete(window, "pools")
 	delete(window, "traffic")
-	maps.Copy(pool, map[string]any{"size": size, "min": s.Min, "max": s.Most(s.Pool.Initial), "startup_ms": s.StartupMs, "sla": s.SLA})
+	maps.Copy(pool, map[string]any{
+		"size":       size,
+		"min":        s.Min,
+		"max":        s.Most(s.Pool.Initial),
+		"startup_ms": s.StartupMs,
+		"sla":        s.SLA,
+	})
 	return map[string]any{"type": "scale", "pool": pool, "window": window}
 }
 
@@ -64,9 +70,11 @@ func (s *scaler) decide(message any) (target int, err error) {
 	case answer.Target == nil:
 		return 0, s.process.fail(usererr.New("gave no target").Remedy(`Set "target" to a number of instances.`))
 	case *answer.Target < 0:
-		return 0, s.process.fail(usererr.New("gave the target %d, but a number of instances must be at least 0", *answer.Target))
+		return 0, s.process.fail(usererr.New("gave the target %d, but a number of instances must be at least 0",
+			*answer.Target))
 	case answer.Reason != "" && !identifierPattern.MatchString(answer.Reason):
-		return 0, s.process.fail(usererr.New("gave the reason %q, which is not one word", answer.Reason).Remedy(identifierRemedy))
+		return 0, s.process.fail(usererr.New("gave the reason %q, which is not one word", answer.Reason).
+			Remedy(identifierRemedy))
 	}
 
 	s.reason = answer.Reason

@@ -44,7 +44,8 @@ func Findings(t trace.Trace, a workload.Settings) (metrics.Findings, error) {
 // DurationFindings names a duration that outlasts the tasks of an open loop.
 func (p *Prepared) DurationFindings() (findings metrics.Findings) {
 	if p.outlastsTasks() {
-		findings.Join(metrics.NoEffect("--duration", "all tasks start before its end, and an open loop does not repeat them"))
+		findings.Join(metrics.NoEffect("--duration",
+			"all tasks start before its end, and an open loop does not repeat them"))
 	}
 	return findings
 }

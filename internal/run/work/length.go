@@ -52,7 +52,10 @@ func (p *Prepared) Length() (Length, error) {
 		length.Ms = max(length.Ms, driver.Next())
 		calls = driver.Release(length.Ms, calls[:0])
 		for _, call := range calls {
-			outcome := workload.Outcome{Status: metrics.Completed, OutputTokens: call.Task.Nodes[call.Node].OutputTokens}
+			outcome := workload.Outcome{
+				Status:       metrics.Completed,
+				OutputTokens: call.Task.Nodes[call.Node].OutputTokens,
+			}
 			driver.Done(call.Row, outcome, length.Ms)
 		}
 	}

@@ -16,11 +16,18 @@ var LlamaCpp = &Dialect{
 	}},
 	ByGrammar: &Endpoint{
 		Path: "/completion", Prompt: "prompt", Options: []Member{{"return_tokens", "true"}}, Cold: llamaNoCache,
-		Renamed: map[string]string{"max_tokens": "n_predict", "logit_bias": "", "repetition_penalty": "repeat_penalty", "cache_salt": ""},
+		Renamed: map[string]string{
+			"max_tokens":         "n_predict",
+			"logit_bias":         "",
+			"repetition_penalty": "repeat_penalty",
+			"cache_salt":         "",
+		},
 	},
 	Pages: []string{"/props"},
 	describePage: func(page gjson.Result, a *About) bool {
-		a.Context, a.Vocabulary = cmp.Or(intOrZero(page.Get("n_ctx")), a.Context), cmp.Or(intOrZero(page.Get("n_vocab")), a.Vocabulary)
+		a.Context, a.Vocabulary =
+			cmp.Or(intOrZero(page.Get("n_ctx")), a.Context),
+			cmp.Or(intOrZero(page.Get("n_vocab")), a.Vocabulary)
 		if kind := page.Get("vocab_type").Int(); kind == llamaSentencePiece || kind == llamaBPE {
 			a.SpellsBytes = true
 		}
@@ -31,7 +38,9 @@ var LlamaCpp = &Dialect{
 	memberReaders: map[string]func(gjson.Result, *Reply){"timings": readLlamaTimings},
 	Ask:           askTokenIDs,
 	Metrics: Metrics{
-		Waiting: "llamacpp:requests_deferred", Running: "llamacpp:requests_processing", Outputs: "llamacpp:tokens_predicted_total",
+		Waiting: "llamacpp:requests_deferred",
+		Running: "llamacpp:requests_processing",
+		Outputs: "llamacpp:tokens_predicted_total",
 	},
 	Advice: Advice{Cold: "--cache-ram 0"},
 }

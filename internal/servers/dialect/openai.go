@@ -7,8 +7,10 @@ var OpenAI = &Dialect{
 	Plain: []*Endpoint{Completions},
 	Ask:   askTokenIDs,
 	Advice: Advice{Remedies: []Remedy{
-		{"plugin", 0, "", "vLLM and SGLang force tokens with a plug-in from integrations, unless a gateway drops its fields"},
-		{"length", 0, "Unmapped prompt format", "LiteLLM 1.108 passes token ids on for openai/ models, but not for hosted_vllm/ ones"},
+		{"plugin", 0, "",
+			"vLLM and SGLang force tokens with a plug-in from integrations, unless a gateway drops its fields"},
+		{"length", 0, "Unmapped prompt format",
+			"LiteLLM 1.108 passes token ids on for openai/ models, but not for hosted_vllm/ ones"},
 	}},
 }
 

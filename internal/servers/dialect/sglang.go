@@ -50,7 +50,8 @@ var SGLang = &Dialect{
 		Remedies: []Remedy{
 			{"native", 0, "", "SGLang 1.0.1 does not have it"},
 			{"plugin", 0, "reprise: ", ""}, // the plug-in gives its own reason
-			{"plugin", 0, "", "install the plug-in from integrations/sglang in the server; sglang-router 0.3.2 drops its fields, smg keeps them"},
+			{"plugin", 0, "",
+				"install the plug-in from integrations/sglang in the server; sglang-router 0.3.2 drops its fields, smg keeps them"},
 		},
 	},
 }
@@ -76,9 +77,14 @@ var (
 		Arguments: "custom_params", Experts: sglangExperts, OpenLimit: true,
 	}
 	sglangGenerate = &Endpoint{
-		Path: "/generate", Prompt: "input_ids", Params: "sampling_params",
-		Renamed: map[string]string{"max_tokens": "max_new_tokens", "min_tokens": "", "seed": "sampling_seed"}, Values: sglangValues,
-		Arguments: "custom_params", Experts: sglangExperts, OpenLimit: true,
+		Path:      "/generate",
+		Prompt:    "input_ids",
+		Params:    "sampling_params",
+		Renamed:   map[string]string{"max_tokens": "max_new_tokens", "min_tokens": "", "seed": "sampling_seed"},
+		Values:    sglangValues,
+		Arguments: "custom_params",
+		Experts:   sglangExperts,
+		OpenLimit: true,
 	}
 )
 

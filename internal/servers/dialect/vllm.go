@@ -12,8 +12,10 @@ var VLLM = &Dialect{
 	Native: []*Endpoint{vllmGenerate}, Plugin: []*Endpoint{Completions}, Plain: []*Endpoint{Completions},
 	// Request.__lt__ puts smaller priorities first. No page tells whether the scheduler uses them. reprise serve
 	// says if the engine that it simulates counts the other way.
-	PriorityOrder: func(page gjson.Result) (bool, error) { return page.Get("priority_order").Str == "largest_first", nil },
-	Pages:         []string{"/version"},
+	PriorityOrder: func(page gjson.Result) (bool, error) {
+		return page.Get("priority_order").Str == "largest_first", nil
+	},
+	Pages: []string{"/version"},
 	describePage: func(page gjson.Result, a *About) bool {
 		a.Version = page.Get("version").Str
 		return a.Version != ""
@@ -26,14 +28,18 @@ var VLLM = &Dialect{
 		Usage: "vllm:kv_cache_usage_perc", Blocks: "vllm:cache_config_info", BlocksLabel: "num_gpu_blocks",
 	},
 	Advice: Advice{
-		Plugin: "integrations/vllm", Cached: "--enable-prompt-tokens-details", Experts: "--enable-return-routed-experts",
+		Plugin:  "integrations/vllm",
+		Cached:  "--enable-prompt-tokens-details",
+		Experts: "--enable-return-routed-experts",
 		Remedies: []Remedy{
 			{"native", 0, "--enable-scale-out", "start the server with --enable-scale-out"},
 			{"native", http.StatusForbidden, "", "start the server with --enable-scale-out"},
 			{"native", 0, "trace replay", "start the server with --enable-trace-replay, on Model Runner V2"},
 			{"native", 0, "trace_decode_token_ids", "start the server with --enable-trace-replay, on Model Runner V2"},
-			{"native", http.StatusNotFound, "", "vLLM 0.31 or newer has it, with --enable-scale-out --enable-trace-replay"},
-			{"plugin", 0, "V1 runner", "this server has native replay: start it with --enable-scale-out --enable-trace-replay"},
+			{"native", http.StatusNotFound, "",
+				"vLLM 0.31 or newer has it, with --enable-scale-out --enable-trace-replay"},
+			{"plugin", 0, "V1 runner",
+				"this server has native replay: start it with --enable-scale-out --enable-trace-replay"},
 			{"plugin", 0, "", "install the plug-in from integrations/vllm in the server"},
 		},
 	},

@@ -30,7 +30,9 @@ func (c *lineCadence) add(s *Sample) {
 	current := lineFingerprint{s.At, s.loggedPromptRate, s.Output, s.Hits}
 	c.numLines++
 	c.recent = append(c.recent, current)
-	for len(c.recent) > 2 && (math.Abs(current.atSeconds-c.recent[1].atSeconds) >= UsualSeconds || len(c.recent) > maxServers) {
+	for len(c.recent) > 2 &&
+		(math.Abs(current.atSeconds-c.recent[1].atSeconds) >= UsualSeconds ||
+			len(c.recent) > maxServers) {
 		c.recent = c.recent[1:]
 	}
 
@@ -45,7 +47,7 @@ func (c *lineCadence) add(s *Sample) {
 	// The lines of several servers come at uneven gaps, or their hit rates alternate: a line is then much closer to the
 	// one an interval ago than to the last one.
 	gap := current.atSeconds - last.atSeconds
-	isUneven := gap <= 0 || math.Abs(gap-c.lastGapSeconds) > 1 && c.lastGapSeconds <= UsualSeconds
+	isUneven := gap <= 0 || (math.Abs(gap-c.lastGapSeconds) > 1 && c.lastGapSeconds <= UsualSeconds)
 	alternates := math.Abs(current.hitRate-last.hitRate) > float64(3*math.Abs(current.hitRate-intervalAgo.hitRate))+0.01
 	c.lastGapSeconds = gap
 	if math.Abs(gap) >= minUsualGapSeconds {
@@ -69,8 +71,9 @@ var (
 				Remedy("Remove the duplicates, or export the log again with each line once.")
 	errPartlyReversed = usererr.New("only a part of the log has its newest lines first").
 				Remedy("Sort all lines by time.")
-	errMixedServers = usererr.New("the log's lines cannot be assigned to servers, because its later part mixes several without their names").
-			Remedy("Start each line with its server's name, as kubectl logs --prefix does.")
+	errMixedServers = usererr.New(
+		"the log's lines cannot be assigned to servers, because its later part mixes several without their names").
+		Remedy("Start each line with its server's name, as kubectl logs --prefix does.")
 )
 
 // checkCadence records what the times of an engine's lines show: an error, or a fact for the second pass over them.
@@ -100,7 +103,8 @@ func (src *Source) likeliestSource(s *Sample) (best *Source) {
 		other := src.Server.sourcesByRank[rank]
 		gap := s.At - other.lastSample.At
 		// A line continues an engine well if it comes whole intervals later, with a similar hit rate.
-		mismatch := math.Abs(math.Remainder(gap, UsualSeconds)) + math.Abs(max(0, s.Hits)-other.lastSample.gpuHitRate)
+		mismatch := math.Abs(math.Remainder(gap, UsualSeconds)) +
+			math.Abs(max(0, s.Hits)-other.lastSample.gpuHitRate)
 		isDue := math.Abs(gap) >= minUsualGapSeconds || len(src.Server.sourcesByRank) >= maxServers
 		if isDue && mismatch < minMismatch {
 			best = other

@@ -80,7 +80,8 @@ func asUTF8(text string) string { return string(textfile.ToUTF8([]byte(text))) }
 
 var (
 	// tableHeader matches the first line of a table, after any line in which Excel is told the separator.
-	tableHeader = regexp.MustCompile(`^(?:sep=.\r?\n)?("?@message"?|"?[@\w][\w." -]*(?:([,;\t])"?[@\w][\w." /-]*)+)\r?\n`)
+	tableHeader = regexp.MustCompile(
+		`^(?:sep=.\r?\n)?("?@message"?|"?[@\w][\w." -]*(?:([,;\t])"?[@\w][\w." /-]*)+)\r?\n`)
 	// beforeJSON matches the code fences and comments of a pasted document.
 	beforeJSON  = regexp.MustCompile("^(?:\\s*(?:```|//).*\n)*")
 	startOfJSON = regexp.MustCompile(`^\s*(?:\[\s*)?\{`)
@@ -117,7 +118,9 @@ func findTable(text []byte) (fromHeader []byte, separator byte) {
 		return text[bytes.Index(text, header[1]):], cmp.Or(string(header[2]), ",")[0]
 	}
 
-	holdsLines := func(key string) bool { return slices.Contains([]string{"message", "line", "log", "textpayload"}, key) }
+	holdsLines := func(key string) bool {
+		return slices.Contains([]string{"message", "line", "log", "textpayload"}, key)
+	}
 	h := table.FindHeader(text[:min(len(text), maxLineBytes)], holdsLines)
 	if h == nil {
 		return nil, 0

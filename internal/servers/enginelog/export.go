@@ -52,7 +52,8 @@ func (o *lineOrder) add(line serverLine) error {
 	case o.isStreaming:
 		return o.reader.readLine(findMessage(line))
 	case o.textBytes > maxReversedBytes:
-		return usererr.New("the log has its newest lines first, and exceeds the limit of %d MiB for that order", maxReversedBytes>>20).
+		return usererr.New("the log has its newest lines first, and exceeds the limit of %d MiB for that order",
+			maxReversedBytes>>20).
 			Remedy("Export it with the oldest lines first, or export a shorter period.")
 	case o.reversedLines != nil:
 		o.holdReversed(line)

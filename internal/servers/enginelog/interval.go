@@ -61,9 +61,10 @@ func (server *Server) countCancelled(s *Sample) (numCancelled float64) {
 	}
 
 	isAlone := !server.Mixed && server.Argument("data_parallel_size").Num <= 1
-	coversPosts := s.Source.lastSample.Server != nil || server.FromStart && isAlone
+	coversPosts := s.Source.lastSample.Server != nil || (server.FromStart && isAlone)
 	if coversPosts && !s.Source.isDisturbed {
-		numCancelled = float64(server.cancelCounter.Add(server.pendingPosts, server.pendingFinished, int(numOpen)+numLate))
+		numCancelled = float64(server.cancelCounter.Add(
+			server.pendingPosts, server.pendingFinished, int(numOpen)+numLate))
 	}
 
 	server.pendingPosts = 0
@@ -79,7 +80,7 @@ var versionCountsHits = regexp.MustCompile(`^0\.(\d|1[0-5])(\.\d|$)`)
 func (src *Source) countPrompts(s *Sample, version string, admitted, external float64) {
 	server := s.Server
 	external = float64((1 - s.gpuHitRate) * external)
-	s.HandedOver = IsHandOver(1, s.gpuHitRate, external) || external > 0 && server.onlyTransfers
+	s.HandedOver = IsHandOver(1, s.gpuHitRate, external) || (external > 0 && server.onlyTransfers)
 	if external >= 0 && !s.HandedOver {
 		s.Hits = s.gpuHitRate + external
 	}
@@ -138,7 +139,7 @@ const windowRequests = 1000
 // add returns the hits of a line, up to a limit: those of the window, less those of its earlier lines. perToken is
 // the window's hits for each logged token. An unknown window is taken to be full of requests like the line's.
 func (w *hitRateWindow) add(current cacheLookups, perToken, limit float64) (hits float64) {
-	if current.tokens == 0 || w.isUnknown && current.requests == 0 {
+	if current.tokens == 0 || (w.isUnknown && current.requests == 0) {
 		return current.tokens * perToken
 	}
 

@@ -36,7 +36,9 @@ func eachLine(text io.Reader, read func(serverLine) error) error {
 	for {
 		stored, err := buffered.ReadSlice('\n')
 		part := unwrapRecord(string(stored))
-		continues := bytes.HasPrefix(stored, []byte(`{"log"`)) && len(part.lines) >= dockerPartBytes && !strings.HasSuffix(part.lines, "\n")
+		continues := bytes.HasPrefix(stored, []byte(`{"log"`)) &&
+			len(part.lines) >= dockerPartBytes &&
+			!strings.HasSuffix(part.lines, "\n")
 
 		// Skip the rest of a line that is too long.
 		for err == bufio.ErrBufferFull {
@@ -138,7 +140,8 @@ type messageLine struct {
 
 // isQuoting reports whether the start of a line opens a quotation or a comment. Labels, such as Loki's {pod="a"}, do not.
 func isQuoting(prefix string) bool {
-	if labels, rest, found := strings.Cut(prefix, `"} `); found && strings.Count(labels, `"`)+1 == 2*strings.Count(labels, `="`) {
+	if labels, rest, found := strings.Cut(prefix, `"} `); found &&
+		strings.Count(labels, `"`)+1 == 2*strings.Count(labels, `="`) {
 		prefix = rest
 	}
 	hasQuote := strings.Contains(prefix, `"`) || hasSingleQuote(prefix)
@@ -199,8 +202,11 @@ func (c *logClock) parseSeconds(text string) float64 {
 			continue
 		}
 
-		twoDigits := func(offset int) int { return int(t[offset]-'0')*10 + int(t[offset+1]-'0') }
-		seconds := float64(time.Date(commonYear, time.Month(twoDigits(0)), twoDigits(3), twoDigits(6), twoDigits(9), twoDigits(12), 0, time.UTC).Unix())
+		twoDigits := func(offset int) int {
+			return int(t[offset]-'0')*10 + int(t[offset+1]-'0')
+		}
+		seconds := float64(time.Date(commonYear, time.Month(twoDigits(0)), twoDigits(3),
+			twoDigits(6), twoDigits(9), twoDigits(12), 0, time.UTC).Unix())
 
 		// A jump back by more than half a year means that a new year has begun.
 		if c.yearStartSeconds+seconds < c.lastSeconds-183*day {

@@ -70,7 +70,7 @@ func (l *Log) NameOf(engine *Source) (name string) {
 
 // WhyNoSamples explains a log without periodic lines.
 func (l *Log) WhyNoSamples() string {
-	if l.Silent || l.Engine == VLLM && l.Argument("api_server_count", "data_parallel_size").Num > 1 {
+	if l.Silent || (l.Engine == VLLM && l.Argument("api_server_count", "data_parallel_size").Num > 1) {
 		return "vLLM does not log its statistics with several API servers, which data parallelism has by default"
 	}
 	return "the server was idle, or it does not log its statistics"
@@ -110,7 +110,8 @@ type Start struct {
 // Acceptance returns the logged probability that each draft token is accepted if those before it were, or nil.
 func (s *Start) Acceptance() (rates []float64) {
 	for i := 1; i < len(s.draftsByMinAccepted); i++ {
-		rates = append(rates, min(1, s.draftsByMinAccepted[i]/cmp.Or(s.draftsByMinAccepted[i-1], 1)))
+		rates = append(rates,
+			min(1, s.draftsByMinAccepted[i]/cmp.Or(s.draftsByMinAccepted[i-1], 1)))
 	}
 	return rates
 }
@@ -139,7 +140,10 @@ var disaggregationRole = regexp.MustCompile(`prefill|decode|kv_producer|kv_consu
 
 // HandsOver reports whether the server is a prefill or a decode worker.
 func (s *Start) HandsOver() bool {
-	return disaggregationRole.MatchString(s.Argument("disaggregation_mode", "kv_transfer_config.[kv_role,kv_connector]").Raw)
+	return disaggregationRole.MatchString(s.Argument(
+		"disaggregation_mode",
+		"kv_transfer_config.[kv_role,kv_connector]",
+	).Raw)
 }
 
 // Memory is what a server logs of a lack of memory.
@@ -260,7 +264,9 @@ type Counts struct {
 }
 
 // Requests returns the ended requests, or else the answered ones.
-func (c *Counts) Requests() int { return cmp.Or(int(c.Finished+c.numCancelled), c.Posts) }
+func (c *Counts) Requests() int {
+	return cmp.Or(int(c.Finished+c.numCancelled), c.Posts)
+}
 
 func (c *Counts) addSample(s *Sample) {
 	c.Samples++

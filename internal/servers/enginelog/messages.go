@@ -80,7 +80,9 @@ var generationRoutes = []string{"v1/chat/completions", "v1/completions", "v1/res
 func (r *logReader) readAccess(l messageLine) {
 	route, answer, _ := strings.Cut(l.afterMarker, " ")
 	route, _, _ = strings.Cut(route, "?")
-	if strings.HasSuffix(l.prefix, " - ") && slices.Contains(generationRoutes, route) && strings.Contains(answer, `" 200`) {
+	if strings.HasSuffix(l.prefix, " - ") &&
+		slices.Contains(generationRoutes, route) &&
+		strings.Contains(answer, `" 200`) {
 		l.server.Posts++
 		l.server.pendingPosts++
 		l.server.Ready = true
@@ -96,7 +98,8 @@ func (r *logReader) readAcceptance(l messageLine) {
 	list, _, _ = strings.Cut(list, ", Avg")
 	fractions := strings.Split("1, "+list, ", ")
 	drafted := numberAfter(l.afterMarker, "Drafted: ")
-	if drafted <= 0 || slices.ContainsFunc(fractions, func(fraction string) bool { return numberAfter(fraction, "") < 0 }) {
+	if drafted <= 0 ||
+		slices.ContainsFunc(fractions, func(fraction string) bool { return numberAfter(fraction, "") < 0 }) {
 		return
 	}
 

@@ -13,13 +13,16 @@ import (
 const (
 	// vLLM prints its processes as Ray does its actors.
 	engineProcess   = `\((?:APIServer|ApiServer|MainProcess|(?:DP|DPMoE)?EngineCore|(?:Vllm|Ray)?Worker|DPSupervisor|DPCoordinator)[^()]*\)`
-	engineLineStart = engineProcess + `|(?:INFO|DEBUG|WARNING|WARN|ERROR|CRITICAL)\b|\[0000-00-00 00:00:00[0.,]*(?: [A-Z_]+0+)*\]|\[rank0+\]`
+	engineLineStart = engineProcess +
+		`|(?:INFO|DEBUG|WARNING|WARN|ERROR|CRITICAL)\b|\[0000-00-00 00:00:00[0.,]*(?: [A-Z_]+0+)*\]|\[rank0+\]`
 
 	date      = `(?:[A-Z][a-z]{2},? +)+0+,? (?:0000,? (?:@ )?)?|(?:0000[/.-])?00?[/.-]00?(?:[/.-]0000)?,?[ T]`
-	timestamp = `(?:` + date + `)?00?:00:00(?:[.,]0+)?(?:Z|[+-]00:?00| [AP]M)?|(?:^|[\s\[:,])(?:(?:0{10,}(?:\.0+)?|0+\.0{3,}s?)(?:[\s\],]|$))+`
+	timestamp = `(?:` + date +
+		`)?00?:00:00(?:[.,]0+)?(?:Z|[+-]00:?00| [AP]M)?|(?:^|[\s\[:,])(?:(?:0{10,}(?:\.0+)?|0+\.0{3,}s?)(?:[\s\],]|$))+`
 	processID = `\b\[0+\]:` // of syslog
 	// The stream, the process and the name of a Python logger differ between the lines of one server.
-	channel     = `\bstd(?:out|err)\b(?: [FP] )?|` + processID + `|(?:^|[ \[])(?:vllm|sglang|uvicorn)(?:\.[a-z]\w*)+[ :\]]`
+	channel = `\bstd(?:out|err)\b(?: [FP] )?|` + processID +
+		`|(?:^|[ \[])(?:vllm|sglang|uvicorn)(?:\.[a-z]\w*)+[ :\]]`
 	progressBar = `(?:\r[^\r]*?|[A-Z][a-z]+ [^|\]\r]*: +)?0+%\|.*?\[0+:00.*?\]`
 )
 
@@ -27,8 +30,12 @@ var (
 	startOfLine = regexp.MustCompile(engineLineStart)
 	startOfPID  = regexp.MustCompile(processID)
 	// startOfMessage is for lines that lack a startOfLine, as those of a traceback do.
-	startOfMessage = regexp.MustCompile(`Engine 0+:|0+ Engines |Initializing |Dumping |[CG]PU $|[\w.]*(?:Error|Exception): |[\w.]+$`)
-	namesNoServer  = regexp.MustCompile(strings.Join([]string{progressBar, `\r.*`, engineLineStart, timestamp, channel, `[][()|]`}, "|"))
+	startOfMessage = regexp.MustCompile(
+		`Engine 0+:|0+ Engines |Initializing |Dumping |[CG]PU $|[\w.]*(?:Error|Exception): |[\w.]+$`)
+	namesNoServer = regexp.MustCompile(strings.Join(
+		[]string{progressBar, `\r.*`, engineLineStart, timestamp, channel, `[][()|]`},
+		"|",
+	))
 )
 
 // prefixLayout says where the server's name is, in all lines that differ only in their digits.
@@ -49,7 +56,9 @@ func layoutOf(shape string) (l prefixLayout) {
 	if pid := startOfPID.FindStringIndex(shape); pid != nil {
 		l.pidOffset = pid[0] + 1
 	}
-	l.nameMask = namesNoServer.ReplaceAllStringFunc(shape, func(part string) string { return strings.Repeat(" ", len(part)) })
+	l.nameMask = namesNoServer.ReplaceAllStringFunc(shape, func(part string) string {
+		return strings.Repeat(" ", len(part))
+	})
 	return l
 }
 
@@ -63,7 +72,9 @@ func shapeOf(text string) []byte {
 			shape[i] = '0'
 		} else if i == len(shape) || !unicode.IsLetter(rune(shape[i])) {
 			id := shape[wordStart:i]
-			if len(id) >= minIDLength && len(bytes.TrimLeft(id, "0abcdef")) == 0 && bytes.ContainsAny(id, "abcdef") {
+			if len(id) >= minIDLength &&
+				len(bytes.TrimLeft(id, "0abcdef")) == 0 &&
+				bytes.ContainsAny(id, "abcdef") {
 				copy(id, bytes.Repeat([]byte("x"), len(id)))
 			}
 			wordStart = i + 1
@@ -102,7 +113,10 @@ func (r *logReader) originOf(prefix string) lineOrigin {
 		}
 	}
 
-	o := lineOrigin{name: r.withoutCounters(strings.Join(strings.Fields(string(text)), " ")), prefixLayout: layout}
+	o := lineOrigin{
+		name:         r.withoutCounters(strings.Join(strings.Fields(string(text)), " ")),
+		prefixLayout: layout,
+	}
 	if layout.pidOffset > 0 {
 		o.pid = int(numberAfter(prefix[layout.pidOffset:], ""))
 	}

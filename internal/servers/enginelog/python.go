@@ -97,7 +97,7 @@ func (p *pythonParser) parseItems(closer string, depth int) string {
 		p.accept(",")
 	}
 
-	if isObject || closer == "}" && list == nil {
+	if isObject || (closer == "}" && list == nil) {
 		return "{" + strings.Join(members, ",") + "}"
 	}
 	return "[" + strings.Join(list, ",") + "]"

@@ -84,13 +84,15 @@ func (src *Source) hasQueue() bool {
 		delayed = q.totalDelayed(src.lastSample.Waiting)
 	}
 	isOften := q.delayedLines > 0 && 4*q.delayedLines >= src.Busy
-	return delayed > 0 && 100*delayed >= q.numServed || q.numServed < 100 && isOften
+	return (delayed > 0 && 100*delayed >= q.numServed) || (q.numServed < 100 && isOften)
 }
 
 // Overloaded returns the engines whose requests queue, the worst first.
 func (l *Log) Overloaded() []*Source {
 	engines := lists.Filter(l.Engines, (*Source).hasQueue)
-	slices.SortStableFunc(engines, func(a, b *Source) int { return cmp.Compare(b.overload.waitingSum, a.overload.waitingSum) })
+	slices.SortStableFunc(engines, func(a, b *Source) int {
+		return cmp.Compare(b.overload.waitingSum, a.overload.waitingSum)
+	})
 	return engines
 }
 

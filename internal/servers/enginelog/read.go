@@ -37,7 +37,9 @@ func Is(head []byte) bool {
 	// The error for too many servers is ignored, since such a file is a log too.
 	_ = eachLine(bytes.NewReader(head), func(line serverLine) error { return r.readLine(findMessage(line)) })
 	mayBeGateway := bytes.Contains(head, []byte(`"message"`)) // its records have access lines and errors too
-	return slices.ContainsFunc(r.servers, func(s *Server) bool { return s.Engine != "" || !mayBeGateway && (s.Posts > 0 || s.Memory.Lacking) })
+	return slices.ContainsFunc(r.servers, func(s *Server) bool {
+		return s.Engine != "" || (!mayBeGateway && (s.Posts > 0 || s.Memory.Lacking))
+	})
 }
 
 // Read reads a log, which may be compressed. Unless onSample is nil, it gets the samples of all starts of all servers.
@@ -113,7 +115,12 @@ func (r *logReader) readLine(e scannedLine) error {
 		r.log.Deduplicated = true
 	case e.message != nil:
 		r.linesToJoin = 0
-		e.message.read(r, messageLine{server: r.serverFor(r.serverName(e.Server, e.prefix())), prefix: e.prefix(), text: text, afterMarker: text[len(e.message.marker):]})
+		e.message.read(r, messageLine{
+			server:      r.serverFor(r.serverName(e.Server, e.prefix())),
+			prefix:      e.prefix(),
+			text:        text,
+			afterMarker: text[len(e.message.marker):],
+		})
 	case r.linesToJoin > 0:
 		r.linesToJoin--
 		r.exception.text += " " + text
@@ -125,7 +132,11 @@ func (r *logReader) readLine(e scannedLine) error {
 func (r *logReader) serverFor(name string) *Server {
 	s := r.serversByName[name]
 	if s == nil {
-		s = &Server{Name: strings.Clone(name), Mixed: r.mixedByName[name], sourcesByRank: map[int]*Source{}}
+		s = &Server{
+			Name:          strings.Clone(name),
+			Mixed:         r.mixedByName[name],
+			sourcesByRank: map[int]*Source{},
+		}
 		r.serversByName[s.Name] = s
 		r.servers = append(r.servers, s)
 	}

@@ -18,7 +18,8 @@ var (
 	envelopes = []string{"@message.", "stream.", "_source.", "resource.", "labels.", "fields.", "jsonPayload."}
 	// serverKeys may name a server, the most exact first.
 	serverKeys = []string{
-		"kubernetes.pod_name", "kubernetes.pod.name", "k8s.pod.name", "k8s_pod_name", "pod", "podName", "PodName", "pod_name", "logStreamName", "@logStream",
+		"kubernetes.pod_name", "kubernetes.pod.name", "k8s.pod.name", "k8s_pod_name",
+		"pod", "podName", "PodName", "pod_name", "logStreamName", "@logStream",
 		"container_name", "CONTAINER_NAME", "container.name", "_HOSTNAME", "host", "host.name", "instance", "container",
 	}
 )

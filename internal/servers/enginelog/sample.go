@@ -48,11 +48,16 @@ func (s *Server) sourceFor(rank int) *Source {
 // readThroughput reads the periodic line of vLLM (LoggingStatLogger.log).
 func (r *logReader) readThroughput(l messageLine) {
 	s := Sample{
-		Server: l.server, At: l.server.clock.parseSeconds(l.prefix),
-		loggedPromptRate: numberAfter(l.afterMarker, ""), Output: numberAfter(l.afterMarker, "generation throughput: "),
-		Running: numberAfter(l.afterMarker, "Running: "), Waiting: numberAfter(l.afterMarker, "Waiting: ", "Pending: "), numDeferred: max(0, numberAfter(l.afterMarker, "Deferred: ")),
-		Usage: numberAfter(l.afterMarker, "KV cache usage: ") / 100, Hits: numberAfter(l.afterMarker, "Prefix cache hit rate: ") / 100,
-		Requests: numberAfter(l.afterMarker, "Finished: "),
+		Server:           l.server,
+		At:               l.server.clock.parseSeconds(l.prefix),
+		loggedPromptRate: numberAfter(l.afterMarker, ""),
+		Output:           numberAfter(l.afterMarker, "generation throughput: "),
+		Running:          numberAfter(l.afterMarker, "Running: "),
+		Waiting:          numberAfter(l.afterMarker, "Waiting: ", "Pending: "),
+		numDeferred:      max(0, numberAfter(l.afterMarker, "Deferred: ")),
+		Usage:            numberAfter(l.afterMarker, "KV cache usage: ") / 100,
+		Hits:             numberAfter(l.afterMarker, "Prefix cache hit rate: ") / 100,
+		Requests:         numberAfter(l.afterMarker, "Finished: "),
 	}
 
 	l.server.Partial = l.server.Partial || strings.Contains(l.prefix, "(ApiServer_1 ")
@@ -89,7 +94,9 @@ func (r *logReader) readThroughput(l messageLine) {
 	s.gpuHitRate = max(0, s.Hits)
 	s.usageGrowth = s.Usage - src.lastSample.Usage
 	s.sameBatch = s.loggedPromptRate == 0 && s.usageGrowth >= 0 && s.Requests <= 0
-	s.Stuck = s.loggedPromptRate+s.Output == 0 && s.usageGrowth == 0 && min(s.Running+s.Waiting, src.lastSample.Running+src.lastSample.Waiting) > 0
+	s.Stuck = s.loggedPromptRate+s.Output == 0 &&
+		s.usageGrowth == 0 &&
+		min(s.Running+s.Waiting, src.lastSample.Running+src.lastSample.Waiting) > 0
 
 	admitted := l.server.countRequests(&s)
 	src.countPrompts(&s, r.assumedVersion, admitted, numberAfter(l.afterMarker, "External prefix cache hit rate: ")/100)
@@ -114,9 +121,15 @@ func (src *Source) measureInterval(atSeconds float64) float64 {
 func (r *logReader) readDecodeBatch(l messageLine) {
 	src := l.server.sourceFor(rankOf(l.prefix))
 	s := Sample{
-		Server: l.server, Source: src, Rank: src.Rank, At: l.server.clock.parseSeconds(l.prefix),
-		Running: numberAfter(l.afterMarker, "#running-req: "), Waiting: numberAfter(l.afterMarker, "#queue-req: "),
-		Held: numberAfter(l.afterMarker, "#token: ", "#full token: "), Usage: numberAfter(l.afterMarker, "usage: "), Output: numberAfter(l.afterMarker, "gen throughput (token/s): "),
+		Server:  l.server,
+		Source:  src,
+		Rank:    src.Rank,
+		At:      l.server.clock.parseSeconds(l.prefix),
+		Running: numberAfter(l.afterMarker, "#running-req: "),
+		Waiting: numberAfter(l.afterMarker, "#queue-req: "),
+		Held:    numberAfter(l.afterMarker, "#token: ", "#full token: "),
+		Usage:   numberAfter(l.afterMarker, "usage: "),
+		Output:  numberAfter(l.afterMarker, "gen throughput (token/s): "),
 	}
 	if s.isGarbled() {
 		src.isDisturbed = true
@@ -124,7 +137,8 @@ func (r *logReader) readDecodeBatch(l messageLine) {
 	}
 
 	// A decode server has further queues for room in its cache. The requests in #transfer-req already have room.
-	s.Waiting += max(0, numberAfter(l.afterMarker, "#prealloc-req: ")) + max(0, numberAfter(l.afterMarker, "#retracted-req: "))
+	s.Waiting += max(0, numberAfter(l.afterMarker, "#prealloc-req: ")) +
+		max(0, numberAfter(l.afterMarker, "#retracted-req: "))
 	s.sameBatch = s.Held > src.lastSample.Held
 	s.Hits = -1
 	if src.computedTokens > 0 {
@@ -150,7 +164,8 @@ func (r *logReader) readPrefillBatch(l messageLine) {
 
 func (s *Sample) isGarbled() bool {
 	const maxRunning = 1 << 16
-	return min(s.loggedPromptRate, s.Output, s.Running, s.Waiting, s.Usage, s.Held) < 0 || s.Running > maxRunning
+	return min(s.loggedPromptRate, s.Output, s.Running, s.Waiting, s.Usage, s.Held) < 0 ||
+		s.Running > maxRunning
 }
 
 // recordSample compares a sample with the one before, and counts it.
@@ -160,8 +175,15 @@ func (r *logReader) recordSample(s Sample, engine string) {
 
 	// Two samples can be compared only if they are consecutive lines of one engine, with no prefill line between them.
 	isConsecutive := !src.isDisturbed && !r.log.Deduplicated && !server.Mixed
-	s.sameBatch = s.sameBatch && isConsecutive && s.Running == src.lastSample.Running && s.Running > 0 && s.Output > 0
-	s.keptRunning = isConsecutive && s.loggedPromptRate == 0 && !s.HandedOver && min(s.Running, src.lastSample.Running) > 1
+	s.sameBatch = s.sameBatch &&
+		isConsecutive &&
+		s.Running == src.lastSample.Running &&
+		s.Running > 0 &&
+		s.Output > 0
+	s.keptRunning = isConsecutive &&
+		s.loggedPromptRate == 0 &&
+		!s.HandedOver &&
+		min(s.Running, src.lastSample.Running) > 1
 	s.classify(cmp.Or(server.CacheTokens, smallCache), largeBlock)
 	s.Blocked = s.DecodeOnly && min(s.Waiting-s.numDeferred, src.lastSample.Waiting) > 0
 	s.Recounted = s.Blocked && s.gpuHitRate != src.lastSample.gpuHitRate

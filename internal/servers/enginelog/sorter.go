@@ -132,6 +132,8 @@ func (s *lineSorter[Line]) enqueueNext(queue []runCursor[Line], run *gob.Decoder
 	}
 	s.err = cmp.Or(s.err, err)
 
-	index, _ := slices.BinarySearchFunc(queue, cursor, func(a, b runCursor[Line]) int { return s.compare(b.next, a.next) })
+	index, _ := slices.BinarySearchFunc(queue, cursor, func(a, b runCursor[Line]) int {
+		return s.compare(b.next, a.next)
+	})
 	return slices.Insert(queue, index, cursor)
 }

@@ -93,7 +93,8 @@ func (r *logReader) readFatal(l messageLine) {
 }
 
 // failingProcess matches the processes of both engines that report an exception as they end.
-var failingProcess = regexp.MustCompile(`\b(?:WorkerProc|Scheduler|DataParallelController|(?:T|Det)okenizerManager|Multi(?:T|Det)okenizerRouter|(?:TpModel|EAGLE)WorkerClient) $`)
+var failingProcess = regexp.MustCompile(
+	`\b(?:WorkerProc|Scheduler|DataParallelController|(?:T|Det)okenizerManager|Multi(?:T|Det)okenizerRouter|(?:TpModel|EAGLE)WorkerClient) $`)
 
 // readProcessFailure checks which process "hit an exception", since an application may log those words too.
 func (r *logReader) readProcessFailure(l messageLine) {
@@ -117,7 +118,12 @@ func (s *Server) hasFailed() bool { return s.hasDied || s.workerFailed || s.Memo
 func (r *logReader) closeServer(s *Server, restarted bool) {
 	isEngine := s.Engine != "" || s.Name == "" // a router may fail too
 	if s.hasFailed() && isEngine && len(r.log.Deaths) < maxRecent {
-		r.log.Deaths = append(r.log.Deaths, Death{Server: s.Name, Memory: s.Memory, Served: s.Ready, Restarted: restarted})
+		r.log.Deaths = append(r.log.Deaths, Death{
+			Server:    s.Name,
+			Memory:    s.Memory,
+			Served:    s.Ready,
+			Restarted: restarted,
+		})
 	}
 	for _, rank := range slices.Sorted(maps.Keys(s.sourcesByRank)) {
 		r.checkCadence(s.sourcesByRank[rank])
@@ -157,7 +163,7 @@ func (r *logReader) finish() *Log {
 		r.closeServer(s, false)
 		s.Stated = pythonObject("(" + s.scatteredArgs + ")")
 		isOnlyTraceback := log.Engine == "" && s.Memory.Lacking
-		isLater := s.Arguments != "" || log.Arguments == "" && s.Engine != "" || isOnlyTraceback
+		isLater := s.Arguments != "" || (log.Arguments == "" && s.Engine != "") || isOnlyTraceback
 		isStartingReplica := log.Ready && !s.Ready && s.settingsKey() == log.settingsKey()
 		if isLater && !isStartingReplica {
 			log.Start = s.Start
@@ -168,7 +174,8 @@ func (r *logReader) finish() *Log {
 	for _, s := range r.servers {
 		switch {
 		case s.Engine == "": // a router, say
-		case s.Engine != log.Engine, s.Arguments != "" && s.settingsKey() != log.settingsKey(), log.Arguments == "" && s.Stated != "" && s.Stated != log.Stated:
+		case s.Engine != log.Engine, s.Arguments != "" && s.settingsKey() != log.settingsKey(),
+			log.Arguments == "" && s.Stated != "" && s.Stated != log.Stated:
 			log.Others++
 		default:
 			counted[s] = true
@@ -185,8 +192,12 @@ func (r *logReader) finish() *Log {
 		}
 	}
 
-	slices.SortFunc(log.Engines, func(a, b *Source) int { return cmp.Or(cmp.Compare(a.Server.Name, b.Server.Name), a.Rank-b.Rank) })
-	slices.SortStableFunc(log.Deaths, func(a, b Death) int { return cmp.Compare(a.Server, b.Server) })
+	slices.SortFunc(log.Engines, func(a, b *Source) int {
+		return cmp.Or(cmp.Compare(a.Server.Name, b.Server.Name), a.Rank-b.Rank)
+	})
+	slices.SortStableFunc(log.Deaths, func(a, b Death) int {
+		return cmp.Compare(a.Server, b.Server)
+	})
 	log.Recent = slices.DeleteFunc(log.Recent, func(s Sample) bool { return !counted[s.Server] })
 	log.Recent = log.Recent[max(0, len(log.Recent)-maxRecent):]
 	return log

@@ -11,9 +11,16 @@ import (
 
 // dynamoFrontend follows router_args.py and kv_router_args.py in dynamo/common/configuration/groups of NVIDIA Dynamo.
 var dynamoFrontend = &routerProgram{
-	name: "Dynamo's frontend", entryPoints: []string{"dynamo.frontend"}, policyFlag: "router-mode", defaultPolicy: "round-robin",
+	name:          "Dynamo's frontend",
+	entryPoints:   []string{"dynamo.frontend"},
+	policyFlag:    "router-mode",
+	defaultPolicy: "round-robin",
 	modeByPolicy: map[string]string{
-		"round-robin": "round_robin", "random": "random", "kv": "kv_router", "power-of-two": "power_of_two", "least-loaded": "least_loaded",
+		"round-robin":  "round_robin",
+		"random":       "random",
+		"kv":           "kv_router",
+		"power-of-two": "power_of_two",
+		"least-loaded": "least_loaded",
 	},
 	unmodelledPrefixes: strings.Fields(`router- load-aware kv-overlap- kv-cache-block-size active- admission-control enforce-disagg
 		use-remote-indexer serve-indexer shared-cache- aic-`),
@@ -26,9 +33,18 @@ var dynamoFrontend = &routerProgram{
 		"kv-overlap-score-weight": "router-kv-overlap-score-weight",
 	},
 	toggleDefaults: map[string]bool{
-		"router-kv-events": true, "router-track-active-blocks": true, "router-track-prefill-tokens": true, "router-assume-kv-reuse": true,
-		"router-durable-kv-events": false, "router-replica-sync": false, "router-track-output-blocks": false, "router-reset-states": false,
-		"load-aware": false, "enforce-disagg": false, "use-remote-indexer": false, "serve-indexer": false,
+		"router-kv-events":            true,
+		"router-track-active-blocks":  true,
+		"router-track-prefill-tokens": true,
+		"router-assume-kv-reuse":      true,
+		"router-durable-kv-events":    false,
+		"router-replica-sync":         false,
+		"router-track-output-blocks":  false,
+		"router-reset-states":         false,
+		"load-aware":                  false,
+		"enforce-disagg":              false,
+		"use-remote-indexer":          false,
+		"serve-indexer":               false,
 	},
 }
 

@@ -60,7 +60,9 @@ func (f *Fleet) Without(shouldDrop func(role, flag, key string) bool) *Fleet {
 
 	next := &Fleet{Router: f.Router}
 	for _, p := range f.Pools {
-		p.Commands = []*servercmd.Command{p.Command().Without(func(flag, key string) bool { return shouldDrop(p.Role, flag, key) })}
+		p.Commands = []*servercmd.Command{
+			p.Command().Without(func(flag, key string) bool { return shouldDrop(p.Role, flag, key) }),
+		}
 		next.Pools = append(next.Pools, p)
 	}
 	return next

@@ -33,12 +33,18 @@ type routerProgram struct {
 
 // affectsResults reports whether a flag, without "no-", must be named if it sets no key.
 func (p *routerProgram) affectsResults(flag string) bool {
-	return slices.ContainsFunc(p.unmodelledPrefixes, func(prefix string) bool { return strings.HasPrefix(flag, prefix) })
+	return slices.ContainsFunc(p.unmodelledPrefixes, func(prefix string) bool {
+		return strings.HasPrefix(flag, prefix)
+	})
 }
 
 func gatewayModes(sessionPolicy string) map[string]string {
 	return map[string]string{
-		"round_robin": "round_robin", "random": "random", "power_of_two": "power_of_two", "cache_aware": "cache_aware", sessionPolicy: "session_affinity",
+		"round_robin":  "round_robin",
+		"random":       "random",
+		"power_of_two": "power_of_two",
+		"cache_aware":  "cache_aware",
+		sessionPolicy:  "session_affinity",
 	}
 }
 
@@ -48,16 +54,34 @@ var gatewayLimitFlags = []string{"max-concurrent-requests", "rate-limit-", "enab
 // the router of vLLM's production stack.
 var routerPrograms = []*routerProgram{
 	{
-		name: "vllm-router", entryPoints: []string{"vllm-router", "vllm_router.launch_router"}, gateway: "vllm_router",
-		policyFlag: "policy", defaultPolicy: "cache_aware", modeByPolicy: gatewayModes("consistent_hash"), ranksFlag: "intra-node-data-parallel-size", unmodelledPrefixes: gatewayLimitFlags,
+		name:               "vllm-router",
+		entryPoints:        []string{"vllm-router", "vllm_router.launch_router"},
+		gateway:            "vllm_router",
+		policyFlag:         "policy",
+		defaultPolicy:      "cache_aware",
+		modeByPolicy:       gatewayModes("consistent_hash"),
+		ranksFlag:          "intra-node-data-parallel-size",
+		unmodelledPrefixes: gatewayLimitFlags,
 	},
 	{
-		name: "sglang-router", entryPoints: []string{"sglang-router", "sglang_router.launch_router", "sgl-model-gateway"}, gateway: "sglang_router",
-		policyFlag: "policy", defaultPolicy: "cache_aware", modeByPolicy: gatewayModes("manual"), ranksFlag: "dp-aware", unmodelledPrefixes: gatewayLimitFlags,
+		name:               "sglang-router",
+		entryPoints:        []string{"sglang-router", "sglang_router.launch_router", "sgl-model-gateway"},
+		gateway:            "sglang_router",
+		policyFlag:         "policy",
+		defaultPolicy:      "cache_aware",
+		modeByPolicy:       gatewayModes("manual"),
+		ranksFlag:          "dp-aware",
+		unmodelledPrefixes: gatewayLimitFlags,
 	},
 	{
-		name: "smg", entryPoints: []string{"smg", "smg.launch_router"}, gateway: "smg",
-		policyFlag: "policy", defaultPolicy: "cache_aware", modeByPolicy: gatewayModes("manual"), ranksFlag: "dp-aware", unmodelledPrefixes: gatewayLimitFlags,
+		name:               "smg",
+		entryPoints:        []string{"smg", "smg.launch_router"},
+		gateway:            "smg",
+		policyFlag:         "policy",
+		defaultPolicy:      "cache_aware",
+		modeByPolicy:       gatewayModes("manual"),
+		ranksFlag:          "dp-aware",
+		unmodelledPrefixes: gatewayLimitFlags,
 	},
 	dynamoFrontend,
 	productionStack,
@@ -72,15 +96,26 @@ var productionStack = &routerProgram{
 // routerKeys pairs the flags of each mode with the keys under cluster.router.
 var routerKeys = map[string]map[string]string{
 	"cache_aware": {
-		"cache-threshold": "cache_threshold", "balance-abs-threshold": "balance_abs_threshold", "balance-rel-threshold": "balance_rel_threshold",
-		"eviction-interval-secs": "eviction_interval_secs", "eviction-interval": "eviction_interval_secs", "max-tree-size": "max_tree_size",
+		"cache-threshold":        "cache_threshold",
+		"balance-abs-threshold":  "balance_abs_threshold",
+		"balance-rel-threshold":  "balance_rel_threshold",
+		"eviction-interval-secs": "eviction_interval_secs",
+		"eviction-interval":      "eviction_interval_secs",
+		"max-tree-size":          "max_tree_size",
 	},
 	"kv_router": {
-		"router-kv-overlap-score-credit": "overlap_score_credit", "router-kv-overlap-score-credit-decay": "overlap_score_credit_decay",
-		"router-prefill-load-scale": "prefill_load_scale", "router-decode-active-request-weight": "decode_active_request_weight",
-		"router-host-cache-hit-weight": "host_cache_hit_weight", "router-temperature": "temperature",
-		"router-queue-threshold": "queue_threshold", "router-queue-policy": "queue_policy", "router-prefill-load-model": "prefill_load_model",
-		"router-track-prefill-tokens": "track_prefill_tokens", "router-track-active-blocks": "track_active_blocks", "router-assume-kv-reuse": "assume_kv_reuse",
+		"router-kv-overlap-score-credit":       "overlap_score_credit",
+		"router-kv-overlap-score-credit-decay": "overlap_score_credit_decay",
+		"router-prefill-load-scale":            "prefill_load_scale",
+		"router-decode-active-request-weight":  "decode_active_request_weight",
+		"router-host-cache-hit-weight":         "host_cache_hit_weight",
+		"router-temperature":                   "temperature",
+		"router-queue-threshold":               "queue_threshold",
+		"router-queue-policy":                  "queue_policy",
+		"router-prefill-load-model":            "prefill_load_model",
+		"router-track-prefill-tokens":          "track_prefill_tokens",
+		"router-track-active-blocks":           "track_active_blocks",
+		"router-assume-kv-reuse":               "assume_kv_reuse",
 	},
 }
 
@@ -96,22 +131,39 @@ type Router struct {
 
 // EndpointPicker returns the router of an InferencePool, which is declared at a word.
 func EndpointPicker(at script.Word) *Router {
-	return &Router{program: &routerProgram{name: "llm-d's endpoint picker", defaultPolicy: "default", modeByPolicy: map[string]string{"default": "llm_d"}}, programWord: at}
+	return &Router{
+		program: &routerProgram{
+			name:          "llm-d's endpoint picker",
+			defaultPolicy: "default",
+			modeByPolicy:  map[string]string{"default": "llm_d"},
+		},
+		programWord: at,
+	}
 }
 
 // Proxy returns an HTTP proxy that is declared at a word, and balances as a mode of cluster.router does.
 func Proxy(name, mode string, at script.Word) *Router {
-	return &Router{program: &routerProgram{name: name, defaultPolicy: mode, modeByPolicy: map[string]string{mode: mode}}, programWord: at}
+	return &Router{
+		program:     &routerProgram{name: name, defaultPolicy: mode, modeByPolicy: map[string]string{mode: mode}},
+		programWord: at,
+	}
 }
 
 // roleByWorkerFlag gives the role of the servers that each flag lists.
-var roleByWorkerFlag = map[string]string{"worker-urls": "", "static-backends": "", "prefill": servercmd.Prefill, "decode": servercmd.Decode}
+var roleByWorkerFlag = map[string]string{
+	"worker-urls":     "",
+	"static-backends": "",
+	"prefill":         servercmd.Prefill,
+	"decode":          servercmd.Decode,
+}
 
 // parseRouter returns the router that a call starts, or nil.
 func parseRouter(call script.Call) *Router {
 	for i, w := range call.Words {
 		name := strings.TrimPrefix(path.Base(w.Text()), "-m")
-		programIndex := slices.IndexFunc(routerPrograms, func(programIndex *routerProgram) bool { return slices.Contains(programIndex.entryPoints, name) })
+		programIndex := slices.IndexFunc(routerPrograms, func(programIndex *routerProgram) bool {
+			return slices.Contains(programIndex.entryPoints, name)
+		})
 		switch {
 		case name == "serve", name == "install":
 			return nil
@@ -119,7 +171,12 @@ func parseRouter(call script.Call) *Router {
 			continue
 		}
 
-		r := &Router{program: routerPrograms[programIndex], programWord: w, flags: map[string][]script.Word{}, workersByRole: map[string][]script.Word{}}
+		r := &Router{
+			program:       routerPrograms[programIndex],
+			programWord:   w,
+			flags:         map[string][]script.Word{},
+			workersByRole: map[string][]script.Word{},
+		}
 		r.guardedByVariable = call.Variables[guardVariable] != nil
 		if r.IsDynamo() {
 			variables := maps.Clone(call.Variables)
@@ -197,7 +254,8 @@ func (r *Router) Outgrown(inFlight float64) string {
 	const flag = "max-concurrent-requests"
 	limit, _ := strconv.Atoi(r.flagValue(flag).Text()) // any other text counts as no limit
 	if limit > 0 && inFlight > float64(limit) {
-		return fmt.Sprintf("raise the router's --%s from %d to well above %.0f, the mean number of requests in flight", flag, limit, inFlight)
+		return fmt.Sprintf("raise the router's --%s from %d to well above %.0f, the mean number of requests in flight",
+			flag, limit, inFlight)
 	}
 	return ""
 }
@@ -267,19 +325,27 @@ func (r *Router) Translate(role string) (t servercmd.Translation, gap *servercmd
 			cause += " (the nearest is " + nearestMode + ")"
 		}
 		return t, &servercmd.Gap{
-			Key: servercmd.RouterKey, Subject: "--" + flag + " of " + program.name, Variables: script.Variables(policy.Text()),
-			Cause: cause, Word: location,
+			Key:       servercmd.RouterKey,
+			Subject:   "--" + flag + " of " + program.name,
+			Variables: script.Variables(policy.Text()),
+			Cause:     cause,
+			Word:      location,
 		}
 	}
 
 	// No prefix match exceeds a threshold of 1, so cache_aware then routes by load alone.
-	if threshold, _ := strconv.ParseFloat(r.flagValue("cache-threshold").Text(), 64); mode == "cache_aware" && threshold >= 1 {
+	if threshold, _ := strconv.ParseFloat(r.flagValue("cache-threshold").Text(), 64); mode == "cache_aware" &&
+		threshold >= 1 {
 		mode = "least_loaded"
 	}
 
 	t.Settings = []servercmd.Setting{{Flag: program.name, Key: servercmd.RouterKey, Value: mode}}
 	if mode == "cache_aware" {
-		t.Settings = append(t.Settings, servercmd.Setting{Flag: program.name, Key: "cluster.router.gateway", Value: program.gateway})
+		t.Settings = append(t.Settings, servercmd.Setting{
+			Flag:  program.name,
+			Key:   "cluster.router.gateway",
+			Value: program.gateway,
+		})
 	}
 
 	// Translate the flags that configure this mode, and list the others that would change the results.
@@ -292,7 +358,11 @@ func (r *Router) Translate(role string) (t servercmd.Translation, gap *servercmd
 
 		switch {
 		case key != "" && valid:
-			t.Settings = append(t.Settings, servercmd.Setting{Flag: "--" + name, Key: "cluster.router." + key, Value: value})
+			t.Settings = append(t.Settings, servercmd.Setting{
+				Flag:  "--" + name,
+				Key:   "cluster.router." + key,
+				Value: value,
+			})
 		case key != "", program.affectsResults(option) && name != program.policyFlag && !repeatsDefault:
 			t.Unmodelled = append(t.Unmodelled, "--"+name)
 		}
@@ -317,7 +387,8 @@ func (r *Router) keyValue(flag, key string) (value string, valid bool) {
 
 	// The value is valid if the router's settings accept it under this key.
 	settings := routing.Defaults()
-	return value, json.Unmarshal(fmt.Appendf(nil, "{%q: %s}", key, value), &settings) == nil && settings.Validate() == nil
+	return value, json.Unmarshal(fmt.Appendf(nil, "{%q: %s}", key, value), &settings) == nil &&
+		settings.Validate() == nil
 }
 
 // Equal reports whether two routers route alike.
@@ -325,7 +396,9 @@ func (r *Router) Equal(other *Router) bool {
 	for _, role := range []string{"", servercmd.Prefill, servercmd.Decode} {
 		ours, _ := r.Translate(role)
 		theirs, _ := other.Translate(role)
-		if !slices.EqualFunc(ours.Settings, theirs.Settings, func(a, b servercmd.Setting) bool { return a.Key == b.Key && a.Value == b.Value }) {
+		if !slices.EqualFunc(ours.Settings, theirs.Settings, func(a, b servercmd.Setting) bool {
+			return a.Key == b.Key && a.Value == b.Value
+		}) {
 			return false
 		}
 	}

@@ -41,7 +41,8 @@ func (r *Router) Lost(sameProgram bool) (guards, others []string) {
 
 	for _, name := range slices.Sorted(maps.Keys(r.flags)) {
 		switch {
-		case sameProgram, scriptManagedFlag.MatchString(name), name == r.program.policyFlag, strings.HasPrefix(name, "static-"):
+		case sameProgram, scriptManagedFlag.MatchString(name),
+			name == r.program.policyFlag, strings.HasPrefix(name, "static-"):
 		case guardFlag.MatchString(name):
 			guards = append(guards, "--"+name)
 		default:

@@ -23,9 +23,10 @@ type gatewaySyntax struct {
 
 // gateways holds those routers by their value of cluster.router.gateway.
 var gateways = map[string]gatewaySyntax{
-	routing.VLLMRouter:   {"vllm-router", "vllm", "--vllm-pd-disaggregation", "X-Session-ID"},
-	routing.SGLangRouter: {"python3 -m sglang_router.launch_router", "sglang", "--pd-disaggregation", "X-SMG-Routing-Key"},
-	routing.SMG:          {"python3 -m smg.launch_router", "sglang", "--pd-disaggregation", "X-SMG-Routing-Key"},
+	routing.VLLMRouter: {"vllm-router", "vllm", "--vllm-pd-disaggregation", "X-Session-ID"},
+	routing.SGLangRouter: {"python3 -m sglang_router.launch_router",
+		"sglang", "--pd-disaggregation", "X-SMG-Routing-Key"},
+	routing.SMG: {"python3 -m smg.launch_router", "sglang", "--pd-disaggregation", "X-SMG-Routing-Key"},
 }
 
 // The modes that need more than a policy's name.
@@ -69,7 +70,7 @@ func HasPolicy(mode string) bool { return gatewayProgram(routing.VLLMRouter).pol
 // ThresholdsConflict reports whether the modes of two pools would need two values of a router's one
 // --cache-threshold.
 func ThresholdsConflict(a, b string) bool {
-	return a == cacheAware && b == leastLoaded || a == leastLoaded && b == cacheAware
+	return (a == cacheAware && b == leastLoaded) || (a == leastLoaded && b == cacheAware)
 }
 
 // Route is a pool as its router sees it.
@@ -109,7 +110,8 @@ func NewRouterLine(v *servercmd.Variables, routes []Route, userRouter *Router) (
 
 	for _, route := range routes {
 		if mode := route.Settings.Mode; !HasPolicy(mode) {
-			line.addMissing("It starts no router, because those of vLLM and SGLang have no policy %s: %s.", mode, cmp.Or(adviceByMode[mode], "your gateway must follow that rule"))
+			line.addMissing("It starts no router, because those of vLLM and SGLang have no policy %s: %s.",
+				mode, cmp.Or(adviceByMode[mode], "your gateway must follow that rule"))
 			return line
 		}
 	}
@@ -134,7 +136,7 @@ func NewRouterLine(v *servercmd.Variables, routes []Route, userRouter *Router) (
 	// other routers need one to register servers.
 	key := cmp.Or(maskedAPIKey(v, userRouter), routes[0].Key)
 	needsKey := rankArgs != nil || name != routing.VLLMRouter
-	if key != "" && (needsKey || line.KeepsOwn && userRouter.hasFlag(servercmd.KeyFlag)) {
+	if key != "" && (needsKey || (line.KeepsOwn && userRouter.hasFlag(servercmd.KeyFlag))) {
 		args = append(args, "--"+servercmd.KeyFlag, v.Word(key))
 	}
 
@@ -157,7 +159,7 @@ func (r *RouterLine) replaceVLLMDP(route *Route) {
 		return
 	}
 
-	oneInstanceEach := s.InstancesPerServer == 1 || s.InstancesPerServer == 0 && route.Ranks > 1
+	oneInstanceEach := s.InstancesPerServer == 1 || (s.InstancesPerServer == 0 && route.Ranks > 1)
 	if oneInstanceEach && route.Engine() == "vllm" {
 		s.Mode = "random"
 		route.Ranks = 1
@@ -165,7 +167,8 @@ func (r *RouterLine) replaceVLLMDP(route *Route) {
 	}
 
 	s.Mode = leastLoaded
-	r.addMissing("Its router takes the least loaded data-parallel rank, in place of vLLM's own balancer: compare with --router %s.", leastLoaded)
+	r.addMissing("Its router takes the least loaded data-parallel rank, in place of vLLM's own balancer: compare with --router %s.",
+		leastLoaded)
 }
 
 // chooseGateway returns the gateway whose rules were simulated, or else the user's, or else the engine's.
@@ -178,7 +181,8 @@ func (r *RouterLine) chooseGateway(routes []Route, userRouter *Router) string {
 		case supportsPools(name):
 			return name
 		default:
-			r.addMissing("The gateway %s cannot pair pools of %s, so it starts %s, whose cache_aware has other rules.", name, engine, Gateway(engine))
+			r.addMissing("The gateway %s cannot pair pools of %s, so it starts %s, whose cache_aware has other rules.",
+				name, engine, Gateway(engine))
 			return Gateway(engine)
 		}
 	}
@@ -195,7 +199,8 @@ func (r *RouterLine) policyArgs(program *routerProgram, routes []Route) (args []
 	for i, route := range routes {
 		mode, otherMode := route.Settings.Mode, routes[len(routes)-1-i].Settings.Mode
 		if mode == leastLoaded && ThresholdsConflict(mode, otherMode) {
-			r.addMissing("The %s pool gets %s instead of %s, which needs the --cache-threshold that cache_aware has in the other pool.", route.Role, LoadPolicy, mode)
+			r.addMissing("The %s pool gets %s instead of %s, which needs the --cache-threshold that cache_aware has in the other pool.",
+				route.Role, LoadPolicy, mode)
 			mode = LoadPolicy
 		}
 
@@ -209,14 +214,16 @@ func (r *RouterLine) policyArgs(program *routerProgram, routes []Route) (args []
 		}
 
 		if mode == cacheAware && route.Settings.BalanceRelThreshold < 1 {
-			r.addMissing("The router refuses a --balance-rel-threshold below 1 (ConfigValidator::validate_policy): raise it.")
+			r.addMissing(
+				"The router refuses a --balance-rel-threshold below 1 (ConfigValidator::validate_policy): raise it.")
 		}
 
 		// The router's cache_aware policy implements least_loaded too, so both modes need its flags.
 		switch poolTuning := cacheAwareArgs(mode, route.Settings); {
 		case mode != cacheAware && mode != leastLoaded:
 		case i > 0 && mode == otherMode && !slices.Equal(poolTuning, tuning):
-			r.addMissing("The decode pool gets the prefill pool's settings of cache_aware, because a router has only one set.")
+			r.addMissing(
+				"The decode pool gets the prefill pool's settings of cache_aware, because a router has only one set.")
 		default:
 			tuning = poolTuning
 		}
@@ -232,7 +239,8 @@ func (r *RouterLine) singleServerPolicy(route Route) (flag, mode string) {
 	case route.Role != "":
 		return "policy", LoadPolicy
 	case route.Ranks > 1:
-		r.addMissing("Its router takes the least loaded data-parallel rank, because it refuses %s for a single server: compare with --router %s.", LoadPolicy, leastLoaded)
+		r.addMissing("Its router takes the least loaded data-parallel rank, because it refuses %s for a single server: compare with --router %s.",
+			LoadPolicy, leastLoaded)
 	}
 	return "policy", leastLoaded
 }
@@ -279,7 +287,8 @@ func (r *RouterLine) rankArgs(program *routerProgram, routes []Route) []string {
 	case program.ranksFlag == "dp-aware":
 		return []string{"--dp-aware"}
 	case first != last:
-		r.addMissing("Each server chooses among its data-parallel ranks by itself, because %s takes one number of ranks for both pools: expect fewer cache hits.", program.name)
+		r.addMissing("Each server chooses among its data-parallel ranks by itself, because %s takes one number of ranks for both pools: expect fewer cache hits.",
+			program.name)
 		return nil
 	}
 	return []string{"--" + program.ranksFlag, fmt.Sprint(first)}
@@ -309,8 +318,9 @@ func (r *RouterLine) workerArgs(gateway gatewaySyntax, routes []Route) []string 
 }
 
 // scriptManagedFlag matches the flags of a router that say where it runs, or whom it sends what.
-var scriptManagedFlag = regexp.MustCompile(`^(host|port|prometheus-(host|port)|worker-.*|(prefill|decode)(-.*)?|policy|.*pd-.*|mini-lb|kv-.*|api-key|` +
-	`.*discovery.*|selector|dp-aware|intra-node-.*|cache-threshold|balance-.*|eviction-.*|max-tree-size|)$`)
+var scriptManagedFlag = regexp.MustCompile(
+	`^(host|port|prometheus-(host|port)|worker-.*|(prefill|decode)(-.*)?|policy|.*pd-.*|mini-lb|kv-.*|api-key|` +
+		`.*discovery.*|selector|dp-aware|intra-node-.*|cache-threshold|balance-.*|eviction-.*|max-tree-size|)$`)
 
 // passThroughArgs returns the flags of the user's router that a script does not decide.
 func passThroughArgs(v *servercmd.Variables, userRouter *Router) (args []string) {

@@ -44,11 +44,16 @@ func (f *Fleet) toStored(v *servercmd.Variables) (s storedFleet) {
 	}
 
 	if r := f.Router; r != nil {
-		s.Router = &storedRouter{Name: r.Name(), Mode: r.program.modeByPolicy[r.program.defaultPolicy], Guarded: r.guardedByVariable}
+		s.Router = &storedRouter{
+			Name:    r.Name(),
+			Mode:    r.program.modeByPolicy[r.program.defaultPolicy],
+			Guarded: r.guardedByVariable,
+		}
 		for _, name := range slices.Sorted(maps.Keys(r.flags)) {
 			s.Router.Arguments = append(s.Router.Arguments, "--"+name)
 			for _, w := range r.flags[name] {
-				s.Router.Arguments = append(s.Router.Arguments, v.StoredWord(v.Hide("--"+name, w.Text())))
+				s.Router.Arguments = append(s.Router.Arguments,
+					v.StoredWord(v.Hide("--"+name, w.Text())))
 			}
 		}
 	}
@@ -69,10 +74,17 @@ func (f *Fleet) UnmarshalJSON(text []byte) error {
 			return err
 		}
 		roles = append(roles, p.Role)
-		f.Pools = append(f.Pools, servercmd.Pool{Role: p.Role, Servers: p.Servers, Commands: []*servercmd.Command{c}})
+		f.Pools = append(f.Pools, servercmd.Pool{
+			Role:     p.Role,
+			Servers:  p.Servers,
+			Commands: []*servercmd.Command{c},
+		})
 	}
-	if !slices.Equal(roles, []string{""}) && !slices.Equal(roles, []string{servercmd.Prefill, servercmd.Decode}) {
-		return usererr.New("pools must hold one pool without a role, or a prefill and a decode pool, but has the roles %q", roles)
+	if !slices.Equal(roles, []string{""}) &&
+		!slices.Equal(roles, []string{servercmd.Prefill, servercmd.Decode}) {
+		return usererr.New(
+			"pools must hold one pool without a role, or a prefill and a decode pool, but has the roles %q",
+			roles)
 	}
 
 	// A router that is no known program is restored from its name and mode alone.
@@ -80,7 +92,9 @@ func (f *Fleet) UnmarshalJSON(text []byte) error {
 		f.Router = Proxy(r.Name, r.Mode, script.Word{})
 		if i := slices.IndexFunc(routerPrograms, func(p *routerProgram) bool { return p.name == r.Name }); i >= 0 {
 			f.Router = &Router{
-				program: routerPrograms[i], flags: map[string][]script.Word{}, workersByRole: map[string][]script.Word{},
+				program:           routerPrograms[i],
+				flags:             map[string][]script.Word{},
+				workersByRole:     map[string][]script.Word{},
 				guardedByVariable: r.Guarded,
 			}
 			f.Router.parseArgs(servercmd.RestoredWords(r.Arguments...))

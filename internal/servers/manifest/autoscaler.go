@@ -60,7 +60,11 @@ func (w *workload) findAutoscaler() *Autoscaler {
 
 	scaler := scalers[0]
 	spec := scaler.get("spec")
-	a := &Autoscaler{At: locationOf(scaler.yamlNode), minReplicas: cmp.Or(spec.get("minReplicas").asCount(), 1), maxReplicas: spec.get("maxReplicas").asCount()}
+	a := &Autoscaler{
+		At:          locationOf(scaler.yamlNode),
+		minReplicas: cmp.Or(spec.get("minReplicas").asCount(), 1),
+		maxReplicas: spec.get("maxReplicas").asCount(),
+	}
 	if scaler.kind == kedaKind {
 		const defaultMax = 100 // KEDA 2, scaledobject_types.go
 		a.minReplicas = spec.get("minReplicaCount").asCount()
@@ -92,7 +96,11 @@ func (o *manifestObject) isAutoscalerOf(target *manifestObject) bool {
 	ref := o.get("spec", "scaleTargetRef")
 	kind := ref.get("kind").text()
 	_, owned := o.ownerRef()
-	return ref.exists() && ref.get("name").text() == target.name && (kind == "" || kind == target.kind) && o.mayShareNamespace(target) && !owned
+	return ref.exists() &&
+		ref.get("name").text() == target.name &&
+		(kind == "" || kind == target.kind) &&
+		o.mayShareNamespace(target) &&
+		!owned
 }
 
 // builtInAutoscaler returns the autoscaler that a custom resource has in its own fields, or nil.
@@ -113,7 +121,12 @@ func (m *nestedMapping) builtInAutoscaler() *Autoscaler {
 		minReplicas = yamlNode{}
 		maxReplicas = yamlNode{}
 	}
-	return &Autoscaler{At: locationOf(m.yamlNode), NotModelled: errOtherAutoscaler, minReplicas: minReplicas.asCount(), maxReplicas: maxReplicas.asCount()}
+	return &Autoscaler{
+		At:          locationOf(m.yamlNode),
+		NotModelled: errOtherAutoscaler,
+		minReplicas: minReplicas.asCount(),
+		maxReplicas: maxReplicas.asCount(),
+	}
 }
 
 // asCount returns the value of an integer, or 0.
@@ -139,16 +152,18 @@ func (a *Autoscaler) translate(scaler *manifestObject) (settings []servercmd.Set
 	for i, item := range items {
 		t := parseTrigger(item)
 		if t.Metric == "" || t.Threshold == 0 {
-			return nil, fmt.Errorf("its trigger %d is no plain sum of an engine's own gauge, such as vllm:num_requests_waiting, vllm:num_requests_running or vllm:kv_cache_usage_perc, nor its mean with metricType Value, nor llm-d's queue size, running requests or pool saturation", i+1)
+			return nil, fmt.Errorf("its trigger %d is no plain sum of an engine's own gauge, such as vllm:num_requests_waiting, vllm:num_requests_running or vllm:kv_cache_usage_perc, nor its mean with metricType Value, nor llm-d's queue size, running requests or pool saturation",
+				i+1)
 		}
 		if scaler.kind == kedaKind && queryOf(item).hasSeveralSeries() {
-			return nil, fmt.Errorf("the query of its trigger %d gives several series, on which KEDA does not scale; it needs one sum over all pods", i+1)
+			return nil, fmt.Errorf("the query of its trigger %d gives several series, on which KEDA does not scale; it needs one sum over all pods",
+				i+1)
 		}
 
 		triggers = append(triggers, t)
 
 		// The endpoint picker reports its queue even while no server runs.
-		scalesFromZero = scalesFromZero || t.Metric == "waiting" && pickerGauge.MatchString(queryOf(item).gauge)
+		scalesFromZero = scalesFromZero || (t.Metric == "waiting" && pickerGauge.MatchString(queryOf(item).gauge))
 	}
 
 	switch {
@@ -164,7 +179,11 @@ func (a *Autoscaler) translate(scaler *manifestObject) (settings []servercmd.Set
 
 	set := func(key string, value any) {
 		text, _ := json.Marshal(value) // all numbers are finite
-		settings = append(settings, servercmd.Setting{Flag: scaler.kind, Key: "cluster.scaling." + key, Value: string(text)})
+		settings = append(settings, servercmd.Setting{
+			Flag:  scaler.kind,
+			Key:   "cluster.scaling." + key,
+			Value: string(text),
+		})
 	}
 	set("policy", "hpa")
 	set("min", a.minReplicas)
@@ -194,7 +213,8 @@ var (
 	// plainQuery matches PromQL without spaces for one gauge, its sum, its mean or its maximum.
 	plainQuery = regexp.MustCompile(`^(?:(sum|avg|max)(?:by\(([\w,]*)\))?\()?([\w:]+)(?:\{(?:"[^"]*"|[^{}"])*\})?\)?(?:by\(([\w,]*)\))?(or(?:on\(\))?vector\(0\))?$`)
 	// podLabel matches the labels whose values differ among the pods or the ranks of one workload.
-	podLabel = regexp.MustCompile(`(?i)(^|[,_])(pod|instance|node|host|engine|rank|worker|replica)(_?(name|ip|id))?($|,)`)
+	podLabel = regexp.MustCompile(
+		`(?i)(^|[,_])(pod|instance|node|host|engine|rank|worker|replica)(_?(name|ip|id))?($|,)`)
 	// pickerGauge matches the metrics of llm-d's endpoint picker, which stand for all its servers together.
 	pickerGauge = regexp.MustCompile(`flow_control_(queue_size|pool_saturation)|llm_d_epp_request_running`)
 	// gaugePatterns match the metrics of vLLM, SGLang and that picker, also under the names that adapters give them.
@@ -225,18 +245,29 @@ func metricOf(gauge string) string {
 // hpaTrigger reads an item of spec.metrics that has a target for each pod.
 func hpaTrigger(item yamlNode) fleet.Trigger {
 	source := cmp.Or(item.get("pods"), item.get("external"))
-	return fleet.Trigger{Metric: metricOf(source.get("metric", "name").text()), Threshold: source.get("target", "averageValue").quantity()}
+	return fleet.Trigger{
+		Metric:    metricOf(source.get("metric", "name").text()),
+		Threshold: source.get("target", "averageValue").quantity(),
+	}
 }
 
 // promQuery holds the parts of a [plainQuery]. They are empty for any other.
 type promQuery struct{ aggregation, groupBy, gauge, fallback string }
 
 func queryOf(trigger yamlNode) promQuery {
-	m := plainQuery.FindStringSubmatch(strings.Join(strings.Fields(trigger.get("metadata", "query").text()), ""))
+	m := plainQuery.FindStringSubmatch(strings.Join(
+		strings.Fields(trigger.get("metadata", "query").text()),
+		"",
+	))
 	if m == nil {
 		return promQuery{}
 	}
-	return promQuery{aggregation: m[1], groupBy: m[2] + m[4], gauge: m[3], fallback: m[5]}
+	return promQuery{
+		aggregation: m[1],
+		groupBy:     m[2] + m[4],
+		gauge:       m[3],
+		fallback:    m[5],
+	}
 }
 
 // hasSeveralSeries reports whether the result is more than one number, which is an error for KEDA
@@ -265,8 +296,12 @@ func kedaTrigger(item yamlNode) (t fleet.Trigger) {
 	if item.get("type").text() != "prometheus" || !q.isSimulated(kind) {
 		return t
 	}
-	return fleet.Trigger{Metric: metricOf(q.gauge), Threshold: data.get("threshold").quantity(), MetricType: &kind,
-		ActivationThreshold: data.get("activationThreshold").quantity()}
+	return fleet.Trigger{
+		Metric:              metricOf(q.gauge),
+		Threshold:           data.get("threshold").quantity(),
+		MetricType:          &kind,
+		ActivationThreshold: data.get("activationThreshold").quantity(),
+	}
 }
 
 var capitalLetter = regexp.MustCompile(`[A-Z]`)

@@ -55,7 +55,10 @@ func readContainers(set *objectSet) (containers []*container, err error) {
 // findMappings returns the mappings that pass a test, in the objects that may hold containers of their own.
 func (all *objectSet) findMappings(passes func(*nestedMapping) bool) (matches []*nestedMapping) {
 	for _, o := range all.objects {
-		if _, owned := o.ownerRef(); owned || slices.Contains(chartKinds, o.kind) || o.kind == "Secret" || o.kind == "ConfigMap" {
+		if _, owned := o.ownerRef(); owned ||
+			slices.Contains(chartKinds, o.kind) ||
+			o.kind == "Secret" ||
+			o.kind == "ConfigMap" {
 			continue
 		}
 		(&nestedMapping{yamlNode: o.yamlNode, object: o}).walk(func(p *nestedMapping) {
@@ -76,7 +79,8 @@ func mayStartServer(p *nestedMapping) bool {
 	if !slices.ContainsFunc(commandKeys, has) {
 		return false
 	}
-	return slices.ContainsFunc(commandKeys, mentions) || slices.ContainsFunc([]string{"image", "env", "environment"}, mentions) ||
+	return slices.ContainsFunc(commandKeys, mentions) ||
+		slices.ContainsFunc([]string{"image", "env", "environment"}, mentions) ||
 		p.get("image").containsMatch(pickerImage)
 }
 
@@ -107,7 +111,9 @@ func readContainer(p *nestedMapping) *container {
 	}
 
 	// A command that leads a server counts only if it names a model.
-	c.Pools = slices.DeleteFunc(c.Pools, func(p servercmd.Pool) bool { return p.Command().Value("model") == "" && p.Servers > 0 })
+	c.Pools = slices.DeleteFunc(c.Pools, func(p servercmd.Pool) bool {
+		return p.Command().Value("model") == "" && p.Servers > 0
+	})
 
 	mounts := c.mounts()
 	for _, p := range c.Pools {
@@ -193,9 +199,12 @@ func (c *container) entryPoint(words []script.Word) []script.Word {
 	hasFlag := func(flag *regexp.Regexp) bool {
 		return slices.ContainsFunc(words, func(w script.Word) bool { return flag.MatchString(w.Text()) })
 	}
-	isFlag := func(i int) bool { return i >= len(words) || strings.HasPrefix(words[i].Text(), "-") }
+	isFlag := func(i int) bool {
+		return i >= len(words) || strings.HasPrefix(words[i].Text(), "-")
+	}
 
-	overridesEntryPoint := c.get("entrypoint").exists() || !c.object.isCompose && c.get("command").exists()
+	overridesEntryPoint := c.get("entrypoint").exists() ||
+		(!c.object.isCompose && c.get("command").exists())
 	switch {
 	case isFrontend(c.nestedMapping):
 		return program("dynamo.frontend")
@@ -213,8 +222,11 @@ func (c *container) entryPoint(words []script.Word) []script.Word {
 
 	// Assume "vllm serve" if the arguments name a model, and the image or the TP flag points to vLLM.
 	isVLLMImage := strings.Contains(c.image, "vllm")
-	hasPositionalModel := !isFlag(0) && isFlag(1) && !hasFlag(modelFlag) && (len(words) > 1 || strings.Contains(words[0].Text(), "/"))
-	namesModel := isFlag(0) && hasFlag(modelFlag) || hasPositionalModel && isVLLMImage
+	hasPositionalModel := !isFlag(0) &&
+		isFlag(1) &&
+		!hasFlag(modelFlag) &&
+		(len(words) > 1 || strings.Contains(words[0].Text(), "/"))
+	namesModel := (isFlag(0) && hasFlag(modelFlag)) || (hasPositionalModel && isVLLMImage)
 	if namesModel && (isVLLMImage || hasFlag(tpSizeFlag)) {
 		return program("vllm", "serve")
 	}
@@ -268,7 +280,10 @@ func (c *container) composeMount(volume yamlNode) servercmd.Mount {
 	if volume.isScalar() {
 		return servercmd.ParseMount(c.expandedText(volume))
 	}
-	return servercmd.Mount{Source: c.expandedText(volume.get("source")), Target: c.expandedText(volume.get("target"))}
+	return servercmd.Mount{
+		Source: c.expandedText(volume.get("source")),
+		Target: c.expandedText(volume.get("target")),
+	}
 }
 
 // mounts lists the container's mounts. In a Kubernetes volume without a path, the source starts at the volume's root.
@@ -286,10 +301,12 @@ func (c *container) mounts() (mounts []servercmd.Mount) {
 	// In Kubernetes, a mount refers to one of the pod's volumes by name.
 	rootByVolume := map[string]string{}
 	for _, volume := range c.getNearest("volumes").items() {
-		rootByVolume[volume.get("name").text()] = c.expandedText(volume.get("hostPath", "path")) + c.expandedText(volume.get("nfs", "path"))
+		rootByVolume[volume.get("name").text()] = c.expandedText(volume.get("hostPath", "path")) +
+			c.expandedText(volume.get("nfs", "path"))
 	}
 	for _, mount := range c.get("volumeMounts").items() {
-		source := path.Join("/", rootByVolume[mount.get("name").text()], c.expandedText(mount.get("subPath")), c.expandedText(mount.get("subPathExpr")))
+		source := path.Join("/", rootByVolume[mount.get("name").text()],
+			c.expandedText(mount.get("subPath")), c.expandedText(mount.get("subPathExpr")))
 		mounts = append(mounts, servercmd.Mount{Source: source, Target: c.expandedText(mount.get("mountPath"))})
 	}
 	return mounts
@@ -304,7 +321,8 @@ func (c *container) readMountedFile(file string) ([]byte, error) {
 				continue
 			}
 			data := c.object.configMap(volume.get("configMap", "name").text())
-			if entry := data.get(path.Join(mount.get("subPath").text(), rest)); entry.isScalar() && len(entry.text()) <= script.MaxText {
+			if entry := data.get(path.Join(mount.get("subPath").text(), rest)); entry.isScalar() &&
+				len(entry.text()) <= script.MaxText {
 				return []byte(entry.text()), nil
 			}
 		}
@@ -315,7 +333,8 @@ func (c *container) readMountedFile(file string) ([]byte, error) {
 		if rest, ok := m.Holds(file); ok && strings.HasPrefix(m.Source, ".") { // only paths relative to the compose file
 			f, err := Open(filepath.Join(c.folder(), m.Source, rest))
 			if err == nil && len(f.Text) > script.MaxText {
-				err = usererr.New("%s exceeds the limit of %s bytes for a file of server flags", f.Name, human.Count(script.MaxText))
+				err = usererr.New("%s exceeds the limit of %s bytes for a file of server flags",
+					f.Name, human.Count(script.MaxText))
 			}
 			return f.Text, err
 		}

@@ -31,7 +31,10 @@ type Deployment struct {
 
 // IsLoneServer reports whether the files have one server, and nothing that would spread requests over more.
 func (d *Deployment) IsLoneServer() bool {
-	return d.Router == nil && len(d.Pools) == 1 && d.Pools[0].Servers == 1 && d.Sites[0].workloads[0].leader().object.isCompose
+	return d.Router == nil &&
+		len(d.Pools) == 1 &&
+		d.Pools[0].Servers == 1 &&
+		d.Sites[0].workloads[0].leader().object.isCompose
 }
 
 // Site is what the files say about a pool besides its commands.
@@ -72,7 +75,9 @@ func readDeployment(s *sourceText, name string) (*Deployment, error) {
 		return nil, err
 	}
 
-	servers := lists.Filter(d.containers, func(c *container) bool { return len(c.Pools) > 0 || c.err != nil })
+	servers := lists.Filter(d.containers, func(c *container) bool {
+		return len(c.Pools) > 0 || c.err != nil
+	})
 	if servers == nil {
 		return nil, set.noServerError()
 	}
@@ -130,7 +135,9 @@ func (d *Deployment) findRouter(set *objectSet, chosen, servers []*container) er
 	var related, discovering []*fleetcmd.Router
 	for _, c := range d.containers {
 		for _, r := range c.Routers {
-			serves := func(server *container) bool { return server.object == c.object || r.Mentions(server.object.name) }
+			serves := func(server *container) bool {
+				return server.object == c.object || r.Mentions(server.object.name)
+			}
 			unattached := !slices.ContainsFunc(servers, serves) && r.Workers("")+r.Workers(servercmd.Prefill) == 0
 			if len(chosen) == len(servers) || slices.ContainsFunc(chosen, serves) {
 				related = append(related, r)
@@ -144,13 +151,15 @@ func (d *Deployment) findRouter(set *objectSet, chosen, servers []*container) er
 	if related == nil {
 		related = discovering
 	}
-	if i := slices.IndexFunc(set.objects, func(o *manifestObject) bool { return o.kind == "InferencePool" }); i >= 0 && related == nil {
+	if i := slices.IndexFunc(set.objects, func(o *manifestObject) bool { return o.kind == "InferencePool" }); i >= 0 &&
+		related == nil {
 		related = append(related, fleetcmd.EndpointPicker(locationOf(set.objects[i].yamlNode)))
 	}
 
 	for _, r := range related {
 		if d.Router != nil && !d.Router.Equal(r) {
-			return usererr.New("this router differs from the one at %s, but a fleet has only one", d.Where(d.Router.Start())).
+			return usererr.New("this router differs from the one at %s, but a fleet has only one",
+				d.Where(d.Router.Start())).
 				At(d.Where(r.Start())).
 				Remedy("Keep only the router in front of these servers.")
 		}
@@ -210,8 +219,12 @@ func (d *Deployment) findPools(workloads []*workload) error {
 	case first.Role == "" && len(d.Pools) > 1:
 		return errNotOneFleet
 	case first.Role != "" && len(d.Pools) == 1:
-		missingRole := map[string]string{servercmd.Prefill: servercmd.Decode, servercmd.Decode: servercmd.Prefill}[first.Role]
-		return usererr.New("this %s server has no %s server", first.Role, missingRole).At(d.source.fileLine(leaders[0].offset())).
+		missingRole := map[string]string{
+			servercmd.Prefill: servercmd.Decode,
+			servercmd.Decode:  servercmd.Prefill,
+		}[first.Role]
+		return usererr.New("this %s server has no %s server", first.Role, missingRole).
+			At(d.source.fileLine(leaders[0].offset())).
 			Advise("", "Add the file of the %s server as another --deployment.", missingRole)
 	}
 	return nil
@@ -222,9 +235,15 @@ func (d *Deployment) findPools(workloads []*workload) error {
 func (d *Deployment) formsOneFleet(site *Site, pool servercmd.Pool) bool {
 	workloads := site.workloads
 	describe := func(w *workload) string {
-		return fmt.Sprint(w.command().Signature(), w.leader().selectedGPU().gpu, servercmd.ImageVersion(w.command().Engine(), w.leader().image))
+		return fmt.Sprint(
+			w.command().Signature(),
+			w.leader().selectedGPU().gpu,
+			servercmd.ImageVersion(w.command().Engine(), w.leader().image),
+		)
 	}
-	equal := !slices.ContainsFunc(workloads, func(w *workload) bool { return describe(w) != describe(workloads[0]) })
+	equal := !slices.ContainsFunc(workloads, func(w *workload) bool {
+		return describe(w) != describe(workloads[0])
+	})
 
 	if d.Router == nil {
 		return equal && pool.Role == "" && d.findProxy(site)
@@ -251,7 +270,7 @@ func (d *Deployment) newPool(workloads []*workload) (servercmd.Pool, *Site) {
 
 			// A count of 0 replicas does not leave the size unknown if the autoscaler's minimum raises it.
 			statesZeroReplicas := len(w.replicaCounts) == 1 && w.replicaCounts[0].value == 0
-			known = known || servers > 0 && statesZeroReplicas
+			known = known || (servers > 0 && statesZeroReplicas)
 		}
 
 		pool.Servers += servers
@@ -263,7 +282,10 @@ func (d *Deployment) newPool(workloads []*workload) (servercmd.Pool, *Site) {
 	}
 
 	if site.Autoscaled && len(workloads) > 1 {
-		site.Autoscaler = &Autoscaler{At: site.Autoscaler.At, NotModelled: errors.New("the servers are in several objects")}
+		site.Autoscaler = &Autoscaler{
+			At:          site.Autoscaler.At,
+			NotModelled: errors.New("the servers are in several objects"),
+		}
 	}
 	site.Notes = d.assumptionNotes(first, site, pool)
 	return pool, site
@@ -284,7 +306,10 @@ func (w *workload) podLayout() (gpus, pods int) {
 // pods know their index, counts pods where the others count servers.
 func (w *workload) podsPerServer() int {
 	_, pods := w.podLayout()
-	if w.replicaOwner.object.kind == "StatefulSet" && !w.hasSeparateWorkers && len(w.replicaCounts) == 1 && w.replicaCounts[0].value%pods == 0 {
+	if w.replicaOwner.object.kind == "StatefulSet" &&
+		!w.hasSeparateWorkers &&
+		len(w.replicaCounts) == 1 &&
+		w.replicaCounts[0].value%pods == 0 {
 		return pods
 	}
 	return 1
@@ -312,19 +337,24 @@ func (d *Deployment) assumptionNotes(w *workload, site *Site, pool servercmd.Poo
 		hidden = append(hidden, c.Hidden()...)
 	}
 	if hidden != nil {
-		note("The command of the %s takes words from %s, which has no value here: if that holds flags, write them out.", serverNoun, servercmd.NameVariables(hidden))
+		note("The command of the %s takes words from %s, which has no value here: if that holds flags, write them out.",
+			serverNoun, servercmd.NameVariables(hidden))
 	}
 	if defaults := w.defaultedVariables(); defaults != nil {
-		note(`The %s has the file's default for %s: if your shell or .env sets another value, give the output of "docker compose config".`, serverNoun, servercmd.NameVariables(defaults))
+		note(`The %s has the file's default for %s: if your shell or .env sets another value, give the output of "docker compose config".`,
+			serverNoun, servercmd.NameVariables(defaults))
 	}
 
 	usedGPUs := w.command().GPUs()
 	requestedGPUs := site.GPUsPerPod * site.Pods
-	switch alone := w.serversPerReplica == 1 && len(w.leader().Pools) == 1 && w.command().Gaps() == nil; {
+	switch alone := w.serversPerReplica == 1 &&
+		len(w.leader().Pools) == 1 &&
+		w.command().Gaps() == nil; {
 	case requestedGPUs > usedGPUs && alone:
 		note("Each %s asks for %d GPUs and uses %d; the run counts only those.", serverNoun, requestedGPUs, usedGPUs)
 	case site.Pods > 1 && usedGPUs <= 8 && site.Refusal() == "":
-		note("Each %s spreads %s over %d pods. The run assumes the links within one node, which may be much faster.", serverNoun, human.Plural(usedGPUs, "GPU"), site.Pods)
+		note("Each %s spreads %s over %d pods. The run assumes the links within one node, which may be much faster.",
+			serverNoun, human.Plural(usedGPUs, "GPU"), site.Pods)
 	}
 	return notes
 }
@@ -338,7 +368,8 @@ func (w *workload) defaultedVariables() (names []string) {
 
 	var decidingSpans []script.Span
 	for _, s := range t.Settings {
-		decidingSpans = append(decidingSpans, w.command().Argument(strings.TrimPrefix(s.Flag, "--")).Value.Used())
+		decidingSpans = append(decidingSpans,
+			w.command().Argument(strings.TrimPrefix(s.Flag, "--")).Value.Used())
 	}
 	for _, c := range w.replicaCounts {
 		decidingSpans = append(decidingSpans, c.word.Used())
@@ -346,7 +377,9 @@ func (w *workload) defaultedVariables() (names []string) {
 
 	// A default matters if the reference to its variable lies within one of those values.
 	for _, r := range w.leader().env.usedDefaults {
-		if slices.ContainsFunc(decidingSpans, func(s script.Span) bool { return s.From <= r.span.From && r.span.To <= s.To }) {
+		if slices.ContainsFunc(decidingSpans, func(s script.Span) bool {
+			return s.From <= r.span.From && r.span.To <= s.To
+		}) {
 			names = append(names, r.name)
 		}
 	}

@@ -51,7 +51,8 @@ func isFrontend(p *nestedMapping) bool {
 }
 
 // dynamoImage matches NVIDIA's images of a release, also in another registry.
-var dynamoImage = regexp.MustCompile(`(?:dynamo/[\w-]+|dynamo-(?:planner|frontend)|(?:vllm|sglang|tensorrtllm)-runtime):v?(\d+)\.(\d+)`)
+var dynamoImage = regexp.MustCompile(
+	`(?:dynamo/[\w-]+|dynamo-(?:planner|frontend)|(?:vllm|sglang|tensorrtllm)-runtime):v?(\d+)\.(\d+)`)
 
 // dynamoVersion is a release of Dynamo. It is zero if that is unknown.
 type dynamoVersion struct{ major, minor int }
@@ -72,4 +73,6 @@ func (v dynamoVersion) isBefore(major, minor int) bool {
 	return v.isKnown() && cmp.Or(v.major-major, v.minor-minor) < 0
 }
 
-func (v dynamoVersion) String() string { return strconv.Itoa(v.major) + "." + strconv.Itoa(v.minor) }
+func (v dynamoVersion) String() string {
+	return strconv.Itoa(v.major) + "." + strconv.Itoa(v.minor)
+}

@@ -38,7 +38,8 @@ type Edit struct {
 }
 
 // ErrNotEditable reports that an edit does not read back as the fleet that it should describe.
-var ErrNotEditable = errors.New("the changed text does not read back as that fleet, as happens if several servers share an anchor or a variable")
+var ErrNotEditable = errors.New(
+	"the changed text does not read back as that fleet, as happens if several servers share an anchor or a variable")
 
 // Edit changes the counts, GPUs and flags of the pools to their targets, and nothing else. The manual steps, its own
 // and those in byHand, head the text as comments. With [ErrNotEditable] it returns no text.
@@ -46,7 +47,12 @@ func (d *Deployment) Edit(targets []Target, byHand ...string) (*Edit, error) {
 	var firstAttempt *Edit
 	// A value is replaced where it stands. If something else uses it too, its reference is replaced instead.
 	for _, atUse := range []bool{false, true} {
-		e := &editor{Deployment: d, replaceAtUse: atUse, isFeasible: true, expectedCommands: map[*servercmd.Command]*servercmd.Command{}}
+		e := &editor{
+			Deployment:       d,
+			replaceAtUse:     atUse,
+			isFeasible:       true,
+			expectedCommands: map[*servercmd.Command]*servercmd.Command{},
+		}
 		for i, t := range targets {
 			e.editPool(i, t)
 		}
@@ -100,7 +106,9 @@ func (e *editor) recordChange(text string, offset int, splices ...splice) {
 }
 
 func (e *editor) describeChanges() (lines []string) {
-	slices.SortStableFunc(e.changes, func(a, b changeNote) int { return cmp.Compare(slices.Min(a.offsets), slices.Min(b.offsets)) })
+	slices.SortStableFunc(e.changes, func(a, b changeNote) int {
+		return cmp.Compare(slices.Min(a.offsets), slices.Min(b.offsets))
+	})
 	for _, c := range e.changes {
 		lines = append(lines, e.source.describeLines(c.offsets...)+": "+c.text)
 	}
@@ -136,7 +144,12 @@ func (e *editor) replaceValue(description string, w script.Word, value string, f
 
 func (e *editor) setCount(c countField, n int) {
 	if c.value != n {
-		e.replaceValue(fmt.Sprintf("%s %s → %d", displayName(c.key), c.displayValue(), n), c.word, strconv.Itoa(n), int(c.word.Home.From))
+		e.replaceValue(
+			fmt.Sprintf("%s %s → %d", displayName(c.key), c.displayValue(), n),
+			c.word,
+			strconv.Itoa(n),
+			int(c.word.Home.From),
+		)
 	}
 }
 
@@ -163,7 +176,10 @@ func (e *editor) editPool(i int, target Target) {
 	}
 
 	after := cmp.Or(e.expectedCommands[pool.Command()], pool.Command())
-	e.expectedPools = append(e.expectedPools, poolSize{e.setServerCount(pool, site, target.Servers), e.setGPUCount(pool, site, target.Simulated, after.GPUs())})
+	e.expectedPools = append(e.expectedPools, poolSize{
+		e.setServerCount(pool, site, target.Servers),
+		e.setGPUCount(pool, site, target.Simulated, after.GPUs()),
+	})
 	e.totalGPUs += target.Servers * after.GPUs()
 	if target.Changes != nil {
 		e.addResourceSteps(site, target, pool.Command(), after)
@@ -180,18 +196,24 @@ func (e *editor) editPool(i int, target Target) {
 	// The router's command is never edited, so the changes that it needs become manual steps.
 	if r := e.Router; r != nil {
 		if n := r.Workers(pool.Role); n == pool.Servers && n != target.Servers {
-			e.addManualStep(int(r.Start().Used().From), "list %s in the router's command", pluralServers(target.Servers, pool.Role))
+			e.addManualStep(int(r.Start().Used().From), "list %s in the router's command",
+				pluralServers(target.Servers, pool.Role))
 			if target.Servers == 1 && r.NeedsTwoServers(pool.Role) {
-				e.addManualStep(int(r.Start().Used().From), "give the router another policy, since it refuses %s for one server", fleetcmd.LoadPolicy)
+				e.addManualStep(int(r.Start().Used().From),
+					"give the router another policy, since it refuses %s for one server",
+					fleetcmd.LoadPolicy)
 			}
 		}
 		if flag := r.RanksFlag(after.Ranks()); flag != "" {
-			e.addManualStep(int(r.Start().Used().From), "give the router %s, so that it chooses among the data-parallel ranks", flag)
+			e.addManualStep(int(r.Start().Used().From),
+				"give the router %s, so that it chooses among the data-parallel ranks",
+				flag)
 		}
 	}
 
 	if kind, _ := leader.object.ownerRef(); kind != "" && e.splices != nil {
-		e.addManualStep(leader.object.offset(), "carry the changes into the %s that owns this object", displayName(kind))
+		e.addManualStep(leader.object.offset(), "carry the changes into the %s that owns this object",
+			displayName(kind))
 	}
 }
 
@@ -240,7 +262,11 @@ func (e *editor) editCommand(member workloadMember, command *servercmd.Command, 
 				e.recordChange(command.Describe(change), member.offset())
 				e.isFeasible = false
 			default:
-				e.recordChange(command.Describe(change), int(a.Words[0].Home.From), e.source.removals(a.Words)...)
+				e.recordChange(
+					command.Describe(change),
+					int(a.Words[0].Home.From),
+					e.source.removals(a.Words)...,
+				)
 				removed = append(removed, a.Name)
 			}
 		}
@@ -256,7 +282,11 @@ func (e *editor) editCommand(member workloadMember, command *servercmd.Command, 
 			e.isFeasible = false
 			continue
 		}
-		e.recordChange(command.Describe(change), int(neighbour.Home.From), e.source.insertion(change.Word(), neighbour, behind))
+		e.recordChange(
+			command.Describe(change),
+			int(neighbour.Home.From),
+			e.source.insertion(change.Word(), neighbour, behind),
+		)
 	}
 }
 
@@ -264,14 +294,18 @@ func lacksPosition(w script.Word) bool { return w.Home.To == 0 }
 
 // insertionPoint returns the word before or behind which a command gets new flags: its first flag that
 // stays, or else its last word. If the branches of a script share a flag, it serves them all.
-func insertionPoint(c *servercmd.Command, branches []*servercmd.Command, removed []string) (neighbour script.Word, behind bool) {
+func insertionPoint(
+	c *servercmd.Command, branches []*servercmd.Command, removed []string,
+) (neighbour script.Word, behind bool) {
 	staying := lists.Filter(c.Arguments(), func(a servercmd.Argument) bool {
 		return !slices.Contains(removed, a.Name) && !lacksPosition(a.Words[0])
 	})
 	flags := lists.Filter(staying, servercmd.Argument.IsFlag)
 	shared := lists.Filter(flags, func(a servercmd.Argument) bool {
 		lacks := func(other *servercmd.Command) bool {
-			return !slices.ContainsFunc(other.Arguments(), func(b servercmd.Argument) bool { return b.Words[0].Home == a.Words[0].Home })
+			return !slices.ContainsFunc(other.Arguments(), func(b servercmd.Argument) bool {
+				return b.Words[0].Home == a.Words[0].Home
+			})
 		}
 		return !slices.ContainsFunc(branches, lacks)
 	})
@@ -307,7 +341,8 @@ func (e *editor) setServerCount(pool *servercmd.Pool, site *Site, want int) int 
 	switch {
 	case site.Autoscaled && site.Autoscaler.IsPlanner:
 		minimumKey := strings.TrimPrefix(pool.Role+"_min_endpoint", "_")
-		e.addManualStep(int(site.Autoscaler.At.Used().From), "Dynamo's Planner is left as it is: to have %s ready at the peak, set its %s to %d, within its max_gpu_budget",
+		e.addManualStep(int(site.Autoscaler.At.Used().From),
+			"Dynamo's Planner is left as it is: to have %s ready at the peak, set its %s to %d, within its max_gpu_budget",
 			pluralServers(want, pool.Role), minimumKey, want)
 	case site.Autoscaler.Varies(): // a minimum of that size could make a sound fleet more expensive
 		e.addManualStep(offset, "let the autoscaler have %s ready at the peak", pluralServers(want, pool.Role))
@@ -315,7 +350,8 @@ func (e *editor) setServerCount(pool *servercmd.Pool, site *Site, want int) int 
 	case site.Autoscaled:
 		e.addManualStep(offset, "let the autoscaler keep at least %s", pluralServers(want, pool.Role))
 	case want == pool.Servers && !pool.Uncounted:
-	case w.replicaCounts == nil, len(site.workloads) > 1, w.hasSeparateWorkers, uncountable, serversPerUnit < 1 || want%serversPerUnit != 0:
+	case w.replicaCounts == nil, len(site.workloads) > 1, w.hasSeparateWorkers,
+		uncountable, serversPerUnit < 1 || want%serversPerUnit != 0:
 		e.addManualStep(offset, "run %s", pluralServers(want, pool.Role))
 	default:
 		e.setCount(w.replicaCounts[0], want/serversPerUnit*w.podsPerServer())
@@ -333,13 +369,19 @@ func (e *editor) setServerCount(pool *servercmd.Pool, site *Site, want int) int 
 func (e *editor) setGPUCount(pool *servercmd.Pool, site *Site, gpu *hardware.GPU, want int) int {
 	first := site.workloads[0]
 	leader := first.leader()
-	changed := want != pool.Command().GPUs() || pool.Command().Gaps() != nil || site.Refusal() != ""
+	changed := want != pool.Command().GPUs() ||
+		pool.Command().Gaps() != nil ||
+		site.Refusal() != ""
 	if !changed { // even if the pod has more GPUs than it uses
 		return site.GPUsPerPod
 	}
 
 	if pin, ok := leader.findDevicePin(); ok {
-		e.addManualStep(cmp.Or(int(pin.From), leader.offset()), "list %s for each server", human.Plural(want, "device"))
+		e.addManualStep(
+			cmp.Or(int(pin.From), leader.offset()),
+			"list %s for each server",
+			human.Plural(want, "device"),
+		)
 	}
 
 	// The count can be edited only if the files state it, the pod runs a single server, and the present pods can hold
@@ -361,7 +403,8 @@ func (e *editor) setGPUCount(pool *servercmd.Pool, site *Site, gpu *hardware.GPU
 		}
 	}
 	if site.selectedGPU.isMachineType && perPod > site.GPUsPerPod {
-		e.addManualStep(site.selectedGPU.labelValue.offset(), "select a type of machine with at least %s", human.Plural(perPod, "GPU"))
+		e.addManualStep(site.selectedGPU.labelValue.offset(), "select a type of machine with at least %s",
+			human.Plural(perPod, "GPU"))
 	}
 	return perPod
 }
@@ -375,7 +418,9 @@ func (w *workload) gpuCounts(site *Site) (counts []countField) {
 	if site.Pods > 1 {
 		w.replicaOwner.walk(func(p *nestedMapping) {
 			if p.inWorkerTemplate() {
-				counts = append(counts, lists.Filter(w.leader().env.gpuCounts(p), func(c countField) bool { return c.value == site.GPUsPerPod })...)
+				counts = append(counts, lists.Filter(w.leader().env.gpuCounts(p), func(c countField) bool {
+					return c.value == site.GPUsPerPod
+				})...)
 			}
 		})
 	}
@@ -384,9 +429,15 @@ func (w *workload) gpuCounts(site *Site) (counts []countField) {
 
 // readsBack reports whether a text describes the edited pools, and all other servers as they were.
 func (e *editor) readsBack(text string) bool {
-	s := &sourceText{text: text, files: []fileExtent{{e.source.files[0].name, 0, len(text)}}, unquotedStrings: map[script.Span]bool{}}
+	s := &sourceText{
+		text:            text,
+		files:           []fileExtent{{e.source.files[0].name, 0, len(text)}},
+		unquotedStrings: map[script.Span]bool{},
+	}
 	reread, err := readDeployment(s, e.workloadName)
-	if err != nil || len(reread.Pools) != len(e.Pools) || len(reread.containers) != len(e.containers) {
+	if err != nil ||
+		len(reread.Pools) != len(e.Pools) ||
+		len(reread.containers) != len(e.containers) {
 		return false
 	}
 
@@ -405,7 +456,7 @@ func (e *editor) readsBack(text string) bool {
 				return cmp.Or(e.expectedCommands[before], before).SameFlags(after)
 			})
 		})
-		if !same || !edited && c.countsSignature() != reread.containers[i].countsSignature() {
+		if !same || (!edited && c.countsSignature() != reread.containers[i].countsSignature()) {
 			return false
 		}
 	}

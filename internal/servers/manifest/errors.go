@@ -14,9 +14,10 @@ var (
 			Remedy("Check the indentation, and replace tabs with spaces.")
 	errTemplate = usererr.New("the file is a template whose values are not filled in").
 			Remedy(`Give its output, such as that of "helm template".`)
-	errNoObjects = usererr.New(`this is neither a Kubernetes manifest nor a compose file, because it has no "kind" and no "services"`).
-			Remedy(`For the values of a chart, give the output of "helm template", because charts add flags.`).
-			Remedy(`For an engine's own file, use --server-command "vllm serve --config FILE".`)
+	errNoObjects = usererr.New(
+		`this is neither a Kubernetes manifest nor a compose file, because it has no "kind" and no "services"`).
+		Remedy(`For the values of a chart, give the output of "helm template", because charts add flags.`).
+		Remedy(`For an engine's own file, use --server-command "vllm serve --config FILE".`)
 
 	errDuplicateObject = usererr.New("another object has the same kind and name").
 				Remedy(`Give each object once. For patches, give the output of "kustomize build".`)
@@ -33,8 +34,9 @@ var (
 
 	errManyContainers = usererr.New("more than %s containers name vLLM or SGLang", human.Count(maxContainers)).
 				Remedy(keepOneFleet)
-	errLongCommands = usererr.New("the commands and their variables expand beyond the limit of %d MiB", maxExpansion>>20).
-			Remedy(keepOneFleet)
+	errLongCommands = usererr.New("the commands and their variables expand beyond the limit of %d MiB",
+		maxExpansion>>20).
+		Remedy(keepOneFleet)
 	errLargeAnchors = usererr.New("the YAML anchors expand beyond the limit of %d MiB", maxExpansion>>20).
 			Remedy(keepOneFleet)
 )

@@ -13,8 +13,9 @@ import (
 // NVIDIA's and AMD's device plugins, HAMi, Volcano, Koordinator, KAI and the clouds of Alibaba, Tencent, Google and Amazon.
 var (
 	fractionResource = regexp.MustCompile(`^nvidia\.com/(mig-|.*\.shared=)|^amd\.com/[cdqt]px|/.*(gpu[-.]?(mem|core)|vgpu|vcuda|qgpu)|(^|/)gpu=(0?\.\d|\d{1,3}m$)`)
-	fractionLabel    = regexp.MustCompile(`gpu\.product=.*-(mig-.*|shared)$|gke-(gpu-partition-size|gpu-sharing-strategy|max-shared-clients-per-gpu)=|` +
-		`mig\.config=all-(\d|balanced)|gpu\.sharing-strategy=(mps|time)|gpu\.replicas=([2-9]|\d\d)|instance-(type|family)=gr?6f\b|^gpu-(fraction|memory)=`)
+	fractionLabel    = regexp.MustCompile(
+		`gpu\.product=.*-(mig-.*|shared)$|gke-(gpu-partition-size|gpu-sharing-strategy|max-shared-clients-per-gpu)=|` +
+			`mig\.config=all-(\d|balanced)|gpu\.sharing-strategy=(mps|time)|gpu\.replicas=([2-9]|\d\d)|instance-(type|family)=gr?6f\b|^gpu-(fraction|memory)=`)
 	// fullGPUResource matches the resources among those that ask for all of a GPU.
 	fullGPUResource = regexp.MustCompile(`(percentage|ratio|cores?)=[1-9]00$`)
 	// migDevice matches a MIG instance in a list of devices, by its UUID or as GPU:INSTANCE.
@@ -27,7 +28,8 @@ func (c *container) gpuFractionCause(containers []*container) string {
 	for p := range c.selfAndAncestors {
 		for _, section := range []string{"limits", "requests"} {
 			for key, value := range p.get("resources", section).entries() {
-				if pair := strings.ToLower(key + "=" + value.text()); fractionResource.MatchString(pair) && !fullGPUResource.MatchString(pair) {
+				if pair := strings.ToLower(key + "=" + value.text()); fractionResource.MatchString(pair) &&
+					!fullGPUResource.MatchString(pair) {
 					return "the resource " + displayName(key)
 				}
 			}
@@ -77,7 +79,11 @@ func (c *container) deviceIDs(command *servercmd.Command) (ids []string) {
 	variables := command.Variables()
 	list := cmp.Or(strings.Join(ids, ","), variables["NVIDIA_VISIBLE_DEVICES"].Text())
 	if !deviceList.MatchString(list) {
-		list = cmp.Or(variables["CUDA_VISIBLE_DEVICES"].Text(), variables["HIP_VISIBLE_DEVICES"].Text(), variables["ROCR_VISIBLE_DEVICES"].Text())
+		list = cmp.Or(
+			variables["CUDA_VISIBLE_DEVICES"].Text(),
+			variables["HIP_VISIBLE_DEVICES"].Text(),
+			variables["ROCR_VISIBLE_DEVICES"].Text(),
+		)
 	}
 	if !deviceList.MatchString(list) {
 		return nil
@@ -100,12 +106,16 @@ func (c *container) sharesDevices(containers []*container) bool {
 	var availableIDs []string
 	for _, other := range containers {
 		// Services with profiles, or in other files, may be alternatives.
-		runTogether := other == c || other.object.doc == c.object.doc && !other.get("profiles").exists() && !c.get("profiles").exists()
+		runTogether := other == c ||
+			(other.object.doc == c.object.doc &&
+				!other.get("profiles").exists() &&
+				!c.get("profiles").exists())
 		if len(other.Pools) != 1 || !runTogether {
 			continue
 		}
 		ids := other.deviceIDs(other.Pools[0].Command())
-		if len(other.Pools[0].Commands) > 1 || !slices.ContainsFunc(ids, func(id string) bool { return slices.Contains(deviceIDs, id) }) {
+		if len(other.Pools[0].Commands) > 1 ||
+			!slices.ContainsFunc(ids, func(id string) bool { return slices.Contains(deviceIDs, id) }) {
 			continue
 		}
 

@@ -42,7 +42,8 @@ func (e *envExpander) gpuCounts(p *nestedMapping) (counts []countField) {
 		}
 	}
 
-	for _, device := range append(p.get("deploy", "resources", "reservations", "devices").items(), p.get("gpus").items()...) {
+	for _, device := range append(p.get("deploy", "resources", "reservations", "devices").items(),
+		p.get("gpus").items()...) {
 		if c := e.parseCount("count", device.get("count")); c.value > 0 {
 			counts = append(counts, c)
 		}
@@ -70,7 +71,9 @@ func (c *container) findDevicePin() (pin script.Span, ok bool) {
 
 	for _, p := range c.Pools {
 		variables := p.Command().Variables()
-		for _, name := range []string{"CUDA_VISIBLE_DEVICES", "NVIDIA_VISIBLE_DEVICES", "HIP_VISIBLE_DEVICES", "ROCR_VISIBLE_DEVICES"} {
+		for _, name := range []string{
+			"CUDA_VISIBLE_DEVICES", "NVIDIA_VISIBLE_DEVICES", "HIP_VISIBLE_DEVICES", "ROCR_VISIBLE_DEVICES",
+		} {
 			if w := variables[name]; deviceList.MatchString(w.Text()) {
 				return w.Used(), true
 			}
@@ -90,14 +93,17 @@ type gpuSelection struct {
 }
 
 var (
-	productLabel = regexp.MustCompile(`(gpu[.-](product|product-name|name|model|type)|gpu\.nvidia\.com/model|accelerator)$`)
+	productLabel = regexp.MustCompile(
+		`(gpu[.-](product|product-name|name|model|type)|gpu\.nvidia\.com/model|accelerator)$`)
 	machineLabel = regexp.MustCompile(`instance-(type|family)$`)
 )
 
 // awsFamilies gives the GPUs of the instance families in Amazon EC2's list of accelerated computing instances.
 var awsFamilies = map[string]string{
-	"p3dn": "v100-sxm-32", "p4d": "a100-sxm-40", "p4de": "a100-sxm-80", "p5": "h100-sxm", "p5e": "h200-sxm", "p5en": "h200-sxm",
-	"p6-b200": "b200-sxm", "p6-b300": "b300-sxm", "p6e-gb200": "gb200", "g4dn": "t4", "g5": "a10g", "g6": "l4", "gr6": "l4", "g6e": "l40s", "g7e": "rtx-pro-6000",
+	"p3dn": "v100-sxm-32", "p4d": "a100-sxm-40", "p4de": "a100-sxm-80",
+	"p5": "h100-sxm", "p5e": "h200-sxm", "p5en": "h200-sxm",
+	"p6-b200": "b200-sxm", "p6-b300": "b300-sxm", "p6e-gb200": "gb200", "g4dn": "t4",
+	"g5": "a10g", "g6": "l4", "gr6": "l4", "g6e": "l40s", "g7e": "rtx-pro-6000",
 }
 
 // selectionOf reads one label of a node.
@@ -144,7 +150,12 @@ func (c *container) nodeLabels() (labels []mappingEntry) {
 		labels = append(labels, mappingEntry{key, value})
 	}
 
-	terms := c.getNearest("affinity", "nodeAffinity", "requiredDuringSchedulingIgnoredDuringExecution", "nodeSelectorTerms").items()
+	terms := c.getNearest(
+		"affinity",
+		"nodeAffinity",
+		"requiredDuringSchedulingIgnoredDuringExecution",
+		"nodeSelectorTerms",
+	).items()
 
 	// The terms are alternatives, so with several of them no label is certain.
 	if len(terms) != 1 {

@@ -121,7 +121,9 @@ func (n yamlNode) containsMatch(pattern *regexp.Regexp) bool {
 		return false
 	}
 	return pattern.MatchString(n.text()) ||
-		slices.ContainsFunc(n.raw.Content, func(child *yaml.Node) bool { return n.doc.wrapNode(child).containsMatch(pattern) })
+		slices.ContainsFunc(n.raw.Content, func(child *yaml.Node) bool {
+			return n.doc.wrapNode(child).containsMatch(pattern)
+		})
 }
 
 var (
@@ -131,7 +133,9 @@ var (
 	escapeSequence = regexp.MustCompile(`^\\(?:x[[:xdigit:]]{2}|u[[:xdigit:]]{4}|U[[:xdigit:]]{8}|.)`)
 )
 
-func newSpan(from, to int) script.Span { return script.Span{From: int32(from), To: int32(to)} }
+func newSpan(from, to int) script.Span {
+	return script.Span{From: int32(from), To: int32(to)}
+}
 
 // word returns the value of a scalar with the position of each byte. Its home is the scalar or its alias.
 func (n yamlNode) word() script.Word {
@@ -199,7 +203,9 @@ func alignScalar(text string, offset int, value string, style yaml.Style) (spans
 		case isSpace(next) && !isSpace(text[offset]) && !(isDoubleQuoted && escapesSpace(text[offset:])):
 			// The value has white space for which the text has no byte left.
 			textBytes = 0
-		case isSpace(text[offset]) && text[offset] != next && !(isSpace(next) && text[offset] == '\n'):
+		case isSpace(text[offset]) &&
+			text[offset] != next &&
+			!(isSpace(next) && text[offset] == '\n'):
 			// The text has white space that the value lacks, such as indentation.
 			offset++
 			continue

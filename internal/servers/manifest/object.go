@@ -67,11 +67,19 @@ func (all *objectSet) addDocument(root yamlNode) error {
 		}
 	case kind != "":
 		metadata := root.get("metadata")
-		all.insert(&manifestObject{yamlNode: root, objectID: objectID{kind, metadata.get("namespace").text(), metadata.get("name").text()}})
+		all.insert(&manifestObject{
+			yamlNode: root,
+			objectID: objectID{kind, metadata.get("namespace").text(), metadata.get("name").text()},
+		})
 	case root.get("services").isMapping():
 		for name, service := range root.get("services").entries() {
 			if service.isMapping() && !strings.HasPrefix(name, "x-") {
-				all.insert(&manifestObject{yamlNode: service, objectID: objectID{kind: composeKind, name: name}, isCompose: true, composeConfigs: root.get("configs")})
+				all.insert(&manifestObject{
+					yamlNode:       service,
+					objectID:       objectID{kind: composeKind, name: name},
+					isCompose:      true,
+					composeConfigs: root.get("configs"),
+				})
 			}
 		}
 	case root.containsMatch(serverMention):
@@ -121,14 +129,19 @@ func (o *manifestObject) ownerRef() (kind string, isInFiles bool) {
 func (o *manifestObject) checkSingleDefinition() error {
 	for _, dependency := range o.dependencies {
 		namesakes := lists.Filter(o.allObjects.objects, func(candidate *manifestObject) bool {
-			return candidate.kind == dependency.kind && candidate.name == dependency.name && o.mayShareNamespace(candidate)
+			return candidate.kind == dependency.kind &&
+				candidate.name == dependency.name &&
+				o.mayShareNamespace(candidate)
 		})
 		if len(namesakes) > 1 && dependency.name != "" {
 			return o.doc.errorAt(namesakes[1].offset(), errDuplicateObject)
 		}
 	}
 
-	isDuplicate := o.name != "" && slices.ContainsFunc(o.allObjects.objects, func(other *manifestObject) bool { return other != o && other.objectID == o.objectID })
+	isDuplicate := o.name != "" &&
+		slices.ContainsFunc(o.allObjects.objects, func(other *manifestObject) bool {
+			return other != o && other.objectID == o.objectID
+		})
 	switch {
 	case o.isCompose && (isDuplicate || o.get("extends").exists()):
 		return o.doc.errorAt(o.offset(), errMergedService)
@@ -144,7 +157,9 @@ var chartKinds = []string{"HelmRelease", "HelmChart", "Application", "Applicatio
 // noServerError says why the files hold no server, and how to get some that do.
 func (all *objectSet) noServerError() error {
 	startsTRTLLM := func(p *nestedMapping) bool {
-		return slices.ContainsFunc(commandKeys, func(key string) bool { return p.get(key).containsMatch(servercmd.TRTLLMProgram) })
+		return slices.ContainsFunc(commandKeys, func(key string) bool {
+			return p.get(key).containsMatch(servercmd.TRTLLMProgram)
+		})
 	}
 	if servers := all.findMappings(startsTRTLLM); servers != nil {
 		return servers[0].doc.errorAt(servers[0].offset(), servercmd.ErrUnreadTRTLLM)
@@ -153,12 +168,16 @@ func (all *objectSet) noServerError() error {
 	first := all.objects[0]
 	err := usererr.New("no command starts vLLM or SGLang with a model").At(first.doc.fileLine(first.offset()))
 	switch {
-	case slices.ContainsFunc(all.objects, func(o *manifestObject) bool { return slices.Contains(chartKinds, o.kind) }):
+	case slices.ContainsFunc(all.objects, func(o *manifestObject) bool {
+		return slices.Contains(chartKinds, o.kind)
+	}):
 		return err.Remedy(`Give the output of "helm template" or "kustomize build".`)
 	case first.isCompose:
-		return err.Remedy(`Give the output of "docker compose config", or the command that the image runs with --server-command.`)
+		return err.Remedy(
+			`Give the output of "docker compose config", or the command that the image runs with --server-command.`)
 	}
-	return err.Remedy(`If an operator builds the command, give the output of "kubectl get deployments,leaderworkersets -o yaml".`)
+	return err.Remedy(
+		`If an operator builds the command, give the output of "kubectl get deployments,leaderworkersets -o yaml".`)
 }
 
 // nestedMapping is a YAML mapping with the path to it from the root of its object.

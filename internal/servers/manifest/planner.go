@@ -63,7 +63,7 @@ func (d *Deployment) findPlanner(set *objectSet, chosen, servers []*container) {
 	if version.isBefore(1, 1) {
 		err = fmt.Errorf("that of version %s has other rules than the simulated one of 1.6.1", version)
 	}
-	if len(planners) > 1 || standsApart && len(chosen) < len(servers) {
+	if len(planners) > 1 || (standsApart && len(chosen) < len(servers)) {
 		err = errors.New("the files do not show which servers it scales")
 	}
 
@@ -95,7 +95,8 @@ func (d *Deployment) notePassivePlanner(config gjson.Result, version dynamoVersi
 	case !config.Get("no_operation").Bool():
 		return false
 	case version.isKnown() && !version.isBefore(1, 2):
-		note := fmt.Sprintf("The Planner of Dynamo %s has no key no_operation, so the run ignores it. To stop the scaling, set its key advisory.", version)
+		note := fmt.Sprintf("The Planner of Dynamo %s has no key no_operation, so the run ignores it. To stop the scaling, set its key advisory.",
+			version)
 		d.Sites[0].Notes = append(d.Sites[0].Notes, note)
 		return false
 	}

@@ -65,7 +65,12 @@ func (c *container) plannerConfig() (config gjson.Result, err error) {
 	}
 
 	// Accept the older names of these keys, which lack the unit.
-	for old, unit := range map[string]string{"ttft": "_ms", "itl": "_ms", "load_adjustment_interval": "_seconds", "throughput_adjustment_interval": "_seconds"} {
+	for old, unit := range map[string]string{
+		"ttft":                           "_ms",
+		"itl":                            "_ms",
+		"load_adjustment_interval":       "_seconds",
+		"throughput_adjustment_interval": "_seconds",
+	} {
 		if fields[old] != nil && fields[old+unit] == nil {
 			fields[old+unit] = fields[old]
 		}
@@ -121,7 +126,11 @@ func (a *Autoscaler) translatePlanner(config gjson.Result, numPools int) error {
 	effective, _ := json.Marshal(planner) // all numbers are finite
 	for key, value := range gjson.ParseBytes(effective).ForEach {
 		if value.Raw != gjson.GetBytes(defaults, key.Str).Raw {
-			a.Settings = append(a.Settings, servercmd.Setting{Flag: "Planner", Key: "cluster.scaling.planner." + key.Str, Value: value.Raw})
+			a.Settings = append(a.Settings, servercmd.Setting{
+				Flag:  "Planner",
+				Key:   "cluster.scaling.planner." + key.Str,
+				Value: value.Raw,
+			})
 		}
 	}
 	return nil

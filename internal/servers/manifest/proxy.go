@@ -21,7 +21,8 @@ var (
 	}{
 		{regexp.MustCompile(`(?m)^[^#\n]*\b(random two|LEAST_REQUEST|p2c|balance random)\b`), "power_of_two"},
 		{regexp.MustCompile(`(?m)^[^#\n]*\bleast[-_]?(conn|busy)`), "least_loaded"},
-		{regexp.MustCompile(`(?m)^[^#\n]*\b(ip_hash|hash \$|RING_HASH|MAGLEV|balance (source|hdr)|consistent-hashing)`), "session_affinity"},
+		{regexp.MustCompile(`(?m)^[^#\n]*\b(ip_hash|hash \$|RING_HASH|MAGLEV|balance (source|hdr)|consistent-hashing)`),
+			"session_affinity"},
 		{regexp.MustCompile(`(?mi)^[^#\n]*\bround[-_]?robin\b`), "round_robin"},
 		{regexp.MustCompile(`(?mi)^[^#\n]*\brandom\b`), "random"},
 	}
@@ -30,7 +31,10 @@ var (
 // inlineConfigs returns the files that a compose service gets from the compose file's own text.
 func (o *manifestObject) inlineConfigs() (files []yamlNode) {
 	for _, config := range o.get("configs").items() {
-		files = append(files, o.composeConfigs.get(cmp.Or(config.text(), config.get("source").text()), "content"))
+		files = append(files, o.composeConfigs.get(
+			cmp.Or(config.text(), config.get("source").text()),
+			"content",
+		))
 	}
 	return files
 }
@@ -51,7 +55,8 @@ func (o *manifestObject) isProxyFor(servers []*workload) bool {
 		named := lists.Filter(servers, func(w *workload) bool {
 			service := w.leader().object
 			host := cmp.Or(service.get("container_name").text(), service.name)
-			name, err := regexp.Compile(`(^|[^\w-])(` + regexp.QuoteMeta(service.name) + "|" + regexp.QuoteMeta(host) + `)($|[^\w-])`)
+			name, err := regexp.Compile(`(^|[^\w-])(` + regexp.QuoteMeta(service.name) +
+				"|" + regexp.QuoteMeta(host) + `)($|[^\w-])`)
 			return err == nil && part.containsMatch(name)
 		})
 		if named != nil {
@@ -66,9 +71,12 @@ func (o *manifestObject) isProxyFor(servers []*workload) bool {
 func (d *Deployment) findProxy(site *Site) bool {
 	first := site.workloads[0]
 	isApart := func(w *workload) bool {
-		return !w.leader().object.isCompose || w.command().ServedName() != first.command().ServedName()
+		return !w.leader().object.isCompose ||
+			w.command().ServedName() != first.command().ServedName()
 	}
-	proxies := lists.Filter(first.leader().object.allObjects.objects, func(o *manifestObject) bool { return o.isProxyFor(site.workloads) })
+	proxies := lists.Filter(first.leader().object.allObjects.objects, func(o *manifestObject) bool {
+		return o.isProxyFor(site.workloads)
+	})
 	if proxies == nil || slices.ContainsFunc(site.workloads, isApart) {
 		return false
 	}
@@ -86,7 +94,9 @@ func (d *Deployment) findProxy(site *Site) bool {
 // proxyPolicy returns the router that stands for a proxy, and whether the files state its policy.
 func (o *manifestObject) proxyPolicy() (mode string, isExplicit bool) {
 	for _, policy := range proxyPolicies {
-		if slices.ContainsFunc(append(o.inlineConfigs(), o.get("command")), func(n yamlNode) bool { return n.containsMatch(policy.line) }) {
+		if slices.ContainsFunc(append(o.inlineConfigs(), o.get("command")), func(n yamlNode) bool {
+			return n.containsMatch(policy.line)
+		}) {
 			return policy.mode, true
 		}
 	}

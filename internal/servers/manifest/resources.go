@@ -17,7 +17,8 @@ const gib = 1 << 30
 
 // memoryLimit returns the container's limit of memory, or else its request. Both may be missing.
 func (c *container) memoryLimit() yamlNode {
-	return cmp.Or(c.getNearest("resources", "limits", "memory"), c.get("deploy", "resources", "limits", "memory"), c.get("mem_limit"),
+	return cmp.Or(c.getNearest("resources", "limits", "memory"),
+		c.get("deploy", "resources", "limits", "memory"), c.get("mem_limit"),
 		c.getNearest("resources", "requests", "memory"))
 }
 
@@ -28,13 +29,15 @@ const defaultSharedMemory = 64 << 20
 func (c *container) sharedMemory() (bytes float64, location yamlNode) {
 	const folder = "/dev/shm"
 	unlimited := math.Inf(1)
-	if size := cmp.Or(c.get("shm_size"), c.getNearest("sharedMemory", "size")); size.exists() && c.get("ipc").text() != "host" {
+	if size := cmp.Or(c.get("shm_size"), c.getNearest("sharedMemory", "size")); size.exists() &&
+		c.get("ipc").text() != "host" {
 		return c.sizeInBytes(size), size
 	}
 
 	for _, mount := range c.get("volumeMounts").items() {
 		for _, volume := range c.getNearest("volumes").items() {
-			if strings.TrimSuffix(mount.get("mountPath").text(), "/") == folder && volume.get("name").text() == mount.get("name").text() {
+			if strings.TrimSuffix(mount.get("mountPath").text(), "/") == folder &&
+				volume.get("name").text() == mount.get("name").text() {
 				size := volume.get("emptyDir", "sizeLimit")
 				return c.sizeInBytes(size), cmp.Or(size, volume)
 			}
@@ -51,7 +54,8 @@ func (c *container) sharedMemory() (bytes float64, location yamlNode) {
 
 // isStandalone reports whether no operator adds to the container, or joins its pod to others.
 func (c *container) isStandalone() bool {
-	return c.object.isCompose || slices.Contains([]string{"Deployment", "ReplicaSet", "DaemonSet", "Pod"}, c.object.kind)
+	return c.object.isCompose ||
+		slices.Contains([]string{"Deployment", "ReplicaSet", "DaemonSet", "Pod"}, c.object.kind)
 }
 
 // addHostCacheSteps adds the steps that let each pod hold its part of a host cache of cacheGiB. vLLM's
@@ -76,9 +80,12 @@ func (e *editor) addHostCacheSteps(c *container, server *servercmd.Command, cach
 	switch perGPU := server.HostGiBPerGPU(); {
 	case tooSmall == nil:
 	case perGPU > 0:
-		e.addManualStep(location.offset(), "raise the container's memory to %.0f GiB or more, because each GPU has %.0f GiB of CPU offload cache", cacheGiB+serverGiB, perGPU)
+		e.addManualStep(location.offset(),
+			"raise the container's memory to %.0f GiB or more, because each GPU has %.0f GiB of CPU offload cache",
+			cacheGiB+serverGiB, perGPU)
 	default:
-		e.addManualStep(location.offset(), "add %.0f GiB for the CPU offload cache to the container's %s", cacheGiB, strings.Join(tooSmall, " and to its "))
+		e.addManualStep(location.offset(), "add %.0f GiB for the CPU offload cache to the container's %s",
+			cacheGiB, strings.Join(tooSmall, " and to its "))
 	}
 }
 
@@ -102,8 +109,12 @@ func (e *editor) addResourceSteps(site *Site, t Target, before, after *servercmd
 	}
 
 	// The workers of vLLM talk through a ring of 160 MiB (ShmRingBuffer), and NCCL uses /dev/shm too.
-	if size, location := leader.sharedMemory(); grows && before.GPUs() == 1 && size <= defaultSharedMemory && leader.isStandalone() {
-		e.addManualStep(location.offset(), "give the container 1 GiB or more of /dev/shm, which a server on several GPUs needs")
+	if size, location := leader.sharedMemory(); grows &&
+		before.GPUs() == 1 &&
+		size <= defaultSharedMemory &&
+		leader.isStandalone() {
+		e.addManualStep(location.offset(),
+			"give the container 1 GiB or more of /dev/shm, which a server on several GPUs needs")
 	}
 
 	if from := w.replicaOwner.offset(); grows && w.replicaOwner.containsMatch(rayGPUs) {
@@ -135,7 +146,12 @@ func (e *editor) addQuotaSteps() {
 func (s *Site) Refusal() string {
 	w := s.workloads[0]
 	c := w.command()
-	if s.GPUsPerPod == 0 || c.GPUs() <= s.GPUsPerPod || !w.leader().isStandalone() || w.hasSeparateWorkers || c.Gaps() != nil || c.JoinsNodes() {
+	if s.GPUsPerPod == 0 ||
+		c.GPUs() <= s.GPUsPerPod ||
+		!w.leader().isStandalone() ||
+		w.hasSeparateWorkers ||
+		c.Gaps() != nil ||
+		c.JoinsNodes() {
 		return ""
 	}
 	return fmt.Sprintf("its command needs %d GPUs, and its container has %d", c.GPUs(), s.GPUsPerPod)

@@ -99,7 +99,8 @@ func newSource(files []File) (*sourceText, error) {
 	for i, f := range files {
 		size += len(f.Text)
 		if size > MaxSize {
-			return nil, usererr.New("the manifests exceed the limit of %d MiB", MaxSize>>20).At(f.Name).Remedy(keepOneFleet)
+			return nil, usererr.New("the manifests exceed the limit of %d MiB", MaxSize>>20).At(f.Name).
+				Remedy(keepOneFleet)
 		}
 
 		// The first file decides the byte order mark and the line ends of an edit. Each later file starts a new YAML
@@ -131,7 +132,8 @@ func (s *sourceText) locate(offset int) (file string, line int) {
 			f = next
 		}
 	}
-	return f.name, 1 + strings.Count(s.text[f.from:max(f.from, min(offset, f.to))], "\n")
+	return f.name, 1 +
+		strings.Count(s.text[f.from:max(f.from, min(offset, f.to))], "\n")
 }
 
 // fileLine returns "FILE:LINE".

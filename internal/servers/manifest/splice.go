@@ -18,7 +18,9 @@ type splice struct {
 
 // applySplices returns the text with some splices. ok is false if they contradict each other.
 func (s *sourceText) applySplices(splices []splice) (text string, ok bool) {
-	slices.SortStableFunc(splices, func(a, b splice) int { return cmp.Or(cmp.Compare(a.from, b.from), cmp.Compare(a.to, b.to)) })
+	slices.SortStableFunc(splices, func(a, b splice) int {
+		return cmp.Or(cmp.Compare(a.from, b.from), cmp.Compare(a.to, b.to))
+	})
 
 	var b strings.Builder
 	var applied []splice // commands that share words make the same splices
@@ -111,7 +113,10 @@ func (s *sourceText) removal(w script.Word) splice {
 		return splice{from: from, to: to + len(comma)}
 	}
 	if !w.Spaced {
-		return splice{from: len(strings.TrimSuffix(strings.TrimRight(s.text[:from], " \t\n"), ",")), to: to}
+		return splice{
+			from: len(strings.TrimSuffix(strings.TrimRight(s.text[:from], " \t\n"), ",")),
+			to:   to,
+		}
 	}
 
 	return s.spacedRemoval(from, to)

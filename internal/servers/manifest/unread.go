@@ -22,13 +22,15 @@ var (
 	// inertKind matches the objects that cannot change what running servers do with their requests.
 	inertKind = regexp.MustCompile(`^(Namespace|Secret|ConfigMap|Service|ServiceAccount|(Cluster)?Role(Binding)?|PersistentVolume(Claim)?|StorageClass|` +
 		`NetworkPolicy|PodDisruptionBudget|PriorityClass|GatewayClass|CustomResourceDefinition|PrometheusRule|\w*Monitor(ing)?|(Cluster)?TriggerAuthentication)$`)
-	limitingKind = regexp.MustCompile(`RateLimit|TrafficPolicy|^(DestinationRule|ResourceQuota|ResourceClaim(Template)?|InferenceObjective)$`)
+	limitingKind = regexp.MustCompile(
+		`RateLimit|TrafficPolicy|^(DestinationRule|ResourceQuota|ResourceClaim(Template)?|InferenceObjective)$`)
 	// inertField matches the numbers that concern rollouts, addresses and accounts.
 	inertField = regexp.MustCompile(`(?i)(seconds|port|timeout|period)$|^(revisionHistoryLimit|priority|backoffLimit|shm_size|user|version|completions|parallelism|size)$`)
 	// limitingField matches the names of limits on requests, and of ways to route them.
 	limitingField = regexp.MustCompile(`(?i)concurren|in.?flight|max.*(request|conn|queue|pending|ongoing)|rate.?limit|limit[-_](rps|rpm|conn)|hash-by|/affinity$|(^|_)[rt]pm(_limit)?$|^requests\..*gpu$`)
 	// timeoutField matches the timeouts of requests in the Gateway API, Istio, GKE, nginx, HAProxy, Kong and LiteLLM.
-	timeoutField = regexp.MustCompile(`(?i)(^|/)(timeouts\.(backend)?request|(request|stream|(proxy.)?read).?timeout|timeout(Sec|-server)?)$`)
+	timeoutField = regexp.MustCompile(
+		`(?i)(^|/)(timeouts\.(backend)?request|(request|stream|(proxy.)?read).?timeout|timeout(Sec|-server)?)$`)
 	// namedNumber matches a name with a number above 0, as YAML, JSON or nginx write them, or else a comment.
 	namedNumber    = regexp.MustCompile(`#.*|([A-Za-z][\w./-]{0,99})"?[:= ] *["']?([0.]*[1-9][\w.]{0,19})`)
 	pickerConfig   = regexp.MustCompile(`\bEndpointPickerConfig\b`)
@@ -138,7 +140,8 @@ func (u *Unread) addResources(c *container) {
 	for _, l := range limits {
 		isCPU, cores := l.key == "cpu" || l.key == "cpus", l.value.quantity()
 		switch {
-		case !l.value.exists(), isGPUCount(l.key), fractionResource.MatchString(l.key + "="), l.key == "ephemeral-storage":
+		case !l.value.exists(), isGPUCount(l.key),
+			fractionResource.MatchString(l.key + "="), l.key == "ephemeral-storage":
 		case isCPU && cores > 0 && cores < float64(gpus):
 			u.add(true, fmt.Sprintf("the limit of %g CPUs, less than one for each GPU", cores))
 		default:
@@ -152,7 +155,10 @@ func (u *Unread) addUnvisitedNumbers(c *container) {
 	for p := range c.selfAndAncestors {
 		for key, value := range p.entries() {
 			isLimit := key == "cpus" || key == "mem_limit"
-			if value.quantity() > 0 && !p.doc.visitedScalars[value.raw] && !inertField.MatchString(key) && !isLimit {
+			if value.quantity() > 0 &&
+				!p.doc.visitedScalars[value.raw] &&
+				!inertField.MatchString(key) &&
+				!isLimit {
 				u.add(limitingField.MatchString(key), displayName(key))
 			}
 		}

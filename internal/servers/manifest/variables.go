@@ -182,7 +182,7 @@ func newExpander(container *nestedMapping) *envExpander {
 	for _, from := range container.get("envFrom").items() {
 		name := from.get("configMapRef", "name")
 		data := container.object.configMap(name.text())
-		e.Open = e.Open || name.exists() && !data.exists()
+		e.Open = e.Open || (name.exists() && !data.exists())
 		e.importsSecret = e.importsSecret || from.get("secretRef").exists()
 		for key, value := range data.entries() {
 			e.Values[from.get("prefix").text()+key] = value.word()

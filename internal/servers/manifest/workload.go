@@ -93,7 +93,9 @@ func memberRoles(members []workloadMember) []string {
 
 	for i, m := range members {
 		// Dynamo marks only its prefill workers.
-		if rolesByNames[i] == "" && m.pool.Command().IsDynamo() && slices.Contains(rolesByFlags, servercmd.Prefill) {
+		if rolesByNames[i] == "" &&
+			m.pool.Command().IsDynamo() &&
+			slices.Contains(rolesByFlags, servercmd.Prefill) {
 			rolesByNames[i] = servercmd.Decode
 		}
 	}
@@ -130,13 +132,23 @@ func workloadsOf(containers []*container) (workloads []*workload) {
 			return w.replicaOwner.raw == owner.raw && w.replicaOwner.object == owner.object
 		}
 		j := slices.IndexFunc(workloads, func(w *workload) bool {
-			return w.role == role && hasSameOwner(w) && (m.isWorker() || w.command().Signature() == signature)
+			return w.role == role &&
+				hasSameOwner(w) &&
+				(m.isWorker() || w.command().Signature() == signature)
 		})
 		if j < 0 && m.pool.Servers == 0 {
-			j = slices.IndexFunc(workloads, func(w *workload) bool { return w.role == role && w.command().Signature() == signature })
+			j = slices.IndexFunc(workloads, func(w *workload) bool {
+				return w.role == role && w.command().Signature() == signature
+			})
 		}
 		if j < 0 {
-			workloads = append(workloads, &workload{role: role, members: []workloadMember{m}, replicaCounts: replicas, replicaOwner: owner, serversPerReplica: max(1, m.pool.Servers)})
+			workloads = append(workloads, &workload{
+				role:              role,
+				members:           []workloadMember{m},
+				replicaCounts:     replicas,
+				replicaOwner:      owner,
+				serversPerReplica: max(1, m.pool.Servers),
+			})
 			continue
 		}
 
@@ -153,17 +165,23 @@ func workloadsOf(containers []*container) (workloads []*workload) {
 // workloadName returns what --workload calls a container among others: its object's name, with the namespace or
 // an inner name if that is not enough.
 func (c *container) workloadName(containers []*container) string {
-	namesakes := lists.Filter(containers, func(other *container) bool { return other != c && other.object.name == c.object.name })
+	namesakes := lists.Filter(containers, func(other *container) bool {
+		return other != c && other.object.name == c.object.name
+	})
 	if namesakes == nil {
 		return c.object.name
 	}
 
-	if !slices.ContainsFunc(namesakes, func(other *container) bool { return other.object.namespace == c.object.namespace }) {
+	if !slices.ContainsFunc(namesakes, func(other *container) bool {
+		return other.object.namespace == c.object.namespace
+	}) {
 		return c.object.namespace + "/" + c.object.name
 	}
 
 	for _, inner := range slices.Backward(c.enclosingNames()) {
-		if !slices.ContainsFunc(namesakes, func(other *container) bool { return slices.Contains(other.enclosingNames(), inner) }) {
+		if !slices.ContainsFunc(namesakes, func(other *container) bool {
+			return slices.Contains(other.enclosingNames(), inner)
+		}) {
 			return c.object.name + "/" + inner
 		}
 	}
@@ -206,7 +224,8 @@ func listServers(servers []*container) string {
 	const maxListed = 12
 	var names []string
 	for _, c := range servers[:min(maxListed, len(servers))] {
-		names = append(names, fmt.Sprintf("%s (%s)", displayName(c.workloadName(servers)), c.doc.fileLine(c.offset())))
+		names = append(names, fmt.Sprintf("%s (%s)",
+			displayName(c.workloadName(servers)), c.doc.fileLine(c.offset())))
 	}
 	if len(servers) > maxListed {
 		names = append(names, fmt.Sprintf("%d more", len(servers)-maxListed))

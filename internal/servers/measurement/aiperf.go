@@ -26,7 +26,11 @@ func (r *benchmarkResult) readAIPerfPrompts(summary, config gjson.Result) {
 	data := aiperfData{Result: config.Get("datasets.0")}
 	data.isSynthetic = data.Get("type").Str == "synthetic"
 	if input := config.Get("input"); input.Exists() {
-		data = aiperfData{Result: input, isLegacy: true, isSynthetic: config.Get("loadgen").Exists() && len(enabledOptions(input, "file", "public_dataset")) == 0}
+		data = aiperfData{
+			Result:      input,
+			isLegacy:    true,
+			isSynthetic: config.Get("loadgen").Exists() && len(enabledOptions(input, "file", "public_dataset")) == 0,
+		}
 	}
 
 	r.images = data.images()
@@ -36,7 +40,8 @@ func (r *benchmarkResult) readAIPerfPrompts(summary, config gjson.Result) {
 
 	r.reuse = data.prefixReuse(r.inputLen.mean)
 	r.reuse.cachedFraction = cmp.Or(positiveNumber(summary, "overall_usage_prompt_cache_read_pct.avg")/100,
-		positiveNumber(summary, "usage_prompt_cache_read_tokens.avg")/cmp.Or(positiveNumber(summary, "usage_prompt_tokens.avg", "input_sequence_length.avg"), math.Inf(1)))
+		positiveNumber(summary, "usage_prompt_cache_read_tokens.avg")/
+			cmp.Or(positiveNumber(summary, "usage_prompt_tokens.avg", "input_sequence_length.avg"), math.Inf(1)))
 
 	// A count of cached tokens replaces the assumed repeats, even if it is 0.
 	if summary.Get("usage_prompt_cache_read_tokens").Exists() {
@@ -44,7 +49,12 @@ func (r *benchmarkResult) readAIPerfPrompts(summary, config gjson.Result) {
 	}
 
 	// The measured requests go on where the warm-up stopped, and wrap around to its prompts.
-	numWarmUp := positiveInt(config, `phases.#(kind=="warmup").requests`, `phases.#(name=="warmup").requests`, "loadgen.warmup_request_count")
+	numWarmUp := positiveInt(
+		config,
+		`phases.#(kind=="warmup").requests`,
+		`phases.#(name=="warmup").requests`,
+		"loadgen.warmup_request_count",
+	)
 	numPrompts := r.reuse.repeats.numPrompts
 	numWarmed := min(numWarmUp, numPrompts, numWarmUp+r.numCompleted-numPrompts)
 	if 10*numWarmed > r.numCompleted && !strings.HasPrefix(data.cacheBust(), "warmup_isolation") {
@@ -52,7 +62,8 @@ func (r *benchmarkResult) readAIPerfPrompts(summary, config gjson.Result) {
 	}
 
 	r.usesRandomTokens = data.Get("prompts.corpus").Str == "random"
-	r.unmodelledSettings = enabledOptions(data.Result, "audio.batch_size", "video.batch_size", "audio_batch_size", "video_batch_size")
+	r.unmodelledSettings = enabledOptions(
+		data.Result, "audio.batch_size", "video.batch_size", "audio_batch_size", "video_batch_size")
 	if data.isLegacy {
 		r.unmodelledSettings = enabledOptions(data.Result, "audio.length.mean", "video.width")
 	}
@@ -73,7 +84,11 @@ func (d aiperfData) cacheBust() string {
 // images reads ImageConfig.
 func (d aiperfData) images() Images {
 	if d.mean("image.width") > 0 {
-		return sizedImages(cmp.Or(d.mean("image.batch_size"), 1), d.mean("image.width"), d.mean("image.height"))
+		return sizedImages(
+			cmp.Or(d.mean("image.batch_size"), 1),
+			d.mean("image.width"),
+			d.mean("image.height"),
+		)
 	}
 	side := func(path string) int {
 		if !d.Get(path).Exists() {
@@ -87,7 +102,10 @@ func (d aiperfData) images() Images {
 // prefixReuse reads the prefixes and the repeats of prompts with a mean length.
 func (d aiperfData) prefixReuse(meanInput float64) (r prefixReuse) {
 	const currentPath, legacyPath = "prefix_prompts.", "prompt.prefix_prompt."
-	r.repeats = promptRepeats{numPrompts: positiveInt(d.Result, "entries", "conversation.num_dataset_entries"), sampling: d.Get("sampling").Str}
+	r.repeats = promptRepeats{
+		numPrompts: positiveInt(d.Result, "entries", "conversation.num_dataset_entries"),
+		sampling:   d.Get("sampling").Str,
+	}
 	if d.isSynthetic {
 		r.repeats.numPrompts = cmp.Or(r.repeats.numPrompts, 100)
 	}
@@ -102,7 +120,10 @@ func (d aiperfData) prefixReuse(meanInput float64) (r prefixReuse) {
 	// lengths.
 	systemTokens := positiveInt(d.Result, currentPath+"shared_system_length", legacyPath+"shared_system_prompt_length")
 	verbatim := enabledOptions(d.Result, "system_prompt", "system_prompt_file")
-	if userTokens := d.mean("prompts.isl"); len(verbatim) > 0 && userTokens > 0 && r.sharingDataSet == "" && !d.images().inDataSet {
+	if userTokens := d.mean("prompts.isl"); len(verbatim) > 0 &&
+		userTokens > 0 &&
+		r.sharingDataSet == "" &&
+		!d.images().inDataSet {
 		systemTokens = max(0, int(min(meanInput, maxCallTokens))-userTokens-d.mean(currentPath+"user_context_length"))
 	} else {
 		r.unmodelledSharing = append(r.unmodelledSharing, verbatim...)
@@ -119,7 +140,12 @@ func (d aiperfData) prefixReuse(meanInput float64) (r prefixReuse) {
 	case bust == "system_prefix":
 		r = prefixReuse{sharingDataSet: r.sharingDataSet, bustsCache: true}
 	case bust == "first_turn_prefix", bust == "system_suffix" && systemTokens+len(verbatim) > 0:
-		r = prefixReuse{sharingDataSet: r.sharingDataSet, bustsCache: true, prefixTokens: systemTokens, unmodelledSharing: r.unmodelledSharing}
+		r = prefixReuse{
+			sharingDataSet:    r.sharingDataSet,
+			bustsCache:        true,
+			prefixTokens:      systemTokens,
+			unmodelledSharing: r.unmodelledSharing,
+		}
 	}
 
 	if name := cmp.Or(d.Get("format").Str, d.Get("dataset").Str, d.Get("custom_dataset_type").Str); aiperfTraces.MatchString(name) {

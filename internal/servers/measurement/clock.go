@@ -73,7 +73,12 @@ func (c *timeSet) coarseness() clockCoarseness {
 
 	isTTFTCoarse := medians.TTFTMs < minTTFTSteps*ttftStepMs
 	mostlyZero := isTTFTCoarse && 2*numStreamed < len(c.times) // Only the slow requests still have a TPOT.
-	return clockCoarseness{isTTFTCoarse, decodeMs < minDecodeSteps*stepMs || mostlyZero, medians.E2EMs < minE2ESteps*e2eStepMs, stepMs}
+	return clockCoarseness{
+		isTTFTCoarse,
+		decodeMs < minDecodeSteps*stepMs || mostlyZero,
+		medians.E2EMs < minE2ESteps*e2eStepMs,
+		stepMs,
+	}
 }
 
 // usableTimes returns t without the times that are too coarse.
@@ -104,7 +109,8 @@ func (c clockCoarseness) warning(medians Times) TimingWarning {
 	usable := c.usableTimes(medians)
 	onlyTTFT := usable.TTFTMs > 0 && math.IsNaN(medians.E2EMs)
 	return TimingWarning{
-		Text:   fmt.Sprintf("the times come in steps of %s, and that clock is too coarse for %s", human.Duration(c.stepMs), lost),
+		Text: fmt.Sprintf("the times come in steps of %s, and that clock is too coarse for %s",
+			human.Duration(c.stepMs), lost),
 		Remedy: "Export them in milliseconds.",
 		Coarse: true, Impossible: !(usable.TPOTMs > 0 || usable.E2EMs > 0 || onlyTTFT),
 	}

@@ -43,16 +43,24 @@ func newDrafts(acceptanceLength, chunkTokens float64) (d Drafts) {
 // draftsOfServingBenchmark reads what vLLM's benchmark takes from the server's metrics, and SGLang's from
 // its /get_server_info. vLLM's ITL is the gap between chunks; SGLang's divides that by their tokens.
 func draftsOfServingBenchmark(v gjson.Result) Drafts {
-	d := newDrafts(positiveNumber(v, "spec_decode_acceptance_length", "accept_length"), positiveNumber(v, "mean_itl_ms")/positiveNumber(v, "mean_tpot_ms"))
+	d := newDrafts(
+		positiveNumber(v, "spec_decode_acceptance_length", "accept_length"),
+		positiveNumber(v, "mean_itl_ms")/positiveNumber(v, "mean_tpot_ms"),
+	)
 	d.AllowStreamInterval(positiveInt(v, "server_info.stream_interval", "server_info.decode.0.stream_interval"))
 	d.Tokens = positiveInt(v, "spec_decode_per_position_acceptance_rates.#")
-	d.Used = d.Used || cmp.Or(v.Get("server_info.speculative_algorithm").Str, v.Get("server_info.decode.0.speculative_algorithm").Str) != ""
+	d.Used = d.Used ||
+		cmp.Or(
+			v.Get("server_info.speculative_algorithm").Str,
+			v.Get("server_info.decode.0.speculative_algorithm").Str,
+		) != ""
 	return d
 }
 
 // draftsOfAIPerf reads the metrics of AIPerf's summary.
 func draftsOfAIPerf(v gjson.Result) Drafts {
-	return newDrafts(positiveNumber(v, "spec_decode_token_weighted_acceptance_length.avg", "spec_decode_acceptance_length.avg"),
+	return newDrafts(positiveNumber(
+		v, "spec_decode_token_weighted_acceptance_length.avg", "spec_decode_acceptance_length.avg"),
 		positiveNumber(v, "inter_chunk_latency.avg")/positiveNumber(v, "inter_token_latency.avg"))
 }
 

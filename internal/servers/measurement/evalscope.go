@@ -41,7 +41,11 @@ func parseEvalScope(v gjson.Result) benchmarkResult {
 	}
 
 	output := e.field("avg output tokens", "average output tokens per request")
-	r := benchmarkResult{numCompleted: positiveInt(e.field("success requests", "succeed requests"), "@this"), hasFixedCount: true, readSettings: readEvalScopeSettings}
+	r := benchmarkResult{
+		numCompleted:  positiveInt(e.field("success requests", "succeed requests"), "@this"),
+		hasFixedCount: true,
+		readSettings:  readEvalScopeSettings,
+	}
 	r.numFailed = max(0, positiveInt(e.field("total requests"), "@this")-r.numCompleted)
 	r.inputLen.mean = e.number("avg input tokens", "average input tokens per request")
 	r.outputLen.mean = positiveNumber(output, "@this")
@@ -49,9 +53,13 @@ func parseEvalScope(v gjson.Result) benchmarkResult {
 
 	seconds := cmp.Or(e.number("test duration (s)", "time taken for tests (s)"), math.Inf(1))
 	r.outputRate = r.outputLen.mean * float64(r.numCompleted) / seconds
-	r.pace = Pace{Rate: e.number("request rate (req/s)"), Concurrency: positiveInt(e.field("concurrency", "number of concurrency"), "@this")}
+	r.pace = Pace{
+		Rate:        e.number("request rate (req/s)"),
+		Concurrency: positiveInt(e.field("concurrency", "number of concurrency"), "@this"),
+	}
 	r.reuse.cachedFraction = e.number("kv cache hit rate (%)", "average approx kv cache hit rate (%)") / 100
-	r.drafts = newDrafts(0, e.number("avg decoded tok/iter", "decoded tok/iter", "average decoded tokens per iter (tok/iter)"))
+	r.drafts = newDrafts(0, e.number("avg decoded tok/iter", "decoded tok/iter",
+		"average decoded tokens per iter (tok/iter)"))
 
 	meansMs := map[string]float64{
 		"ttft": cmp.Or(e.number("avg ttft (ms)", "ttft (ms)"), 1000*e.number("average time to first token (s)")),
@@ -97,7 +105,11 @@ func readEvalScopeSettings(r *benchmarkResult, path string) error {
 		r.reuse.isRoundRobin = true
 		r.images.onlyText = true
 		if name == "random_vl" {
-			r.images = sizedImages(cmp.Or(positiveInt(args, "image_num"), 1), positiveInt(args, "image_width"), positiveInt(args, "image_height"))
+			r.images = sizedImages(
+				cmp.Or(positiveInt(args, "image_num"), 1),
+				positiveInt(args, "image_width"),
+				positiveInt(args, "image_height"),
+			)
 		}
 	case name == "flickr8k", name == "kontext_bench", name == "mmmu_multi_image":
 		r.images.inDataSet = true

@@ -48,7 +48,12 @@ func (l *Load) computeFigures() Figures {
 		_ = trace.Each(part.Trace, func(t *trace.Task) error { // a trace in memory cannot fail
 			n := &t.Nodes[0]
 			if times, compared := l.timesByID[n.ID]; compared {
-				requests = append(requests, request{inputTokens: n.InputTokens, outputTokens: n.OutputTokens, ttftMs: times.TTFTMs, e2eMs: times.E2EMs})
+				requests = append(requests, request{
+					inputTokens:  n.InputTokens,
+					outputTokens: n.OutputTokens,
+					ttftMs:       times.TTFTMs,
+					e2eMs:        times.E2EMs,
+				})
 				lastStartMs = max(lastStartMs, t.ReleaseMs)
 				span.Add(t.ReleaseMs, t.ReleaseMs+times.E2EMs, n.OutputTokens)
 			}
@@ -56,7 +61,11 @@ func (l *Load) computeFigures() Figures {
 		})
 	}
 
-	f := Figures{Completed: l.Measured, Failed: l.LeftOut[reasonFailed] + l.LeftOut[tasks.FailedRequest], OutputRate: math.NaN()}
+	f := Figures{
+		Completed:  l.Measured,
+		Failed:     l.LeftOut[reasonFailed] + l.LeftOut[tasks.FailedRequest],
+		OutputRate: math.NaN(),
+	}
 	f.setFromRequests(requests)
 	if l.Compared == l.Measured && len(l.Parts) == 1 {
 		f.OutputRate = span.OutputRate()
@@ -120,8 +129,18 @@ func (f *Figures) setFromRequests(requests []request) {
 	for _, l := range f.latencies() {
 		if v := f.sortedValues(l); len(v) > 0 {
 			atQuantile := func(q float64) float64 { return stats.Quantile(v, q) }
-			*l.statistics = metrics.Distribution{N: int64(len(v)), Mean: stats.Mean(v), Std: math.NaN(),
-				Min: atQuantile(0), Median: atQuantile(0.5), P75: atQuantile(0.75), P90: atQuantile(0.9), P95: atQuantile(0.95), P99: atQuantile(0.99), Max: atQuantile(1)}
+			*l.statistics = metrics.Distribution{
+				N:      int64(len(v)),
+				Mean:   stats.Mean(v),
+				Std:    math.NaN(),
+				Min:    atQuantile(0),
+				Median: atQuantile(0.5),
+				P75:    atQuantile(0.75),
+				P90:    atQuantile(0.9),
+				P95:    atQuantile(0.95),
+				P99:    atQuantile(0.99),
+				Max:    atQuantile(1),
+			}
 		}
 	}
 }
@@ -142,7 +161,8 @@ func (f *Figures) Judge(slo *metrics.SLA) (sentences []string) {
 		case 1:
 			attainment = "an unknown share"
 		}
-		sentences = append(sentences, fmt.Sprintf("The measured %s is within %s for %s of the completed requests.", l.name, human.Duration(*bound), attainment))
+		sentences = append(sentences, fmt.Sprintf("The measured %s is within %s for %s of the completed requests.",
+			l.name, human.Duration(*bound), attainment))
 	}
 	return sentences
 }
@@ -173,7 +193,8 @@ func (f *Figures) attainmentRange(l latencyMetric, boundMs float64) (low, high f
 // Findings names the failed requests.
 func (f *Figures) Findings() (findings metrics.Findings) {
 	if f.Failed > 0 {
-		findings.Add("not_completed", "%d of %s failed, and the latencies cover only the others: see the server's log.", f.Failed, human.Plural(f.Failed+f.Completed, "request"))
+		findings.Add("not_completed", "%d of %s failed, and the latencies cover only the others: see the server's log.",
+			f.Failed, human.Plural(f.Failed+f.Completed, "request"))
 	}
 	return findings
 }

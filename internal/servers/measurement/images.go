@@ -46,9 +46,15 @@ func sizedImages(count, width, height int) Images {
 func imagesOfGuideLLM(benchmark, report gjson.Result) Images {
 	sources := report.Get(`config.spec.data.#(kind=="synthetic_image")#`).Array()
 	if len(sources) != 1 {
-		return Images{inDataSet: len(sources) > 0 || positiveNumber(benchmark, "metrics.image.pixels.input.successful.mean") > 0}
+		return Images{
+			inDataSet: len(sources) > 0 || positiveNumber(benchmark, "metrics.image.pixels.input.successful.mean") > 0,
+		}
 	}
-	return sizedImages(cmp.Or(positiveInt(sources[0], "images_per_request"), 1), positiveInt(sources[0], "width"), positiveInt(sources[0], "height"))
+	return sizedImages(
+		cmp.Or(positiveInt(sources[0], "images_per_request"), 1),
+		positiveInt(sources[0], "width"),
+		positiveInt(sources[0], "height"),
+	)
 }
 
 // HasImages reports whether some requests of the load have images.
@@ -59,7 +65,10 @@ func (l *Load) HasImages() bool {
 // imagesOfServingBenchmark reads SGLang's vision tokens, which are part of the input. Only the benchmark's
 // arguments count the images. vLLM's results state neither.
 func imagesOfServingBenchmark(v gjson.Result, completed int) (m Images) {
-	m.Tokens = int(min(math.Round(positiveNumber(v, "total_input_vision_tokens")/float64(max(1, completed))), maxCallTokens/2))
+	m.Tokens = int(min(
+		math.Round(positiveNumber(v, "total_input_vision_tokens")/float64(max(1, completed))),
+		maxCallTokens/2,
+	))
 	name := dataSetOf(v)
 	if m.Tokens > 0 && (name == "" || name == "image") {
 		m.Count = positiveInt(v, "image_count")
@@ -104,7 +113,7 @@ func (m *Images) readRandomFlags(rule func(width, height int) int) {
 	for _, bucket := range randomBucket.FindAllStringSubmatch(m.randomFlags, -1) {
 		weight := gjson.Parse(bucket[4]).Float()
 		size, valid := imagesize.Parse(bucket[2] + "x" + bucket[1])
-		if !valid || bucket[3] != "1" && weight > 0 {
+		if !valid || (bucket[3] != "1" && weight > 0) {
 			return
 		}
 		tokens += float64(weight * float64(size.In(rule)))
@@ -129,7 +138,9 @@ func (r *benchmarkResult) resolveImages(userImages Images, l *Load) error {
 		return nil
 	case images.onlyText:
 		if userImages.Count > 0 || userImages.Tokens > 0 {
-			l.Findings.AddAtMost(metrics.Note, "images", "The stated images do not apply to %s, whose data set has only text.", l.Name)
+			l.Findings.AddAtMost(metrics.Note, "images",
+				"The stated images do not apply to %s, whose data set has only text.",
+				l.Name)
 		}
 		return nil
 	case userImages.Tokens > 0:
@@ -147,15 +158,19 @@ func (r *benchmarkResult) resolveImages(userImages Images, l *Load) error {
 	case images.Tokens > 0 && images.excludedFromInput:
 		l.countsOnlyText = true
 	case images.Tokens > 0:
-		l.countsOnlyText = r.inputLen.mean <= float64(images.Tokens) || r.inputLen.mean < images.textTokens+float64(images.Tokens/2)
+		l.countsOnlyText = r.inputLen.mean <= float64(images.Tokens) ||
+			r.inputLen.mean < images.textTokens+float64(images.Tokens/2)
 	case userImages.Count > 0:
 		return usererr.New("the file does not say how many tokens its images have").
 			Advise("", "Add their size beside --images, such as --image-size 1280x720.")
 	case images.size.Width > 0:
-		l.Findings.Add("images", "The requests of %s have images, which the described servers do not encode: %s.", l.Name,
+		l.Findings.Add("images", "The requests of %s have images, which the described servers do not encode: %s.",
+			l.Name,
 			advice.On("latency.model_name", "give --model a vision model, without --images 0"))
 	case images.inDataSet:
-		l.Findings.Add("images", "The requests of %s have images, which count as text because it does not describe them: %s.", l.Name, advice.On("", "give --images and --image-size"))
+		l.Findings.Add("images",
+			"The requests of %s have images, which count as text because it does not describe them: %s.",
+			l.Name, advice.On("", "give --images and --image-size"))
 	}
 
 	if l.countsOnlyText {
@@ -234,7 +249,9 @@ func CheckStatedImages(loads []*Load, findings *metrics.Findings) error {
 	}
 
 	if len(loads) > 1 && names != nil {
-		findings.Add("images", "The stated images apply to every request of %s. Above a printed result that had only text, paste its command with --dataset-name.", strings.Join(names, ", "))
+		findings.Add("images",
+			"The stated images apply to every request of %s. Above a printed result that had only text, paste its command with --dataset-name.",
+			strings.Join(names, ", "))
 	}
 	return nil
 }

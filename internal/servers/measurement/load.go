@@ -227,12 +227,15 @@ func readRun(dir string, opts Options) ([]*Load, error) {
 
 	// If the run reports its cached tokens, the reuse is known. Otherwise, prompts with content may have had hits that
 	// nothing shows.
-	hadContent := slices.ContainsFunc(r.Info.Traces, func(t rundir.Trace) bool { return !slices.Contains(lengthFormats, t.Format) })
+	hadContent := slices.ContainsFunc(r.Info.Traces, func(t rundir.Trace) bool {
+		return !slices.Contains(lengthFormats, t.Format)
+	})
 	if reported := !math.IsNaN(r.Summary.ReuseRatio); reported {
 		l.Shares = true
 	} else if hadContent && !l.Shares {
-		l.Findings.Add("reuse_differs", "The servers of %s did not report their cached tokens, so the fit mistakes any prefix cache hits for speed: "+
-			"start vLLM with --enable-prompt-tokens-details, or SGLang with --enable-cache-report.", dir)
+		l.Findings.Add("reuse_differs",
+			"The servers of %s did not report their cached tokens, so the fit mistakes any prefix cache hits for speed: "+
+				"start vLLM with --enable-prompt-tokens-details, or SGLang with --enable-cache-report.", dir)
 	}
 	return []*Load{l}, nil
 }
@@ -300,7 +303,8 @@ func loadFromTrace(path string, t trace.Trace, result benchmarkResult, opts Opti
 		return nil, err
 	}
 	if l.Compared == 0 && !l.Doubt.Impossible {
-		return nil, usererr.New("no request has usable times (%s)", FormatReasons(l.LeftOut)).Remedy(giveCompletedRequests)
+		return nil, usererr.New("no request has usable times (%s)", FormatReasons(l.LeftOut)).
+			Remedy(giveCompletedRequests)
 	}
 
 	if tasks.HasNote(t, tasks.StampedAtEnd) {
@@ -345,9 +349,11 @@ func (l *Load) applyTraceReport(t trace.Trace, opts Options) {
 	}
 
 	findings := rundir.TraceFindings(t, !l.Benchmark)
-	if fraction := float64(lostRows) / float64(lostRows+t.Report().Calls); fraction > maxLostFraction && findings.Has("rows_left_out") {
-		l.Findings.Add("rows_left_out", "%s of the requests of %s cannot be simulated. If the servers worked on them, as on those that timed out, they seem slower than they are: "+
-			"give them token counts, and remove only those that were refused.", human.Percent(fraction), l.Name)
+	if fraction := float64(lostRows) / float64(lostRows+t.Report().Calls); fraction > maxLostFraction &&
+		findings.Has("rows_left_out") {
+		l.Findings.Add("rows_left_out",
+			"%s of the requests of %s cannot be simulated. If the servers worked on them, as on those that timed out, they seem slower than they are: "+
+				"give them token counts, and remove only those that were refused.", human.Percent(fraction), l.Name)
 	}
 
 	for _, f := range findings {
@@ -410,7 +416,11 @@ func (l *Load) collectCalls(t trace.Trace, roles []callRole) (calls []*trace.Tas
 		n := *call.Node
 		n.After, n.NotBeforeMs = nil, 0
 		n.Extends, n.Keep = -1, 0
-		calls = append(calls, (&trace.Task{ID: n.ID, ReleaseMs: call.startMs, Nodes: []trace.Node{n}}).Clone())
+		calls = append(calls, (&trace.Task{
+			ID:        n.ID,
+			ReleaseMs: call.startMs,
+			Nodes:     []trace.Node{n},
+		}).Clone())
 
 		times, skipReason := timesOf(&n)
 		if role == roleCompared && set.add(times, skipReason, n.OutputTokens) {
@@ -462,7 +472,9 @@ func (l *Load) decideInstanceSplit(index *logIndex, opts Options) bool {
 	case index.numWithInstance < minRequests*numNamed:
 		return ignoreColumn(fmt.Sprintf("its %d values are too many to be servers", numNamed))
 	case opts.Fleet > 0 && opts.Fleet != numNamed:
-		l.Findings.Add("description_in_doubt", "%s names %d instances, but the fit simulates the %d that you state: if the log is right, state --instances %[2]d.", l.Name, numNamed, opts.Fleet)
+		l.Findings.Add("description_in_doubt",
+			"%s names %d instances, but the fit simulates the %d that you state: if the log is right, state --instances %[2]d.",
+			l.Name, numNamed, opts.Fleet)
 		return false
 	}
 
@@ -480,7 +492,9 @@ func (l *Load) divideIntoParts(h trace.Header, calls []*trace.Task, separate boo
 		return instanceOf(&t.Nodes[0])
 	}
 
-	slices.SortStableFunc(calls, func(a, b *trace.Task) int { return cmp.Compare(instance(a), instance(b)) })
+	slices.SortStableFunc(calls, func(a, b *trace.Task) int {
+		return cmp.Compare(instance(a), instance(b))
+	})
 	for len(calls) > 0 {
 		n := 1
 		for n < len(calls) && instance(calls[n]) == instance(calls[0]) {

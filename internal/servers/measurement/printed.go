@@ -53,18 +53,22 @@ var (
 	printedRow     = regexp.MustCompile(`([A-Za-z][\w ()/-]*):[ |]*([^\s|:]+)( set| \(.*\))?[ |]*$`)
 	printedLatency = regexp.MustCompile(`^(mean|median|max|p\d+) (ttft|tpot|itl|e2el|e2e latency) \(ms\)$`)
 	// printedArgument matches an argument of the benchmark, in its command line or in the list that it prints.
-	printedArgument = regexp.MustCompile(`(?:--|\(|, )(request.rate|max.concurrency|burstiness|num.prompts|dataset.(?:name|path)|hf.name|lora.(?:name|modules)|` +
-		`image.(?:count|content)|sonnet.prefix.len|random.(?:input.len|prefix.len|range.ratio)|(?:gsp|prefix.repetition)[\w-]+)[= ]\[?['"]?([\w./][\w./-]*)`)
+	printedArgument = regexp.MustCompile(
+		`(?:--|\(|, )(request.rate|max.concurrency|burstiness|num.prompts|dataset.(?:name|path)|hf.name|lora.(?:name|modules)|` +
+			`image.(?:count|content)|sonnet.prefix.len|random.(?:input.len|prefix.len|range.ratio)|(?:gsp|prefix.repetition)[\w-]+)[= ]\[?['"]?([\w./][\w./-]*)`)
 	// printedModel matches a model in a command, unless it ends in a variable, or in the benchmark's list of arguments.
-	printedModel = regexp.MustCompile(`--model[= ]['"]?((?:\S*/)?[\w.-]+)/?(?:['"\\ ]|$)|Namespace\(.*\bmodel='([^']+)'.*\brequest_rate=`)
+	printedModel = regexp.MustCompile(
+		`--model[= ]['"]?((?:\S*/)?[\w.-]+)/?(?:['"\\ ]|$)|Namespace\(.*\bmodel='([^']+)'.*\brequest_rate=`)
 	// printedSwitch matches an argument without a value that is on.
 	printedSwitch = regexp.MustCompile(`(gsp.ordered|gsp.fast.prepare|fake.prefill|random.image.count)(?:=True| |$)`)
 	// printedCommand matches the command of a benchmark, and printedPace what may limit its load: a flag, a
 	// variable or an ellipsis.
 	printedCommand = regexp.MustCompile(`(vllm bench serve|bench(mark)?[_.]serving(\.py)?) (--|\\$)`)
-	printedPace    = regexp.MustCompile(`--(request.rate|max.conc|ramp.up|config|use.trace)|(^|(^| )[^- ]\S* )"?\$[{@A-Za-z]| \.\.\.( |$)|…`)
+	printedPace    = regexp.MustCompile(
+		`--(request.rate|max.conc|ramp.up|config|use.trace)|(^|(^| )[^- ]\S* )"?\$[{@A-Za-z]| \.\.\.( |$)|…`)
 	// printedServerCommand matches the command of a server, with a flag on its line or with further lines.
-	printedServerCommand = regexp.MustCompile(`((vllm|sglang) serve|trtllm-serve|sglang\.launch_server|openai\.api_server)( .*)? (--?[a-z]|\\)`)
+	printedServerCommand = regexp.MustCompile(
+		`((vllm|sglang) serve|trtllm-serve|sglang\.launch_server|openai\.api_server)( .*)? (--?[a-z]|\\)`)
 	// decoration matches the colours of a terminal, and Markdown's marks for bold type and code.
 	decoration    = regexp.MustCompile("\x1b\\[[0-9;]*[A-Za-z]|[*`]|__")
 	groupedDigits = regexp.MustCompile(`^\d{1,3}(,\d{3})+(\.\d+)?$`)
@@ -179,7 +183,12 @@ func (b *printedBlock) setMetric(key, label, text string, line int) {
 func (b *printedBlock) result() benchmarkResult {
 	values := b.values
 	// The list of arguments has the defaults of every data set.
-	for prefix, dataSet := range map[string]string{"gsp_": "generated-shared-prefix", "prefix_repetition_": "prefix_repetition", "random_prefix": "random", "sonnet_": "sonnet"} {
+	for prefix, dataSet := range map[string]string{
+		"gsp_":               "generated-shared-prefix",
+		"prefix_repetition_": "prefix_repetition",
+		"random_prefix":      "random",
+		"sonnet_":            "sonnet",
+	} {
 		if name, named := values["dataset_name"].(string); named && !strings.HasPrefix(name, dataSet) {
 			maps.DeleteFunc(values, func(key string, _ any) bool { return strings.HasPrefix(key, prefix) })
 		}
@@ -190,7 +199,7 @@ func (b *printedBlock) result() benchmarkResult {
 
 	// vLLM omits an unlimited rate and concurrency, which are the defaults. Its command or the peak then shows that
 	// all requests were sent at once.
-	atOnce := b.hasCommand && !b.mayLimitLoad || values["max_concurrent_requests"] == values["completed"]
+	atOnce := (b.hasCommand && !b.mayLimitLoad) || values["max_concurrent_requests"] == values["completed"]
 	if values["request_rate"] == nil && atOnce {
 		values["request_rate"] = "inf"
 	}

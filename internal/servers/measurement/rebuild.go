@@ -66,7 +66,11 @@ const maxCallTokens = 1 << 24
 
 // rebuildLoad returns the load of a result that lacks the starts of its requests.
 func (r benchmarkResult) rebuildLoad(name string, opts Options) (*Load, error) {
-	pace := Pace{cmp.Or(opts.Pace.Rate, r.pace.Rate), cmp.Or(opts.Pace.Concurrency, r.pace.Concurrency), r.pace.Smoothness}
+	pace := Pace{
+		cmp.Or(opts.Pace.Rate, r.pace.Rate),
+		cmp.Or(opts.Pace.Concurrency, r.pace.Concurrency),
+		r.pace.Smoothness,
+	}
 	usable := func(l lengthStats) bool { return l.mean >= 1 && l.mean <= maxCallTokens/2 }
 	switch {
 	case r.numCompleted == 0:
@@ -83,7 +87,15 @@ func (r benchmarkResult) rebuildLoad(name string, opts Options) (*Load, error) {
 		return nil, err
 	}
 
-	l := &Load{Name: name, Benchmark: true, Drafts: r.drafts, Rebuilt: true, Pace: pace, Measured: r.numCompleted, LeftOut: map[string]int{}}
+	l := &Load{
+		Name:      name,
+		Benchmark: true,
+		Drafts:    r.drafts,
+		Rebuilt:   true,
+		Pace:      pace,
+		Measured:  r.numCompleted,
+		LeftOut:   map[string]int{},
+	}
 
 	// The steps below change r, so later rebuilds start from this copy.
 	original := r
@@ -96,7 +108,8 @@ func (r benchmarkResult) rebuildLoad(name string, opts Options) (*Load, error) {
 	l.RandomTokens = r.usesRandomTokens
 	l.Cached = cmp.Or(min(reuse.cachedFraction, 1), math.NaN())
 	if opts.Window != (metrics.Window{}) {
-		l.Findings.Join(metrics.NoEffect("metrics.warm_up or metrics.window_s", name+" does not say when its requests started"))
+		l.Findings.Join(metrics.NoEffect("metrics.warm_up or metrics.window_s",
+			name+" does not say when its requests started"))
 	}
 	if r.numFailed > 0 {
 		l.LeftOut[reasonFailed] = r.numFailed
@@ -129,7 +142,9 @@ func (r benchmarkResult) rebuildLoad(name string, opts Options) (*Load, error) {
 		return nil, err
 	}
 	if 10*r.numFailed > r.numCompleted {
-		l.Findings.Add("rows_left_out", "%s of %s did not complete, so the rebuilt load may be lower than the benchmark's: measure a load that the server can serve.", human.Plural(r.numFailed, "request"), name)
+		l.Findings.Add("rows_left_out",
+			"%s of %s did not complete, so the rebuilt load may be lower than the benchmark's: measure a load that the server can serve.",
+			human.Plural(r.numFailed, "request"), name)
 	}
 	return l, nil
 }
@@ -153,7 +168,10 @@ func (l *Load) generateParts(r *benchmarkResult, reuse prefixReuse, rerun bool) 
 			// The input length follows the prompt's number, so that a repeated prompt keeps its length.
 			input, _ := evenQuantiles(repetition*numRequests + promptOrder[len(requests)])
 			_, output := evenQuantiles(repetition*numRequests + len(requests))
-			requests = append(requests, request{inputTokens: r.inputLen.atQuantile(input), outputTokens: r.outputLen.atQuantile(output)})
+			requests = append(requests, request{
+				inputTokens:  r.inputLen.atQuantile(input),
+				outputTokens: r.outputLen.atQuantile(output),
+			})
 		}
 
 		part := Part{traceOf(requests, reuse, r.images), l.Pace.arrival()}
@@ -173,14 +191,15 @@ func (l *Load) generateParts(r *benchmarkResult, reuse prefixReuse, rerun bool) 
 // reports whether it did. Compared with the E2E alone, a long wait would pass for slow decoding, or hide in it.
 func (r *benchmarkResult) deriveTPOT() bool {
 	t := &r.latencies
-	statesTPOT := t.TPOT.Median > 0 || t.TPOT.Mean > 0 && !r.medians.hasTTFTOrE2E()
+	statesTPOT := t.TPOT.Median > 0 || (t.TPOT.Mean > 0 && !r.medians.hasTTFTOrE2E())
 	if r.requests != nil || statesTPOT || r.outputLen.mean < 2 {
 		return false
 	}
 
 	tokenMs := (t.E2E.Mean - t.TTFT.Mean) / (r.outputLen.mean - 1)
 	if math.IsNaN(tokenMs) {
-		tokenMs = (t.E2E.Median - t.TTFT.Median) / (cmp.Or(r.outputLen.median, r.outputLen.mean) - 1)
+		tokenMs = (t.E2E.Median - t.TTFT.Median) /
+			(cmp.Or(r.outputLen.median, r.outputLen.mean) - 1)
 	}
 	if !(tokenMs >= minTokenMs) || math.IsInf(tokenMs, 0) { // nothing was streamed
 		return false
@@ -201,7 +220,10 @@ func (r *benchmarkResult) setLengthSpread(spread *float64, pace Pace) {
 		r.inputLen = lengthStats{mean: r.inputLen.mean, stdDev: *spread * r.inputLen.mean}
 		r.outputLen = lengthStats{mean: r.outputLen.mean, stdDev: *spread * r.outputLen.mean}
 	} else if r.lacksDeviation(pace) {
-		r.outputLen.stdDev = r.outputDeviation(pace, max(1, float64(r.numCompleted)/float64(pace.Concurrency)))
+		r.outputLen.stdDev = r.outputDeviation(
+			pace,
+			max(1, float64(r.numCompleted)/float64(pace.Concurrency)),
+		)
 	}
 }
 
@@ -233,7 +255,10 @@ func (r *benchmarkResult) outputDeviation(pace Pace, rounds float64) (tokens flo
 	}
 
 	hasOtherCause := pace.Load().Rate > 0 || t.TTFT.Mean > idle*requestMs // a limited rate, or a queue
-	isNominal := math.IsNaN(t.TTFT.P99) && r.outputRate > 0 && runLength-math.Ceil(rounds) > minIdle && !hasOtherCause
+	isNominal := math.IsNaN(t.TTFT.P99) &&
+		r.outputRate > 0 &&
+		runLength-math.Ceil(rounds) > minIdle &&
+		!hasOtherCause
 	if mean != math.Round(mean) || isNominal {
 		tokens = max(tokens, idle*mean/(2*math.Sqrt(rounds)))
 	}
@@ -244,12 +269,18 @@ func (r *benchmarkResult) outputDeviation(pace Pace, rounds float64) (tokens flo
 // has ended. That needs all measured durations. Otherwise the part stays a closed loop, in which the simulated
 // durations decide.
 func (p Pace) withStarts(part Part, requests []request, seed int64) (Part, error) {
-	lacksDuration := func(r request) bool { return !(r.e2eMs > r.ttftMs || r.e2eMs > 0 && r.outputTokens == 1) }
+	lacksDuration := func(r request) bool {
+		return !(r.e2eMs > r.ttftMs || (r.e2eMs > 0 && r.outputTokens == 1))
+	}
 	if p.Concurrency == 0 || slices.ContainsFunc(requests, lacksDuration) {
 		return part, nil
 	}
 
-	withArrivals, err := workload.Drawn(part.Trace, cmp.Or(part.Arrival.DrawnArrivals(), &arrival.ProcessSettings{Process: "burst"}), seed)
+	withArrivals, err := workload.Drawn(
+		part.Trace,
+		cmp.Or(part.Arrival.DrawnArrivals(), &arrival.ProcessSettings{Process: "burst"}),
+		seed,
+	)
 	if err != nil {
 		return part, err
 	}
@@ -329,7 +360,10 @@ func (l lengthStats) atQuantile(quantile float64) int32 {
 	if quantile > 0.5 {
 		reach = max(0, reach+skew)
 	}
-	return int32(min(max(1, math.Round(median+float64(reach*(float64(2*quantile)-1)))), maxCallTokens))
+	return int32(min(
+		max(1, math.Round(median+float64(reach*(float64(2*quantile)-1)))),
+		maxCallTokens,
+	))
 }
 
 // evenQuantiles returns point i of the R2 sequence (Roberts, 2018), which covers the unit square more
@@ -348,8 +382,19 @@ func traceOf(requests []request, reuse prefixReuse, images Images) trace.Trace {
 	calls := make([]*trace.Task, len(requests))
 	cachedTokens := make([]int32, len(requests))
 	for i, r := range requests {
-		n := trace.Node{ID: requestID(i), Line: int32(i + 1), InputTokens: r.inputTokens, OutputTokens: r.outputTokens, Extends: -1, Details: images.details()}
-		calls[i] = &trace.Task{ID: n.ID, ReleaseMs: trace.Untimed(), Nodes: []trace.Node{n}}
+		n := trace.Node{
+			ID:           requestID(i),
+			Line:         int32(i + 1),
+			InputTokens:  r.inputTokens,
+			OutputTokens: r.outputTokens,
+			Extends:      -1,
+			Details:      images.details(),
+		}
+		calls[i] = &trace.Task{
+			ID:        n.ID,
+			ReleaseMs: trace.Untimed(),
+			Nodes:     []trace.Node{n},
+		}
 		cachedTokens[i] = r.cachedTokens
 	}
 	return trace.Of(trace.Header{Extended: reuse.assignPrompts(calls, cachedTokens)}, calls...)

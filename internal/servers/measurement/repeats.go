@@ -57,7 +57,11 @@ func (r promptRepeats) firstPrompts(calls []*trace.Task) (bySession map[string]f
 			promptIndex = len(r.promptByRequestID) + order[len(bySession)]
 		}
 		firstSenderByPrompt[promptIndex] = cmp.Or(firstSenderByPrompt[promptIndex], session)
-		bySession[session] = firstPrompt{promptIndex: promptIndex, numTokens: int(n.InputTokens), firstSender: firstSenderByPrompt[promptIndex]}
+		bySession[session] = firstPrompt{
+			promptIndex: promptIndex,
+			numTokens:   int(n.InputTokens),
+			firstSender: firstSenderByPrompt[promptIndex],
+		}
 	}
 	return bySession, len(firstSenderByPrompt) < len(bySession)
 }

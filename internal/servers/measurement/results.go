@@ -89,7 +89,8 @@ func readJSON(text []byte) (results []benchmarkResult) {
 				results = append(results, parseInferencePerf(v))
 			case isEvalScope(v):
 				results = append(results, parseEvalScope(v))
-			case v.Get("total_input_tokens").Exists() && v.Get("completed").Exists() || v.Get("input_lens").IsArray():
+			case (v.Get("total_input_tokens").Exists() && v.Get("completed").Exists()) ||
+				v.Get("input_lens").IsArray():
 				results = append(results, parseServingBenchmark(v))
 				results[len(results)-1].rawJSON = v.Raw
 			}
@@ -142,8 +143,17 @@ func durationOrNaN(v gjson.Result, paths ...string) float64 {
 // distributionFrom returns the statistics of a latency that a file has. lookUp returns one by its name in summary.json,
 // or NaN.
 func distributionFrom(lookUp func(statistic string) float64) metrics.Distribution {
-	return metrics.Distribution{Mean: lookUp("mean"), Min: lookUp("min"), Max: lookUp("max"), Std: lookUp("std"),
-		Median: lookUp("median"), P75: lookUp("p75"), P90: lookUp("p90"), P95: lookUp("p95"), P99: lookUp("p99")}
+	return metrics.Distribution{
+		Mean:   lookUp("mean"),
+		Min:    lookUp("min"),
+		Max:    lookUp("max"),
+		Std:    lookUp("std"),
+		Median: lookUp("median"),
+		P75:    lookUp("p75"),
+		P90:    lookUp("p90"),
+		P95:    lookUp("p95"),
+		P99:    lookUp("p99"),
+	}
 }
 
 // setLatencies stores the statistics of a result. lookUp returns one of them for one of the file's four names.
@@ -152,7 +162,14 @@ func (r *benchmarkResult) setLatencies(ttft, tpot, itl, e2e string, lookUp func(
 		return distributionFrom(func(statistic string) float64 { return lookUp(name, statistic) })
 	}
 	none := distributionFrom(func(string) float64 { return math.NaN() })
-	r.latencies = metrics.Latencies{TTFT: distributionOf(ttft), TPOT: distributionOf(tpot), ITL: distributionOf(itl), E2E: distributionOf(e2e), TTST: none, Rate: none}
+	r.latencies = metrics.Latencies{
+		TTFT: distributionOf(ttft),
+		TPOT: distributionOf(tpot),
+		ITL:  distributionOf(itl),
+		E2E:  distributionOf(e2e),
+		TTST: none,
+		Rate: none,
+	}
 	r.medians = Times{r.latencies.TTFT.Median, r.latencies.TPOT.Median, r.latencies.E2E.Median}
 }
 
@@ -160,8 +177,15 @@ func (r *benchmarkResult) setLatencies(ttft, tpot, itl, e2e string, lookUp func(
 // bench_serving (sglang/benchmark/server_traffic.py), which has the same origin. Both write a line for
 // each run, and the lists of requests only if asked to.
 func parseServingBenchmark(v gjson.Result) benchmarkResult {
-	r := benchmarkResult{numCompleted: positiveInt(v, "completed"), numFailed: positiveInt(v, "failed"), hasFixedCount: true}
-	r.outputRate = cmp.Or(positiveNumber(v, "output_throughput"), positiveNumber(v, "total_output_tokens")/cmp.Or(positiveNumber(v, "duration"), math.Inf(1)))
+	r := benchmarkResult{
+		numCompleted:  positiveInt(v, "completed"),
+		numFailed:     positiveInt(v, "failed"),
+		hasFixedCount: true,
+	}
+	r.outputRate = cmp.Or(
+		positiveNumber(v, "output_throughput"),
+		positiveNumber(v, "total_output_tokens")/cmp.Or(positiveNumber(v, "duration"), math.Inf(1)),
+	)
 	if !v.Get("failed").Exists() {
 		r.numFailed = max(0, numRequestsSent(v)-r.numCompleted)
 	}
@@ -174,7 +198,11 @@ func parseServingBenchmark(v gjson.Result) benchmarkResult {
 	r.reuse = reuseOfServingBenchmark(v)
 	r.drafts = draftsOfServingBenchmark(v)
 
-	r.pace = Pace{Rate: positiveNumber(v, "request_rate"), Concurrency: positiveInt(v, "max_concurrency"), Smoothness: positiveNumber(v, "burstiness")}
+	r.pace = Pace{
+		Rate:        positiveNumber(v, "request_rate"),
+		Concurrency: positiveInt(v, "max_concurrency"),
+		Smoothness:  positiveNumber(v, "burstiness"),
+	}
 	// A ramp or a replayed trace has no single pace.
 	if v.Get("ramp_up_strategy").Str != "" || v.Get("request_rate").Str == "trace" {
 		r.pace = Pace{}
@@ -193,11 +221,14 @@ func parseServingBenchmark(v gjson.Result) benchmarkResult {
 		key := statistic + "_" + name + "_ms"
 		return durationOrNaN(v, key, strings.Replace(key, "e2el", "e2e_latency", 1))
 	})
-	if r.outputLen.stdDev == 0 && math.IsNaN(r.medians.TPOTMs) && !strings.HasPrefix(v.Get("dataset_name").Str, "random") {
+	if r.outputLen.stdDev == 0 &&
+		math.IsNaN(r.medians.TPOTMs) &&
+		!strings.HasPrefix(v.Get("dataset_name").Str, "random") {
 		// The median latency is that of an answer of median length, which the file lacks. Lengths are
 		// about as skewed as the times of decoding them.
 		medianMs := r.medians.E2EMs - positiveNumber(v, "median_ttft_ms")
-		meanMs := durationOrNaN(v, "mean_e2el_ms", "mean_e2e_latency_ms") - positiveNumber(v, "mean_ttft_ms", "median_ttft_ms")
+		meanMs := durationOrNaN(v, "mean_e2el_ms", "mean_e2e_latency_ms") -
+			positiveNumber(v, "mean_ttft_ms", "median_ttft_ms")
 		if medianMs > 0 && meanMs > 0 {
 			r.outputLen.median = r.outputLen.mean * medianMs / meanMs
 		}
@@ -225,7 +256,8 @@ func (r *benchmarkResult) readRangeRatio(v gjson.Result) {
 	length := positiveNumber(v, "random?input?len")
 	unsharedMean := max(0, r.inputLen.mean-float64(r.reuse.prefixTokens))
 	halfWidth := (1 - ratio) / (1 + ratio)
-	if isCentred := length > 0 && ratio < 1 && unsharedMean > length*(3+ratio)/4; isCentred && r.server.Engine != "sglang" {
+	if isCentred := length > 0 && ratio < 1 && unsharedMean > length*(3+ratio)/4; isCentred &&
+		r.server.Engine != "sglang" {
 		halfWidth = ratio
 	}
 
@@ -267,9 +299,11 @@ func receivedNoText(v gjson.Result) bool {
 // the data set, but its random prompts are less than twice their mean length, which conversations are not.
 func (r *benchmarkResult) hasRandomTokens(dataSet string) bool {
 	if r.server.Engine == "sglang" || dataSet != "" {
-		return dataSet == "random-ids" || dataSet == "random" && r.server.Engine != "sglang"
+		return dataSet == "random-ids" || (dataSet == "random" && r.server.Engine != "sglang")
 	}
-	return !slices.ContainsFunc(r.requests, func(req request) bool { return r.inputLen.mean > 0 && float64(req.inputTokens) > 2*r.inputLen.mean })
+	return !slices.ContainsFunc(r.requests, func(req request) bool {
+		return r.inputLen.mean > 0 && float64(req.inputTokens) > 2*r.inputLen.mean
+	})
 }
 
 // readRequests reads the lists of --save-detailed and --output-details, whose times are in seconds.
@@ -338,28 +372,40 @@ func parseGuideLLM(benchmark, report gjson.Result) benchmarkResult {
 	}
 
 	lengthsOf := func(name string) lengthStats {
-		return lengthStats{positiveNumber(m, name+".successful.mean"), positiveNumber(m, name+".successful.median"), positiveNumber(m, name+".successful.std_dev")}
+		return lengthStats{
+			positiveNumber(m, name+".successful.mean"),
+			positiveNumber(m, name+".successful.median"),
+			positiveNumber(m, name+".successful.std_dev"),
+		}
 	}
 	r := benchmarkResult{
-		numCompleted: positiveInt(totals, "successful"), numFailed: positiveInt(totals, "errored"), numUnfinished: positiveInt(totals, "incomplete"),
-		inputLen: lengthsOf("prompt_token_count"), outputLen: lengthsOf("output_token_count"),
-		outputRate: positiveNumber(m, "output_tokens_per_second.successful.mean"),
-		reuse:      reuseOfGuideLLM(benchmark, report), drafts: newDrafts(0, lengthsOf("iter_tokens_per_iteration").mean),
-		images: imagesOfGuideLLM(benchmark, report), unmodelledSettings: otherMedia(m, "bytes.input.successful.mean"),
+		numCompleted:       positiveInt(totals, "successful"),
+		numFailed:          positiveInt(totals, "errored"),
+		numUnfinished:      positiveInt(totals, "incomplete"),
+		inputLen:           lengthsOf("prompt_token_count"),
+		outputLen:          lengthsOf("output_token_count"),
+		outputRate:         positiveNumber(m, "output_tokens_per_second.successful.mean"),
+		reuse:              reuseOfGuideLLM(benchmark, report),
+		drafts:             newDrafts(0, lengthsOf("iter_tokens_per_iteration").mean),
+		images:             imagesOfGuideLLM(benchmark, report),
+		unmodelledSettings: otherMedia(m, "bytes.input.successful.mean"),
 	}
 	r.hasEmptyAnswers = r.numCompleted > 0 && isZero(m.Get("output_token_count.successful.mean"))
 
-	r.setLatencies("time_to_first_token_ms", "inter_token_latency_ms", "", "request_latency", func(name, statistic string) float64 {
-		value := durationOrNaN(m.Get(name+".successful"), statistic, "percentiles."+statistic)
-		// Only the request latency is in seconds.
-		if name == "request_latency" {
-			return 1000 * value
-		}
-		return value
-	})
+	r.setLatencies("time_to_first_token_ms", "inter_token_latency_ms", "",
+		"request_latency", func(name, statistic string) float64 {
+			value := durationOrNaN(m.Get(name+".successful"), statistic, "percentiles."+statistic)
+			// Only the request latency is in seconds.
+			if name == "request_latency" {
+				return 1000 * value
+			}
+			return value
+		})
 
 	limits := benchmark.Get("config.constraints")
-	r.hasFixedCount = limits.Get("max_requests").Exists() && !limits.Get("max_seconds").Exists() && !limits.Get("max_duration").Exists()
+	r.hasFixedCount = limits.Get("max_requests").Exists() &&
+		!limits.Get("max_seconds").Exists() &&
+		!limits.Get("max_duration").Exists()
 	r.listsOnlySample = positiveInt(benchmark, "requests.successful.#") < r.numCompleted
 
 	strategy := benchmark.Get("config.strategy")
@@ -382,7 +428,14 @@ func parseGuideLLM(benchmark, report gjson.Result) benchmarkResult {
 }
 
 // msPerUnit holds the units of time in AIPerf's summary.
-var msPerUnit = map[string]float64{"": 1, "ms": 1, "s": 1e3, "sec": 1e3, "us": 1e-3, "ns": 1e-6}
+var msPerUnit = map[string]float64{
+	"":    1,
+	"ms":  1,
+	"s":   1e3,
+	"sec": 1e3,
+	"us":  1e-3,
+	"ns":  1e-6,
+}
 
 // parseAIPerf reads profile_export_aiperf.json (JsonExportData of AIPerf 0.13). Its load is the last phase
 // of input_config, or in older versions the section loadgen.
@@ -393,7 +446,11 @@ func parseAIPerf(v gjson.Result) benchmarkResult {
 	}
 
 	lengthsOf := func(name string) lengthStats {
-		return lengthStats{positiveNumber(v, name+".avg"), positiveNumber(v, name+".p50"), positiveNumber(v, name+".std")}
+		return lengthStats{
+			positiveNumber(v, name+".avg"),
+			positiveNumber(v, name+".p50"),
+			positiveNumber(v, name+".std"),
+		}
 	}
 	r := benchmarkResult{
 		numCompleted: positiveInt(v, "request_count.avg"), numFailed: positiveInt(v, "error_request_count.avg"),
@@ -404,21 +461,29 @@ func parseAIPerf(v gjson.Result) benchmarkResult {
 	r.readAIPerfPrompts(v, config)
 	r.hasEmptyAnswers = r.numCompleted > 0 && isZero(v.Get("output_sequence_length.avg"))
 
-	r.setLatencies("time_to_first_token", "inter_token_latency", "inter_chunk_latency", "request_latency", func(name, statistic string) float64 {
-		statistic = strings.NewReplacer("mean", "avg", "median", "p50").Replace(statistic)
-		return durationOrNaN(v, name+"."+statistic) * cmp.Or(msPerUnit[v.Get(name+".unit").Str], math.NaN())
-	})
+	r.setLatencies("time_to_first_token", "inter_token_latency", "inter_chunk_latency",
+		"request_latency", func(name, statistic string) float64 {
+			statistic = strings.NewReplacer("mean", "avg", "median", "p50").Replace(statistic)
+			return durationOrNaN(v, name+"."+statistic) * cmp.Or(msPerUnit[v.Get(name+".unit").Str], math.NaN())
+		})
 	r.server = serverinfo.ReadReport(gjson.Result{}, config.Get("[models.items.0.name,endpoint.model_names.0]|0"))
 
 	load := config.Get("loadgen")
 	for _, phase := range config.Get("phases").ForEach {
-		if !phase.Get("exclude_from_results").Bool() && phase.Get("kind").Str != "warmup" && phase.Get("name").Str != "warmup" {
+		if !phase.Get("exclude_from_results").Bool() &&
+			phase.Get("kind").Str != "warmup" &&
+			phase.Get("name").Str != "warmup" {
 			load = phase
 		}
 	}
 
-	r.hasFixedCount = positiveInt(load, "requests", "request_count") > 0 && positiveNumber(load, "duration", "benchmark_duration") == 0
-	r.pace = Pace{Rate: positiveNumber(load, "rate", "request_rate"), Concurrency: positiveInt(load, "concurrency"), Smoothness: positiveNumber(load, "smoothness", "arrival_smoothness")}
+	r.hasFixedCount = positiveInt(load, "requests", "request_count") > 0 &&
+		positiveNumber(load, "duration", "benchmark_duration") == 0
+	r.pace = Pace{
+		Rate:        positiveNumber(load, "rate", "request_rate"),
+		Concurrency: positiveInt(load, "concurrency"),
+		Smoothness:  positiveNumber(load, "smoothness", "arrival_smoothness"),
+	}
 	switch cmp.Or(load.Get("type").Str, load.Get("arrival_pattern").Str, load.Get("request_rate_mode").Str) {
 	case "constant":
 		r.pace.Smoothness = math.Inf(1)

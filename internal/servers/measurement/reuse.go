@@ -45,8 +45,9 @@ func reuseOfServingBenchmark(v gjson.Result) prefixReuse {
 	}
 
 	r := prefixReuse{
-		cachedFraction: positiveNumber(v, "cache_report.total_cached_tokens", "total_cached_tokens") / cmp.Or(positiveNumber(v, "cache_report.total_prompt_tokens", "total_input_tokens"), math.Inf(1)),
-		prefixTokens:   positiveInt(v, "random?prefix?len", "sonnet?prefix?len"),
+		cachedFraction: positiveNumber(v, "cache_report.total_cached_tokens", "total_cached_tokens") /
+			cmp.Or(positiveNumber(v, "cache_report.total_prompt_tokens", "total_input_tokens"), math.Inf(1)),
+		prefixTokens: positiveInt(v, "random?prefix?len", "sonnet?prefix?len"),
 	}
 	if tokens := positiveInt(v, "prefix?repetition?prefix?len"); tokens > 0 {
 		r.prefixTokens = tokens
@@ -87,7 +88,11 @@ func reuseOfGuideLLM(benchmark, report gjson.Result) (r prefixReuse) {
 	}
 	r.cachedFraction = cachedTokens / max(1, promptTokens)
 
-	data := cmp.Or(report.Get("config.spec.data").Raw, report.Get("args.data").Raw, benchmark.Get("request_loader.data").Raw)
+	data := cmp.Or(
+		report.Get("config.spec.data").Raw,
+		report.Get("args.data").Raw,
+		benchmark.Get("request_loader.data").Raw,
+	)
 	for _, match := range guideLLMSetting.FindAllStringSubmatch(data, -1) {
 		n, _ := strconv.Atoi(match[2])
 		switch name := match[1]; {
@@ -123,7 +128,8 @@ func reuseOfGuideLLM(benchmark, report gjson.Result) (r prefixReuse) {
 func (r prefixReuse) withSharedPrefix(sharedPrefix int) (prefixReuse, error) {
 	switch {
 	case sharedPrefix > 0 && r.cachedFraction > 0:
-		return r, usererr.New("--shared-prefix %d cannot be used with a result that states its cached tokens", sharedPrefix).
+		return r, usererr.New("--shared-prefix %d cannot be used with a result that states its cached tokens",
+			sharedPrefix).
 			Remedy("Remove --shared-prefix.")
 	case sharedPrefix > 0 && r.sharingDataSet != "": // the user's number is then the mean of all hits
 		return prefixReuse{prefixTokens: sharedPrefix}, nil
@@ -132,7 +138,9 @@ func (r prefixReuse) withSharedPrefix(sharedPrefix int) (prefixReuse, error) {
 	case r.cachedFraction > 0:
 		r.repeats = promptRepeats{}
 	case r.sharingDataSet != "":
-		return r, usererr.New("the benchmark used %s, whose prompts share prefixes, but does not say how many tokens were cached", r.sharingDataSet).
+		return r, usererr.New(
+			"the benchmark used %s, whose prompts share prefixes, but does not say how many tokens were cached",
+			r.sharingDataSet).
 			Remedy("Give a result that counts its cached tokens.").
 			Advise("", "Or add --shared-prefix N, with the mean number of cached tokens per request.")
 	}
@@ -190,9 +198,11 @@ func (r prefixReuse) assignPrompts(calls []*trace.Task, cachedTokens []int32) bo
 		length := int(n.InputTokens)
 		prefixTokens = min(prefixTokens, length)
 		n.Input = token.Stream(token.Identity(fmt.Sprint("prefix ", prefixIndex)), prefixTokens)
-		n.Input = n.Input.Extend(prefixTokens, token.Stream(token.Identity("prompt "+first.firstSender), length-prefixTokens))
+		n.Input = n.Input.Extend(prefixTokens,
+			token.Stream(token.Identity("prompt "+first.firstSender), length-prefixTokens))
 		if first.firstSender != session && length > first.numTokens { // a repeated conversation gets other answers
-			n.Input = n.Input.Extend(first.numTokens, token.Stream(token.Identity("prompt "+session), length-first.numTokens))
+			n.Input = n.Input.Extend(first.numTokens,
+				token.Stream(token.Identity("prompt "+session), length-first.numTokens))
 		}
 	}
 	return true

@@ -22,7 +22,8 @@ func (s *Source) Load() runs.Load { return s.pace().Load() }
 // log gives them. A source without a Trace has only a summary.
 func (s *Source) WriteRun(dir string, tool rundir.Tool) error {
 	if s.Trace != nil && s.Trace.Report().Measured == 0 {
-		return unmeasuredError(s.Trace.Report(), errUnmeasured.Remedy("Or give a benchmark's result, or the folder of a run."))
+		return unmeasuredError(s.Trace.Report(), errUnmeasured.Remedy(
+			"Or give a benchmark's result, or the folder of a run."))
 	}
 	draft, err := rundir.Create(dir, false)
 	if err != nil {
@@ -70,7 +71,10 @@ func (s *Source) coversPeriod() bool {
 // summaryFromResult returns the summary of a source without a Trace.
 func (s *Source) summaryFromResult() (*metrics.Summary, error) {
 	figures := s.Figures()
-	hasTimes := figures.TTFT.Median > 0 || figures.TPOT.Median > 0 || figures.E2E.Median > 0 || figures.OutputRate > 0
+	hasTimes := figures.TTFT.Median > 0 ||
+		figures.TPOT.Median > 0 ||
+		figures.E2E.Median > 0 ||
+		figures.OutputRate > 0
 	// Only a result in which every request failed may lack times.
 	if !hasTimes && (figures.Completed > 0 || figures.Failed == 0) {
 		return nil, usererr.New("the result has no measured times").
@@ -91,9 +95,16 @@ func (s *Source) summaryFromResult() (*metrics.Summary, error) {
 	summary.Findings = figures.Findings()
 
 	offered := int64(figures.Completed + figures.Failed)
-	summary.Accounting = metrics.Accounting{InTrace: offered, Offered: offered, Completed: int64(figures.Completed), Failed: int64(figures.Failed)}
+	summary.Accounting = metrics.Accounting{
+		InTrace:   offered,
+		Offered:   offered,
+		Completed: int64(figures.Completed),
+		Failed:    int64(figures.Failed),
+	}
 	if figures.Failed > 0 {
-		summary.Accounting.Reasons = map[string]map[metrics.Reason]int64{metrics.Failed.String(): {metrics.ServerError: int64(figures.Failed)}}
+		summary.Accounting.Reasons = map[string]map[metrics.Reason]int64{
+			metrics.Failed.String(): {metrics.ServerError: int64(figures.Failed)},
+		}
 	}
 	if figures.Completed > 0 {
 		total := func(mean float64) int64 {
@@ -167,7 +178,12 @@ func (l *logRows) addAll(t trace.Trace) error {
 
 	err := eachCall(t, l.add)
 	for _, n := range failed {
-		row := rowOf(timedCall{Node: &n, taskID: n.ID}, n.Details.Recorded.StartMs-l.originMs, unknownTimes(), reasonFailed)
+		row := rowOf(
+			timedCall{Node: &n, taskID: n.ID},
+			n.Details.Recorded.StartMs-l.originMs,
+			unknownTimes(),
+			reasonFailed,
+		)
 		row.Instance = -1
 		l.numCalls++
 		err = cmp.Or(err, l.write(&row))
@@ -203,10 +219,20 @@ func writeRequests(draft *rundir.Draft, t trace.Trace) (*metrics.Summary, error)
 	tally := metrics.NewTally(metrics.Setup{Buckets: buckets, Classes: classes})
 	defer tally.Close()
 
-	rows := logRows{instanceByName: map[string]int32{}, write: func(r *metrics.Row) error { return cmp.Or(tally.Add(r), file.Add(r)) }}
+	rows := logRows{
+		instanceByName: map[string]int32{},
+		write: func(r *metrics.Row) error {
+			return cmp.Or(tally.Add(r), file.Add(r))
+		},
+	}
 	err = rows.addAll(t)
 	for range numUnlisted {
-		err = cmp.Or(err, tally.Add(&metrics.Row{Status: metrics.Failed, Reason: metrics.ServerError, Bucket: -1, Instance: -1}))
+		err = cmp.Or(err, tally.Add(&metrics.Row{
+			Status:   metrics.Failed,
+			Reason:   metrics.ServerError,
+			Bucket:   -1,
+			Instance: -1,
+		}))
 		rows.numCalls++
 	}
 	if err != nil {
@@ -221,7 +247,9 @@ func writeRequests(draft *rundir.Draft, t trace.Trace) (*metrics.Summary, error)
 	summary.Outside(slices.Repeat([]int64{-1}, len(uses)))
 
 	// A log does not say for how long a server existed.
-	summary.Findings = slices.DeleteFunc(summary.Findings, func(f metrics.Finding) bool { return f.Code == "idle_instances" })
+	summary.Findings = slices.DeleteFunc(summary.Findings, func(f metrics.Finding) bool {
+		return f.Code == "idle_instances"
+	})
 	if !rows.reportsCached { // logs write 0 for a count that their servers do not report
 		summary.ReuseRatio = math.NaN()
 		summary.FirstReuse = math.NaN()
@@ -236,7 +264,9 @@ func writeRequests(draft *rundir.Draft, t trace.Trace) (*metrics.Summary, error)
 // withoutFailures returns a trace whose report does not list its failed requests as left out.
 func withoutFailures(t trace.Trace) trace.Trace {
 	r := *t.Report()
-	r.LeftOut = slices.DeleteFunc(slices.Clone(r.LeftOut), func(l trace.LeftOut) bool { return l.Reason == tasks.FailedRequest })
+	r.LeftOut = slices.DeleteFunc(slices.Clone(r.LeftOut), func(l trace.LeftOut) bool {
+		return l.Reason == tasks.FailedRequest
+	})
 	return &tasks.Derived{Head: t.Header(), Counts: r, Open: t.Tasks}
 }
 
@@ -260,10 +290,14 @@ func (l *logRows) findings() (findings metrics.Findings) {
 		findings.Add("times_in_doubt", "In the log, %s", warning.Message().OneLine())
 	}
 	if l.numUntimed > 0 {
-		findings.AddAtMost(metrics.WeightOfShare(l.numUntimed, l.numCalls), "untimed_requests", "%d of the log's %d requests have no measured time, so its latencies cover only the others.", l.numUntimed, l.numCalls)
+		findings.AddAtMost(metrics.WeightOfShare(l.numUntimed, l.numCalls), "untimed_requests",
+			"%d of the log's %d requests have no measured time, so its latencies cover only the others.",
+			l.numUntimed, l.numCalls)
 	}
 	if l.numCutOff > 0 {
-		findings.AddAtMost(metrics.Note, "untimed_requests", "The benchmark's end cut off %d of its %d requests, which count neither as served nor as lost.", l.numCutOff, l.numCalls+l.numCutOff)
+		findings.AddAtMost(metrics.Note, "untimed_requests",
+			"The benchmark's end cut off %d of its %d requests, which count neither as served nor as lost.",
+			l.numCutOff, l.numCalls+l.numCutOff)
 	}
 	return findings
 }
@@ -272,10 +306,32 @@ func (l *logRows) findings() (findings metrics.Findings) {
 func rowOf(c timedCall, arrivalMs float64, t Times, skipReason string) metrics.Row {
 	nan := math.NaN()
 	row := metrics.Row{
-		Label:     metrics.Label{Request: c.ID, Task: c.taskID, Session: c.Session, Turn: c.Turn, Line: c.Line, Class: c.Class()},
-		ArrivalMs: arrivalMs, SubmitMs: arrivalMs, AdmitMs: nan, FirstMs: arrivalMs + t.TTFTMs, SecondMs: nan, LastMs: arrivalMs + t.E2EMs, EndMs: arrivalMs,
-		InputTokens: c.InputTokens, OutputTokens: c.OutputTokens, RequestedTokens: c.OutputTokens,
-		Status: metrics.Completed, Tiers: metrics.Tiers{PredictedPrefix: -1, L0: -1, L1: -1, Remote: -1, Miss: -1},
+		Label: metrics.Label{
+			Request: c.ID,
+			Task:    c.taskID,
+			Session: c.Session,
+			Turn:    c.Turn,
+			Line:    c.Line,
+			Class:   c.Class(),
+		},
+		ArrivalMs:       arrivalMs,
+		SubmitMs:        arrivalMs,
+		AdmitMs:         nan,
+		FirstMs:         arrivalMs + t.TTFTMs,
+		SecondMs:        nan,
+		LastMs:          arrivalMs + t.E2EMs,
+		EndMs:           arrivalMs,
+		InputTokens:     c.InputTokens,
+		OutputTokens:    c.OutputTokens,
+		RequestedTokens: c.OutputTokens,
+		Status:          metrics.Completed,
+		Tiers: metrics.Tiers{
+			PredictedPrefix: -1,
+			L0:              -1,
+			L1:              -1,
+			Remote:          -1,
+			Miss:            -1,
+		},
 	}
 
 	// The request ends at its latest known time. Unlike max, the comparison skips NaN.

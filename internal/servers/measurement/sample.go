@@ -47,7 +47,11 @@ func Comparable(t trace.Trace, a workload.Settings) bool {
 
 // NewSample reads the measured times of a trace. sla may be nil.
 func NewSample(t trace.Trace, sla *metrics.SLA) (*Sample, error) {
-	s := &Sample{stride: uint64(t.Report().Measured/sampleSize + 1), loggedByHash: map[uint64]loggedRequest{}, slo: sloComparison{sla, map[string]*missCounts{}}}
+	s := &Sample{
+		stride:       uint64(t.Report().Measured/sampleSize + 1),
+		loggedByHash: map[uint64]loggedRequest{},
+		slo:          sloComparison{sla, map[string]*missCounts{}},
+	}
 	s.report = t.Report()
 	s.fromMs = math.Inf(1)
 	return s, eachCall(t, func(c timedCall) error {
@@ -87,9 +91,12 @@ func (s *Sample) addUnsimulated() {
 	allEnded := s.numEnded >= len(s.loggedByHash)
 	for i, n := range s.report.Failed {
 		startMs := n.Details.Recorded.StartMs
-		inPart := allEnded || s.fromMs <= startMs && startMs <= s.toMs
+		inPart := allEnded || (s.fromMs <= startMs && startMs <= s.toMs)
 		if inPart && uint64(i)%s.stride == 0 {
-			s.slo.add(failedTimes, &metrics.Row{Label: metrics.Label{Class: n.Class()}, Status: metrics.Open})
+			s.slo.add(failedTimes, &metrics.Row{
+				Label:  metrics.Label{Class: n.Class()},
+				Status: metrics.Open,
+			})
 		}
 	}
 

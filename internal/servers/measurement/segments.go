@@ -126,7 +126,8 @@ func (index *logIndex) chooseRoles(t trace.Trace) []callRole {
 	n, budget := len(index.startsMs), budgetCalls
 	hasContent := t.Header().Depth != trace.Lengths
 	if r := t.Report(); hasContent {
-		budget = int(max(segmentCalls, min(budgetCalls, budgetTokens*float64(r.Calls)/float64(r.InputTokens+1))))
+		budget = int(max(segmentCalls,
+			min(budgetCalls, budgetTokens*float64(r.Calls)/float64(r.InputTokens+1))))
 	}
 
 	inWindow := n - index.numBeforeWindow - index.numAfterWindow
@@ -146,7 +147,8 @@ func (index *logIndex) chooseRoles(t trace.Trace) []callRole {
 	paddedRange := func(first int) (from, to int) {
 		from = sort.SearchFloat64s(index.startsMs, index.startsMs[first]-float64(3*durationMs))
 		to = sort.SearchFloat64s(index.startsMs, index.startsMs[first+segmentSize-1]+durationMs)
-		return max(from, first-maxPaddingFactor*budget*3/4), min(max(to, first+segmentSize), first+segmentSize+maxPaddingFactor*budget/4)
+		return max(from, first-maxPaddingFactor*budget*3/4),
+			min(max(to, first+segmentSize), first+segmentSize+maxPaddingFactor*budget/4)
 	}
 
 	// Use fewer segments until they fit the budget. A single segment is used even if it does not fit.
@@ -201,7 +203,9 @@ func shiftEndsToStarts(calls []*trace.Task) {
 		c.ReleaseMs -= lastedMs
 	}
 
-	slices.SortStableFunc(calls, func(a, b *trace.Task) int { return cmp.Compare(a.ReleaseMs, b.ReleaseMs) })
+	slices.SortStableFunc(calls, func(a, b *trace.Task) int {
+		return cmp.Compare(a.ReleaseMs, b.ReleaseMs)
+	})
 	firstMs := calls[0].ReleaseMs
 	for _, c := range calls {
 		c.ReleaseMs -= firstMs
@@ -210,7 +214,9 @@ func shiftEndsToStarts(calls []*trace.Task) {
 
 // FormatReasons lists counts by reason, the most frequent first: "failed 12, cancelled 3".
 func FormatReasons(counts map[string]int) string {
-	reasons := slices.SortedFunc(maps.Keys(counts), func(a, b string) int { return cmp.Or(counts[b]-counts[a], strings.Compare(a, b)) })
+	reasons := slices.SortedFunc(maps.Keys(counts), func(a, b string) int {
+		return cmp.Or(counts[b]-counts[a], strings.Compare(a, b))
+	})
 	for i, reason := range reasons {
 		reasons[i] = fmt.Sprintf("%s: %s", reason, human.Count(float64(counts[reason])))
 	}

@@ -37,23 +37,32 @@ func readAdjacentSettings(resultPath, name string) (gjson.Result, error) {
 // enabledOptions returns those of the options that are on, in JSON or as Python prints them.
 func enabledOptions(v gjson.Result, options ...string) []string {
 	return slices.DeleteFunc(options, func(option string) bool {
-		return slices.Contains([]string{"", "0", "[]", "false", "False", "None"}, v.Get(option).String())
+		return slices.Contains(
+			[]string{"", "0", "[]", "false", "False", "None"},
+			v.Get(option).String(),
+		)
 	})
 }
 
 // otherMedia returns those of "video" and "audio" for which a summary has a metric above 0.
 func otherMedia(v gjson.Result, metric string) []string {
-	return slices.DeleteFunc([]string{"video", "audio"}, func(medium string) bool { return positiveNumber(v, medium+"."+metric) == 0 })
+	return slices.DeleteFunc(
+		[]string{"video", "audio"},
+		func(medium string) bool { return positiveNumber(v, medium+"."+metric) == 0 },
+	)
 }
 
 // warnOfUnmodelled adds findings for the settings of a benchmark that its simulated requests do not follow. reuse is
 // what those requests share.
 func (l *Load) warnOfUnmodelled(r *benchmarkResult, reuse prefixReuse) {
 	if len(reuse.unmodelledSharing) > 0 && reuse.cachedFraction == 0 {
-		l.Findings.Add("reuse_differs", "%s was measured with %s, whose cache hits are not simulated and count as speed: have the server report its cached tokens.",
+		l.Findings.Add("reuse_differs",
+			"%s was measured with %s, whose cache hits are not simulated and count as speed: have the server report its cached tokens.",
 			l.Name, strings.Join(reuse.unmodelledSharing, ", "))
 	}
 	if len(r.unmodelledSettings) > 0 {
-		l.Findings.Add("description_in_doubt", "%s was measured with %s, which the simulated requests lack: measure without that.", l.Name, strings.Join(r.unmodelledSettings, ", "))
+		l.Findings.Add("description_in_doubt",
+			"%s was measured with %s, which the simulated requests lack: measure without that.",
+			l.Name, strings.Join(r.unmodelledSettings, ", "))
 	}
 }

@@ -131,7 +131,8 @@ func exceedsLimits(slo metrics.SLA, logged Times) bool {
 func (c *sloComparison) addToSummary(summary *metrics.Summary, sameFleet bool) {
 	// A class of which only failures were counted has no latencies to compare.
 	maps.DeleteFunc(c.countsByClass, func(_ string, m *missCounts) bool { return m.loggedFailures == m.requests })
-	limitsRequests := c.sla != nil && (c.sla.For("") != metrics.SLA{} || c.sla.OwnTargets() != nil)
+	limitsRequests := c.sla != nil &&
+		(c.sla.For("") != metrics.SLA{} || c.sla.OwnTargets() != nil)
 	if len(c.countsByClass) == 0 || !limitsRequests {
 		return
 	}
@@ -170,5 +171,7 @@ func (c *sloComparison) classToReport(sameFleet bool) string {
 	}
 
 	attainment := func(class string) float64 { return math.Min(c.countsByClass[class].attainments()) }
-	return slices.MinFunc(classes, func(a, b string) int { return cmp.Compare(attainment(a), attainment(b)) })
+	return slices.MinFunc(classes, func(a, b string) int {
+		return cmp.Compare(attainment(a), attainment(b))
+	})
 }

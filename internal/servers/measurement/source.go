@@ -141,7 +141,9 @@ func (r *Reader) Sources(path string) (sources []*Source, err error) {
 	}
 
 	// A run that was both printed and saved counts only once.
-	return slices.DeleteFunc(slices.Clone(sources), func(s *Source) bool { return slices.ContainsFunc(sources, s.isPrintOf) }), nil
+	return slices.DeleteFunc(slices.Clone(sources), func(s *Source) bool {
+		return slices.ContainsFunc(sources, s.isPrintOf)
+	}), nil
 }
 
 // isPrintOf reports whether s is the printed form of a run that was also saved.
@@ -149,7 +151,10 @@ func (s *Source) isPrintOf(saved *Source) bool {
 	const lastDigit = 0.01
 	a := &s.result
 	b := &saved.result
-	difference := max(math.Abs(a.medians.TTFTMs-b.medians.TTFTMs), math.Abs(a.outputRate-b.outputRate))
+	difference := max(
+		math.Abs(a.medians.TTFTMs-b.medians.TTFTMs),
+		math.Abs(a.outputRate-b.outputRate),
+	)
 	return a.rawJSON == "" && b.rawJSON != "" && a.numCompleted == b.numCompleted && difference < lastDigit
 }
 
@@ -214,7 +219,9 @@ func (r *Reader) sourcesOfFile(name, path string) ([]*Source, error) {
 
 	// Runs with the starts of all requests form one trace, unless the caller wants the stages. Several runs have no
 	// common pace.
-	hasStarts := traceErr == nil && t.Report().Untimed == 0 && !slices.ContainsFunc(results, func(r benchmarkResult) bool { return r.listsOnlySample })
+	hasStarts := traceErr == nil &&
+		t.Report().Untimed == 0 &&
+		!slices.ContainsFunc(results, func(r benchmarkResult) bool { return r.listsOnlySample })
 	if hasStarts && (len(results) == 1 || !r.Stages) {
 		if len(results) > 1 {
 			results[0].pace = Pace{}
@@ -267,7 +274,8 @@ func checkAnswersHaveText(name string, results []benchmarkResult) error {
 	return nil
 }
 
-var errNoText = usererr.New("the successful requests received little or no text, so their times say nothing of the server's speed").
+var errNoText = usererr.New(
+	"the successful requests received little or no text, so their times say nothing of the server's speed").
 	Remedy("Look for errors in the server's log, check that the prompts fit its context, and measure again.")
 
 const giveCompletedRequests = "Give a measurement in which some requests completed."
@@ -281,7 +289,9 @@ func runName(file string, i, runs int) string {
 }
 
 // sourcesOfResults returns a source for each run of a file. hasStarts says that they list their requests with starts.
-func (r *Reader) sourcesOfResults(name string, text []byte, results []benchmarkResult, hasStarts bool) (sources []*Source, err error) {
+func (r *Reader) sourcesOfResults(
+	name string, text []byte, results []benchmarkResult, hasStarts bool,
+) (sources []*Source, err error) {
 	digest := fmt.Sprintf("sha256:%x", sha256.Sum256(text))
 	for i, result := range results {
 		s := &Source{Name: runName(name, i, len(results)), result: result, digest: digest}

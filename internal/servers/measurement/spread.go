@@ -39,7 +39,9 @@ func ShareSpread(loads []*Load) error {
 		}
 
 		spreads := InferredSpreads(slices.DeleteFunc(slices.Clone(loads), func(other *Load) bool {
-			return other.spreadGuess == nil || !alike(other.spreadGuess.result.inputLen, guess.result.inputLen) || !alike(other.spreadGuess.result.outputLen, guess.result.outputLen)
+			return other.spreadGuess == nil ||
+				!alike(other.spreadGuess.result.inputLen, guess.result.inputLen) ||
+				!alike(other.spreadGuess.result.outputLen, guess.result.outputLen)
 		}))
 		guess.spread = spreads[len(spreads)/2]
 		guess.options.sweepSpread = guess.spread
@@ -60,7 +62,8 @@ func ShareSpread(loads []*Load) error {
 func (l *Load) OtherSpreads() (others []*Load, err error) {
 	const wideSpread = 0.3
 	guess := l.spreadGuess
-	if guess == nil || guess.spread == 0 && guess.result.outputLen.mean == math.Round(guess.result.outputLen.mean) {
+	if guess == nil ||
+		(guess.spread == 0 && guess.result.outputLen.mean == math.Round(guess.result.outputLen.mean)) {
 		return nil, nil
 	}
 

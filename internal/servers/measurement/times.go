@@ -29,7 +29,11 @@ func (t Times) Of(r *metrics.Row) Times {
 		}
 		return simulated
 	}
-	return Times{ifMeasured(t.TTFTMs, r.TTFTMs()), ifMeasured(t.TPOTMs, r.TPOTMs()), ifMeasured(t.E2EMs, r.E2EMs())}
+	return Times{
+		ifMeasured(t.TTFTMs, r.TTFTMs()),
+		ifMeasured(t.TPOTMs, r.TPOTMs()),
+		ifMeasured(t.E2EMs, r.E2EMs()),
+	}
 }
 
 // The usual range of the time per token. Each unit of time is a thousand times the next, so a time in
@@ -165,14 +169,27 @@ func (c *timeSet) warning() TimingWarning {
 		remedy = "Check that a real model answered, because a mock's times say nothing of a server."
 	}
 
-	ttftMs, tokenMs := Quantiles(c.times, 0.5).TTFTMs, quantile(c.perTokenMs, 0.5, func(ms float64) float64 { return ms })
+	ttftMs, tokenMs :=
+		Quantiles(c.times, 0.5).TTFTMs,
+		quantile(c.perTokenMs, 0.5, func(ms float64) float64 { return ms })
 	switch {
 	case c.numReversed > len(c.times):
-		return TimingWarning{Text: "most requests have their first token after their last", Remedy: remedy, Impossible: true}
+		return TimingWarning{
+			Text:       "most requests have their first token after their last",
+			Remedy:     remedy,
+			Impossible: true,
+		}
 	case tokenMs < minTokenMs || tokenMs > maxTokenMs:
-		return TimingWarning{Text: "a token takes " + human.Duration(tokenMs) + ", which is implausible", Remedy: remedy}
+		return TimingWarning{
+			Text:   "a token takes " + human.Duration(tokenMs) + ", which is implausible",
+			Remedy: remedy,
+		}
 	case ttftMs < minTokenMs:
-		return TimingWarning{Text: "the first token takes only " + human.Duration(ttftMs), Remedy: remedy, Impossible: true}
+		return TimingWarning{
+			Text:       "the first token takes only " + human.Duration(ttftMs),
+			Remedy:     remedy,
+			Impossible: true,
+		}
 	}
 	return c.coarseness().warning(Quantiles(c.times, 0.5))
 }

@@ -31,7 +31,11 @@ func (l *Load) Traffic(cachedFraction float64, routesAtRandom bool) map[string]a
 
 	numRequests := float64(len(inputs))
 	textTokens := max(1, math.Round(stats.Mean(inputs)-imageTokens/numRequests))
-	keys := map[string]any{"trace.input": textTokens, "trace.output": math.Round(stats.Mean(outputs)), "trace.spread": 0.0}
+	keys := map[string]any{
+		"trace.input":  textTokens,
+		"trace.output": math.Round(stats.Mean(outputs)),
+		"trace.spread": 0.0,
+	}
 	if spread := max(stats.Variation(inputs), min(stats.Variation(outputs), unevenSpread)); spread > 0 {
 		keys["trace.spread"] = math.Round(100*spread) / 100
 	}

@@ -28,7 +28,8 @@ func (r *interpreter) evalArithmetic(x syntax.ArithmExpr) Word {
 
 // arithmeticAssignment matches the variable in N=…, N*=…, N++ and ++N. It is a pattern because the parser does not
 // look into the quoted arguments of let.
-var arithmeticAssignment = regexp.MustCompile(`([A-Za-z_]\w*)\s*(?:\+\+|--|(?:[-+*/%&|^]|<<|>>)?=[^=])|(?:\+\+|--)([A-Za-z_]\w*)`)
+var arithmeticAssignment = regexp.MustCompile(
+	`([A-Za-z_]\w*)\s*(?:\+\+|--|(?:[-+*/%&|^]|<<|>>)?=[^=])|(?:\+\+|--)([A-Za-z_]\w*)`)
 
 // forgetAssigned makes the variables unknown that an arithmetic command or expansion assigns.
 func (r *interpreter) forgetAssigned(n syntax.Node) {

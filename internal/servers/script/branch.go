@@ -92,7 +92,8 @@ func endsScript(body []*syntax.Stmt) bool {
 	if call == nil || len(call.Args) == 0 || last.Background {
 		return false
 	}
-	return call.Args[0].Lit() == "exit" || call.Args[0].Lit() == "exec" && len(call.Args) > 1
+	return call.Args[0].Lit() == "exit" ||
+		(call.Args[0].Lit() == "exec" && len(call.Args) > 1)
 }
 
 func (r *interpreter) readBinary(c *syntax.BinaryCmd) {
@@ -137,7 +138,9 @@ func (r *interpreter) readCase(c *syntax.CaseClause) {
 	byArgument := r.expandValue(c.Word, false).text == Unknown("1").text
 	var branches []branch
 	for _, item := range c.Items {
-		numbered := slices.ContainsFunc(item.Patterns, func(w *syntax.Word) bool { return onlyDigits.MatchString(w.Lit()) })
+		numbered := slices.ContainsFunc(item.Patterns, func(w *syntax.Word) bool {
+			return onlyDigits.MatchString(w.Lit())
+		})
 		branches = append(branches, branch{item.Stmts, byArgument && numbered})
 	}
 	r.readBranches(branches...)
@@ -154,9 +157,11 @@ func (r *interpreter) readLoopOnce(condition, body []*syntax.Stmt) {
 	r.inBackground = outer
 
 	calls := r.calls[first:]
-	restartsServer := slices.ContainsFunc(calls, func(c Call) bool { return slices.Contains([]string{"wait", "kill", "pkill"}, c.Words[0].text) })
+	restartsServer := slices.ContainsFunc(calls, func(c Call) bool {
+		return slices.Contains([]string{"wait", "kill", "pkill"}, c.Words[0].text)
+	})
 	for i := range calls {
-		calls[i].Repeated = calls[i].Repeated || calls[i].inBackground && !restartsServer
+		calls[i].Repeated = calls[i].Repeated || (calls[i].inBackground && !restartsServer)
 		calls[i].inBackground = calls[i].inBackground || outer
 	}
 }
@@ -195,7 +200,8 @@ func mayJump(loop *syntax.ForClause) (jumps bool) {
 		case *syntax.WhileClause, *syntax.ForClause:
 			return node == loop
 		case *syntax.CallExpr:
-			jumps = jumps || len(n.Args) > 0 && slices.Contains([]string{"break", "continue"}, n.Args[0].Lit())
+			jumps = jumps || (len(n.Args) > 0 &&
+				slices.Contains([]string{"break", "continue"}, n.Args[0].Lit()))
 		}
 		return true
 	})

@@ -66,7 +66,10 @@ func (r *interpreter) expandWord(w *syntax.Word) []Word {
 
 		// Where continued lines were joined into one, a backslash escapes the space before the next word.
 		if i == 0 && strings.HasPrefix(r.sourceText(part).text, `\ `) {
-			value = value.Slice(len(value.text)-len(strings.TrimLeft(value.text, " ")), len(value.text))
+			value = value.Slice(
+				len(value.text)-len(strings.TrimLeft(value.text, " ")),
+				len(value.text),
+			)
 			if value.text == "" {
 				continue
 			}
@@ -93,7 +96,10 @@ func (r *interpreter) expandList(w *syntax.Word) (items []Word, ok bool) {
 		return nil, false
 	}
 	p, _ := parts[0].(*syntax.ParamExp)
-	if p == nil || p.Exp != nil || transformsValue(p) || p.Param.Value != "@" && !selectsAllItems(p) {
+	if p == nil ||
+		p.Exp != nil ||
+		transformsValue(p) ||
+		(p.Param.Value != "@" && !selectsAllItems(p)) {
 		return nil, false
 	}
 
@@ -104,7 +110,7 @@ func (r *interpreter) expandList(w *syntax.Word) (items []Word, ok bool) {
 
 	for _, item := range values {
 		r.chargeWork(len(item.text) + 1)
-		if quoted || !strings.ContainsAny(item.text, " \t\n") && item.text != "" {
+		if quoted || (!strings.ContainsAny(item.text, " \t\n") && item.text != "") {
 			items = append(items, item)
 			continue
 		}
@@ -124,7 +130,8 @@ func selectsAllItems(p *syntax.ParamExp) bool {
 // transformsValue reports whether an expansion computes something from its variable.
 func transformsValue(p *syntax.ParamExp) bool {
 	hasSubscript := p.Index != nil && !selectsAllItems(p)
-	return p.Param == nil || p.Excl || p.Length || p.Width || p.Slice != nil || p.Repl != nil || p.Names != 0 || hasSubscript
+	return p.Param == nil || p.Excl || p.Length || p.Width ||
+		p.Slice != nil || p.Repl != nil || p.Names != 0 || hasSubscript
 }
 
 // expandValue expands a word without dividing it, as in an assignment. The word may be nil.
@@ -191,7 +198,7 @@ func (r *interpreter) expandParameter(p *syntax.ParamExp, quoted bool) Word {
 	value := joinSpaced(items)
 	// An unset variable is unknown if the environment may still set it, or if the expansion has no default or
 	// alternative.
-	undecided := IsUnknown(value.text) || !set && (r.hasOpenEnv || p.Exp == nil)
+	undecided := IsUnknown(value.text) || (!set && (r.hasOpenEnv || p.Exp == nil))
 	if undecided && !set {
 		return Unknown(name)
 	}

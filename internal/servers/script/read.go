@@ -70,7 +70,8 @@ func CheckLength(text string) error {
 	if len(text) <= MaxText {
 		return nil
 	}
-	return usererr.New("the script has %s bytes, more than the limit of %s", human.Count(float64(len(text))), human.Count(MaxText)).
+	return usererr.New("the script has %s bytes, more than the limit of %s",
+		human.Count(float64(len(text))), human.Count(MaxText)).
 		Remedy(giveOnlyServer)
 }
 
@@ -109,7 +110,12 @@ type shellFunction struct {
 }
 
 func newReader(env Environment) *interpreter {
-	r := &interpreter{hasOpenEnv: env.Open, variables: map[string][]Word{}, functions: map[string]*shellFunction{}, exportedNames: map[string]bool{}}
+	r := &interpreter{
+		hasOpenEnv:    env.Open,
+		variables:     map[string][]Word{},
+		functions:     map[string]*shellFunction{},
+		exportedNames: map[string]bool{},
+	}
 	for name, value := range env.Values {
 		r.variables[name] = []Word{value}
 		r.exportedNames[name] = true
@@ -145,7 +151,8 @@ func Run(words []Word, env Environment) ([]Call, error) {
 func (r *interpreter) chargeWork(bytes int) {
 	r.workBytes += bytes
 	if r.workBytes > maxWork && r.err == nil {
-		r.err = usererr.New("the script's variables, loops and functions expand beyond the limit of %d MiB", maxWork>>20).
+		r.err = usererr.New("the script's variables, loops and functions expand beyond the limit of %d MiB",
+			maxWork>>20).
 			Remedy(giveOnlyServer)
 	}
 }
@@ -380,7 +387,8 @@ func InlineScriptIndex(words []Word) int {
 	shellIndex := slices.IndexFunc(words, func(w Word) bool {
 		return slices.Contains(shells, path.Base(strings.TrimPrefix(w.text, entryPoint+"=")))
 	})
-	isEntryPoint := shellIndex > 0 && (words[shellIndex-1].text == entryPoint || strings.HasPrefix(words[shellIndex].text, entryPoint))
+	isEntryPoint := shellIndex > 0 &&
+		(words[shellIndex-1].text == entryPoint || strings.HasPrefix(words[shellIndex].text, entryPoint))
 
 	// The script is the first word after -c that is no option.
 	hasDashC := false

@@ -136,7 +136,9 @@ func joinSpaced(words []Word) Word {
 func (w Word) Holds(value Word) bool {
 	return value.text != "" && slices.ContainsFunc(w.origins, func(o byteOrigin) bool {
 		isPlaced := o.pastePosition > 0 || o.writtenAt != Span{}
-		return isPlaced && o.pastePosition == value.origins[0].pastePosition && o.writtenAt == value.origins[0].writtenAt
+		return isPlaced &&
+			o.pastePosition == value.origins[0].pastePosition &&
+			o.writtenAt == value.origins[0].writtenAt
 	})
 }
 

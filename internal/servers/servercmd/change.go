@@ -31,7 +31,11 @@ func (h Change) Word() string {
 
 // SizesHostCache reports whether the change may give the server a larger host cache.
 func (h Change) SizesHostCache() bool {
-	return h.Option != "" && slices.Contains([]string{offloadFlag, transferFlag, "enable-hierarchical-cache", "hicache-ratio", "hicache-size"}, h.Name)
+	return h.Option != "" &&
+		slices.Contains(
+			[]string{offloadFlag, transferFlag, "enable-hierarchical-cache", "hicache-ratio", "hicache-size"},
+			h.Name,
+		)
 }
 
 // Displaces reports whether a change would overwrite the command's connector between the pools
@@ -40,7 +44,8 @@ func (c *Command) Displaces(change Change) (instead string, displaces bool) {
 	if change.Name != offloadFlag || change.Option == "" || !c.hasHandOffConnector() {
 		return "", false
 	}
-	return fmt.Sprintf("join the connector of --%s and %s in a %s", transferFlag, offloadingJSON(positiveOrZero(change.Value), ""), multiConnector), true
+	return fmt.Sprintf("join the connector of --%s and %s in a %s",
+		transferFlag, offloadingJSON(positiveOrZero(change.Value), ""), multiConnector), true
 }
 
 func (c *Command) hasHandOffConnector() bool {
@@ -89,7 +94,10 @@ func (c *Command) With(changes ...Change) (*Command, error) {
 			case !slices.ContainsFunc(affected, func(other Argument) bool { return other.Name == a.Name }):
 				words = append(words, a.Words...)
 			case inPlace && len(a.Words) == 1:
-				words = append(words, script.Join(last.Slice(0, len(last.Text())-len(a.Value.Text())), script.Plain(change.Value)))
+				words = append(words, script.Join(
+					last.Slice(0, len(last.Text())-len(a.Value.Text())),
+					script.Plain(change.Value),
+				))
 			case inPlace:
 				words = append(words, a.Words[0], script.Plain(change.Value))
 			}
@@ -141,18 +149,22 @@ func (c *Command) Changes(m *arch.Model, settings map[string]json.RawMessage, en
 	// whole section.
 	want := maps.Clone(original)
 	if string(settings[speculationSection]) == "null" {
-		maps.DeleteFunc(want, func(key string, _ json.RawMessage) bool { return strings.HasPrefix(key, speculationSection) })
+		maps.DeleteFunc(want, func(key string, _ json.RawMessage) bool {
+			return strings.HasPrefix(key, speculationSection)
+		})
 	}
 	maps.Copy(want, settings)
 	want["engine.rules"] = c.rulesForRankFlags(settings["engine.rules"])
-	if original[tunable.Weights] == nil && strings.Trim(string(want[tunable.Weights]), `"`) == c.NamedWeights(m) {
+	if original[tunable.Weights] == nil &&
+		strings.Trim(string(want[tunable.Weights]), `"`) == c.NamedWeights(m) {
 		delete(want, tunable.Weights) // the checkpoint names its own method
 	}
 
 	obsolete := c.obsoleteFlagChanges(want, engines)
 	wantedFlags, flagless := c.flagsFor(want, engines)
 	for _, key := range slices.Sorted(maps.Keys(flagless)) {
-		if key != "engine.rules" && strings.Trim(string(original[key]), `"`) != strings.Trim(string(want[key]), `"`) {
+		if key != "engine.rules" &&
+			strings.Trim(string(original[key]), `"`) != strings.Trim(string(want[key]), `"`) {
 			r.Flagless = append(r.Flagless, key)
 		}
 	}
@@ -182,7 +194,10 @@ func (c *Command) Changes(m *arch.Model, settings map[string]json.RawMessage, en
 
 		obsolete = nil
 		for _, change := range changes {
-			r.Changes = append(slices.DeleteFunc(r.Changes, func(earlier Change) bool { return earlier.Name == change.Name }), change)
+			r.Changes = append(
+				slices.DeleteFunc(r.Changes, func(earlier Change) bool { return earlier.Name == change.Name }),
+				change,
+			)
 		}
 		c, err = c.With(changes...)
 		if err != nil {
@@ -205,9 +220,11 @@ func (c *Command) preserveConnectors(changes []Change) ([]Change, error) {
 	var err error
 	switch {
 	case c.hasHandOffConnector():
-		err = fmt.Errorf("--%s also connects the pools, so its %s must be given the cache tiers by hand: %s", transferFlag, multiConnector, tiers)
+		err = fmt.Errorf("--%s also connects the pools, so its %s must be given the cache tiers by hand: %s",
+			transferFlag, multiConnector, tiers)
 	case slices.ContainsFunc(connectorsOf(c.flagValues), isLMCache):
-		err = fmt.Errorf("no flag sets the size of %s, so it must be given the cache tiers by hand: %s", lmCacheConnector, tiers)
+		err = fmt.Errorf("no flag sets the size of %s, so it must be given the cache tiers by hand: %s",
+			lmCacheConnector, tiers)
 	default:
 		return changes, nil
 	}
@@ -257,7 +274,8 @@ func (c *Command) obsoleteFlagChanges(want map[string]json.RawMessage, engines i
 	// If all data-parallel ranks were local, they stay local when their number changes.
 	const localSizeFlag = "data-parallel-size-local"
 	ranks := max(engines, layout.peekCount("engine.dp_size"))
-	allRanksAreLocal := c.flagValues[localSizeFlag] != "" && c.flagCount(localSizeFlag) == c.flagCount(c.syntax.replicasFlag)
+	allRanksAreLocal := c.flagValues[localSizeFlag] != "" &&
+		c.flagCount(localSizeFlag) == c.flagCount(c.syntax.replicasFlag)
 	if allRanksAreLocal && ranks != c.flagCount(localSizeFlag) {
 		changes = append(changes, Change{localSizeFlag, "--" + localSizeFlag, strconv.Itoa(ranks)})
 	}
@@ -265,7 +283,9 @@ func (c *Command) obsoleteFlagChanges(want map[string]json.RawMessage, engines i
 }
 
 // flagsFor returns the flags that stand for some settings by name, and the settings that have no flag.
-func (c *Command) flagsFor(settings map[string]json.RawMessage, engines int) (flags map[string]Change, flagless map[string]json.RawMessage) {
+func (c *Command) flagsFor(
+	settings map[string]json.RawMessage, engines int,
+) (flags map[string]Change, flagless map[string]json.RawMessage) {
 	builder := composeCommand(c.syntax.name, settings)
 	if engines > 1 {
 		builder.addFlag(c.syntax.replicasFlag, engines)

@@ -23,7 +23,8 @@ var (
 	boundAddress  = regexp.MustCompile(`ipc://|tcp://(\*|\[::\]):[^0]`)
 	eventsAddress = regexp.MustCompile(`[".]endpoint\b`)
 	// endpointName matches the flags and variables for what a server opens, unless excludedEndpointName does too.
-	endpointName         = regexp.MustCompile(`(?i)[-_](port|bind-endpoint|ipc-name|shm_buffer_name)$|^ec-events-config`)
+	endpointName = regexp.MustCompile(
+		`(?i)[-_](port|bind-endpoint|ipc-name|shm_buffer_name)$|^ec-events-config`)
 	excludedEndpointName = regexp.MustCompile(`(?i)remote|master|proxy|\.|^SGLANG_PORT$`)
 	engineID             = regexp.MustCompile(`engine[-_]id\W+[^,}]*`)
 )
@@ -38,7 +39,7 @@ func (l *Line) findClaims(c *Command) {
 	}
 	opensEndpoint := func(name, value string) bool {
 		namesEndpoint := endpointName.MatchString(name) && !excludedEndpointName.MatchString(name)
-		return namesEndpoint && value != "0" || boundAddress.MatchString(value)
+		return (namesEndpoint && value != "0") || boundAddress.MatchString(value)
 	}
 
 	for _, e := range l.environment {
@@ -77,7 +78,9 @@ const mooncakePort = "VLLM_MOONCAKE_BOOTSTRAP_PORT"
 // addDefaultEventsAddress adds both engines' default address to a configuration of KV events that has none.
 func (l *Line) addDefaultEventsAddress() {
 	for _, a := range l.arguments {
-		if last := len(a.words) - 1; a.name == eventsFlag && strings.Contains(a.value(), ":") && !eventsAddress.MatchString(a.value()) {
+		if last := len(a.words) - 1; a.name == eventsFlag &&
+			strings.Contains(a.value(), ":") &&
+			!eventsAddress.MatchString(a.value()) {
 			a.words[last] = strings.Replace(a.words[last], "{", `{"endpoint":"tcp://*:5557",`, 1)
 		}
 	}
@@ -90,11 +93,12 @@ func (l *Line) withUniqueEventPorts(firstGPU int) []lineArgument {
 	port := 25000 + 100*firstGPU
 	for i, a := range arguments {
 		if last := len(a.words) - 1; firstGPU > 0 && a.setsFlag(eventsFlag) {
-			arguments[i].words = append(a.words[:last:last], boundPort.ReplaceAllStringFunc(a.words[last], func(address string) string {
-				address = boundPort.ReplaceAllString(address, fmt.Sprint("${1}", port))
-				port += 50
-				return address
-			}))
+			arguments[i].words = append(a.words[:last:last],
+				boundPort.ReplaceAllStringFunc(a.words[last], func(address string) string {
+					address = boundPort.ReplaceAllString(address, fmt.Sprint("${1}", port))
+					port += 50
+					return address
+				}))
 		}
 	}
 	return arguments

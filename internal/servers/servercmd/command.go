@@ -82,9 +82,11 @@ func (c *Command) parse(args []script.Word) error {
 		neutral := name == "VLLM_USE_V1" && script.Join(c.env[name]...).Text() == "1" // the only engine since 0.11
 		abortsRequests := name == "SGLANG_REQ_WAITING_TIMEOUT" || name == "SGLANG_REQ_RUNNING_TIMEOUT"
 		value := script.Join(c.env[name]...).Text()
-		slowsPasses := name == "CUDA_LAUNCH_BLOCKING" && value == "1" ||
-			name == "CUDA_MPS_ACTIVE_THREAD_PERCENTAGE" && value != "100"
-		configuresEngine := c.syntax.variablePattern.MatchString(name) && !harmlessVariable.MatchString(name) && !neutral
+		slowsPasses := (name == "CUDA_LAUNCH_BLOCKING" && value == "1") ||
+			(name == "CUDA_MPS_ACTIVE_THREAD_PERCENTAGE" && value != "100")
+		configuresEngine := c.syntax.variablePattern.MatchString(name) &&
+			!harmlessVariable.MatchString(name) &&
+			!neutral
 		if abortsRequests || slowsPasses || configuresEngine {
 			c.unknownNames = append(c.unknownNames, name)
 		}
@@ -153,7 +155,7 @@ func (c *Command) repository() string {
 // commit only pins a published one.
 func (c *Command) revision() string {
 	id, revision := c.repository(), c.flagValues["revision"]
-	if !hub.IsID(id) || revision == "main" || hub.IsCommit(revision) && hub.IsPublished(id) {
+	if !hub.IsID(id) || revision == "main" || (hub.IsCommit(revision) && hub.IsPublished(id)) {
 		return ""
 	}
 	return revision
@@ -164,7 +166,10 @@ func (c *Command) ModelWord() script.Word { return c.Argument(c.syntax.modelFlag
 
 // ServedName returns the name under which the server offers its model.
 func (c *Command) ServedName() string {
-	return credentials.ReplaceAllString(cmp.Or(c.knownValue("served-model-name"), c.knownValue(c.syntax.modelFlag)), "$1$2")
+	return credentials.ReplaceAllString(
+		cmp.Or(c.knownValue("served-model-name"), c.knownValue(c.syntax.modelFlag)),
+		"$1$2",
+	)
 }
 
 // Value returns the value of a flag by its usual name, with ${NAME} for what is unknown. The name "model"
@@ -228,7 +233,10 @@ func (c *Command) SplitsRanks() bool {
 // SameFlags reports whether two commands give their flags the same values, in any order.
 func (c *Command) SameFlags(other *Command) bool {
 	return maps.Equal(c.flagValues, other.flagValues) && len(c.arguments) == len(other.arguments) &&
-		slices.Equal(slices.Sorted(slices.Values(c.unknownNames)), slices.Sorted(slices.Values(other.unknownNames)))
+		slices.Equal(
+			slices.Sorted(slices.Values(c.unknownNames)),
+			slices.Sorted(slices.Values(other.unknownNames)),
+		)
 }
 
 // The roles of servers that hand KV caches over.
@@ -260,14 +268,17 @@ func (c *Command) Follows() bool {
 		n, err := strconv.Atoi(c.flagValues[name])
 		return err == nil && n > 0
 	}
-	return c.flagValues["headless"] == "true" || slices.ContainsFunc([]string{"node-rank", "data-parallel-rank", "data-parallel-start-rank"}, isAboveZero)
+	return c.flagValues["headless"] == "true" ||
+		slices.ContainsFunc([]string{"node-rank", "data-parallel-rank", "data-parallel-start-rank"}, isAboveZero)
 }
 
 // Hidden names the variables without a value that may hold further flags.
 func (c *Command) Hidden() (names []string) {
 	for _, a := range c.arguments {
 		text := a.Words[0].Text()
-		inModelsPlace := a.Name == c.syntax.modelFlag && script.IsUnknown(text) && !strings.Contains(strings.ToUpper(text), "MODEL")
+		inModelsPlace := a.Name == c.syntax.modelFlag &&
+			script.IsUnknown(text) &&
+			!strings.Contains(strings.ToUpper(text), "MODEL")
 		if a.Name == "" || inModelsPlace {
 			names = append(names, script.Variables(text)...)
 		}
@@ -329,7 +340,12 @@ func (c *Command) Gaps() (gaps []Gap) {
 			if argument.Name == "" {
 				argument = c.Argument(option)
 			}
-			gaps = append(gaps, Gap{Key: key, Subject: "--" + option, Variables: script.Variables(c.flagValues[name]), Word: argument.Value})
+			gaps = append(gaps, Gap{
+				Key:       key,
+				Subject:   "--" + option,
+				Variables: script.Variables(c.flagValues[name]),
+				Word:      argument.Value,
+			})
 		}
 	}
 	return gaps

@@ -54,13 +54,18 @@ func DescribeSettings(engine string, settings map[string]json.RawMessage) string
 	if i := slices.Index(c.words, "--"+transferFlag); i >= 0 {
 		c.words = slices.Delete(c.words, i, i+2)
 		for key, value := range settings {
-			if strings.HasPrefix(key, "cluster.cache.") && !slices.Contains([]string{"0", "false", "null"}, string(value)) {
+			if strings.HasPrefix(key, "cluster.cache.") &&
+				!slices.Contains([]string{"0", "false", "null"}, string(value)) {
 				c.remaining[key] = value
 			}
 		}
 	}
 
-	parts := []string{cmp.Or(c.take("engine.rules"), original.peek("engine.backend")), original.peek(tunable.Model), c.take(gpuKey)}
+	parts := []string{
+		cmp.Or(c.take("engine.rules"), original.peek("engine.backend")),
+		original.peek(tunable.Model),
+		c.take(gpuKey),
+	}
 	c.take(tunable.Model)
 	flags := c.words[slices.Index(c.words, c.model)+1:]
 
@@ -131,14 +136,21 @@ func (c *commandBuilder) writeProgram() {
 
 // writeFormats writes the number formats. Both engines convert weights to fp8 while they load them.
 func (c *commandBuilder) writeFormats() {
-	methods := map[precision.Format]string{precision.FP8: "fp8", precision.INT4: "awq_marlin", precision.NVFP4: "modelopt_fp4", precision.MXFP4: "mxfp4"}
+	methods := map[precision.Format]string{
+		precision.FP8:   "fp8",
+		precision.INT4:  "awq_marlin",
+		precision.NVFP4: "modelopt_fp4",
+		precision.MXFP4: "mxfp4",
+	}
 	if name := c.take("latency.weights"); name != "" {
 		f, _ := precision.Find(name) // a list of formats has no method
 		if methods[f] != "" {
 			c.addFlag("quantization", methods[f])
 		}
 		if f == precision.INT4 {
-			c.addNote("The checkpoint must hold its weights as %q. Unless it is in AWQ's format, leave --quantization out.", name)
+			c.addNote(
+				"The checkpoint must hold its weights as %q. Unless it is in AWQ's format, leave --quantization out.",
+				name)
 		} else if f != precision.FP8 {
 			c.addNote("The checkpoint must hold its weights as %q.", name)
 		}
@@ -158,7 +170,9 @@ func (c *commandBuilder) writeFormats() {
 func (c *commandBuilder) writeTableFlags() {
 	for _, f := range c.syntax.flags {
 		value := c.peek(f.configKey)
-		if value == "" || f.choices != "" && !slices.Contains(strings.Fields(f.choices+" "+f.neutralValues), value) {
+		if value == "" ||
+			(f.choices != "" &&
+				!slices.Contains(strings.Fields(f.choices+" "+f.neutralValues), value)) {
 			continue
 		}
 
@@ -249,7 +263,10 @@ func composeSGLang(c *commandBuilder) {
 	for _, total := range []struct {
 		key, flag string
 		factor    int
-	}{{"engine.max_num_seqs", "max-running-requests", ranks}, {"engine.num_gpu_blocks", "max-total-tokens", c.peekCount("engine.block_size")}} {
+	}{
+		{"engine.max_num_seqs", "max-running-requests", ranks},
+		{"engine.num_gpu_blocks", "max-total-tokens", c.peekCount("engine.block_size")},
+	} {
 		if n := c.peekCount(total.key); c.take(total.key) != "" {
 			if total.flag == "max-total-tokens" {
 				c.take("engine.sglang.max_total_tokens") // the number of blocks takes precedence

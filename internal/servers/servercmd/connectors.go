@@ -30,7 +30,8 @@ const (
 )
 
 // handOffConnectors only move KV between pools.
-var handOffConnectors = strings.Fields("NixlConnector NixlPullConnector NixlPushConnector P2pNcclConnector MooncakeConnector MooncakePullConnector MoRIIOConnector")
+var handOffConnectors = strings.Fields(
+	"NixlConnector NixlPullConnector NixlPushConnector P2pNcclConnector MooncakeConnector MooncakePullConnector MoRIIOConnector")
 
 // kvConnector is a KV connector with the fields of its kv_connector_extra_config.
 type kvConnector struct {
@@ -42,7 +43,11 @@ func (k *kvConnector) isHandOff() bool { return slices.Contains(handOffConnector
 
 // connectorsOf returns the connectors among the values of a command. A MultiConnector stands for those in it.
 func connectorsOf(values map[string]string) []kvConnector {
-	k := kvConnector{values[transferFlag+".kv_connector"], values[transferFlag+".kv_role"], fieldsOf(gjson.Parse(values[transferFlag+"."+extraConfigField]))}
+	k := kvConnector{
+		values[transferFlag+".kv_connector"],
+		values[transferFlag+".kv_role"],
+		fieldsOf(gjson.Parse(values[transferFlag+"."+extraConfigField])),
+	}
 	for name, value := range values {
 		if field, ok := strings.CutPrefix(name, transferFlag+"."+extraConfigField+"."); ok {
 			k.extraConfig[field] = value
@@ -67,7 +72,11 @@ func (k kvConnector) flatten() (connectors []kvConnector) {
 	}
 	if k.name == multiConnector {
 		for _, item := range gjson.Parse(k.extraConfig["connectors"]).Array() {
-			inner := kvConnector{item.Get("kv_connector").String(), item.Get("kv_role").String(), fieldsOf(item.Get(extraConfigField))}
+			inner := kvConnector{
+				item.Get("kv_connector").String(),
+				item.Get("kv_role").String(),
+				fieldsOf(item.Get(extraConfigField)),
+			}
 			connectors = append(connectors, inner.flatten()...)
 		}
 	}
@@ -114,8 +123,14 @@ func positiveOrZero(text string) float64 {
 
 // neutralFields holds the fields of connectors that change nothing at these values.
 var neutralFields = map[string]string{
-	"eviction_policy": "lru", "offload_prompt_only": "true", "kv_offload_backend": "cpu", "store_threshold": "0 1", "save_decode_cache": "false",
-	"load_async": "true", "enable_offload": "false", "spec_name": "CPUOffloadingSpec TieringOffloadingSpec",
+	"eviction_policy":     "lru",
+	"offload_prompt_only": "true",
+	"kv_offload_backend":  "cpu",
+	"store_threshold":     "0 1",
+	"save_decode_cache":   "false",
+	"load_async":          "true",
+	"enable_offload":      "false",
+	"spec_name":           "CPUOffloadingSpec TieringOffloadingSpec",
 }
 
 // plumbingFields holds patterns for the fields that set addresses, layouts and the sizes of chunks.
@@ -143,7 +158,12 @@ type offloadTranslator struct {
 // translateOffloadVLLM translates KV offloading. A host memory's size is that of one data-parallel rank, over all its
 // GPUs.
 func translateOffloadVLLM(t *translator, ranks float64) {
-	o := offloadTranslator{translator: t, flag: transferFlag, ranksPerInstance: ranks, gpusPerRank: t.peekNumber("tensor-parallel-size", 1) * t.peekNumber("pipeline-parallel-size", 1)}
+	o := offloadTranslator{
+		translator:       t,
+		flag:             transferFlag,
+		ranksPerInstance: ranks,
+		gpusPerRank:      t.peekNumber("tensor-parallel-size", 1) * t.peekNumber("pipeline-parallel-size", 1),
+	}
 	connectors := o.resolveConnectors()
 
 	numHandOffs, hasUnmodelled := 0, false
@@ -173,7 +193,7 @@ func (o *offloadTranslator) keepPrefixCache(connectors []kvConnector) {
 	hasTier := o.hasHostCache || o.hasStore
 	staysOff := slices.ContainsFunc(connectors, func(k kvConnector) bool {
 		isOfDecodePool := k.isHandOff() && k.role == "kv_consumer"
-		return isOfDecodePool || k.name == mooncakeStoreConnector && isRecurrent(o.model)
+		return isOfDecodePool || (k.name == mooncakeStoreConnector && isRecurrent(o.model))
 	})
 	if hasTier && !staysOff && o.remaining[prefixCachingFlag] == "false" {
 		o.take(prefixCachingFlag)
@@ -206,14 +226,18 @@ func (o *offloadTranslator) resolveConnectors() []kvConnector {
 	}
 
 	o.flag = sizeFlag
-	return append(slices.DeleteFunc(connectors, func(replacement kvConnector) bool { return !replacement.isHandOff() }), replacement)
+	return append(
+		slices.DeleteFunc(connectors, func(replacement kvConnector) bool { return !replacement.isHandOff() }),
+		replacement,
+	)
 }
 
 // translate sets the keys of a connector, and reports whether they describe it.
 func (o *offloadTranslator) translate(k *kvConnector) bool {
 	switch k.name {
 	case offloadingConnector:
-		return o.addHostCache(k.takeGiB("cpu_bytes_to_use"), false) && o.translateSecondaryTiers(k.take("secondary_tiers"))
+		return o.addHostCache(k.takeGiB("cpu_bytes_to_use"), false) &&
+			o.translateSecondaryTiers(k.take("secondary_tiers"))
 	case simpleOffloadConnector:
 		return o.remaining[prefixCachingFlag] != "false" && o.translateSimpleOffload(k) // it turns itself off without prefix caching
 	case lmCacheConnector, lmCacheConnector + "Dynamic":
@@ -255,7 +279,7 @@ func (o *offloadTranslator) translateSecondaryTiers(list string) (modelled bool)
 	modelled = list == "" || gjson.Parse(list).IsArray()
 	for _, tier := range gjson.Parse(list).Array() {
 		kind := tier.Get("type").String()
-		if kind != "fs" && kind != "obj" || !o.addStore() {
+		if (kind != "fs" && kind != "obj") || !o.addStore() {
 			modelled = false
 			continue
 		}

@@ -17,7 +17,8 @@ var (
 	// placementVariable matches those that say where a server runs.
 	placementVariable = regexp.MustCompile(`_VISIBLE_DEVICES$|^VLLM_(NIXL_SIDE_CHANNEL_\w+|PORT|DP_\w+)$|_HOST_IP$`)
 	// launcherVariable matches those that a launcher sets anew.
-	launcherVariable = regexp.MustCompile(`^(MODEL|HOSTS?|PORT|MASTER_(ADDR|PORT)|(\w+_)?RANK|WORLD_SIZE|ZE_AFFINITY_MASK|(LWS|DYN|DYNAMO)_\w+)$`)
+	launcherVariable = regexp.MustCompile(
+		`^(MODEL|HOSTS?|PORT|MASTER_(ADDR|PORT)|(\w+_)?RANK|WORLD_SIZE|ZE_AFFINITY_MASK|(LWS|DYN|DYNAMO)_\w+)$`)
 	// hubToken matches those of Hugging Face's token, which is optional: a login or a cached model does too.
 	hubToken = regexp.MustCompile(`^(HF|HUGGING_FACE_HUB)_TOKEN$`)
 )
@@ -28,7 +29,9 @@ func (l *Line) copyEnvironment(c *Command) {
 	var inherited []string
 	for _, name := range slices.Sorted(maps.Keys(variables)) {
 		value := variables[name].Text()
-		isFlagValue := slices.ContainsFunc(c.arguments, func(a Argument) bool { return value != "" && a.Value.Text() == value })
+		isFlagValue := slices.ContainsFunc(c.arguments, func(a Argument) bool {
+			return value != "" && a.Value.Text() == value
+		})
 		masked := l.variables.Hide(name, value)
 		isKnown := script.Variables(value) == nil || c.isRestored
 		isUnpassedSecret := isSecret(name) && !isFlagValue
@@ -56,7 +59,8 @@ func (l *Line) copyEnvironment(c *Command) {
 	}
 
 	if inherited != nil {
-		l.addNote("Of your variables, the servers get these only if you export them: %s.", strings.Join(inherited, ", "))
+		l.addNote("Of your variables, the servers get these only if you export them: %s.",
+			strings.Join(inherited, ", "))
 	}
 	if c.UnreadVariables {
 		l.addNote("Your servers also have the variables of envFrom or env_file, which were not read: export those too, above all an API key.")
@@ -68,11 +72,15 @@ func (l *Line) copyEnvironment(c *Command) {
 // cluster.
 func (c *Command) isForServer(name string, value script.Word) bool {
 	fillsFlag := slices.ContainsFunc(c.arguments, func(a Argument) bool {
-		return script.Join(a.Words...).Holds(value) || script.IsUnknown(value.Text()) && a.Value.Text() == value.Text()
+		return script.Join(a.Words...).Holds(value) ||
+			(script.IsUnknown(value.Text()) && a.Value.Text() == value.Text())
 	})
-	isPlain := script.Variables(value.Text()) == nil && isHarmless(name, value.Text()) && name != "HOME" && name != "PATH"
-	isPortable := !fillsFlag && !launcherVariable.MatchString(name) || strings.HasPrefix(name, "PYTHON")
-	return c.isRestored || c.exportedVariables[name] && isPortable && (c.isPasted || isPlain)
+	isPlain := script.Variables(value.Text()) == nil &&
+		isHarmless(name, value.Text()) &&
+		name != "HOME" &&
+		name != "PATH"
+	isPortable := (!fillsFlag && !launcherVariable.MatchString(name)) || strings.HasPrefix(name, "PYTHON")
+	return c.isRestored || (c.exportedVariables[name] && isPortable && (c.isPasted || isPlain))
 }
 
 // assignment writes a variable for a script. A search path may extend itself although it is unset.

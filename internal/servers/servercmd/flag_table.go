@@ -91,8 +91,9 @@ func requireFullNames(rows []flagSpec) []flagSpec {
 }
 
 // harmlessVariable matches the engines' environment variables that change no result.
-var harmlessVariable = regexp.MustCompile(`LOG|_KEY$|_TOKEN$|TIMEOUT|_PORT$|_HOST$|_IP$|_(ROOT|DIR|PATH)$|USAGE|TRACK|MODELSCOPE|` +
-	`MULTIPROC_METHOD|DEV_MODE|ALLOW_LONG_MAX_MODEL_LEN|ALLOW_OVERWRITE_LONGER_CONTEXT_LEN`)
+var harmlessVariable = regexp.MustCompile(
+	`LOG|_KEY$|_TOKEN$|TIMEOUT|_PORT$|_HOST$|_IP$|_(ROOT|DIR|PATH)$|USAGE|TRACK|MODELSCOPE|` +
+		`MULTIPROC_METHOD|DEV_MODE|ALLOW_LONG_MAX_MODEL_LEN|ALLOW_OVERWRITE_LONGER_CONTEXT_LEN`)
 
 // flagSpelling is one way to write a flag.
 type flagSpelling struct {
@@ -129,7 +130,8 @@ func (s *engineSyntax) spellings() map[string]flagSpelling {
 // named without the leading dashes; underscores count as dashes.
 func Key(engine, name string) string {
 	for _, s := range writableEngines {
-		if f := s.spellings()["--"+strings.ReplaceAll(name, "_", "-")]; s.name == engine && f.flagSpec != nil && !f.isNegated && !f.inverted {
+		if f := s.spellings()["--"+strings.ReplaceAll(name, "_", "-")]; s.name == engine &&
+			f.flagSpec != nil && !f.isNegated && !f.inverted {
 			return f.configKey
 		}
 	}

@@ -11,8 +11,9 @@ import (
 // to other libraries, are copied only if their form or their name shows that they are harmless.
 
 // harmlessValue matches a number or a size, a truth value, a path, and the address of a host.
-var harmlessValue = regexp.MustCompile(`^(?:|[-+]?[\d.]{1,15}(?:[eE][-+]?\d+| ?(?i:[kmgt]i?b?))?|(?i:true|false|on|off|yes|no|none|null|auto)|` +
-	`(?:~|\.{0,2})/[\w./-]*|[a-z]+://[\w.-]+(?::\d+)?/?|[\w.-]+:\d{1,5})$`)
+var harmlessValue = regexp.MustCompile(
+	`^(?:|[-+]?[\d.]{1,15}(?:[eE][-+]?\d+| ?(?i:[kmgt]i?b?))?|(?i:true|false|on|off|yes|no|none|null|auto)|` +
+		`(?:~|\.{0,2})/[\w./-]*|[a-z]+://[\w.-]+(?::\d+)?/?|[\w.-]+:\d{1,5})$`)
 
 // harmlessNames holds patterns for [matchesAny]: the settings of the libraries for kernels and networks, and
 // names that choose among a few words, or that say where something is.

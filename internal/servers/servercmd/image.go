@@ -36,7 +36,10 @@ func EarlierMemoryUtilization(engine, version string) (utilization Setting, diff
 // EarlierCaching is [EarlierMemoryUtilization] for prefix caching. Before 0.28, vLLM leaves that off for a model with Mamba
 // layers (its pull request 50991). m may be nil.
 func EarlierCaching(engine, version string, m *arch.Model) (caching Setting, differs bool) {
-	return Setting{Key: "engine.enable_prefix_caching", Value: "false"}, isVLLMBefore(28, engine, version) && isRecurrent(m)
+	return Setting{
+		Key:   "engine.enable_prefix_caching",
+		Value: "false",
+	}, isVLLMBefore(28, engine, version) && isRecurrent(m)
 }
 
 func isVLLMBefore(minor int, engine, version string) bool {
@@ -45,7 +48,8 @@ func isVLLMBefore(minor int, engine, version string) bool {
 }
 
 func isRecurrent(m *arch.Model) bool {
-	return m != nil && slices.ContainsFunc(m.Layers, func(l arch.Layer) bool { return l.Attention.Linear != nil })
+	return m != nil &&
+		slices.ContainsFunc(m.Layers, func(l arch.Layer) bool { return l.Attention.Linear != nil })
 }
 
 var (
@@ -75,7 +79,7 @@ func containerOf(words []script.Word) (image string, mounts []Mount) {
 		if m := mountOption.FindStringSubmatch(word); afterRun && m != nil {
 			mounts = append(mounts, ParseMount(m[1]))
 		}
-		afterRun = afterRun || word == "run" && containerTool.MatchString(previous)
+		afterRun = afterRun || (word == "run" && containerTool.MatchString(previous))
 	}
 	return "", mounts
 }

@@ -27,8 +27,12 @@ var kernelFlagsOf = map[string]kernelFlags{
 
 // moeBackends pairs both engines' names of the experts' kernels with those of [moeKey].
 var moeBackends = [][2]string{
-	{"flashinfer_trtllm", "trtllm"}, {"flashinfer_trtllm_routed", "trtllm"}, {"flashinfer_cutlass", "cutlass"}, {"cutlass", "cutlass"},
-	{"triton", "triton"}, {"marlin", "marlin"},
+	{"flashinfer_trtllm", "trtllm"},
+	{"flashinfer_trtllm_routed", "trtllm"},
+	{"flashinfer_cutlass", "cutlass"},
+	{"cutlass", "cutlass"},
+	{"triton", "triton"},
+	{"marlin", "marlin"},
 }
 
 // translateKernels translates the flags and variables that choose kernels. It must see --quantization.
@@ -90,7 +94,11 @@ func (t *translator) translateGraphsSGLang() {
 		t.take(prefillSize)
 		t.setKey(noPrefillGraphs, prefillGraphKey, 0)
 	case t.remaining[noDecodeGraphs] != "" && t.remaining[prefillSize] == "":
-		t.Settings = append(t.Settings, Setting{"--" + noDecodeGraphs, prefillGraphKey, strconv.Itoa(maxDefaultChunkTokens)})
+		t.Settings = append(t.Settings, Setting{
+			"--" + noDecodeGraphs,
+			prefillGraphKey,
+			strconv.Itoa(maxDefaultChunkTokens),
+		})
 	}
 
 	if t.remaining[noDecodeGraphs] != "" {
@@ -127,8 +135,11 @@ func (t *translator) translateMoEVariables(c *Command, expertFormat precision.Fo
 		if backend == "" || v.format != expertFormat {
 			continue
 		}
-		t.Settings = append(slices.DeleteFunc(t.Settings, func(s Setting) bool { return s.Key == moeKey }), Setting{v.name, moeKey, backend})
-		t.Unmodelled = slices.DeleteFunc(t.Unmodelled, func(name string) bool { return name == v.name || name == variant })
+		t.Settings = append(slices.DeleteFunc(t.Settings, func(s Setting) bool { return s.Key == moeKey }),
+			Setting{v.name, moeKey, backend})
+		t.Unmodelled = slices.DeleteFunc(t.Unmodelled, func(name string) bool {
+			return name == v.name || name == variant
+		})
 	}
 }
 
@@ -178,7 +189,7 @@ func (c *commandBuilder) writeGraphsSGLang() {
 	}
 
 	prefillSize := c.peek(prefillGraphKey)
-	if prefillSize == "0" || prefillSize == "" && noDecodeGraphs {
+	if prefillSize == "0" || (prefillSize == "" && noDecodeGraphs) {
 		c.take(prefillGraphKey)
 		c.addFlag("disable-prefill-cuda-graph")
 	}

@@ -12,12 +12,22 @@ import (
 // keyVariables pairs the environment variables of SGLang (srt/environ.py) with the keys that mean the same.
 var keyVariables = []flagSpec{
 	{names: "SGLANG_CLIP_MAX_NEW_TOKENS_ESTIMATION", kind: kindInteger, configKey: "engine.sglang.clip_max_new_tokens"},
-	{names: "SGLANG_ENABLE_WAITING_PREFIX_REFRESH", kind: kindToggle, configKey: "engine.sglang.waiting_prefix_refresh"},
-	{names: "SGLANG_DISABLE_OVERLAP_AFTER_PREFILL", kind: kindToggle, configKey: "engine.sglang.disable_overlap_after_prefill"},
+	{
+		names:     "SGLANG_ENABLE_WAITING_PREFIX_REFRESH",
+		kind:      kindToggle,
+		configKey: "engine.sglang.waiting_prefix_refresh",
+	},
+	{
+		names:     "SGLANG_DISABLE_OVERLAP_AFTER_PREFILL",
+		kind:      kindToggle,
+		configKey: "engine.sglang.disable_overlap_after_prefill",
+	},
 }
 
 // envValue returns the value of one of the server's environment variables, or "".
-func (t *translator) envValue(name string) string { return script.Join(t.env[name]...).Text() }
+func (t *translator) envValue(name string) string {
+	return script.Join(t.env[name]...).Text()
+}
 
 func (t *translator) markVariablesTranslated(names ...string) {
 	t.Unmodelled = slices.DeleteFunc(t.Unmodelled, func(name string) bool { return slices.Contains(names, name) })
@@ -25,7 +35,16 @@ func (t *translator) markVariablesTranslated(names ...string) {
 
 // translateVariablesSGLang translates [keyVariables].
 func translateVariablesSGLang(t *translator) {
-	boolByText := map[string]string{"true": "true", "1": "true", "yes": "true", "y": "true", "false": "false", "0": "false", "no": "false", "n": "false"}
+	boolByText := map[string]string{
+		"true":  "true",
+		"1":     "true",
+		"yes":   "true",
+		"y":     "true",
+		"false": "false",
+		"0":     "false",
+		"no":    "false",
+		"n":     "false",
+	}
 	for _, v := range keyVariables {
 		value := boolByText[strings.ToLower(t.envValue(v.names))]
 		if v.kind == kindInteger {

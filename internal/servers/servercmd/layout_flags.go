@@ -22,7 +22,8 @@ func (c *Command) layoutRules() []layoutRule {
 		return []layoutRule{
 			{"moe-backend", "deep-gemm-mega-moe", hasEP, "--enable-expert-parallel"},
 			{"moe-backend", "aiter-mega-moe flashinfer-moe-ep-*", hasEP, ""},
-			{"enable-eplb eplb-config num-redundant-experts enable-elastic-ep", "true", hasEP, "--enable-expert-parallel"},
+			{"enable-eplb eplb-config num-redundant-experts enable-elastic-ep",
+				"true", hasEP, "--enable-expert-parallel"},
 		}
 	}
 
@@ -31,9 +32,11 @@ func (c *Command) layoutRules() []layoutRule {
 	if c.flagValues["enable-dp-attention"] == "true" {
 		ranks = c.flagCount("attn-dp-size", "dp-size")
 	}
-	explicitSize := func(name string) int { return max(1, int(positiveOrZero(c.Argument(name).Value.Text()))) }
+	explicitSize := func(name string) int {
+		return max(1, int(positiveOrZero(c.Argument(name).Value.Text())))
+	}
 	hasAllToAll := allToAll != "" && allToAll != "none"
-	hasEP := c.flagCount("ep-size") > 1 || hasAllToAll && gpus > 1
+	hasEP := c.flagCount("ep-size") > 1 || (hasAllToAll && gpus > 1)
 
 	return []layoutRule{
 		{"moe-a2a-backend moe-runner-backend", "flashinfer-megamoe", ranks == gpus, ""},
@@ -49,9 +52,11 @@ func (c *Command) layoutRules() []layoutRule {
 		{"enable-tp-lm-head-all-to-all", "*", ranks > 1 && ranks == gpus, ""},
 		{"enable-layernorm-sp", "*", gpus > 1 && ranks == 1, ""},
 		{"enable-quant-communications", "*", gpus > 1, "tensor parallelism"},
-		{"moe-dense-tp-size", "*", slices.Contains([]int{1, gpus}, explicitSize("moe-dense-tp-size")), "the same --tp-size"},
+		{"moe-dense-tp-size", "*", slices.Contains([]int{1, gpus}, explicitSize("moe-dense-tp-size")),
+			"the same --tp-size"},
 		{"dwdp-size", "*", slices.Contains([]int{1, gpus}, explicitSize("dwdp-size")), "the same --tp-size"},
-		{"attn-cp-size moe-dp-size enable-prefill-cp cp-strategy", "*", gpus%(ranks*c.flagCount("attn-cp-size")) == 0, ""},
+		{"attn-cp-size moe-dp-size enable-prefill-cp cp-strategy", "*",
+			gpus%(ranks*c.flagCount("attn-cp-size")) == 0, ""},
 	}
 }
 

@@ -46,7 +46,8 @@ func (t *translator) translateLimits(c *Command) {
 	}
 	positions := t.takeContextOverrides(names.overrides, modelContext)
 	allow := strings.ToLower(script.Join(c.env[names.allowLongerVariable]...).Text())
-	if length := int(t.peekNumber(names.length, 0)); (allow == "1" || allow == "true") && length > cmp.Or(positions, modelContext) {
+	if length := int(t.peekNumber(names.length, 0)); (allow == "1" || allow == "true") &&
+		length > cmp.Or(positions, modelContext) {
 		positions = length
 	}
 	if positions > 0 {
@@ -84,7 +85,9 @@ const (
 // UnmodelledForImages names the flags that change only what images cost: pixel limits, and more processes
 // that preprocess them.
 func (c *Command) UnmodelledForImages() (names []string) {
-	for _, name := range []string{"mm-processor-kwargs", "mm-process-config", "api-server-count", "tokenizer-worker-num"} {
+	for _, name := range []string{
+		"mm-processor-kwargs", "mm-process-config", "api-server-count", "tokenizer-worker-num",
+	} {
 		if c.normalizedArgs(name) != "" && c.flagValues[name] != "1" {
 			names = append(names, "--"+name)
 		}
@@ -103,7 +106,11 @@ const (
 func (c *Command) mediaLimit(kind string) (limit *int32, ok bool) {
 	flagValue := cmp.Or(c.flagValues[mediaLimitsFlag], c.flagValues[sglangMediaLimitsFlag], "{}")
 	field := mediaLimitsFlag + "." + kind
-	count := cmp.Or(c.flagValues[field+".count"], c.flagValues[field], gjson.Get(flagValue, kind).String())
+	count := cmp.Or(
+		c.flagValues[field+".count"],
+		c.flagValues[field],
+		gjson.Get(flagValue, kind).String(),
+	)
 	for item := range strings.SplitSeq(flagValue, ",") {
 		if n, found := strings.CutPrefix(strings.TrimSpace(item), kind+"="); found {
 			count = n
@@ -141,7 +148,8 @@ func (t *translator) takeMediaLimits(c *Command) bool {
 		limit, _ := c.mediaLimit(kind)
 		return limit != nil && *limit == 0
 	}
-	onlyImages := t.model != nil && slices.Contains([]string{"gemma3", "llama4", "pixtral", "step3"}, t.model.Vision.Family)
+	onlyImages := t.model != nil &&
+		slices.Contains([]string{"gemma3", "llama4", "pixtral", "step3"}, t.model.Vision.Family)
 	return c.syntax.name == "vllm" && allowsNone("image") && (onlyImages || allowsNone("video"))
 }
 
@@ -174,7 +182,9 @@ func (t *translator) takeContextOverrides(flag string, modelContext int) int {
 	overrides := translator{remaining: values}
 	explicitContext := int(min(max(overrides.peekNumber("max_position_embeddings", 0), 0), math.MaxInt32))
 	scaling := arch.RopeScaling{
-		Type: cmp.Or(values["rope_type"], values["type"]), Factor: overrides.peekNumber("factor", 1), Original: overrides.peekNumber("original_max_position_embeddings", float64(modelContext)),
+		Type:     cmp.Or(values["rope_type"], values["type"]),
+		Factor:   overrides.peekNumber("factor", 1),
+		Original: overrides.peekNumber("original_max_position_embeddings", float64(modelContext)),
 	}
 	if explicitContext == 0 && scaling.Factor <= 1 {
 		return 0
@@ -193,6 +203,8 @@ func (c *commandBuilder) writeLimits() {
 	if positions := c.take(positionsKey); positions != "" && positions != "0" {
 		flag := contextFlagsOf[c.syntax.name].overrides
 		c.addFlag(flag, fmt.Sprintf(`{"max_position_embeddings": %s}`, positions))
-		c.addNote("A context beyond the checkpoint's needs RoPE scaling: add the rope_parameters of its model card to --%s.", flag)
+		c.addNote(
+			"A context beyond the checkpoint's needs RoPE scaling: add the rope_parameters of its model card to --%s.",
+			flag)
 	}
 }

@@ -87,7 +87,8 @@ func (v *Variables) Line(s Server) *Line {
 		line.addMissing("It does not start the shared store: provide one of the size and the speed that cluster.cache.storage states.")
 	}
 	for _, key := range flagless {
-		if value := string(s.Settings[key]); value != "0" && value != "" && key != gpuKey && !line.hasVariableForKey(key) {
+		if value := string(s.Settings[key]); value != "0" && value != "" &&
+			key != gpuKey && !line.hasVariableForKey(key) {
 			line.addNote("No flag sets %s: %s.", key, value)
 		}
 	}
@@ -105,7 +106,8 @@ func (v *Variables) Line(s Server) *Line {
 	if slices.ContainsFunc(line.arguments, func(a lineArgument) bool {
 		return strings.Contains(a.value(), draftModelPlaceholder) && script.Variables(a.value()) == nil
 	}) {
-		line.addMissing("Before you run it, replace %s by the name or the path of your draft model.", draftModelPlaceholder)
+		line.addMissing("Before you run it, replace %s by the name or the path of your draft model.",
+			draftModelPlaceholder)
 	}
 	return line
 }
@@ -145,14 +147,22 @@ func (l *Line) portableArguments(other *Command) (portable []Argument) {
 		case a.Name == "trust-remote-code" && other.flagValues[a.Name] == "true":
 			portable = append(portable, Argument{Name: a.Name, Words: plainWords("--" + a.Name)})
 		case a.Name == "api-key", a.Name == "served-model-name":
-			portable = append(portable, Argument{a.Name, []script.Word{script.Plain("--" + a.Name), a.Value}, a.Value})
-		case a.Name != "" && a.Name != other.syntax.modelFlag && a.Name != "revision" && Key(other.syntax.name, a.Name) == "":
+			portable = append(portable, Argument{
+				a.Name,
+				[]script.Word{script.Plain("--" + a.Name), a.Value},
+				a.Value,
+			})
+		case a.Name != "" &&
+			a.Name != other.syntax.modelFlag &&
+			a.Name != "revision" &&
+			Key(other.syntax.name, a.Name) == "":
 			dropped = append(dropped, "--"+a.Name)
 		}
 	}
 
 	if dropped != nil {
-		l.addMissing("Your command is for %s: add what %s has for %s.", other.syntax.name, l.syntax.name, strings.Join(dropped, ", "))
+		l.addMissing("Your command is for %s: add what %s has for %s.",
+			other.syntax.name, l.syntax.name, strings.Join(dropped, ", "))
 	}
 	return portable
 }
@@ -164,8 +174,9 @@ var placementFlags = strings.Fields(`host port uds grpc grpc-mode grpc-port nccl
 	data-parallel-multi-port-external-lb data-parallel-supervisor-port`)
 
 // dynamoFlag matches the flags that Dynamo's workers add to those of their engine.
-var dynamoFlag = regexp.MustCompile(`^(dyn-|is-\w+-worker$|endpoint|namespace$|connector$|migration-limit$|discovery-backend$|store-kv$|` +
-	`(request|event)-plane$|custom-jinja-template$|use-\w+-tokenizer$|(no-)?(enable-local-indexer|durable-kv-events)$|dump-config-to$)`)
+var dynamoFlag = regexp.MustCompile(
+	`^(dyn-|is-\w+-worker$|endpoint|namespace$|connector$|migration-limit$|discovery-backend$|store-kv$|` +
+		`(request|event)-plane$|custom-jinja-template$|use-\w+-tokenizer$|(no-)?(enable-local-indexer|durable-kv-events)$|dump-config-to$)`)
 
 // copyArguments keeps the model, and the flags that do not depend on a server's place or role.
 func (l *Line) copyArguments(c *Command, s Server) {
@@ -193,13 +204,16 @@ func (l *Line) copyArguments(c *Command, s Server) {
 	}
 
 	if replaced != nil {
-		l.addNote("The script places the servers, so it leaves out your %s.", strings.Join(sortedUnique(replaced), ", "))
+		l.addNote("The script places the servers, so it leaves out your %s.",
+			strings.Join(sortedUnique(replaced), ", "))
 	}
 	if dynamoOnly != nil {
-		l.addNote("These servers run without Dynamo, and so without your %s.", strings.Join(sortedUnique(dynamoOnly), ", "))
+		l.addNote("These servers run without Dynamo, and so without your %s.",
+			strings.Join(sortedUnique(dynamoOnly), ", "))
 	}
 	if retired != nil {
-		l.addNote("vLLM has retired your %s, which the script leaves out: an older version may need that back.", strings.Join(sortedUnique(retired), ", "))
+		l.addNote("vLLM has retired your %s, which the script leaves out: an older version may need that back.",
+			strings.Join(sortedUnique(retired), ", "))
 	}
 	if l.hasFlag(ropeScalingFlag) {
 		l.addMissing("vLLM has retired --rope-scaling: unless yours is older, move its value to rope_parameters in --hf-overrides.")
@@ -308,7 +322,10 @@ func (l *Line) At(place Place) (environment []string, command string) {
 		environment = append(environment, "CUDA_VISIBLE_DEVICES="+place.Devices)
 	}
 	if l.syntax == vllm && l.Role != "" {
-		environment = append(environment, `VLLM_NIXL_SIDE_CHANNEL_HOST="`+place.Node+`"`, fmt.Sprint("VLLM_NIXL_SIDE_CHANNEL_PORT=", place.SidePort))
+		environment = append(environment,
+			`VLLM_NIXL_SIDE_CHANNEL_HOST="`+place.Node+`"`,
+			fmt.Sprint("VLLM_NIXL_SIDE_CHANNEL_PORT=", place.SidePort),
+		)
 	}
 	for _, e := range l.environment {
 		environment = append(environment, l.assignment(e[0], e[1]))
@@ -318,7 +335,7 @@ func (l *Line) At(place Place) (environment []string, command string) {
 	headless := l.syntax == vllm && place.Rank > 0
 	words := []string{l.syntax.name, "serve"}
 	for _, a := range l.withUniqueEventPorts(place.FirstGPU) {
-		vllmRejects := place.Nodes > 1 && a.setsFlag(executorFlag) || headless && a.setsFlag("api-server-count")
+		vllmRejects := (place.Nodes > 1 && a.setsFlag(executorFlag)) || (headless && a.setsFlag("api-server-count"))
 		if !vllmRejects {
 			words = append(words, l.quoteArgument(a)...)
 		}

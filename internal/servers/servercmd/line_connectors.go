@@ -12,10 +12,17 @@ import (
 func (l *Line) keepOffloading(c *Command, handOff, kvRole string) bool {
 	connectors := connectorsOf(c.flagValues)
 	isOtherKind := func(k kvConnector) bool {
-		return !slices.Contains([]string{offloadingConnector, simpleOffloadConnector, mooncakeStoreConnector, lmCacheMPConnector}, k.name)
+		return !slices.Contains(
+			[]string{offloadingConnector, simpleOffloadConnector, mooncakeStoreConnector, lmCacheMPConnector},
+			k.name,
+		)
 	}
 	index := slices.IndexFunc(l.arguments, func(a lineArgument) bool { return a.name == transferFlag })
-	if index < 0 || connectors == nil || slices.ContainsFunc(connectors, isOtherKind) || l.hasFlag(offloadFlag) || c.Role() != "" {
+	if index < 0 ||
+		connectors == nil ||
+		slices.ContainsFunc(connectors, isOtherKind) ||
+		l.hasFlag(offloadFlag) ||
+		c.Role() != "" {
 		return false
 	}
 
@@ -40,7 +47,7 @@ func (l *Line) setConnector(c *Command, s Server) {
 	connectsPools := s.OwnRole != "" || c.Role() != "" || userConnector == nixl
 	keepsRole := s.Role == s.OwnRole && (s.Role != "" || c.Role() == "")
 	keepsConnector := l.hasFlag(transferFlag) && keepsRole
-	if keepsConnector || s.Role == "" && !connectsPools {
+	if keepsConnector || (s.Role == "" && !connectsPools) {
 		l.Connector = userConnector
 	} else {
 		if l.hasFlag(transferFlag) && !connectsPools {
@@ -54,7 +61,10 @@ func (l *Line) setConnector(c *Command, s Server) {
 		return
 	case !keepsConnector:
 		l.Connector = nixl
-		l.arguments = append(l.arguments, lineArgument{transferFlag, []string{"--" + transferFlag, fmt.Sprintf(`{"kv_connector":%q,"kv_role":%q}`, nixl, kvRole)}})
+		l.arguments = append(l.arguments, lineArgument{
+			transferFlag,
+			[]string{"--" + transferFlag, fmt.Sprintf(`{"kv_connector":%q,"kv_role":%q}`, nixl, kvRole)},
+		})
 	case userConnector == nixl: // kv_both is deprecated for it, and names no pool
 		for _, a := range l.arguments {
 			if last := len(a.words) - 1; a.setsFlag(transferFlag) {
@@ -75,10 +85,15 @@ func (l *Line) joinOffloading(c *Command, kvRole string) {
 	index := slices.IndexFunc(l.arguments, func(a lineArgument) bool { return a.name == transferFlag })
 	native := cmp.Or(c.flagValues["kv-offloading-backend"], "native") == "native"
 	if index < 0 || gib == 0 || !native || l.Connector == multiConnector {
-		l.addMissing("--%s overwrites the connector between the pools: replace both flags by a MultiConnector with %s and %s.", offloadFlag, l.Connector, offloadingConnector)
+		l.addMissing(
+			"--%s overwrites the connector between the pools: replace both flags by a MultiConnector with %s and %s.",
+			offloadFlag, l.Connector, offloadingConnector)
 		return
 	}
 
-	l.arguments[index].words = []string{"--" + transferFlag, joinConnectors(kvRole, l.arguments[index].value(), offloadingJSON(gib, ""))}
+	l.arguments[index].words = []string{
+		"--" + transferFlag,
+		joinConnectors(kvRole, l.arguments[index].value(), offloadingJSON(gib, "")),
+	}
 	l.arguments = slices.DeleteFunc(l.arguments, func(a lineArgument) bool { return a.setsFlag(offloadFlag) })
 }

@@ -26,7 +26,11 @@ func FromLog(r *serverinfo.Report) (c *Command, reportedKeys []string, err error
 	c.CheckpointBytes = int64(r.Log.CheckpointBytes)
 
 	arguments := gjson.Parse(r.Log.Arguments)
-	model := cmp.Or(arguments.Get("model_tag").Str, arguments.Get("model_path").Str, arguments.Get("model").Str)
+	model := cmp.Or(
+		arguments.Get("model_tag").Str,
+		arguments.Get("model_path").Str,
+		arguments.Get("model").Str,
+	)
 	words := plainWords(optionWith("--"+c.syntax.modelFlag, model)...)
 
 	// If the log lists the defaults too, start from the flags that [FromReport] has read.
@@ -40,7 +44,7 @@ func FromLog(r *serverinfo.Report) (c *Command, reportedKeys []string, err error
 	for key, value := range arguments.ForEach {
 		name := strings.ReplaceAll(key.Str, "_", "-")
 		f := cmp.Or(spellings["--"+name].flagSpec, &flagSpec{kind: kindList})
-		isFromUser := !r.Log.HasDefaults || value.Str != model && isUserSet(name, f, value)
+		isFromUser := !r.Log.HasDefaults || (value.Str != model && isUserSet(name, f, value))
 		if isFromUser && !slices.Contains(notFlags, name) {
 			words = append(words, plainWords(loggedWords(name, f, value)...)...)
 		}
@@ -51,7 +55,8 @@ func FromLog(r *serverinfo.Report) (c *Command, reportedKeys []string, err error
 	// vLLM may choose these values itself, so they need not be among the arguments.
 	for _, s := range [][2]string{{"enable_prefix_caching", "false"}, {"enforce_eager", "true"}} {
 		if value := c.Resolved.Get(s[0]); value.Raw == s[1] && arguments.Get(s[0]).Raw != s[1] {
-			words = append(words, plainWords(loggedWords(strings.ReplaceAll(s[0], "_", "-"), &flagSpec{}, value)...)...)
+			words = append(words,
+				plainWords(loggedWords(strings.ReplaceAll(s[0], "_", "-"), &flagSpec{}, value)...)...)
 		}
 	}
 
@@ -72,7 +77,9 @@ func (c *Command) CheckpointDefaults(m *arch.Model) (defaults []Setting) {
 	if f, known := formatByMethod[c.Resolved.Get("quantization").Str]; known && m.Weights[arch.Experts].Bytes >= 2 {
 		defaults = append(defaults, Setting{Key: tunable.Weights, Value: f.Name})
 	}
-	if n := c.Resolved.Get("max_model_len"); n.Int() > 0 && n.Int() < int64(m.Positions) && c.Value("max-model-len") == "" {
+	if n := c.Resolved.Get("max_model_len"); n.Int() > 0 &&
+		n.Int() < int64(m.Positions) &&
+		c.Value("max-model-len") == "" {
 		defaults = append(defaults, Setting{Key: tunable.MaxModelLen, Value: n.Raw})
 	}
 	return defaults

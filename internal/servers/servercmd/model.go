@@ -67,7 +67,8 @@ func (l *Line) addCheckpointFlags(s Server) {
 
 	l.offersRemoteCode = hub.NeedsRemoteCode(id) && !l.hasFlag("trust-remote-code")
 	if l.offersRemoteCode {
-		l.addNote("vLLM's recipes serve %s with --trust-remote-code, which runs code from its repository: set %s=1 to allow that.", id, remoteCodeVariable)
+		l.addNote("vLLM's recipes serve %s with --trust-remote-code, which runs code from its repository: set %s=1 to allow that.",
+			id, remoteCodeVariable)
 	}
 }
 
@@ -85,7 +86,7 @@ func (l *Line) modelWord(c *Command, s Server) string {
 	nameTaken := slices.ContainsFunc(c.arguments, func(a Argument) bool {
 		return slices.Contains(script.Variables(a.Value.Text()), modelVariable)
 	})
-	if hasVariable || nameTaken && model != "" {
+	if hasVariable || (nameTaken && model != "") {
 		return model
 	}
 

@@ -27,7 +27,10 @@ func ParseMount(text string) Mount {
 		key, value, _ := strings.Cut(field, "=")
 		fields[key] = value
 	}
-	return Mount{Source: cmp.Or(fields["source"], fields["src"]), Target: cmp.Or(fields["target"], fields["destination"], fields["dst"])}
+	return Mount{
+		Source: cmp.Or(fields["source"], fields["src"]),
+		Target: cmp.Or(fields["target"], fields["destination"], fields["dst"]),
+	}
 }
 
 // Holds reports whether a path of the container is the mount's target or lies below it, and returns the rest.
@@ -60,7 +63,9 @@ func (c *Command) FollowMounts(mounts []Mount) {
 	}
 
 	// Without a config.json, only the names in the two paths can identify the checkpoint.
-	containerInfo, sourceInfo := parseCheckpointPath(containerPath), parseCheckpointPath(variableFolder.ReplaceAllString(source, ""))
+	containerInfo, sourceInfo :=
+		parseCheckpointPath(containerPath),
+		parseCheckpointPath(variableFolder.ReplaceAllString(source, ""))
 	c.mountedFormats = sourceInfo.formats
 	chosenName := containerInfo.completedBy(sourceInfo)
 	containerName, _ := arch.Match(containerPath)
@@ -80,7 +85,9 @@ func (c *Command) FollowMounts(mounts []Mount) {
 	isWarnedElsewhere := c.modelSource == source && !isExactMatch // as every loosely matched path is
 	addsUnnoticed := chosenName != containerName && !isWarnedElsewhere
 	if addsUnnoticed || containerInfo.conflictsWith(sourceInfo) {
-		c.mountWarning = fmt.Sprintf("The folder %s is not on this machine, and is mounted as %s, so the run takes %s from these names", source, containerPath, chosenName)
+		c.mountWarning = fmt.Sprintf(
+			"The folder %s is not on this machine, and is mounted as %s, so the run takes %s from these names",
+			source, containerPath, chosenName)
 	}
 }
 
@@ -88,7 +95,8 @@ func (c *Command) FollowMounts(mounts []Mount) {
 func isSameCheckpoint(name, other string) bool {
 	a, _ := arch.Find(name)
 	b, _ := arch.Find(other)
-	return a != nil && b != nil && a.SameShape(b) && a.Positions == b.Positions && a.Weights == b.Weights
+	return a != nil && b != nil && a.SameShape(b) &&
+		a.Positions == b.Positions && a.Weights == b.Weights
 }
 
 // MountDoubt says which checkpoint was assumed, if a mount's source adds to the model's path or contradicts it.
@@ -188,7 +196,9 @@ func (p checkpointPath) differsInFormat(other checkpointPath) bool {
 		m, _ := arch.Find(probeModelPrefix + format)
 		return formatFamily(m.Weights[arch.Experts])
 	}
-	return p.format() != "" && other.format() != "" && familyOf(p.format()) != familyOf(other.format())
+	return p.format() != "" &&
+		other.format() != "" &&
+		familyOf(p.format()) != familyOf(other.format())
 }
 
 // trimBeforeModel returns a path from the first folder that names a model, or else its last element.

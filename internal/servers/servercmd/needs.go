@@ -40,7 +40,9 @@ func (l *Line) hasVariable(variable string) bool {
 }
 
 func (l *Line) setVariable(name, value string) {
-	l.environment = slices.DeleteFunc(l.environment, func(e [2]string) bool { return e[0] == name })
+	l.environment = slices.DeleteFunc(l.environment, func(e [2]string) bool {
+		return e[0] == name
+	})
 	l.environment = append(l.environment, [2]string{name, value})
 }
 
@@ -48,7 +50,9 @@ func (l *Line) setVariable(name, value string) {
 // SGLang's handle_pd_disaggregation and handle_cache_compatibility.
 func (c *Command) Refusal() string {
 	const decodeCacheFlag = "disaggregation-decode-enable-radix-cache"
-	if c.Role() == Decode && c.flagValues["enable-hierarchical-cache"] == "true" && c.Argument(decodeCacheFlag).Name == "" {
+	if c.Role() == Decode &&
+		c.flagValues["enable-hierarchical-cache"] == "true" &&
+		c.Argument(decodeCacheFlag).Name == "" {
 		return "SGLang refuses --enable-hierarchical-cache on a decode server without --" + decodeCacheFlag
 	}
 

@@ -36,10 +36,11 @@ func (t *translator) setHostCache(name, key string, value float64) {
 // --hicache-size do. It is 0 for any other.
 func (c *Command) HostGiBPerGPU() float64 {
 	sizesEachGPU := func(k kvConnector) bool {
-		return strings.HasPrefix(k.name, lmCacheConnector) || k.name == simpleOffloadConnector && k.extraConfig[rankBytesField] != ""
+		return strings.HasPrefix(k.name, lmCacheConnector) ||
+			(k.name == simpleOffloadConnector && k.extraConfig[rankBytesField] != "")
 	}
 	t, err := c.Translate(nil)
-	if err != nil || c.syntax != sglang && !slices.ContainsFunc(connectorsOf(c.flagValues), sizesEachGPU) {
+	if err != nil || (c.syntax != sglang && !slices.ContainsFunc(connectorsOf(c.flagValues), sizesEachGPU)) {
 		return 0
 	}
 
@@ -114,9 +115,14 @@ func composeOffloadVLLM(c *commandBuilder, ranks int) {
 	switch {
 	case gib == 0:
 	case writesBack || perGPU:
-		connectors = append(connectors, connectorJSON(simpleOffloadConnector, "kv_both", fmt.Sprintf(`%s,"lazy_offload":%t`, sizeJSON(gib), writesBack)))
+		connectors = append(connectors, connectorJSON(
+			simpleOffloadConnector,
+			"kv_both",
+			fmt.Sprintf(`%s,"lazy_offload":%t`, sizeJSON(gib), writesBack),
+		))
 		if !perGPU {
-			c.addNote("Only %s writes back, and it holds an MLA cache once per GPU: simulate that with %s.", simpleOffloadConnector, perGPUKey)
+			c.addNote("Only %s writes back, and it holds an MLA cache once per GPU: simulate that with %s.",
+				simpleOffloadConnector, perGPUKey)
 		}
 	case needsStore && c.rankSpansNodes(): // vLLM's _reject_workers_across_nodes rules out a folder
 		connectors = append(connectors, offloadingJSON(gib, ""))
@@ -185,7 +191,8 @@ func composeOffloadSGLang(c *commandBuilder, gpus int) {
 		c.addFlag("enable-hierarchical-cache")
 		c.addFlag("hicache-ratio", c.take(hostRatioKey))
 	case hasStore:
-		c.addNote("SGLang reaches a store only through a CPU offload cache, so the command adds one that was not simulated.")
+		c.addNote(
+			"SGLang reaches a store only through a CPU offload cache, so the command adds one that was not simulated.")
 		c.addFlag("enable-hierarchical-cache")
 		c.addFlag("hicache-ratio", 2)
 	default:

@@ -12,7 +12,8 @@ import (
 )
 
 // otherEngine matches the programs of engines that Reprise does not simulate.
-var otherEngine = regexp.MustCompile(`\b(ollama|llama[-_.](server|cli|cpp)|lmdeploy|mlx_lm|text-(generation|embeddings)-\w+)\b`)
+var otherEngine = regexp.MustCompile(
+	`\b(ollama|llama[-_.](server|cli|cpp)|lmdeploy|mlx_lm|text-(generation|embeddings)-\w+)\b`)
 
 // OtherEngineError rejects the command of such an engine.
 type OtherEngineError struct {
@@ -40,7 +41,8 @@ func newOtherEngineError(engine string, calls []script.Call) error {
 	for _, call := range calls {
 		variables := script.Assignments(call.Words)
 		for i, name := range []string{"LLAMA_ARG_CACHE_TYPE_K", "LLAMA_ARG_CACHE_TYPE_V"} {
-			for _, w := range slices.Concat(call.Variables[name], variables[name], call.Variables[ollamaCache], variables[ollamaCache]) {
+			for _, w := range slices.Concat(
+				call.Variables[name], variables[name], call.Variables[ollamaCache], variables[ollamaCache]) {
 				e.CacheTypes[i] = cmp.Or(e.CacheTypes[i], w.Text())
 			}
 		}

@@ -55,7 +55,8 @@ func (c *Command) applyPositional(w script.Word, after string) error {
 		c.arguments = append(c.arguments, Argument{Words: []script.Word{w}})
 	default:
 		return usererr.New("a stray word after %s belongs to no flag", after).
-			Remedy("Remove it, or put quotes around a value with spaces, such as JSON. Replace a variable with its value.")
+			Remedy(
+				"Remove it, or put quotes around a value with spaces, such as JSON. Replace a variable with its value.")
 	}
 	return nil
 }
@@ -72,7 +73,9 @@ func (c *Command) dropGuessedModel() {
 }
 
 // applyFlag reads the flag that begins args. It returns its option and the number of its words.
-func (c *Command) applyFlag(spellings map[string]flagSpelling, args []script.Word, after string) (option string, numWords int, err error) {
+func (c *Command) applyFlag(
+	spellings map[string]flagSpelling, args []script.Word, after string,
+) (option string, numWords int, err error) {
 	first := args[0]
 	m := FlagForm.FindStringSubmatch(first.Text())
 	option = strings.ReplaceAll(m[1], "_", "-")
@@ -104,13 +107,18 @@ func (c *Command) applyFlag(spellings map[string]flagSpelling, args []script.Wor
 
 	// The value is attached with "=", or else the values are the following words.
 	numWords = 1
-	values := []script.Word{first.Slice(len(first.Text())-len(attached)+1, len(first.Text()))}
+	values := []script.Word{
+		first.Slice(len(first.Text())-len(attached)+1, len(first.Text())),
+	}
 	if attached == "" {
 		values = args[1 : 1+c.arity(f.flagSpec, args[1:])]
 		numWords += len(values)
 	}
 
-	a := Argument{Name: cmp.Or(f.name(), strings.TrimLeft(option, "-")) + field, Words: args[:numWords:numWords]}
+	a := Argument{
+		Name:  cmp.Or(f.name(), strings.TrimLeft(option, "-")) + field,
+		Words: args[:numWords:numWords],
+	}
 	if len(values) > 0 {
 		a.Value = values[0]
 	}
@@ -124,10 +132,14 @@ func (c *Command) applyFlag(spellings map[string]flagSpelling, args []script.Wor
 // chooseFlag returns the flag that an option stands for. It makes up a row for an unknown one.
 func (c *Command) chooseFlag(option string, matches []flagSpelling) (flagSpelling, error) {
 	switch {
-	case len(matches) == 1, len(matches) > 1 && matches[0].configKey != "" && strings.HasPrefix(matches[len(matches)-1].name(), matches[0].name()):
+	case len(matches) == 1,
+		len(matches) > 1 &&
+			matches[0].configKey != "" &&
+			strings.HasPrefix(matches[len(matches)-1].name(), matches[0].name()):
 		return matches[0], nil // the others extend its name, and older versions lack them
 	case slices.ContainsFunc(matches, func(f flagSpelling) bool { return f.configKey != "" }):
-		return flagSpelling{}, usererr.New("%s is ambiguous, because it may mean --%s or --%s", option, matches[0].name(), matches[1].name()).
+		return flagSpelling{}, usererr.New("%s is ambiguous, because it may mean --%s or --%s",
+			option, matches[0].name(), matches[1].name()).
 			Remedy("Write the flag's full name.")
 	}
 
@@ -204,7 +216,11 @@ func (c *Command) storeValue(f flagSpelling, option, field string, values []scri
 	}
 
 	if !ok {
-		return invalidValue(option, usererr.Words("%s", quoteValue(values[0].Text())), validValues[f.kind])
+		return invalidValue(
+			option,
+			usererr.Words("%s", quoteValue(values[0].Text())),
+			validValues[f.kind],
+		)
 	}
 	c.flagValues[name] = value
 	return nil
@@ -216,8 +232,12 @@ func invalidValue(option string, value any, valid string) error {
 }
 
 var validValues = map[valueKind]string{
-	kindWord: "a word", kindToggle: "true, false or without a value", kindInteger: "a whole number", kindSize: "a whole number, such as 32768 or 32k",
-	kindNumber: "a number", kindObject: "a JSON object in quotes",
+	kindWord:    "a word",
+	kindToggle:  "true, false or without a value",
+	kindInteger: "a whole number",
+	kindSize:    "a whole number, such as 32768 or 32k",
+	kindNumber:  "a number",
+	kindObject:  "a JSON object in quotes",
 }
 
 // quoteValue formats a value for a message.
@@ -236,7 +256,8 @@ func (s *engineSyntax) normalizeValue(f flagSpelling, value string) (_ string, o
 	case f.kind == kindSize && m != nil:
 		n, _ := strconv.ParseFloat(m[1], 64)
 		n *= s.sizeSuffixes[m[2]]
-		return strconv.FormatInt(int64(min(n, 1<<53)), 10), s.sizeSuffixes[m[2]] > 0 && n < 1<<53
+		return strconv.FormatInt(int64(min(n, 1<<53)), 10),
+			s.sizeSuffixes[m[2]] > 0 && n < 1<<53
 	case f.kind == kindSize, f.kind == kindInteger:
 		n, err := strconv.ParseInt(strings.ReplaceAll(value, "_", ""), 10, 54)
 		return strconv.FormatInt(n, 10), err == nil

@@ -30,7 +30,9 @@ func (p Pool) ListsRanks() bool {
 }
 
 // roleFlags are the flags that a pool's role accounts for.
-var roleFlags = []string{"--disaggregation-mode", "--disaggregation-transfer-backend", "--is-prefill-worker", "--is-decode-worker"}
+var roleFlags = []string{
+	"--disaggregation-mode", "--disaggregation-transfer-backend", "--is-prefill-worker", "--is-decode-worker",
+}
 
 // Translate is [Command.Translate], with the unmodelled flags of all commands and without those of the role.
 func (p Pool) Translate(m *arch.Model) (*Translation, error) {
@@ -46,11 +48,14 @@ func (p Pool) Translate(m *arch.Model) (*Translation, error) {
 		}
 	}
 
-	t.Tuning = slices.DeleteFunc(sortedUnique(t.Tuning), func(name string) bool { return slices.Contains(roleFlags, name) })
-	t.Unmodelled = slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(t.Unmodelled))), func(name string) bool {
-		onlyHandsOff := name == "--kv-transfer-config" && t.onlyHandOffsLeft
-		return p.Role != "" && (slices.Contains(roleFlags, name) || onlyHandsOff)
+	t.Tuning = slices.DeleteFunc(sortedUnique(t.Tuning), func(name string) bool {
+		return slices.Contains(roleFlags, name)
 	})
+	t.Unmodelled = slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(t.Unmodelled))),
+		func(name string) bool {
+			onlyHandsOff := name == "--kv-transfer-config" && t.onlyHandOffsLeft
+			return p.Role != "" && (slices.Contains(roleFlags, name) || onlyHandsOff)
+		})
 	return t, nil
 }
 
@@ -89,7 +94,7 @@ func poolsOf(commands []*Command, calls []script.Call) (pools []Pool, err error)
 		hasSameSettings := func(p Pool) bool { return p.Command().Signature() == signature }
 		switch i := slices.IndexFunc(pools, func(p Pool) bool { return p.Role == c.Role() }); {
 		case c.Follows() && i < 0 && len(pools) == 2: // it joins a server that the script starts by itself
-		case c.Follows() || i >= 0 && hasSameSettings(pools[i]):
+		case c.Follows() || (i >= 0 && hasSameSettings(pools[i])):
 			addToPool(&pools, c)
 		case len(pools) < 2 || !slices.ContainsFunc(pools, hasSameSettings): // a script may also start a pool's server by itself
 			return nil, &Error{c.programWord, errBranchesDiffer}
@@ -102,7 +107,8 @@ var errBranchesDiffer = usererr.New("the script's branches start the server with
 	Remedy("Keep only the command that runs, or give it the same flags in each branch.")
 
 // ErrTwoServers rejects servers that are neither equal nor a prefill and a decode pool.
-var ErrTwoServers = usererr.New("the command starts two servers that differ, and are not a prefill and a decode server").
+var ErrTwoServers = usererr.New(
+	"the command starts two servers that differ, and are not a prefill and a decode server").
 	Remedy("Keep one of them, or describe them under cluster.buckets in a configuration file.")
 
 // addToPool adds a command to the pool of its role, and returns that pool.
@@ -130,7 +136,9 @@ func ParsePools(text string, read func(path string) ([]byte, error), isRouter fu
 	}
 
 	// Sorting by the length of the role gives the order prefill, decode, none.
-	slices.SortStableFunc(pools, func(a, b Pool) int { return len(b.Role) - len(a.Role) })
+	slices.SortStableFunc(pools, func(a, b Pool) int {
+		return len(b.Role) - len(a.Role)
+	})
 	switch {
 	case len(pools) == 0 && yamlLine.MatchString(text):
 		return nil, ErrYAML

@@ -10,17 +10,21 @@ import (
 
 // formatByMethod maps the methods of both engines that imply a number format to it.
 var formatByMethod = map[string]precision.Format{
-	"fp8": precision.FP8, "fp8_per_tensor": precision.FP8, "fp8_per_channel": precision.FP8, "fbgemm_fp8": precision.FP8,
+	"fp8": precision.FP8, "fp8_per_tensor": precision.FP8,
+	"fp8_per_channel": precision.FP8, "fbgemm_fp8": precision.FP8,
 	"modelopt_fp8": precision.FP8, "w8a8_fp8": precision.FP8, "w8a8_int8": precision.W8A8,
 	"fp8_per_block": precision.FP8Block, "mxfp8": precision.FP8Block, "modelopt_mxfp8": precision.FP8Block,
 	"awq": precision.INT4, "auto_awq": precision.INT4, "awq_marlin": precision.INT4,
 	"gptq": precision.INT4, "auto_gptq": precision.INT4, "gptq_marlin": precision.INT4,
-	"modelopt_fp4": precision.NVFP4, "nvfp4_online": precision.NVFP4, "petit_nvfp4": precision.NVFP4, "mxfp4": precision.MXFP4,
+	"modelopt_fp4": precision.NVFP4, "nvfp4_online": precision.NVFP4,
+	"petit_nvfp4": precision.NVFP4, "mxfp4": precision.MXFP4,
 }
 
 // loaderMethods are the methods that read the format from a quantized checkpoint. moe_wna16 does too, but it
 // forces a slow kernel of which there is no table, so it counts as unmodelled.
-var loaderMethods = []string{"compressed-tensors", "modelopt", "modelopt_mixed", "quark", "gpt_oss_mxfp4", "deepseek_v4_fp8"}
+var loaderMethods = []string{
+	"compressed-tensors", "modelopt", "modelopt_mixed", "quark", "gpt_oss_mxfp4", "deepseek_v4_fp8",
+}
 
 // formatFamily returns the name that the variants of a format share, such as fp8 for fp8-block.
 func formatFamily(f precision.Format) string {
@@ -32,7 +36,9 @@ func isQuantized(f precision.Format) bool { return f.Bytes < 2 }
 
 // hasFP4Experts reports whether a method is that of an fp8 checkpoint whose experts are in mxfp4, as DeepSeek V4's are.
 func hasFP4Experts(m *arch.Model, method string) bool {
-	return method == "fp8" && formatFamily(m.Weights[arch.Experts]) == "mxfp4" && formatFamily(m.Weights[arch.AttentionProj]) == "fp8"
+	return method == "fp8" &&
+		formatFamily(m.Weights[arch.Experts]) == "mxfp4" &&
+		formatFamily(m.Weights[arch.AttentionProj]) == "fp8"
 }
 
 // int4Tool returns awq or gptq if a method or a checkpoint is named after one of them, or else "".
@@ -64,7 +70,9 @@ func (c *Command) NamedWeights(m *arch.Model) string {
 // formatCandidates lists the words of a path, each after its pair with the word before it, that may state the format of
 // the weights. The last comes first, and none that stands before a format of 16 bits counts.
 func formatCandidates(file string) (candidates []string) {
-	words := strings.FieldsFunc(strings.ToLower(file), func(r rune) bool { return strings.ContainsRune("/-_.", r) })
+	words := strings.FieldsFunc(strings.ToLower(file), func(r rune) bool {
+		return strings.ContainsRune("/-_.", r)
+	})
 	words = slices.Insert(words, 0, "")
 	for i := len(words) - 1; i > 0; i-- {
 		if unquantized := words[i] == "bf16" || words[i] == "fp16"; unquantized {
@@ -87,8 +95,10 @@ func (c *Command) Contradicts(m *arch.Model) bool {
 	stored := m.Weights[arch.Experts]
 	requested, known := formatByMethod[method]
 	isSGLang := c.Engine() == "sglang"
-	readsScales := int4Tool(method) != "" || !isSGLang && strings.HasPrefix(method, "modelopt")
-	convertsToNVFP4 := isSGLang && formatFamily(stored) == "fp8" && slices.Contains([]string{"modelopt_fp4", "nvfp4_online"}, method)
+	readsScales := int4Tool(method) != "" || (!isSGLang && strings.HasPrefix(method, "modelopt"))
+	convertsToNVFP4 := isSGLang &&
+		formatFamily(stored) == "fp8" &&
+		slices.Contains([]string{"modelopt_fp4", "nvfp4_online"}, method)
 	bothNameTools := int4Tool(method) != "" && int4Tool(m.Name) != ""
 	loadsINT8 := int4Tool(method) == "gptq" || requested == precision.W8A8
 

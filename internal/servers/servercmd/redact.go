@@ -33,14 +33,16 @@ func WithoutSecrets(text string) (redacted string, ok bool) {
 	}
 
 	// Replace the longest secrets first, because one secret may contain another.
-	longestFirst := slices.SortedFunc(slices.Values(v.secrets), func(a, b Variable) int { return cmp.Compare(len(b.value), len(a.value)) })
+	longestFirst := slices.SortedFunc(slices.Values(v.secrets), func(a, b Variable) int {
+		return cmp.Compare(len(b.value), len(a.value))
+	})
 	var pairs []string
 	for _, secret := range longestFirst {
 		n := strings.Count(text, secret.value)
 
 		// Give up if the script assembles the secret from pieces, or if a short secret may also be part of another
 		// word.
-		if n == 0 || n > 1 && len(secret.value) < minRepeatedSecretLen {
+		if n == 0 || (n > 1 && len(secret.value) < minRepeatedSecretLen) {
 			return "", false
 		}
 		pairs = append(pairs, secret.value, hiddenValue)

@@ -17,8 +17,12 @@ import (
 
 // reportedNames pairs flags with the other names under which servers report them.
 var reportedNames = map[string]string{
-	"kv-cache-dtype": "cache-dtype", "scheduling-policy": "policy", mediaLimitsFlag: "limit-per-prompt", "context-length": "max-model-len",
-	"spec-tokens": "num-speculative-tokens", "page-size": "block-size",
+	"kv-cache-dtype":    "cache-dtype",
+	"scheduling-policy": "policy",
+	mediaLimitsFlag:     "limit-per-prompt",
+	"context-length":    "max-model-len",
+	"spec-tokens":       "num-speculative-tokens",
+	"page-size":         "block-size",
 }
 
 var releaseForm = regexp.MustCompile(`^\d{1,4}\.\d{1,4}(\.\d{1,4})?`)
@@ -86,14 +90,21 @@ func reportedValues(s *trace.Server) map[string]string {
 		undoAttentionDP(values, float64(ranks))
 	}
 
-	if values["attn-dp-size"] == "1" || values["enable-dp-attention"] == "true" && values["attn-dp-size"] == values["dp-size"] {
+	if values["attn-dp-size"] == "1" ||
+		(values["enable-dp-attention"] == "true" && values["attn-dp-size"] == values["dp-size"]) {
 		delete(values, "attn-dp-size") // --dp-size counts the ranks
 	} else if values["attn-dp-size"] != "" {
 		parallel.Data = 0
 	}
 
 	// Fill in the sizes that the arguments lack.
-	sizes := map[string]int{"tensor-parallel-size": parallel.Tensor, "pipeline-parallel-size": parallel.Pipeline, "data-parallel-size": parallel.Data, "ep-size": parallel.Expert, "block-size": s.BlockSize}
+	sizes := map[string]int{
+		"tensor-parallel-size":   parallel.Tensor,
+		"pipeline-parallel-size": parallel.Pipeline,
+		"data-parallel-size":     parallel.Data,
+		"ep-size":                parallel.Expert,
+		"block-size":             s.BlockSize,
+	}
 	for name, n := range sizes {
 		if n > 0 && values[name] == "" {
 			values[name] = strconv.Itoa(n)

@@ -60,7 +60,10 @@ var (
 
 // variableName returns API_KEY for api-key and for apiKey.
 func variableName(name string) string {
-	name = strings.ToUpper(strings.Trim(separators.ReplaceAllString(camelCase.ReplaceAllString(name, "${1}_$2"), "_"), "_"))
+	name = strings.ToUpper(strings.Trim(
+		separators.ReplaceAllString(camelCase.ReplaceAllString(name, "${1}_$2"), "_"),
+		"_",
+	))
 	if !shellName.MatchString(name) {
 		return "VALUE_" + name
 	}
@@ -132,7 +135,8 @@ func (v *Variables) hideTokens(meaning, text string) string {
 		case to-from == len(text):
 			return v.placeholderFor(meaning, meaning, text)
 		}
-		out.WriteString(text[last:from] + v.placeholderFor(meaning+"_token", "a token in "+meaning, text[from:to]))
+		out.WriteString(text[last:from] +
+			v.placeholderFor(meaning+"_token", "a token in "+meaning, text[from:to]))
 		last = to
 	}
 	return out.String() + text[last:]
@@ -206,7 +210,9 @@ const minRepeatedSecretLen = 8
 // hideRepeated hides the known secrets in a text that no name marks as secret.
 func (v *Variables) hideRepeated(text string) string {
 	if v.secretReplacer == nil {
-		longestFirst := slices.SortedStableFunc(slices.Values(v.secrets), func(a, b Variable) int { return cmp.Compare(len(b.value), len(a.value)) })
+		longestFirst := slices.SortedStableFunc(slices.Values(v.secrets), func(a, b Variable) int {
+			return cmp.Compare(len(b.value), len(a.value))
+		})
 		var pairs []string
 		for _, secret := range longestFirst {
 			if len(secret.value) >= minRepeatedSecretLen && script.Variables(secret.value) == nil {

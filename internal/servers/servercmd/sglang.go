@@ -8,20 +8,40 @@ import (
 
 // sglang follows ServerArgs of SGLang 0.5.23 and 1.0.1.
 var sglang = &engineSyntax{
-	name:            "sglang",
-	modules:         []string{"sglang.launch_server", "dynamo.sglang"},
-	modelFlag:       "model-path",
-	sizeSuffixes:    map[string]float64{"k": 1e3, "M": 1e6, "G": 1e9, "T": 1e12, "Ki": 1 << 10, "Mi": 1 << 20, "Gi": 1 << 30, "Ti": 1 << 40},
+	name:      "sglang",
+	modules:   []string{"sglang.launch_server", "dynamo.sglang"},
+	modelFlag: "model-path",
+	sizeSuffixes: map[string]float64{
+		"k":  1e3,
+		"M":  1e6,
+		"G":  1e9,
+		"T":  1e12,
+		"Ki": 1 << 10,
+		"Mi": 1 << 20,
+		"Gi": 1 << 30,
+		"Ti": 1 << 40,
+	},
 	variablePattern: regexp.MustCompile(`^SGL(?:ANG)?_\w+$`),
 	combine:         combineSGLang,
 	compose:         composeSGLang,
 	replicasFlag:    "dp-size",
 	combinedKeys: map[string]string{
-		dpEncoderFlag: encoderModeKey, "tp-size": "engine.tensor_parallel_size", "dp-size": "engine.dp_size",
-		"hicache-size": cacheSection, "hicache-ratio": cacheSection, "hicache-write-policy": hostWriteKey, "moe-a2a-backend": "latency.all2all_backend",
-		"speculative-algorithm": speculationSection, "speculative-num-steps": speculationSection, "speculative-num-draft-tokens": speculationSection,
-		"speculative-dflash-block-size": speculationSection, "speculative-dspark-block-size": speculationSection,
-		"disable-cuda-graph": graphKey, "disable-decode-cuda-graph": graphKey, "disable-prefill-cuda-graph": prefillGraphKey, "moe-runner-backend": moeKey,
+		dpEncoderFlag:                   encoderModeKey,
+		"tp-size":                       "engine.tensor_parallel_size",
+		"dp-size":                       "engine.dp_size",
+		"hicache-size":                  cacheSection,
+		"hicache-ratio":                 cacheSection,
+		"hicache-write-policy":          hostWriteKey,
+		"moe-a2a-backend":               "latency.all2all_backend",
+		"speculative-algorithm":         speculationSection,
+		"speculative-num-steps":         speculationSection,
+		"speculative-num-draft-tokens":  speculationSection,
+		"speculative-dflash-block-size": speculationSection,
+		"speculative-dspark-block-size": speculationSection,
+		"disable-cuda-graph":            graphKey,
+		"disable-decode-cuda-graph":     graphKey,
+		"disable-prefill-cuda-graph":    prefillGraphKey,
+		"moe-runner-backend":            moeKey,
 	},
 	flags: slices.Concat([]flagSpec{
 		{names: "model-path model", configKey: "latency.model_name"},
@@ -36,7 +56,12 @@ var sglang = &engineSyntax{
 		{names: "cuda-graph-max-bs-decode cuda-graph-max-bs", kind: kindInteger, configKey: graphKey},
 		{names: "moe-runner-backend", neutralValues: "auto"},
 		{names: "kv-cache-dtype", configKey: "latency.kv_cache_dtype", neutralValues: "auto"},
-		{names: "mamba-ssm-dtype", configKey: "latency.mamba_ssm_cache_dtype", choices: "float32 float16 bfloat16", neutralValues: "None"},
+		{
+			names:         "mamba-ssm-dtype",
+			configKey:     "latency.mamba_ssm_cache_dtype",
+			choices:       "float32 float16 bfloat16",
+			neutralValues: "None",
+		},
 		{names: "context-length", kind: kindSize, configKey: "engine.max_model_len"},
 		{names: "json-model-override-args", kind: kindObject},
 		{names: "language-model-only", kind: kindToggle, configKey: textOnlyKey, neutralValues: "false"},
@@ -46,10 +71,25 @@ var sglang = &engineSyntax{
 		{names: "tp-size tensor-parallel-size", kind: kindInteger},
 		{names: "dp-size data-parallel-size", kind: kindInteger},
 		{names: "attn-dp-size attention-data-parallel-size", kind: kindInteger, configKey: "engine.dp_size"},
-		{names: "dcp-size decode-context-parallel-size", kind: kindInteger, configKey: "engine.decode_context_parallel_size", neutralValues: "1"},
+		{
+			names:         "dcp-size decode-context-parallel-size",
+			kind:          kindInteger,
+			configKey:     "engine.decode_context_parallel_size",
+			neutralValues: "1",
+		},
 		{names: "enable-dp-attention", kind: kindToggle, neutralValues: "false"},
-		{names: "pp-size pipeline-parallel-size", kind: kindInteger, configKey: "latency.pipeline_parallel_size", neutralValues: "1"},
-		{names: "ep-size expert-parallel-size ep", kind: kindInteger, configKey: "latency.expert_parallel_size", neutralValues: "1"},
+		{
+			names:         "pp-size pipeline-parallel-size",
+			kind:          kindInteger,
+			configKey:     "latency.pipeline_parallel_size",
+			neutralValues: "1",
+		},
+		{
+			names:         "ep-size expert-parallel-size ep",
+			kind:          kindInteger,
+			configKey:     "latency.expert_parallel_size",
+			neutralValues: "1",
+		},
 		{names: "moe-a2a-backend", neutralValues: "none"},
 		{names: redundantFlag, kind: kindInteger, configKey: "latency.experts.redundant", neutralValues: "0"},
 		{names: "deepep-mode", neutralValues: "auto"},
@@ -59,7 +99,11 @@ var sglang = &engineSyntax{
 		{names: "mem-fraction-static", kind: kindNumber, configKey: "engine.gpu_memory_utilization"},
 		{names: "max-total-tokens", kind: kindSize, configKey: "engine.sglang.max_total_tokens"},
 		{names: "disable-radix-cache", kind: kindToggle, configKey: "engine.enable_prefix_caching", inverted: true},
-		{names: "radix-eviction-policy", configKey: "engine.sglang.radix_eviction_policy", choices: "lru lfu slru priority"},
+		{
+			names:     "radix-eviction-policy",
+			configKey: "engine.sglang.radix_eviction_policy",
+			choices:   "lru lfu slru priority",
+		},
 		{names: "enable-hierarchical-cache enable-hicache", kind: kindToggle, neutralValues: "false"},
 		{names: "hicache-ratio", kind: kindNumber},
 		{names: "hicache-write-policy", neutralValues: "write_through"},
@@ -80,9 +124,21 @@ var sglang = &engineSyntax{
 		{names: "max-prefill-tokens", kind: kindSize, configKey: "engine.sglang.max_prefill_tokens"},
 		{names: "prefill-max-requests", kind: kindInteger, configKey: "engine.sglang.prefill_max_requests"},
 		{names: "prefill-decode-interval", kind: kindInteger, configKey: "engine.sglang.prefill_decode_interval"},
-		{names: "prefill-decode-interval-min-bs", kind: kindInteger, configKey: "engine.sglang.prefill_decode_interval_min_bs"},
-		{names: "schedule-policy", configKey: "engine.sglang.schedule_policy", choices: "fcfs lpm dfs-weight lof hrrn shortest-prefill-first"},
-		{names: "shortest-prefill-aging-factor", kind: kindNumber, configKey: "engine.sglang.shortest_prefill_aging_factor"},
+		{
+			names:     "prefill-decode-interval-min-bs",
+			kind:      kindInteger,
+			configKey: "engine.sglang.prefill_decode_interval_min_bs",
+		},
+		{
+			names:     "schedule-policy",
+			configKey: "engine.sglang.schedule_policy",
+			choices:   "fcfs lpm dfs-weight lof hrrn shortest-prefill-first",
+		},
+		{
+			names:     "shortest-prefill-aging-factor",
+			kind:      kindNumber,
+			configKey: "engine.sglang.shortest_prefill_aging_factor",
+		},
 		{names: "schedule-conservativeness", kind: kindNumber, configKey: "engine.sglang.schedule_conservativeness"},
 		{names: "retraction-policy", configKey: "engine.sglang.retraction_policy", choices: "length priority"},
 		{names: "disable-overlap-schedule", kind: kindToggle, configKey: "engine.sglang.disable_overlap_schedule"},
@@ -91,11 +147,23 @@ var sglang = &engineSyntax{
 		{names: "allow-auto-truncate", kind: kindToggle, configKey: "engine.sglang.allow_auto_truncate"},
 		{names: "num-reserved-decode-tokens", kind: kindInteger, configKey: "engine.sglang.num_reserved_decode_tokens"},
 		{names: "enable-priority-scheduling", kind: kindToggle, configKey: "engine.sglang.enable_priority_scheduling"},
-		{names: "schedule-low-priority-values-first", kind: kindToggle, configKey: "engine.sglang.schedule_low_priority_values_first"},
+		{
+			names:     "schedule-low-priority-values-first",
+			kind:      kindToggle,
+			configKey: "engine.sglang.schedule_low_priority_values_first",
+		},
 		{names: defaultPriorityFlag, kind: kindInteger},
 		{names: sglangMediaLimitsFlag},
-		{names: "disable-priority-preemption", kind: kindToggle, configKey: "engine.sglang.disable_priority_preemption"},
-		{names: "priority-scheduling-preemption-threshold", kind: kindInteger, configKey: "engine.sglang.priority_scheduling_preemption_threshold"},
+		{
+			names:     "disable-priority-preemption",
+			kind:      kindToggle,
+			configKey: "engine.sglang.disable_priority_preemption",
+		},
+		{
+			names:     "priority-scheduling-preemption-threshold",
+			kind:      kindInteger,
+			configKey: "engine.sglang.priority_scheduling_preemption_threshold",
+		},
 
 		{names: "speculative-algorithm"},
 		{names: "speculative-num-steps", kind: kindInteger},
@@ -187,7 +255,7 @@ const redundantFlag = "ep-num-redundant-experts"
 // replicateExperts gives redundant experts the placement of SGLang's load balancer. Without expert parallelism
 // they are unmodelled.
 func replicateExperts(t *translator, gpus int) {
-	isParallel := t.peekNumber("ep-size", 1) > 1 || t.remaining["moe-a2a-backend"] != "" && gpus > 1
+	isParallel := t.peekNumber("ep-size", 1) > 1 || (t.remaining["moe-a2a-backend"] != "" && gpus > 1)
 	switch {
 	case t.remaining[redundantFlag] == "":
 	case isParallel:
@@ -236,7 +304,8 @@ func adjustSchedulerSGLang(t *translator, ranks, stages int) {
 
 	// The budget of a prefill batch grows to hold one rank's chunk.
 	const defaultPrefillTokens = 16384
-	if chunk := int(t.peekNumber("chunked-prefill-size", 0)) / ranks; chunk > int(t.peekNumber("max-prefill-tokens", defaultPrefillTokens)) {
+	if chunk := int(t.peekNumber("chunked-prefill-size", 0)) / ranks; chunk >
+		int(t.peekNumber("max-prefill-tokens", defaultPrefillTokens)) {
 		t.setKey("max-prefill-tokens", "engine.sglang.max_prefill_tokens", chunk)
 	}
 

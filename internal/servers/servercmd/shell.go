@@ -17,8 +17,9 @@ var (
 	// lineContinuation matches a line's final backslash, with the spaces that pasting leaves after it.
 	lineContinuation = regexp.MustCompile(`\\[ \t]*\n`)
 	// undoTypesetting undoes what word processors and other systems do to a command.
-	undoTypesetting = strings.NewReplacer("\r\n", "\n", "\r", "\n", "\u00a0", " ", "\ufeff", "", "“", `"`, "”", `"`, "‘", "'", "’", "'", "–", "--", "—", "--")
-	codeFence       = regexp.MustCompile("(?m)^[ \t]*```\\w*[ \t]*$")
+	undoTypesetting = strings.NewReplacer("\r\n", "\n", "\r", "\n", "\u00a0", " ",
+		"\ufeff", "", "“", `"`, "”", `"`, "‘", "'", "’", "'", "–", "--", "—", "--")
+	codeFence = regexp.MustCompile("(?m)^[ \t]*```\\w*[ \t]*$")
 	// yamlLine matches an item of a list that is a flag, and the keys around a container's command.
 	yamlLine = regexp.MustCompile(`(?m)^[ \t]*(?:- +["']?--?[A-Za-z]|(?:- +)?"?(?:apiVersion|kind|services|containers|image|command|args|entrypoint)"?:(?:\s|$))`)
 )
@@ -78,7 +79,9 @@ func findServerStart(words []script.Word) (*engineSyntax, int) {
 	for i, w := range words {
 		for _, s := range writableEngines {
 			switch {
-			case path.Base(w.Text()) == s.name && i+1 < len(words) && words[i+1].Text() == "serve":
+			case path.Base(w.Text()) == s.name &&
+				i+1 < len(words) &&
+				words[i+1].Text() == "serve":
 				return s, i + 2
 			case slices.Contains(s.modules, strings.TrimPrefix(w.Text(), "-m")):
 				return s, i + 1
@@ -102,7 +105,12 @@ var vllmImage = regexp.MustCompile(`(^|/)vllm/vllm-openai(-\w+)*([:@]|$)`)
 var Mention = regexp.MustCompile(`vllm|sglang|dynamo|smg|--tensor.parallel|--routing-logic`)
 
 // FindPools is like [ParsePools] for the command of a container, which may start any number of pools.
-func FindPools(words []script.Word, env script.Environment, read func(path string) ([]byte, error), isRouter func(script.Call) bool) ([]Pool, error) {
+func FindPools(
+	words []script.Word,
+	env script.Environment,
+	read func(path string) ([]byte, error),
+	isRouter func(script.Call) bool,
+) ([]Pool, error) {
 	calls, err := script.Run(words, env)
 	if err != nil {
 		return nil, err
@@ -124,7 +132,9 @@ func poolsInCalls(calls []script.Call, template Command, isRouter func(script.Ca
 	var commands []*Command
 	var serverCalls []script.Call
 	for _, call := range calls {
-		looksUp := len(call.Words) > 1 && call.Words[0].Text() == "command" && strings.EqualFold(call.Words[1].Text(), "-v")
+		looksUp := len(call.Words) > 1 &&
+			call.Words[0].Text() == "command" &&
+			strings.EqualFold(call.Words[1].Text(), "-v")
 		if looksUp || slices.Contains(nonLaunchers, path.Base(call.Words[0].Text())) {
 			continue
 		}
@@ -142,7 +152,9 @@ func poolsInCalls(calls []script.Call, template Command, isRouter func(script.Ca
 			continue
 		}
 
-		if syntax == trtllm && firstArg < len(call.Words) && strings.HasPrefix(call.Words[firstArg].Text(), "disaggregated") {
+		if syntax == trtllm &&
+			firstArg < len(call.Words) &&
+			strings.HasPrefix(call.Words[firstArg].Text(), "disaggregated") {
 			return nil, errDisaggregated
 		}
 		if len(commands) == maxCommands {

@@ -43,19 +43,28 @@ const specConfigPrefix = "speculative-config."
 
 // translateDraftsVLLM translates speculative decoding. Without a method, vLLM takes it from the draft model.
 func translateDraftsVLLM(t *translator) {
-	methodOrModel := strings.ToLower(cmp.Or(t.remaining["spec-method"], t.remaining[specConfigPrefix+"method"], t.remaining["spec-model"], t.remaining[specConfigPrefix+"model"]))
+	methodOrModel := strings.ToLower(cmp.Or(
+		t.remaining["spec-method"],
+		t.remaining[specConfigPrefix+"method"],
+		t.remaining["spec-model"],
+		t.remaining[specConfigPrefix+"model"],
+	))
 	methods := []string{"ngram", "dspark", "dflash", "eagle", "mtp"}
 	i := slices.IndexFunc(methods, func(method string) bool { return strings.Contains(methodOrModel, method) })
 	if i < 0 {
 		return
 	}
 
-	drafts := int(t.peekNumber("spec-tokens", t.peekNumber(specConfigPrefix+"num_speculative_tokens", max(1, blockDrafts[methods[i]]))))
+	drafts := int(t.peekNumber("spec-tokens",
+		t.peekNumber(specConfigPrefix+"num_speculative_tokens", max(1, blockDrafts[methods[i]]))))
 	t.enableSpeculation("speculative-config", methods[i], drafts)
 	for _, name := range []string{"spec-method", "spec-model", "spec-tokens"} {
 		t.take(name)
 	}
-	for _, field := range []string{"method", "model", "revision", "num_speculative_tokens", "prompt_lookup_min", "prompt_lookup_max", "draft_tensor_parallel_size"} {
+	for _, field := range []string{
+		"method", "model", "revision", "num_speculative_tokens", "prompt_lookup_min",
+		"prompt_lookup_max", "draft_tensor_parallel_size",
+	} {
 		t.take(specConfigPrefix + field)
 	}
 
@@ -66,7 +75,8 @@ func translateDraftsVLLM(t *translator) {
 
 // translateAcceptanceVLLM translates synthetic acceptance, whose rates are not conditional on the earlier drafts.
 func translateAcceptanceVLLM(t *translator, drafts int) {
-	const lengthField, ratesField = specConfigPrefix + "synthetic_acceptance_length", specConfigPrefix + "synthetic_acceptance_rates"
+	const lengthField, ratesField = specConfigPrefix +
+		"synthetic_acceptance_length", specConfigPrefix + "synthetic_acceptance_rates"
 	rates := minVarianceRates(t.peekNumber(lengthField, 0), drafts)
 	if rates == nil && json.Unmarshal([]byte(t.remaining[ratesField]), &rates) == nil {
 		for i := len(rates) - 1; i > 0; i-- {
@@ -85,7 +95,14 @@ func translateAcceptanceVLLM(t *translator, drafts int) {
 
 // translateDraftsSGLang translates speculative decoding. A tree of drafts is taken for a chain of its depth.
 func translateDraftsSGLang(t *translator) {
-	methods := map[string]string{"EAGLE": "eagle", "EAGLE3": "eagle", "NEXTN": "mtp", "NGRAM": "ngram", "DFLASH": "dflash", "DSPARK": "dspark"}
+	methods := map[string]string{
+		"EAGLE":  "eagle",
+		"EAGLE3": "eagle",
+		"NEXTN":  "mtp",
+		"NGRAM":  "ngram",
+		"DFLASH": "dflash",
+		"DSPARK": "dspark",
+	}
 	method := methods[strings.ToUpper(t.remaining["speculative-algorithm"])]
 	if method == "" {
 		return
@@ -104,7 +121,9 @@ func translateDraftsSGLang(t *translator) {
 		method = "mtp"
 	}
 
-	for _, name := range []string{"speculative-num-steps", windowFlag, "speculative-dflash-block-size", "speculative-dspark-block-size"} {
+	for _, name := range []string{
+		"speculative-num-steps", windowFlag, "speculative-dflash-block-size", "speculative-dspark-block-size",
+	} {
 		t.take(name)
 	}
 	t.enableSpeculation("speculative-algorithm", method, int(drafts))
@@ -143,7 +162,8 @@ func (c *commandBuilder) takeSpeculation() (method, model string, tokens int) {
 func composeDraftsVLLM(c *commandBuilder) {
 	switch method, model, tokens := c.takeSpeculation(); {
 	case model != "":
-		c.addFlag("speculative-config", fmt.Sprintf(`{"method": %q, "model": %q, "num_speculative_tokens": %d}`, method, model, tokens))
+		c.addFlag("speculative-config", fmt.Sprintf(`{"method": %q, "model": %q, "num_speculative_tokens": %d}`,
+			method, model, tokens))
 	case method != "":
 		c.addFlag("speculative-config", fmt.Sprintf(`{"method": %q, "num_speculative_tokens": %d}`, method, tokens))
 	}

@@ -80,8 +80,15 @@ func RestoredWords(stored ...string) (words []script.Word) {
 // Restore reads a stored command. It opens no file: the keys of a --config are stored beside it.
 func (s Stored) Restore() (*Command, error) {
 	c := &Command{
-		syntax: syntaxOf(s.Engine), programWord: script.Plain(s.Program), Version: s.Version, UnreadVariables: s.UnreadVariables,
-		isPasted: !s.InContainer, isRestored: true, readFile: noFile, env: map[string][]script.Word{}, modelSource: s.ModelSource,
+		syntax:          syntaxOf(s.Engine),
+		programWord:     script.Plain(s.Program),
+		Version:         s.Version,
+		UnreadVariables: s.UnreadVariables,
+		isPasted:        !s.InContainer,
+		isRestored:      true,
+		readFile:        noFile,
+		env:             map[string][]script.Word{},
+		modelSource:     s.ModelSource,
 	}
 	if c.syntax == nil {
 		return nil, usererr.Invalid("engine", s.Engine, "vllm, sglang or trtllm")

@@ -52,7 +52,11 @@ type translator struct {
 // Translate returns the settings that a command stands for. m is the model that it will run, or nil
 // if that is unknown.
 func (c *Command) Translate(m *arch.Model) (*Translation, error) {
-	t := &translator{Translation: Translation{Replicas: 1, Unmodelled: slices.Clone(c.unknownNames)}, remaining: maps.Clone(c.flagValues), model: m}
+	t := &translator{
+		Translation: Translation{Replicas: 1, Unmodelled: slices.Clone(c.unknownNames)},
+		remaining:   maps.Clone(c.flagValues),
+		model:       m,
+	}
 	t.env = c.env
 
 	// Leave out the flags that change nothing, and those that [Command.Gaps] reports.
@@ -92,7 +96,8 @@ func (c *Command) Translate(m *arch.Model) (*Translation, error) {
 	for _, f := range c.syntax.flags {
 		value, isSet := t.remaining[f.name()]
 		switch {
-		case !isSet, f.configKey == "", script.Variables(value) != nil, f.choices != "" && !slices.Contains(strings.Fields(f.choices), value):
+		case !isSet, f.configKey == "", script.Variables(value) != nil,
+			f.choices != "" && !slices.Contains(strings.Fields(f.choices), value):
 			continue
 		case f.inverted:
 			value = strconv.FormatBool(value != "true")
@@ -138,7 +143,11 @@ func (t *translator) peekCounts(names ...string) (counts []int, err error) {
 	for _, name := range names {
 		n := t.peekNumber(name, 1)
 		if n < 1 || n > maxCount {
-			return nil, invalidValue("--"+name, usererr.Words("%s", t.remaining[name]), "from 1 to "+human.Count(maxCount))
+			return nil, invalidValue(
+				"--"+name,
+				usererr.Words("%s", t.remaining[name]),
+				"from 1 to "+human.Count(maxCount),
+			)
 		}
 		counts = append(counts, int(n))
 	}

@@ -22,13 +22,27 @@ var trtllm = &engineSyntax{
 	flags: requireFullNames(slices.Concat([]flagSpec{
 		{names: "model", configKey: "latency.model_name"},
 		{names: "tp-size tensor-parallel-size", kind: kindInteger, configKey: "engine.tensor_parallel_size"},
-		{names: "pp-size pipeline-parallel-size", kind: kindInteger, configKey: "latency.pipeline_parallel_size", neutralValues: "1"},
-		{names: "ep-size moe-expert-parallel-size", kind: kindInteger, configKey: "latency.expert_parallel_size", neutralValues: "1"},
+		{
+			names:         "pp-size pipeline-parallel-size",
+			kind:          kindInteger,
+			configKey:     "latency.pipeline_parallel_size",
+			neutralValues: "1",
+		},
+		{
+			names:         "ep-size moe-expert-parallel-size",
+			kind:          kindInteger,
+			configKey:     "latency.expert_parallel_size",
+			neutralValues: "1",
+		},
 		{names: "enable-attention-dp", kind: kindToggle, configKey: "engine.dp_size", neutralValues: "false"},
 		{names: "max-batch-size", kind: kindInteger, configKey: "engine.max_num_seqs"},
 		{names: "max-num-tokens", kind: kindInteger, configKey: "engine.max_num_batched_tokens"},
 		{names: "max-seq-len", kind: kindInteger, configKey: "engine.max_model_len"},
-		{names: "free-gpu-memory-fraction kv-cache-free-gpu-memory-fraction", kind: kindNumber, configKey: "engine.gpu_memory_utilization"},
+		{
+			names:     "free-gpu-memory-fraction kv-cache-free-gpu-memory-fraction",
+			kind:      kindNumber,
+			configKey: "engine.gpu_memory_utilization",
+		},
 		{names: "kv-cache-dtype", configKey: "latency.kv_cache_dtype", neutralValues: "auto"},
 		{names: "enable-chunked-prefill", kind: kindToggle, configKey: "engine.enable_chunked_prefill"},
 
@@ -46,7 +60,9 @@ var trtllm = &engineSyntax{
 
 // findTRTLLMStart is [findServerStart] for trtllm-serve, whose subcommand serve is optional.
 func findTRTLLMStart(words []script.Word) (*engineSyntax, int) {
-	i := slices.IndexFunc(words, func(w script.Word) bool { return path.Base(w.Text()) == "trtllm-serve" })
+	i := slices.IndexFunc(words, func(w script.Word) bool {
+		return path.Base(w.Text()) == "trtllm-serve"
+	})
 	switch {
 	case i < 0:
 		return nil, 0
@@ -88,7 +104,8 @@ func addDefaultsTRTLLM(t *translator) {
 	if !slices.ContainsFunc(t.Unmodelled, holdsOptions) { // the measured servers had larger graphs in their files
 		assume(graphKey, strconv.Itoa(TRTLLMLargestGraph))
 	}
-	if t.model != nil && slices.ContainsFunc(t.model.Layers, func(l arch.Layer) bool { return l.Attention.Linear != nil }) {
+	if t.model != nil &&
+		slices.ContainsFunc(t.model.Layers, func(l arch.Layer) bool { return l.Attention.Linear != nil }) {
 		assume("engine.enable_prefix_caching", "false")
 	}
 }
@@ -130,5 +147,6 @@ var errDisaggregated = usererr.New("trtllm-serve disaggregated is not supported"
 var TRTLLMProgram = regexp.MustCompile(`\b(dynamo\.trtllm|trtllm-serve)\b`)
 
 // ErrUnreadTRTLLM rejects such a program where only vLLM and SGLang are read: in a manifest, or as a worker of Dynamo.
-var ErrUnreadTRTLLM = usererr.New("the servers run TensorRT-LLM, whose flags are read only from a trtllm-serve command in --server-command").
+var ErrUnreadTRTLLM = usererr.New(
+	"the servers run TensorRT-LLM, whose flags are read only from a trtllm-serve command in --server-command").
 	Remedy("Describe them with --engine trtllm, --model, --tp and --instances instead.")

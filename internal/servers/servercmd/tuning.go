@@ -93,14 +93,18 @@ func (c *Command) normalizedArgs(name string) string {
 			text += script.Join(a.Words...).Text()
 		}
 	}
-	return strings.NewReplacer(`"`, "", " ", "", ":", "", "=", "", "-", "_").Replace(strings.ToLower(text + c.flagValues[name]))
+	return strings.NewReplacer(`"`, "", " ", "", ":", "", "=", "", "-", "_").
+		Replace(strings.ToLower(text + c.flagValues[name]))
 }
 
 // LacksFullGraphs reports whether vLLM's cudagraph_mode is NONE or PIECEWISE, which are also the defaults of
 // -O0 and -O1.
 func (c *Command) LacksFullGraphs() bool {
 	if _, mode, isSet := strings.Cut(c.normalizedArgs("compilation-config"), "cudagraph_mode"); isSet {
-		return slices.ContainsFunc([]string{"none", "piecewise", "0", "1"}, func(name string) bool { return strings.HasPrefix(mode, name) })
+		return slices.ContainsFunc(
+			[]string{"none", "piecewise", "0", "1"},
+			func(name string) bool { return strings.HasPrefix(mode, name) },
+		)
 	}
 	return slices.Contains([]string{"0", "1"}, c.flagValues["optimization-level"])
 }

@@ -8,26 +8,51 @@ import (
 
 // vllm follows EngineArgs and FrontendArgs of vLLM 0.32 to 0.36, and its FlexibleArgumentParser.
 var vllm = &engineSyntax{
-	name:            "vllm",
-	modules:         []string{"vllm.entrypoints.openai.api_server", "vllm.entrypoints.launchers.api_server.entry", "vllm.entrypoints.api_server", "vllm.entrypoints.grpc_server", "dynamo.vllm"},
-	modelFlag:       "model",
-	negatesToggles:  true,
-	sizeSuffixes:    map[string]float64{"k": 1e3, "m": 1e6, "g": 1e9, "t": 1e12, "K": 1 << 10, "M": 1 << 20, "G": 1 << 30, "T": 1 << 40},
+	name: "vllm",
+	modules: []string{
+		"vllm.entrypoints.openai.api_server", "vllm.entrypoints.launchers.api_server.entry",
+		"vllm.entrypoints.api_server", "vllm.entrypoints.grpc_server", "dynamo.vllm",
+	},
+	modelFlag:      "model",
+	negatesToggles: true,
+	sizeSuffixes: map[string]float64{
+		"k": 1e3,
+		"m": 1e6,
+		"g": 1e9,
+		"t": 1e12,
+		"K": 1 << 10,
+		"M": 1 << 20,
+		"G": 1 << 30,
+		"T": 1 << 40,
+	},
 	variablePattern: regexp.MustCompile(`^VLLM_\w+$`),
 	combine:         combineVLLM,
 	compose:         composeVLLM,
 	replicasFlag:    "data-parallel-size",
 	combinedKeys: map[string]string{
-		"kv-offloading-size": cacheSection, "kv-transfer-config": cacheSection, "kv-transfer-config.kv_connector_extra_config.cpu_bytes_to_use": cacheSection,
-		"speculative-config": speculationSection, "speculative-config.method": speculationSection, "speculative-config.num_speculative_tokens": speculationSection,
-		"spec-method": speculationSection, "spec-tokens": speculationSection, "enforce-eager": graphKey, "moe-backend": moeKey, "enable-dbo": "latency.two_batch_overlap",
-		"prefix-cache-retention-interval": "engine.vllm.prefix_cache_retention_interval",
+		"kv-offloading-size": cacheSection,
+		"kv-transfer-config": cacheSection,
+		"kv-transfer-config.kv_connector_extra_config.cpu_bytes_to_use": cacheSection,
+		"speculative-config":                        speculationSection,
+		"speculative-config.method":                 speculationSection,
+		"speculative-config.num_speculative_tokens": speculationSection,
+		"spec-method":                               speculationSection,
+		"spec-tokens":                               speculationSection,
+		"enforce-eager":                             graphKey,
+		"moe-backend":                               moeKey,
+		"enable-dbo":                                "latency.two_batch_overlap",
+		"prefix-cache-retention-interval":           "engine.vllm.prefix_cache_retention_interval",
 	},
 	flags: slices.Concat([]flagSpec{
 		{names: "model", configKey: "latency.model_name"},
 		{names: "quantization -q", configKey: "latency.weights", neutralValues: "None"},
 		{names: "kv-cache-dtype", configKey: "latency.kv_cache_dtype", neutralValues: "auto"},
-		{names: "mamba-ssm-cache-dtype", configKey: "latency.mamba_ssm_cache_dtype", choices: "float32 float16 bfloat16", neutralValues: "auto"},
+		{
+			names:         "mamba-ssm-cache-dtype",
+			configKey:     "latency.mamba_ssm_cache_dtype",
+			choices:       "float32 float16 bfloat16",
+			neutralValues: "auto",
+		},
 		{names: "max-model-len", kind: kindSize, configKey: "engine.max_model_len", neutralValues: "-1 auto"},
 		{names: "hf-overrides", kind: kindObject},
 		{names: ropeScalingFlag, kind: kindObject},
@@ -39,18 +64,57 @@ var vllm = &engineSyntax{
 		{names: "moe-backend", neutralValues: "auto"},
 
 		{names: "tensor-parallel-size -tp", kind: kindInteger, configKey: "engine.tensor_parallel_size"},
-		{names: "decode-context-parallel-size -dcp", kind: kindInteger, configKey: "engine.decode_context_parallel_size", neutralValues: "1"},
-		{names: "pipeline-parallel-size -pp", kind: kindInteger, configKey: "latency.pipeline_parallel_size", neutralValues: "1"},
+		{
+			names:         "decode-context-parallel-size -dcp",
+			kind:          kindInteger,
+			configKey:     "engine.decode_context_parallel_size",
+			neutralValues: "1",
+		},
+		{
+			names:         "pipeline-parallel-size -pp",
+			kind:          kindInteger,
+			configKey:     "latency.pipeline_parallel_size",
+			neutralValues: "1",
+		},
 		{names: "data-parallel-size -dp", kind: kindInteger, configKey: "engine.dp_size"},
-		{names: "enable-expert-parallel -ep", kind: kindToggle, configKey: "latency.enable_expert_parallel", neutralValues: "false"},
-		{names: "all2all-backend", configKey: "latency.all2all_backend", choices: "allgather_reducescatter deepep_high_throughput deepep_low_latency", neutralValues: "auto"},
+		{
+			names:         "enable-expert-parallel -ep",
+			kind:          kindToggle,
+			configKey:     "latency.enable_expert_parallel",
+			neutralValues: "false",
+		},
+		{
+			names:         "all2all-backend",
+			configKey:     "latency.all2all_backend",
+			choices:       "allgather_reducescatter deepep_high_throughput deepep_low_latency",
+			neutralValues: "auto",
+		},
 		{names: "enable-dbo", kind: kindToggle, neutralValues: "false"},
-		{names: "expert-placement-strategy", configKey: "latency.experts.placement", choices: "round_robin", neutralValues: "linear"},
+		{
+			names:         "expert-placement-strategy",
+			configKey:     "latency.experts.placement",
+			choices:       "round_robin",
+			neutralValues: "linear",
+		},
 
 		{names: "block-size", kind: kindInteger, configKey: "engine.block_size"},
-		{names: "gpu-memory-utilization device-memory-utilization", kind: kindNumber, configKey: "engine.gpu_memory_utilization"},
-		{names: "num-gpu-blocks-override", kind: kindInteger, configKey: "engine.num_gpu_blocks", neutralValues: "None"},
-		{names: "kv-cache-memory-bytes", kind: kindSize, configKey: "engine.kv_cache_memory_bytes", neutralValues: "None"},
+		{
+			names:     "gpu-memory-utilization device-memory-utilization",
+			kind:      kindNumber,
+			configKey: "engine.gpu_memory_utilization",
+		},
+		{
+			names:         "num-gpu-blocks-override",
+			kind:          kindInteger,
+			configKey:     "engine.num_gpu_blocks",
+			neutralValues: "None",
+		},
+		{
+			names:         "kv-cache-memory-bytes",
+			kind:          kindSize,
+			configKey:     "engine.kv_cache_memory_bytes",
+			neutralValues: "None",
+		},
 		{names: "enable-prefix-caching", kind: kindToggle, configKey: "engine.enable_prefix_caching"},
 		{names: "prefix-cache-retention-interval", neutralValues: "0"},
 		{names: "kv-offloading-size", kind: kindNumber, neutralValues: "None 0"},
@@ -66,13 +130,39 @@ var vllm = &engineSyntax{
 		{names: "scheduling-policy", configKey: "engine.vllm.policy", choices: "fcfs priority"},
 		{names: "watermark", kind: kindNumber, configKey: "engine.vllm.watermark"},
 		{names: "scheduler-reserve-full-isl", kind: kindToggle, configKey: "engine.vllm.scheduler_reserve_full_isl"},
-		{names: "long-prefill-token-threshold", kind: kindInteger, configKey: "engine.vllm.long_prefill_token_threshold"},
-		{names: "long-prefill-token-threshold-adaptive", kind: kindToggle, configKey: "engine.vllm.long_prefill_token_threshold_adaptive"},
-		{names: "max-num-active-seqs", kind: kindInteger, configKey: "engine.vllm.max_num_active_seqs", neutralValues: "None"},
-		{names: "max-num-scheduled-tokens", kind: kindSize, configKey: "engine.vllm.max_num_scheduled_tokens", neutralValues: "None"},
+		{
+			names:     "long-prefill-token-threshold",
+			kind:      kindInteger,
+			configKey: "engine.vllm.long_prefill_token_threshold",
+		},
+		{
+			names:     "long-prefill-token-threshold-adaptive",
+			kind:      kindToggle,
+			configKey: "engine.vllm.long_prefill_token_threshold_adaptive",
+		},
+		{
+			names:         "max-num-active-seqs",
+			kind:          kindInteger,
+			configKey:     "engine.vllm.max_num_active_seqs",
+			neutralValues: "None",
+		},
+		{
+			names:         "max-num-scheduled-tokens",
+			kind:          kindSize,
+			configKey:     "engine.vllm.max_num_scheduled_tokens",
+			neutralValues: "None",
+		},
 		{names: "pp-microbatch-min-tokens", kind: kindInteger, configKey: "engine.vllm.pp_microbatch_min_tokens"},
-		{names: "cache-aware-admission-window", kind: kindInteger, configKey: "engine.vllm.cache_aware_admission_window"},
-		{names: "cache-aware-admission-threshold", kind: kindNumber, configKey: "engine.vllm.cache_aware_admission_threshold"},
+		{
+			names:     "cache-aware-admission-window",
+			kind:      kindInteger,
+			configKey: "engine.vllm.cache_aware_admission_window",
+		},
+		{
+			names:     "cache-aware-admission-threshold",
+			kind:      kindNumber,
+			configKey: "engine.vllm.cache_aware_admission_threshold",
+		},
 
 		{names: "speculative-config -sc", kind: kindObject},
 		{names: "spec-method"},
@@ -118,7 +208,8 @@ var vllm = &engineSyntax{
 		// These add or save one small collective in a layer of decode context parallelism.
 		harmlessFlags(kindWord, `dcp-comm-backend dcp-kv-cache-interleave-size cp-kv-cache-interleave-size`),
 		harmlessFlags(kindToggle, `dcp-q-replicate`),
-		harmlessFlags(kindList, `api-key served-model-name allowed-media-domains ignore-patterns collect-detailed-traces`),
+		harmlessFlags(kindList,
+			`api-key served-model-name allowed-media-domains ignore-patterns collect-detailed-traces`),
 		harmlessFlags(kindToggle, `headless grpc trust-remote-code trust-request-chat-template enable-auto-tool-choice allow-credentials
 			exclude-tools-when-tool-choice-none return-tokens-as-token-ids skip-tokenizer-init use-tqdm-on-load enable-ssl-refresh
 			release-weight-page-cache
@@ -179,7 +270,11 @@ func combineVLLM(t *translator) error {
 	}
 
 	if interval := t.remaining["prefix-cache-retention-interval"]; interval != "" {
-		t.setKey("prefix-cache-retention-interval", "engine.vllm.prefix_cache_retention_interval", strings.Replace(interval, "None", "-1", 1))
+		t.setKey(
+			"prefix-cache-retention-interval",
+			"engine.vllm.prefix_cache_retention_interval",
+			strings.Replace(interval, "None", "-1", 1),
+		)
 	}
 
 	translateAllToAllVLLM(t, ranks)

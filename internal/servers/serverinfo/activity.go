@@ -45,7 +45,7 @@ func ReadActivity(text []byte) Activity {
 		m := &d.Metrics
 		prefix, _, _ := strings.Cut(m.Running, ":")
 		hasNoLinesYet := m.Lazy && page.hasPrefix(prefix+":")
-		if page[m.Running] != nil && page[m.Outputs] != nil || hasNoLinesYet {
+		if (page[m.Running] != nil && page[m.Outputs] != nil) || hasNoLinesYet {
 			activity.Busy = page.sum(m.Running)+page.sum(m.Waiting) > 0
 			activity.Prompts = int64(page.sum(prefix + ":prompt_tokens_total"))
 			activity.Outputs = int64(page.sum(m.Outputs))
@@ -65,7 +65,11 @@ func ReadActivity(text []byte) Activity {
 	activity.Busy = page.sum(dynamo+"inflight_requests") > 0
 	activity.Prompts = int64(page.sum(dynamo + "input_sequence_tokens"))
 	activity.Outputs = int64(page.sum(dynamo + "output_tokens_total"))
-	activity.Workers = len(page.sumByLabel("worker_id", dynamo+"worker_last_time_to_first_token_seconds", dynamo+"worker_last_inter_token_latency_seconds"))
+	activity.Workers = len(page.sumByLabel(
+		"worker_id",
+		dynamo+"worker_last_time_to_first_token_seconds",
+		dynamo+"worker_last_inter_token_latency_seconds",
+	))
 	return activity
 }
 
@@ -73,7 +77,9 @@ func ReadActivity(text []byte) Activity {
 type metricsPage map[string]*dto.MetricFamily
 
 func (p metricsPage) hasPrefix(prefix string) bool {
-	return slices.ContainsFunc(slices.Collect(maps.Keys(p)), func(name string) bool { return strings.HasPrefix(name, prefix) })
+	return slices.ContainsFunc(slices.Collect(maps.Keys(p)), func(name string) bool {
+		return strings.HasPrefix(name, prefix)
+	})
 }
 
 func (p metricsPage) sum(name string) float64 { return p.sumByLabel("", name)[""] }
@@ -89,7 +95,8 @@ func (p metricsPage) sumByLabel(label string, names ...string) map[string]float6
 					labelValue = l.GetValue()
 				}
 			}
-			sums[labelValue] += m.GetCounter().GetValue() + m.GetGauge().GetValue() + m.GetUntyped().GetValue() + m.GetHistogram().GetSampleSum()
+			sums[labelValue] += m.GetCounter().GetValue() + m.GetGauge().GetValue() +
+				m.GetUntyped().GetValue() + m.GetHistogram().GetSampleSum()
 		}
 	}
 	return sums
@@ -100,7 +107,11 @@ func (p metricsPage) fullestRank(m *dialect.Metrics) (r Rank) {
 	running := p.sumByLabel(label, m.Running)
 	for _, rank := range slices.Sorted(maps.Keys(running)) {
 		if n := int(running[rank]); n > r.Running {
-			r = Rank{Running: n, Waiting: int(p.sumByLabel(label, m.Waiting)[rank]), Usage: p.sumByLabel(label, m.Usage)[rank]}
+			r = Rank{
+				Running: n,
+				Waiting: int(p.sumByLabel(label, m.Waiting)[rank]),
+				Usage:   p.sumByLabel(label, m.Usage)[rank],
+			}
 		}
 	}
 	return r

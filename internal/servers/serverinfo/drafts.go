@@ -27,7 +27,10 @@ func Drafts(families map[string]*dto.MetricFamily) *draftreuse.Count {
 	const accepted = "vllm:spec_decode_num_accepted_tokens_total" // v1/spec_decode/metrics.py
 	switch {
 	case p[accepted] != nil:
-		return &draftreuse.Count{Accepted: int64(p.sum(accepted)), Outputs: int64(p.sum(dialect.VLLM.Metrics.Outputs))}
+		return &draftreuse.Count{
+			Accepted: int64(p.sum(accepted)),
+			Outputs:  int64(p.sum(dialect.VLLM.Metrics.Outputs)),
+		}
 	case !p.hasPrefix("sglang:"):
 		return nil
 	}

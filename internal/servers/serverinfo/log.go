@@ -32,10 +32,14 @@ func (r *Report) HasCommand() bool { return r.Log != nil && r.Log.Arguments != "
 // LeftOut says in sentences which parts of a log the report does not stand for.
 func (r *Report) LeftOut() (notes []string) {
 	if n := r.Log.Others; n > 0 {
-		notes = append(notes, fmt.Sprintf("%s also has %s with other settings, and only the last start counts: give each kind of server a log of its own.", r.Name, human.Plural(n, "server")))
+		notes = append(notes,
+			fmt.Sprintf("%s also has %s with other settings, and only the last start counts: give each kind of server a log of its own.",
+				r.Name, human.Plural(n, "server")))
 	}
 	if n := r.Log.Earlier; n > 0 {
-		notes = append(notes, fmt.Sprintf("%s has %s from before a restart, and only the last start counts: cut the log to read an earlier one.", r.Name, human.Plural(n, "periodic line")))
+		notes = append(notes, fmt.Sprintf(
+			"%s has %s from before a restart, and only the last start counts: cut the log to read an earlier one.",
+			r.Name, human.Plural(n, "periodic line")))
 	}
 	return notes
 }

@@ -35,7 +35,12 @@ func ReadReport(page, model gjson.Result) Report {
 	if len(prefill) == 0 || len(decode) == 0 {
 		return Report{Server: *read(page)}
 	}
-	return Report{Server: *read(decode[0]), Prefill: read(prefill[0]), Prefills: len(prefill), Decodes: len(decode)}
+	return Report{
+		Server:   *read(decode[0]),
+		Prefill:  read(prefill[0]),
+		Prefills: len(prefill),
+		Decodes:  len(decode),
+	}
 }
 
 // Difference is a configuration key in which the user's configuration contradicts a report.

@@ -48,7 +48,10 @@ func (i *Info) Read(page string, text []byte) {
 		i.addArgument("max_model_len", served.Get("max_model_len"))
 	case config.Exists():
 		s.Engine = "vllm"
-		for _, section := range []string{"model_config", "model_config.multimodal_config", "cache_config", "scheduler_config", "parallel_config", "kernel_config", "compilation_config"} {
+		for _, section := range []string{
+			"model_config", "model_config.multimodal_config", "cache_config", "scheduler_config",
+			"parallel_config", "kernel_config", "compilation_config",
+		} {
 			i.addArguments(config.Get(section))
 		}
 		i.addArguments(config)
@@ -85,7 +88,10 @@ func (i *Info) readMetrics(text []byte) {
 	for _, m := range families["vllm:cache_config_info"].GetMetric() {
 		i.server.Engine = "vllm"
 		for _, label := range m.GetLabel() {
-			value := []byte(cmp.Or(map[string]string{"True": "true", "False": "false", "None": "null"}[label.GetValue()], label.GetValue()))
+			value := []byte(cmp.Or(
+				map[string]string{"True": "true", "False": "false", "None": "null"}[label.GetValue()],
+				label.GetValue(),
+			))
 			if !json.Valid(value) {
 				value, _ = json.Marshal(label.GetValue()) // a string cannot fail
 			}
@@ -113,8 +119,12 @@ func (i *Info) Server() *trace.Server {
 		s.NumBlocks = i.intArgument("max_total_num_tokens") / s.BlockSize
 	}
 
-	parallel := trace.Parallel{Tensor: i.intArgument("tensor_parallel_size", "tp_size"), Pipeline: i.intArgument("pipeline_parallel_size", "pp_size"),
-		Data: cmp.Or(i.intArgument("data_parallel_size", "dp_size"), s.Parallel.Data), Expert: i.intArgument("ep_size")}
+	parallel := trace.Parallel{
+		Tensor:   i.intArgument("tensor_parallel_size", "tp_size"),
+		Pipeline: i.intArgument("pipeline_parallel_size", "pp_size"),
+		Data:     cmp.Or(i.intArgument("data_parallel_size", "dp_size"), s.Parallel.Data),
+		Expert:   i.intArgument("ep_size"),
+	}
 	// With DP attention, SGLang's tp_size covers all ranks.
 	if ranks := i.intArgument("attn_dp_size"); ranks > 1 || i.intArgument("enable_dp_attention") > 0 {
 		parallel.Data = max(parallel.Data, ranks)
@@ -128,10 +138,19 @@ func (i *Info) Server() *trace.Server {
 	if s.Engine == "vllm" && !i.isSimulated {
 		s.NumBlocks /= max(1, parallel.Data)
 	}
-	s.Parallel, s.GPUs = parallel, parallel.Tensor*max(1, parallel.Pipeline)*max(1, parallel.Data)
+	s.Parallel, s.GPUs = parallel,
+		parallel.Tensor*max(1, parallel.Pipeline)*max(1, parallel.Data)
 
-	for name, known := range map[string]bool{"engine": s.Engine != "", "version": s.Version != "", "args": parallel.Tensor > 0, "block_size": s.BlockSize > 0,
-		"num_blocks": s.NumBlocks > 0, "gpu": s.GPU != "", "gpus": s.GPUs > 0, "parallel": parallel.Tensor > 0} {
+	for name, known := range map[string]bool{
+		"engine":     s.Engine != "",
+		"version":    s.Version != "",
+		"args":       parallel.Tensor > 0,
+		"block_size": s.BlockSize > 0,
+		"num_blocks": s.NumBlocks > 0,
+		"gpu":        s.GPU != "",
+		"gpus":       s.GPUs > 0,
+		"parallel":   parallel.Tensor > 0,
+	} {
 		if !known {
 			s.Missing = append(s.Missing, name)
 		}

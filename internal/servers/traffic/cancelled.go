@@ -27,7 +27,8 @@ func (c *cancelTracker) addTo(step *frommetrics.Step, now roleCounts) {
 	claimTokens := func(ofAll, ofFinished metricRole, claimed *float64) float64 {
 		estimate := float64(numCancelled) * now[ofFinished] / max(1, now[roleFinished])
 		if now[ofAll] > 0 {
-			estimate = float64(numCancelled) * max(0, now[ofAll]-now[ofFinished]-*claimed) / float64(max(1, numCancelled+numOpen))
+			estimate = float64(numCancelled) * max(0, now[ofAll]-now[ofFinished]-*claimed) /
+				float64(max(1, numCancelled+numOpen))
 		}
 		*claimed += math.Round(estimate)
 		return math.Round(estimate)

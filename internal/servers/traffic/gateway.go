@@ -43,7 +43,9 @@ func (f *fleetCollector) gatewaySteps(stepMs int64) (steps []frommetrics.Step, e
 		q := f.gatewayQueues[key]
 		// A queue belongs to other servers if it names a model, a namespace or a cluster that no selected server has.
 		isElsewhere := slices.ContainsFunc(placeLabels, func(name model.LabelName) bool {
-			return q.labels[name] != "" && f.placeValues[name] != nil && !slices.Contains(f.placeValues[name], string(q.labels[name]))
+			return q.labels[name] != "" &&
+				f.placeValues[name] != nil &&
+				!slices.Contains(f.placeValues[name], string(q.labels[name]))
 		})
 		if !isElsewhere {
 			pools.addValue("inference_pool", q.labels["inference_pool"])
@@ -52,7 +54,9 @@ func (f *fleetCollector) gatewaySteps(stepMs int64) (steps []frommetrics.Step, e
 	}
 
 	if several := pools.format(2); several != "" && steps != nil {
-		return nil, usererr.New("the gateway's queues cannot be assigned to servers, because they are of several pools (%s)", several).
+		return nil, usererr.New(
+			"the gateway's queues cannot be assigned to servers, because they are of several pools (%s)",
+			several).
 			Advise("trace.match", "Exclude the other pools with --match 'LABEL!=VALUE'.")
 	}
 	return steps, nil
@@ -65,7 +69,11 @@ func (q *gatewayQueue) steps(period frommetrics.Span, stepMs int64) (steps []fro
 	for _, atMs := range times {
 		before := q.lengthByTimeMs[lastMs]
 		if now := q.lengthByTimeMs[atMs]; lastMs >= period.FromMs && before+now > 0 {
-			steps = append(steps, frommetrics.Step{Span: frommetrics.Span{FromMs: lastMs, ToMs: atMs}, Waiting: now, Growth: now - before})
+			steps = append(steps, frommetrics.Step{
+				Span:    frommetrics.Span{FromMs: lastMs, ToMs: atMs},
+				Waiting: now,
+				Growth:  now - before,
+			})
 		}
 		lastMs = atMs
 	}

@@ -18,7 +18,8 @@ import (
 // unusableLogError says why the traffic cannot be rebuilt from an engine's log.
 func unusableLogError(reason string) error {
 	return usererr.New("%s", reason).
-		Advise("trace.input", "In place of the log, give the address of a Prometheus, or describe the traffic: %s", example.TrafficFlags)
+		Advise("trace.input", "In place of the log, give the address of a Prometheus, or describe the traffic: %s",
+			example.TrafficFlags)
 }
 
 const addNamesRemedy = "start each line with its server's name"
@@ -48,8 +49,11 @@ func (c *logCollector) add(s enginelog.Sample) error {
 	l := c.currentByServer[s.Server]
 	if l == nil || s.At < l.lastSampleByRank[s.Rank].At { // the log of another pod follows
 		l = &serverLog{
-			start: &s.Server.Start, lastSampleByRank: map[int]enginelog.Sample{}, unservedByStep: map[int]int{},
-			fromStart: l == nil && s.Server.FromStart, usesAccessLines: !s.Finished,
+			start:            &s.Server.Start,
+			lastSampleByRank: map[int]enginelog.Sample{},
+			unservedByStep:   map[int]int{},
+			fromStart:        l == nil && s.Server.FromStart,
+			usesAccessLines:  !s.Finished,
 		}
 		c.currentByServer[s.Server] = l
 		c.serverLogs = append(c.serverLogs, l)
@@ -94,8 +98,10 @@ func (o *observation) addLog(log *enginelog.Log, serverLogs []*serverLog) error 
 	case log.Posts > 0 && !slices.ContainsFunc(serverLogs, (*serverLog).hasCounts):
 		return unusableLogError("the log is too short, because its logging intervals cover none of its requests")
 	}
-	if !slices.ContainsFunc(serverLogs, (*serverLog).hasCounts) || slices.ContainsFunc(serverLogs, (*serverLog).lacksCounts) {
-		return unusableLogError("the log counts no requests of a server, for which it needs access lines or the field Finished")
+	if !slices.ContainsFunc(serverLogs, (*serverLog).hasCounts) ||
+		slices.ContainsFunc(serverLogs, (*serverLog).lacksCounts) {
+		return unusableLogError(
+			"the log counts no requests of a server, for which it needs access lines or the field Finished")
 	}
 
 	for _, l := range serverLogs {
@@ -119,7 +125,8 @@ func (o *observation) addLog(log *enginelog.Log, serverLogs []*serverLog) error 
 // contextOf returns a server's max_model_len, or 0. Only the engine's config has it if it is the model's default.
 func contextOf(s *enginelog.Start) int {
 	const name = "max_model_len"
-	return int(max(0, gjson.Get(s.Arguments, name).Int(), gjson.Get(s.Stated, name).Int()))
+	return int(max(0, gjson.Get(s.Arguments, name).Int(),
+		gjson.Get(s.Stated, name).Int()))
 }
 
 func (l *serverLog) total() frommetrics.Step {
@@ -130,21 +137,29 @@ func (l *serverLog) hasCounts() bool { return l.total().Finished > 0 }
 
 // lacksCounts reports whether requests have ended without being counted.
 func (l *serverLog) lacksCounts() bool {
-	return !l.hasCounts() && slices.ContainsFunc(l.steps, func(s frommetrics.Step) bool { return s.Growth < -1 })
+	return !l.hasCounts() &&
+		slices.ContainsFunc(l.steps, func(s frommetrics.Step) bool { return s.Growth < -1 })
 }
 
 func (o *observation) addLogNotes(log *enginelog.Log) {
 	if log.Others > 0 {
-		o.notes = append(o.notes, "the traffic includes that of "+human.Plural(log.Others, "server")+" with other settings; give the log of one service")
+		o.notes = append(o.notes,
+			"the traffic includes that of "+human.Plural(log.Others, "server")+
+				" with other settings; give the log of one service")
 	}
 	if log.Mixed {
-		o.notes = append(o.notes, "the throughput lines of several servers are mixed without their names, so each is taken to cover 10 s, and only their totals count; "+addNamesRemedy)
+		o.notes = append(o.notes,
+			"the throughput lines of several servers are mixed without their names, so each is taken to cover 10 s, and only their totals count; "+
+				addNamesRemedy)
 	}
 	if ms := frommetrics.UsualStepMs(o.servers); ms < 1000*(enginelog.UsualSeconds-1) {
-		o.notes = append(o.notes, "the throughput lines are only "+human.Bound(float64(ms))+" apart, and are taken for one server's; if they are of several, "+addNamesRemedy)
+		o.notes = append(o.notes,
+			"the throughput lines are only "+human.Bound(float64(ms))+
+				" apart, and are taken for one server's; if they are of several, "+addNamesRemedy)
 	}
 	if log.Version == "" && frommetrics.Total(o.servers).Hits > 0 {
-		o.notes = append(o.notes, "the log lacks vLLM's version, so cache hits are added to its prompt throughput, which is right from 0.16 on; give its start-up lines too")
+		o.notes = append(o.notes,
+			"the log lacks vLLM's version, so cache hits are added to its prompt throughput, which is right from 0.16 on; give its start-up lines too")
 	}
 }
 
@@ -197,8 +212,15 @@ func (l *serverLog) buildServer() frommetrics.Server {
 	}
 
 	l.averageLengths()
-	fullSpan := frommetrics.Span{FromMs: l.steps[0].FromMs, ToMs: l.steps[len(l.steps)-1].ToMs}
-	return frommetrics.Server{Ranks: len(l.lastSampleByRank), Seen: []frommetrics.Span{fullSpan}, Steps: l.steps}
+	fullSpan := frommetrics.Span{
+		FromMs: l.steps[0].FromMs,
+		ToMs:   l.steps[len(l.steps)-1].ToMs,
+	}
+	return frommetrics.Server{
+		Ranks: len(l.lastSampleByRank),
+		Seen:  []frommetrics.Span{fullSpan},
+		Steps: l.steps,
+	}
 }
 
 // countsArrivals reports whether the access lines mark the starts of requests, as with streaming, and not their ends.
@@ -261,8 +283,12 @@ func (o *observation) selectLogPeriod(selection Selection) error {
 	period := selection.span(frommetrics.Total(o.servers).Span)
 	for i := range o.servers {
 		server := &o.servers[i]
-		server.Steps = slices.DeleteFunc(server.Steps, func(step frommetrics.Step) bool { return step.ToMs <= period.FromMs })
+		server.Steps = slices.DeleteFunc(server.Steps, func(step frommetrics.Step) bool {
+			return step.ToMs <= period.FromMs
+		})
 	}
-	o.servers = slices.DeleteFunc(o.servers, func(server frommetrics.Server) bool { return len(server.Steps) == 0 })
+	o.servers = slices.DeleteFunc(o.servers, func(server frommetrics.Server) bool {
+		return len(server.Steps) == 0
+	})
 	return nil
 }

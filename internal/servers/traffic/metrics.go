@@ -67,9 +67,17 @@ type fleetCollector struct {
 
 func newFleet(selection Selection, period frommetrics.Span) *fleetCollector {
 	return &fleetCollector{
-		selection: selection, period: period, servers: map[string]*scrapedServer{}, series: map[model.Fingerprint]*timeSeries{}, gatewayQueues: map[string]*gatewayQueue{},
-		matchedLabels: labelValues{}, unmatchedLabels: labelValues{}, placeValues: labelValues{},
-		gaugeLabels: model.LabelSet{}, counterLabels: model.LabelSet{}, namePrefixes: map[string]bool{},
+		selection:       selection,
+		period:          period,
+		servers:         map[string]*scrapedServer{},
+		series:          map[model.Fingerprint]*timeSeries{},
+		gatewayQueues:   map[string]*gatewayQueue{},
+		matchedLabels:   labelValues{},
+		unmatchedLabels: labelValues{},
+		placeValues:     labelValues{},
+		gaugeLabels:     model.LabelSet{},
+		counterLabels:   model.LabelSet{},
+		namePrefixes:    map[string]bool{},
 	}
 }
 
@@ -104,7 +112,9 @@ func (f *fleetCollector) filterSamples(matrix model.Matrix) (filtered model.Matr
 	const maxExact = 1 << 53 // up to here a float counts exactly
 	for _, stream := range matrix {
 		stream.Values = slices.DeleteFunc(stream.Values, func(v model.SamplePair) bool {
-			return math.IsNaN(float64(v.Value)) || int64(v.Timestamp) < f.period.FromMs || int64(v.Timestamp) > f.period.ToMs
+			return math.IsNaN(float64(v.Value)) ||
+				int64(v.Timestamp) < f.period.FromMs ||
+				int64(v.Timestamp) > f.period.ToMs
 		})
 		if len(stream.Values) == 0 || !f.acceptSeries(stream.Metric) {
 			continue
@@ -136,7 +146,10 @@ func (f *fleetCollector) add(matrix model.Matrix) error {
 		s := f.seriesOf(stream.Metric)
 		for _, v := range stream.Values {
 			atMs := int64(v.Timestamp)
-			s.server.pendingScrapes[atMs] = append(s.server.pendingScrapes[atMs], sample{s, math.Round(float64(v.Value))})
+			s.server.pendingScrapes[atMs] = append(s.server.pendingScrapes[atMs], sample{
+				s,
+				math.Round(float64(v.Value)),
+			})
 		}
 	}
 
@@ -189,7 +202,12 @@ func (f *fleetCollector) serverOf(labels model.Metric) *scrapedServer {
 	address := addressOf(labels)
 	key := address + identity.String()
 	if f.servers[key] == nil {
-		f.servers[key] = &scrapedServer{labels: identity, address: address, pendingScrapes: map[int64][]sample{}, isSGLang: isSGLang(labels)}
+		f.servers[key] = &scrapedServer{
+			labels:         identity,
+			address:        address,
+			pendingScrapes: map[int64][]sample{},
+			isSGLang:       isSGLang(labels),
+		}
 	}
 	return f.servers[key]
 }
@@ -243,7 +261,7 @@ func (f *fleetCollector) buildObservation() (*observation, error) {
 		if err := s.validate(); err != nil {
 			return nil, err
 		}
-		lacksGauges = lacksGauges || len(s.Steps) > 0 && !s.hasRole[roleRunning]
+		lacksGauges = lacksGauges || (len(s.Steps) > 0 && !s.hasRole[roleRunning])
 		o.servers = append(o.servers, s.Server)
 	}
 
@@ -268,14 +286,19 @@ func (f *fleetCollector) buildObservation() (*observation, error) {
 		o.notes = append(o.notes, "series with the same counts are read as one server, such as those with "+copyLabels)
 	}
 	if o.gatewaySteps != nil {
-		o.notes = append(o.notes, "requests arrive when they enter the gateway's queue, all of which is taken to wait for these servers")
+		o.notes = append(o.notes,
+			"requests arrive when they enter the gateway's queue, all of which is taken to wait for these servers")
 	}
 	if lacksGauges {
-		o.notes = append(o.notes, "the metrics lack the running requests, so each request's end is used as its arrival time")
+		o.notes = append(o.notes,
+			"the metrics lack the running requests, so each request's end is used as its arrival time")
 	}
 	if seenMs := coveredMs(o.servers); f.period.Ms()-seenMs > 3*stepMs {
-		o.notes = append(o.notes, fmt.Sprintf("the samples cover only %s of the %s up to %s, so peaks in the rest are missing",
-			human.Duration(float64(seenMs)), human.Duration(float64(f.period.Ms())), formatTime(f.period.ToMs)))
+		o.notes = append(o.notes,
+			fmt.Sprintf("the samples cover only %s of the %s up to %s, so peaks in the rest are missing",
+				human.Duration(float64(seenMs)),
+				human.Duration(float64(f.period.Ms())),
+				formatTime(f.period.ToMs)))
 	} else if n := requestsInGaps(o.servers); n > 0 {
 		o.notes = append(o.notes, "gaps between a server's samples hide the peaks of "+human.Plural(n, "request"))
 	}
@@ -304,7 +327,9 @@ func coveredMs(servers []frommetrics.Server) (ms int64) {
 	for _, s := range servers {
 		spans = append(spans, s.Seen...)
 	}
-	slices.SortFunc(spans, func(a, b frommetrics.Span) int { return cmp.Compare(a.FromMs, b.FromMs) })
+	slices.SortFunc(spans, func(a, b frommetrics.Span) int {
+		return cmp.Compare(a.FromMs, b.FromMs)
+	})
 
 	endMs := int64(math.MinInt64)
 	for _, span := range spans {

@@ -58,7 +58,9 @@ func RedactURL(path string) string {
 // parseURL rejects a password that a /, ? or # has cut, because its parts would pass for host and path.
 func parseURL(text string) (*url.URL, error) {
 	u, err := url.Parse(text)
-	if err != nil || u.Hostname() == "" || strings.Contains(u.Path+u.RawQuery+u.Fragment, "@") {
+	if err != nil ||
+		u.Hostname() == "" ||
+		strings.Contains(u.Path+u.RawQuery+u.Fragment, "@") {
 		return nil, usererr.New("the address is not a valid URL").
 			Remedy("Write it like http://prometheus:9090, and percent-encode any password or query.")
 	}
@@ -96,12 +98,14 @@ func (p *prometheusClient) RoundTrip(r *http.Request) (*http.Response, error) {
 // statusError is the error for a failed response, for which the server may have given a reason.
 func statusError(status int, reason string) error {
 	newError := func(reason string) *usererr.Error {
-		return usererr.New("the server answered with status %d (%.250s)", status, cmp.Or(reason, http.StatusText(status)))
+		return usererr.New("the server answered with status %d (%.250s)",
+			status, cmp.Or(reason, http.StatusText(status)))
 	}
 
 	switch {
 	case strings.Contains(reason, "no org id"): // Mimir and Cortex
-		return newError(reason).Remedy("Give the address of a proxy that names your tenant in the header X-Scope-OrgID.")
+		return newError(reason).
+			Remedy("Give the address of a proxy that names your tenant in the header X-Scope-OrgID.")
 	case status == http.StatusUnauthorized, status == http.StatusForbidden:
 		return newError(reason).Remedy("Put a valid bearer token into the environment variable %s.", tokenVariable)
 	case status == http.StatusNotFound:
@@ -115,7 +119,11 @@ func statusError(status int, reason string) error {
 // reasonOf returns the text of a failure without the request's credentials, or "" for a web page.
 func (p *prometheusClient) reasonOf(body io.Reader, r *http.Request) string {
 	text, _ := io.ReadAll(io.LimitReader(body, 1<<16)) // a part is better than nothing
-	reason := strings.TrimSpace(cmp.Or(gjson.GetBytes(text, "error").Str, gjson.GetBytes(text, "error.message").Str, string(text)))
+	reason := strings.TrimSpace(cmp.Or(
+		gjson.GetBytes(text, "error").Str,
+		gjson.GetBytes(text, "error.message").Str,
+		string(text),
+	))
 	if strings.HasPrefix(reason, "<") {
 		return ""
 	}
@@ -147,7 +155,8 @@ func fetch(address string, selection Selection, timeout time.Duration) (*observa
 		period: selection.span(frommetrics.Span{FromMs: nowMs - 24*hourMs, ToMs: nowMs}),
 		token:  token, secrets: []string{token, password, u.RawQuery},
 	}
-	p.privateValues = append(slices.Concat(slices.Collect(maps.Values(u.Query()))...), u.User.Username())
+	p.privateValues = append(slices.Concat(slices.Collect(maps.Values(u.Query()))...),
+		u.User.Username())
 	httpClient := &http.Client{Transport: &p, Timeout: timeout}
 
 	// A server's own page gives no traffic. It is read only for the means that the error suggests.
@@ -277,7 +286,9 @@ func (p *prometheusClient) withoutSecrets(err error) error {
 		err = usererr.New("the server cannot be reached (%v)", failed.Err).
 			Remedy("Check the host and the port, and that the server is running.")
 	}
-	return usererr.Of(err).Edited(func(text string) string { return fmt.Sprintf("%.400s", redact(text, p.secrets)) })
+	return usererr.Of(err).Edited(func(text string) string {
+		return fmt.Sprintf("%.400s", redact(text, p.secrets))
+	})
 }
 
 // redact hides the longer secrets first, since they may contain the shorter.

@@ -64,7 +64,8 @@ func readAnswers(r io.Reader) (matrix model.Matrix, err error) {
 
 		switch {
 		case err != nil:
-			return nil, usererr.New("the file is not a whole answer of Prometheus, because %.200s", jsonfield.Explain(err)).
+			return nil, usererr.New("the file is not a whole answer of Prometheus, because %.200s",
+				jsonfield.Explain(err)).
 				Remedy("Save the answer again, unchanged.")
 		case answer.queryError != "":
 			return nil, usererr.New("the file has no samples, because its query failed with %.200q", answer.queryError).
@@ -182,7 +183,10 @@ func singlePageError(r io.Reader, selection Selection) error {
 		lines = fmt.Appendf(lines, "%s\n", bytes.TrimSpace(line))
 	}
 
-	d := expfmt.SampleDecoder{Dec: expfmt.NewDecoder(bytes.NewReader(lines), expfmt.NewFormat(expfmt.TypeTextPlain)), Opts: &expfmt.DecodeOptions{}}
+	d := expfmt.SampleDecoder{
+		Dec:  expfmt.NewDecoder(bytes.NewReader(lines), expfmt.NewFormat(expfmt.TypeTextPlain)),
+		Opts: &expfmt.DecodeOptions{},
+	}
 	f := newFleet(selection, frommetrics.Span{})
 	var sums roleCounts
 	for samples := (model.Vector{}); d.Decode(&samples) == nil; {
@@ -203,8 +207,13 @@ func singlePageError(r io.Reader, selection Selection) error {
 		return errors.Join(pageErr.Advise("trace.input", "%s.", givePrometheus), err)
 	}
 
-	total := frommetrics.Step{Finished: int(sums[roleFinished]), Hits: sums.reusedTokens(), Queried: sums[roleQueried]}
+	total := frommetrics.Step{
+		Finished: int(sums[roleFinished]),
+		Hits:     sums.reusedTokens(),
+		Queried:  sums[roleQueried],
+	}
 	total.Prompts.Sum = sums[rolePromptSum]
 	total.Outputs.Sum = sums[roleOutputSum]
-	return pageErr.Advise("trace.input", "%s, or your peak --rate with the page's means: %s", givePrometheus, meanFlags(total))
+	return pageErr.Advise("trace.input", "%s, or your peak --rate with the page's means: %s",
+		givePrometheus, meanFlags(total))
 }

@@ -22,7 +22,9 @@ func (t tokenTotals) isAtMost(other tokenTotals) bool {
 func agreement(totals, other []tokenTotals) float64 {
 	var compared, agreed float64
 	for i := 1; i < len(totals); i++ {
-		next, isSameTime := slices.BinarySearchFunc(other, totals[i].atMs, func(t tokenTotals, atMs int64) int { return cmp.Compare(t.atMs, atMs) })
+		next, isSameTime := slices.BinarySearchFunc(other, totals[i].atMs, func(t tokenTotals, atMs int64) int {
+			return cmp.Compare(t.atMs, atMs)
+		})
 		prev := next - 1
 		if isSameTime {
 			prev = next
@@ -48,7 +50,9 @@ func agreement(totals, other []tokenTotals) float64 {
 func (s *scrapedServer) isCopyOf(other *scrapedServer) (bool, error) {
 	const copyThreshold, ambiguousThreshold = 0.9, 0.5
 	if s.address != other.address {
-		isUneven := func(step frommetrics.Step) bool { return step.Finished > 0 && int(step.Prompts.Sum)%step.Finished != 0 }
+		isUneven := func(step frommetrics.Step) bool {
+			return step.Finished > 0 && int(step.Prompts.Sum)%step.Finished != 0
+		}
 		return slices.Equal(s.totals, other.totals) && slices.ContainsFunc(s.Steps, isUneven), nil
 	}
 
@@ -73,7 +77,9 @@ func differingLabels(a, b *scrapedServer) string {
 // dropCopies leaves of each copy of a server only the time after the last scrape of the original. It returns the labels
 // that tell one such pair apart, or "" if there is none.
 func dropCopies(servers []*scrapedServer) (example string, err error) {
-	byAge := slices.SortedStableFunc(slices.Values(servers), func(a, b *scrapedServer) int { return cmp.Compare(a.firstStep.ToMs, b.firstStep.ToMs) })
+	byAge := slices.SortedStableFunc(slices.Values(servers), func(a, b *scrapedServer) int {
+		return cmp.Compare(a.firstStep.ToMs, b.firstStep.ToMs)
+	})
 	for i, s := range byAge {
 		for _, original := range byAge[:i] {
 			isCopy, err := s.isCopyOf(original)

@@ -30,7 +30,8 @@ type labelMatcher struct {
 }
 
 // firstMatcher also takes a value without quotes, since shells remove them.
-var firstMatcher = regexp.MustCompile(`^\s*([a-zA-Z_]\w*)\s*(=~|!~|!=|=)\s*("(?:[^"\\]|\\.)*"|'[^']*'|[^\s,"'{}=~]+)\s*(?:,|$)`)
+var firstMatcher = regexp.MustCompile(
+	`^\s*([a-zA-Z_]\w*)\s*(=~|!~|!=|=)\s*("(?:[^"\\]|\\.)*"|'[^']*'|[^\s,"'{}=~]+)\s*(?:,|$)`)
 
 // ParseSelection reads the values of --match and --period, which may be empty.
 func ParseSelection(match, period string) (selection Selection, err error) {
@@ -55,7 +56,11 @@ func (s *Selection) parseMatch(text string) bool {
 		}
 		rest = rest[len(parts[0]):]
 
-		m := labelMatcher{label: parts[1], operator: parts[2], value: strings.Trim(parts[3], "'")}
+		m := labelMatcher{
+			label:    parts[1],
+			operator: parts[2],
+			value:    strings.Trim(parts[3], "'"),
+		}
 		var quoteErr, patternErr error
 		if parts[3][0] == '"' {
 			m.value, quoteErr = strconv.Unquote(parts[3])
@@ -98,7 +103,9 @@ func (s Selection) matches(labels model.Metric) bool {
 
 // exclusions keeps the negated matchers. The others describe servers, and a gateway has another job and other pods.
 func (s Selection) exclusions() Selection {
-	s.matchers = lists.Filter(s.matchers, func(m labelMatcher) bool { return m.operator[0] == '!' && m.value != "" })
+	s.matchers = lists.Filter(s.matchers, func(m labelMatcher) bool {
+		return m.operator[0] == '!' && m.value != ""
+	})
 	return s
 }
 
@@ -120,7 +127,10 @@ func (s Selection) span(byDefault frommetrics.Span) frommetrics.Span {
 	if !s.end.IsZero() {
 		toMs = s.end.UnixMilli()
 	}
-	return frommetrics.Span{FromMs: toMs - cmp.Or(s.length.Milliseconds(), byDefault.Ms()), ToMs: toMs}
+	return frommetrics.Span{
+		FromMs: toMs - cmp.Or(s.length.Milliseconds(), byDefault.Ms()),
+		ToMs:   toMs,
+	}
 }
 
 // alreadyRebuiltError is the error for a selection from the file in which a run has kept its traffic.

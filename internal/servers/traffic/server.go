@@ -115,13 +115,16 @@ func (s *scrapedServer) addStep(step frommetrics.Step) {
 }
 
 func isIdle(s frommetrics.Step) bool {
-	return s.Finished+s.Running+s.Waiting == 0 && s.Growth == 0 && s.Prompts.Sum+s.Outputs.Sum+s.Queried == 0
+	return s.Finished+s.Running+s.Waiting == 0 &&
+		s.Growth == 0 &&
+		s.Prompts.Sum+s.Outputs.Sum+s.Queried == 0
 }
 
 // applyScrape returns what has changed up to a scrape.
 func (s *scrapedServer) applyScrape(scrape []sample, atMs int64) frommetrics.Step {
 	// The first value of a late series is its base, but a running SGLang creates a counter when it first adds to it.
-	startsAtZero := s.totals == nil || s.isSGLang && slices.ContainsFunc(scrape, func(point sample) bool { return point.hasValue })
+	startsAtZero := s.totals == nil ||
+		(s.isSGLang && slices.ContainsFunc(scrape, func(point sample) bool { return point.hasValue }))
 
 	var increases roleCounts
 	var histograms [numRoles]histogram
@@ -140,18 +143,28 @@ func (s *scrapedServer) applyScrape(scrape []sample, atMs int64) frommetrics.Ste
 		point.hasValue = true
 		increases[point.role] += growth
 		if point.role == rolePromptBucket || point.role == roleOutputBucket {
-			histograms[point.role] = append(histograms[point.role], frommetrics.Bucket{UpTo: point.bucketBound, Count: requestCount(growth)})
+			histograms[point.role] = append(histograms[point.role], frommetrics.Bucket{
+				UpTo:  point.bucketBound,
+				Count: requestCount(growth),
+			})
 		}
 	}
 
 	now, isComplete := s.currentCounts(atMs)
-	s.totals = append(s.totals, tokenTotals{atMs: atMs, prompts: now[rolePromptSum], outputs: now[roleOutputSum]})
+	s.totals = append(s.totals, tokenTotals{
+		atMs:    atMs,
+		prompts: now[rolePromptSum],
+		outputs: now[roleOutputSum],
+	})
 	step := frommetrics.Step{
 		Span:     frommetrics.Span{FromMs: s.lastMs, ToMs: atMs},
-		Finished: requestCount(increases[roleFinished]), Running: requestCount(now[roleRunning]), Waiting: requestCount(now[roleWaiting]),
-		Prompts: frommetrics.Lengths{Sum: increases[rolePromptSum], Buckets: histograms[rolePromptBucket].buckets()},
-		Outputs: frommetrics.Lengths{Sum: increases[roleOutputSum], Buckets: histograms[roleOutputBucket].buckets()},
-		Hits:    increases.reusedTokens(), Queried: increases[roleQueried],
+		Finished: requestCount(increases[roleFinished]),
+		Running:  requestCount(now[roleRunning]),
+		Waiting:  requestCount(now[roleWaiting]),
+		Prompts:  frommetrics.Lengths{Sum: increases[rolePromptSum], Buckets: histograms[rolePromptBucket].buckets()},
+		Outputs:  frommetrics.Lengths{Sum: increases[roleOutputSum], Buckets: histograms[roleOutputBucket].buckets()},
+		Hits:     increases.reusedTokens(),
+		Queried:  increases[roleQueried],
 	}
 
 	// SGLang has no counter of cache queries, so all prompt tokens count as queried.
@@ -205,7 +218,9 @@ type histogram []frommetrics.Bucket
 
 // buckets returns the lengths between neighbouring bounds, where there are any.
 func (h histogram) buckets() (filled []frommetrics.Bucket) {
-	slices.SortFunc(h, func(a, b frommetrics.Bucket) int { return cmp.Compare(a.UpTo, b.UpTo) })
+	slices.SortFunc(h, func(a, b frommetrics.Bucket) int {
+		return cmp.Compare(a.UpTo, b.UpTo)
+	})
 	var below frommetrics.Bucket
 	for i, b := range h {
 		if i+1 < len(h) && h[i+1].UpTo == b.UpTo {
@@ -213,7 +228,11 @@ func (h histogram) buckets() (filled []frommetrics.Bucket) {
 			continue
 		}
 		if b.Count > below.Count {
-			filled = append(filled, frommetrics.Bucket{Above: below.UpTo, UpTo: b.UpTo, Count: b.Count - below.Count})
+			filled = append(filled, frommetrics.Bucket{
+				Above: below.UpTo,
+				UpTo:  b.UpTo,
+				Count: b.Count - below.Count,
+			})
 		}
 		below = b
 	}

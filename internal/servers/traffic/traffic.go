@@ -151,7 +151,10 @@ type observation struct {
 func (o *observation) checkDistinct() error {
 	for i, s := range o.servers {
 		isBusy := frommetrics.Total(o.servers[i:i+1]).Finished > 0
-		if isBusy && slices.ContainsFunc(o.servers[:i], func(other frommetrics.Server) bool { return reflect.DeepEqual(s, other) }) {
+		if isBusy &&
+			slices.ContainsFunc(o.servers[:i], func(other frommetrics.Server) bool {
+				return reflect.DeepEqual(s, other)
+			}) {
 			return usererr.New("two servers have the same lines").Remedy("Give each log only once.")
 		}
 	}
@@ -161,8 +164,10 @@ func (o *observation) checkDistinct() error {
 func (o *observation) rebuild(context int) (*frommetrics.Traffic, error) {
 	total := frommetrics.Total(o.servers)
 	if stepMs := frommetrics.UsualStepMs(o.servers); stepMs > maxStepMs && total.Finished > 0 {
-		return nil, usererr.New("the samples must be at most 2 min apart, but are %s apart", human.Bound(float64(stepMs))).
-			Advise("trace.input", "Give their means instead, which are as good: %s --rate %.4g", meanFlags(total), peakRate(o.servers))
+		return nil, usererr.New("the samples must be at most 2 min apart, but are %s apart",
+			human.Bound(float64(stepMs))).
+			Advise("trace.input", "Give their means instead, which are as good: %s --rate %.4g",
+				meanFlags(total), peakRate(o.servers))
 	}
 	if total.Outputs.Sum > 2*float64(total.Finished) && slices.ContainsFunc(o.servers, onlyPrefills) {
 		return nil, usererr.New("some servers only prefill, so each request is counted twice").
@@ -171,7 +176,11 @@ func (o *observation) rebuild(context int) (*frommetrics.Traffic, error) {
 	}
 
 	// The smaller of the two context limits applies, where 0 means that one is unknown.
-	t, err := frommetrics.Rebuild(o.servers, cmp.Or(min(context, o.maxContext), context, o.maxContext), o.gatewaySteps...)
+	t, err := frommetrics.Rebuild(
+		o.servers,
+		cmp.Or(min(context, o.maxContext), context, o.maxContext),
+		o.gatewaySteps...,
+	)
 	if err != nil {
 		return nil, err
 	}

@@ -45,12 +45,19 @@ func (rep *Report) partBars() partBars {
 		rowsByRunAndGroup = append(rowsByRunAndGroup, compare.Slowest(r.Run, 1, 0.1, 0.01))
 	}
 
-	bars, used := partBars{Note: detail.Note(), Empty: rep.runs[0].whyEmpty()}, map[string]bool{}
+	bars, used := partBars{
+		Note:  detail.Note(),
+		Empty: rep.runs[0].whyEmpty(),
+	}, map[string]bool{}
 	for i, title := range [...]string{"all requests", "slowest 10 %", "slowest 1 %"} {
 		g := barGroup{Title: title}
 		for k, r := range rep.runs {
 			if rows := rowsByRunAndGroup[k][i]; rows != nil {
-				g.Bars = append(g.Bars, bar{Label: r.Name, Run: r.number, means: compare.SplitLatency(r.Run, detail, rows)})
+				g.Bars = append(g.Bars, bar{
+					Label: r.Name,
+					Run:   r.number,
+					means: compare.SplitLatency(r.Run, detail, rows),
+				})
 			}
 		}
 		if g.Bars != nil {
@@ -61,7 +68,9 @@ func (rep *Report) partBars() partBars {
 	for _, g := range bars.Groups {
 		g.layOut(bars.longestMs(), names[:], used)
 	}
-	bars.Legend = slices.DeleteFunc(names[:], func(p compare.PartName) bool { return !used[p.Key] })
+	bars.Legend = slices.DeleteFunc(names[:], func(p compare.PartName) bool {
+		return !used[p.Key]
+	})
 	return bars
 }
 
@@ -83,7 +92,11 @@ func (g *barGroup) layOut(longestMs float64, names []compare.PartName, used map[
 		for k, ms := range b.means {
 			if name := names[k]; ms >= 0.001 {
 				used[name.Key] = true
-				b.Segments = append(b.Segments, barSegment{name.Key, name.Label + ": " + human.Duration(ms), fmt.Sprintf("%.2f", 100*ms/longestMs)})
+				b.Segments = append(b.Segments, barSegment{
+					name.Key,
+					name.Label + ": " + human.Duration(ms),
+					fmt.Sprintf("%.2f", 100*ms/longestMs),
+				})
 			}
 		}
 	}
@@ -114,7 +127,11 @@ func (rep *Report) taskTimeBars() (bars []bar) {
 		for _, p := range taskParts {
 			if ms := r.Figure("tasks.mean_" + p.Key + "_ms"); ms > 0 {
 				title := fmt.Sprintf("%s: %s (%s)", p.Label, human.Duration(ms), human.Percent(ms/totalMs))
-				b.Segments = append(b.Segments, barSegment{p.Key, title, fmt.Sprintf("%.2f", 100*ms/longestMs)})
+				b.Segments = append(b.Segments, barSegment{
+					p.Key,
+					title,
+					fmt.Sprintf("%.2f", 100*ms/longestMs),
+				})
 			}
 		}
 		if b.Segments != nil && r.tasks != nil {
@@ -129,8 +146,13 @@ func htmlBar(b bar) g.Node {
 	var segments g.Group
 	for _, s := range b.Segments {
 		label += s.Text + "; "
-		segments = append(segments, h.I(h.Title(s.Text), h.Style("width:"+s.Percent+"%;"+page.Background(s.Key))))
+		segments = append(segments, h.I(
+			h.Title(s.Text),
+			h.Style("width:"+s.Percent+"%;"+page.Background(s.Key)),
+		))
 	}
 	return h.Div(h.Class("bar"), page.RunAttr(b.Run),
-		h.Span(g.Text(b.Label)), h.Div(page.Labelled("img", label), h.TabIndex("0"), segments), h.Span(g.Text(b.Total)))
+		h.Span(g.Text(b.Label)),
+		h.Div(page.Labelled("img", label), h.TabIndex("0"), segments),
+		h.Span(g.Text(b.Total)))
 }

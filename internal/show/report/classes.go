@@ -21,7 +21,10 @@ func (rep *Report) classTables() (tables []page.Table) {
 }
 
 func (r *run) classTable() page.Table {
-	columns := []summaryMetric{{summarykey.MeasuredCalls, "requests", "count", "measured requests, lost ones included"}, {summarykey.MeasuredLost, "lost", "count", "due but not served"}}
+	columns := []summaryMetric{
+		{summarykey.MeasuredCalls, "requests", "count", "measured requests, lost ones included"},
+		{summarykey.MeasuredLost, "lost", "count", "due but not served"},
+	}
 	for _, l := range []struct {
 		name string
 		*compare.Latency
@@ -33,7 +36,12 @@ func (r *run) classTable() page.Table {
 
 	t := page.Table{Title: "Classes of " + r.Name, Head: page.Cells("class"), Run: r.number}
 	if targets := r.Targets().String(); targets != "" {
-		columns = append(columns, summaryMetric{summarykey.Attainment, "attainment", "share", "requests that meet the SLO of their class ÷ its requests"})
+		columns = append(columns, summaryMetric{
+			summarykey.Attainment,
+			"attainment",
+			"share",
+			"requests that meet the SLO of their class ÷ its requests",
+		})
 		t.Note = "SLOs: " + targets + "."
 	}
 

@@ -230,7 +230,9 @@ func describeMethod(r *compare.Result) string {
 	return sides + "; intervals cover more live runs"
 }
 
-func hasRepetitions(r *compare.Result) bool { return len(r.Base.Runs) > 1 || len(r.New.Runs) > 1 }
+func hasRepetitions(r *compare.Result) bool {
+	return len(r.Base.Runs) > 1 || len(r.New.Runs) > 1
+}
 
 func hasIntervals(r *compare.Result) bool {
 	return slices.ContainsFunc(r.Figures, func(f compare.Figure) bool { return f.Low.Known() })
@@ -252,7 +254,10 @@ func formatQuantity(v float64, unit string) string {
 }
 
 func partsTable(b *compare.Breakdown) page.Table {
-	t := page.Table{Head: page.Cells("", "base", "new", "change", "slowest 10 %: base", "new", "change"), Note: b.Note}
+	t := page.Table{
+		Head: page.Cells("", "base", "new", "change", "slowest 10 %: base", "new", "change"),
+		Note: b.Note,
+	}
 
 	// Count in units of the last digit shown, and round so that the parts of each column add up to its total.
 	decimals := human.Decimals(max(b.Total.Base, b.Total.New))
@@ -270,12 +275,19 @@ func partsTable(b *compare.Breakdown) page.Table {
 
 	formatMs := func(v float64) string { return human.Fixed(v/scale, decimals) + " ms" }
 	for i, p := range slices.Concat([]compare.Part{b.Total}, b.Parts) {
-		v := [...]float64{columns[0][i], columns[1][i], columns[2][i], columns[3][i]}
+		v := [...]float64{
+			columns[0][i],
+			columns[1][i],
+			columns[2][i],
+			columns[3][i],
+		}
 		if i > 0 {
 			p.Label = "  " + p.Name
 		}
 		if i == 0 || v != [4]float64{} {
-			row := page.Cells(p.Label, formatMs(v[0]), formatMs(v[1]), human.Signed(formatMs(v[1]-v[0])), formatMs(v[2]), formatMs(v[3]), human.Signed(formatMs(v[3]-v[2])))
+			row := page.Cells(p.Label, formatMs(v[0]), formatMs(v[1]),
+				human.Signed(formatMs(v[1]-v[0])),
+				formatMs(v[2]), formatMs(v[3]), human.Signed(formatMs(v[3]-v[2])))
 			row[0].Help = p.Definition
 			t.Add(row...)
 		}
@@ -303,12 +315,20 @@ func apportion(parts []float64) (total float64) {
 
 func pairsTable(p *compare.Pairs) page.Table {
 	signed := func(ms float64) string { return human.Signed(human.Duration(ms)) }
-	t := page.Table{Title: fmt.Sprintf("The same requests, paired: %s took longer to the last token, %s were faster, %s were equal; differences p5 %s, p50 %s, p95 %s",
-		human.Count(float64(p.Slower)), human.Count(float64(p.Faster)), human.Count(float64(p.Equal)),
-		signed(p.P5), signed(p.P50), signed(p.P95))}
+	t := page.Table{
+		Title: fmt.Sprintf("The same requests, paired: %s took longer to the last token, %s were faster, %s were equal; differences p5 %s, p50 %s, p95 %s",
+			human.Count(float64(p.Slower)), human.Count(float64(p.Faster)),
+			human.Count(float64(p.Equal)),
+			signed(p.P5), signed(p.P50), signed(p.P95)),
+	}
 	for _, lost := range p.Lost {
 		t.Head = page.Cells("slowed most", "base", "new", "change")
-		t.Add(page.Cells(lost.Request, human.Duration(lost.Base), human.Duration(lost.New), signed(lost.New-lost.Base))...)
+		t.Add(page.Cells(
+			lost.Request,
+			human.Duration(lost.Base),
+			human.Duration(lost.New),
+			signed(lost.New-lost.Base),
+		)...)
 	}
 	return t
 }
@@ -316,7 +336,8 @@ func pairsTable(p *compare.Pairs) page.Table {
 // VariationTable lays out a workload's variation between repetitions.
 func VariationTable(v *compare.Variation) page.Table {
 	t := page.Table{Head: page.Cells("", "free-running", "CV", "replayed", "CV", "reduction"),
-		Note: fmt.Sprintf("Means of %d free-running and %d replayed repetitions. CV = standard deviation ÷ mean; cumulative time = model + tool time.", v.Free, v.Replayed)}
+		Note: fmt.Sprintf("Means of %d free-running and %d replayed repetitions. CV = standard deviation ÷ mean; cumulative time = model + tool time.",
+			v.Free, v.Replayed)}
 	formatCV := func(n compare.Number) string {
 		switch {
 		case !n.Known():
@@ -333,7 +354,9 @@ func VariationTable(v *compare.Variation) page.Table {
 			formatMean = human.Duration
 		}
 		t.Add(page.Cells(s.Label, formatMean(float64(s.FreeMean)), formatCV(s.Free),
-			formatMean(float64(s.ReplayedMean)), formatCV(s.Replayed), formatQuantity(float64(s.Factor), "×"))...)
+			formatMean(float64(s.ReplayedMean)),
+			formatCV(s.Replayed),
+			formatQuantity(float64(s.Factor), "×"))...)
 	}
 	return t
 }

@@ -34,14 +34,18 @@ func (c Comparisons) Tables(inFull bool) []page.Table {
 	results, first := c.Results, c.Results[0]
 	tables := []page.Table{c.report.comparisonAnswer()}
 
-	needsRows := len(results) > maxShownInFull || len(results) > 1 && first.Load != ""
+	needsRows := len(results) > maxShownInFull || (len(results) > 1 && first.Load != "")
 	switch {
 	case inFull && len(results) == 1:
 		return slices.Concat(tables, ComparisonTables(first, true), []page.Table{legendTable(first)})
 	case inFull:
 		tables = append(tables, systemsTable(results))
 		for _, r := range results {
-			tables = slices.Concat(tables, []page.Table{{Title: pairTitle(r)}}, ComparisonTables(r, true))
+			tables = slices.Concat(
+				tables,
+				[]page.Table{{Title: pairTitle(r)}},
+				ComparisonTables(r, true),
+			)
 		}
 		return append(tables, legendTable(first))
 	case needsRows && first.Groups == nil:
@@ -61,7 +65,12 @@ func (c Comparisons) Tables(inFull bool) []page.Table {
 	figures := figureTable(forScreen(first), false)
 	last := page.Table{Note: human.Join(" ", figures.Note, largestParts(first.Parts), hint)}
 	figures.Note = ""
-	return slices.Concat(tables, []page.Table{headingTable(first, false), figures}, groupTables(first), []page.Table{last})
+	return slices.Concat(
+		tables,
+		[]page.Table{headingTable(first, false), figures},
+		groupTables(first),
+		[]page.Table{last},
+	)
 }
 
 // forScreen keeps the advice on more runs for the largest change only. Tasks have more primary figures than
@@ -120,8 +129,12 @@ func largestParts(b *compare.Breakdown) string {
 
 	size := func(p compare.Part) float64 { return math.Abs(p.New - p.Base) }
 	change := func(p compare.Part) string { return human.Signed(human.Duration(p.New - p.Base)) }
-	moved := lists.Filter(b.Parts, func(p compare.Part) bool { return size(p) > minNoticeableChange*b.Total.Base })
-	slices.SortStableFunc(moved, func(p, q compare.Part) int { return cmp.Compare(size(q), size(p)) })
+	moved := lists.Filter(b.Parts, func(p compare.Part) bool {
+		return size(p) > minNoticeableChange*b.Total.Base
+	})
+	slices.SortStableFunc(moved, func(p, q compare.Part) int {
+		return cmp.Compare(size(q), size(p))
+	})
 
 	var names []string
 	for _, p := range moved[:min(3, len(moved))] {
@@ -130,7 +143,8 @@ func largestParts(b *compare.Breakdown) string {
 	if names == nil {
 		return ""
 	}
-	return human.Join(" ", "The mean E2E changes by "+change(b.Total)+", mainly in "+page.ListOf(names)+".", b.Note)
+	return human.Join(" ",
+		"The mean E2E changes by "+change(b.Total)+", mainly in "+page.ListOf(names)+".", b.Note)
 }
 
 // legendTable defines the figures of a comparison.

@@ -16,7 +16,8 @@ func formatExact(numbers ...compare.Number) []string {
 	texts := make([]string, len(numbers))
 	for i, n := range numbers {
 		if n.Known() {
-			texts[i] = strings.Replace(strconv.FormatFloat(float64(n), 'g', -1, 64), "+Inf", "inf", 1)
+			texts[i] = strings.Replace(strconv.FormatFloat(float64(n), 'g', -1, 64),
+				"+Inf", "inf", 1)
 		}
 	}
 	return texts
@@ -25,8 +26,10 @@ func formatExact(numbers ...compare.Number) []string {
 // WriteComparisonCSV writes one row per figure, with the field names of the JSON output. The figures
 // of groups follow those of all requests.
 func WriteComparisonCSV(w io.Writer, results ...*compare.Result) error {
-	lines := [][]string{strings.Fields("key unit primary base new base_cv new_cv ratio ratio_low ratio_high p adjusted_p " +
-		"verdict runs_needed longer_trace base_failures_infinite new_failures_infinite base_name new_name group")}
+	lines := [][]string{
+		strings.Fields("key unit primary base new base_cv new_cv ratio ratio_low ratio_high p adjusted_p " +
+			"verdict runs_needed longer_trace base_failures_infinite new_failures_infinite base_name new_name group"),
+	}
 	blankIfZero := func(n int) string { return strings.TrimPrefix(strconv.Itoa(n), "0") }
 
 	for _, r := range results {
@@ -36,15 +39,21 @@ func WriteComparisonCSV(w io.Writer, results ...*compare.Result) error {
 			if f.Infinite != nil {
 				infinite = formatExact(f.Infinite.Base, f.Infinite.New)
 			}
-			lines = append(lines, slices.Concat([]string{f.Key, f.Unit, strconv.FormatBool(f.Primary)},
-				formatExact(f.Base, f.New, f.BaseSpread, f.NewSpread, f.Ratio, f.Low, f.High, f.P, f.AdjustedP),
-				[]string{string(f.Verdict), blankIfZero(f.RunsNeeded), blankIfZero(f.LongerTrace)}, infinite, names, []string{""}))
+			lines = append(lines,
+				slices.Concat([]string{f.Key, f.Unit, strconv.FormatBool(f.Primary)},
+					formatExact(f.Base, f.New, f.BaseSpread, f.NewSpread,
+						f.Ratio, f.Low, f.High, f.P, f.AdjustedP),
+					[]string{string(f.Verdict), blankIfZero(f.RunsNeeded), blankIfZero(f.LongerTrace)},
+					infinite,
+					names,
+					[]string{""}))
 		}
 
 		for _, g := range r.Groups {
 			for _, f := range g.Figures {
-				lines = append(lines, slices.Concat([]string{f.Key, f.Unit, "false"}, formatExact(f.Base, f.New), make([]string, 2),
-					formatExact(f.Ratio), make([]string, 9), names, []string{g.Name}))
+				lines = append(lines,
+					slices.Concat([]string{f.Key, f.Unit, "false"}, formatExact(f.Base, f.New), make([]string, 2),
+						formatExact(f.Ratio), make([]string, 9), names, []string{g.Name}))
 			}
 		}
 	}
@@ -55,7 +64,8 @@ func WriteComparisonCSV(w io.Writer, results ...*compare.Result) error {
 func WriteVariationCSV(w io.Writer, v *compare.Variation) error {
 	lines := [][]string{strings.Fields("key free_mean free_cv replayed_mean replayed_cv factor")}
 	for _, s := range v.Figures {
-		lines = append(lines, append([]string{s.Key}, formatExact(s.FreeMean, s.Free, s.ReplayedMean, s.Replayed, s.Factor)...))
+		lines = append(lines, append([]string{s.Key},
+			formatExact(s.FreeMean, s.Free, s.ReplayedMean, s.Replayed, s.Factor)...))
 	}
 	return csv.NewWriter(w).WriteAll(lines)
 }

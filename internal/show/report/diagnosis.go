@@ -56,10 +56,19 @@ func (t ChangeTable) render() g.Node {
 		if c.Meets {
 			style = page.Good
 		}
-		return h.Tr(h.Th(h.Scope("row"), h.Code(g.Text(c.Flags)), g.If(c.Price != "", h.Small(g.Text("Trade-off: "+c.Price+".")))),
-			g.Map(c.Cells[:last], func(text string) g.Node { return page.HTMLCell(page.Cell{Text: text}) }),
+		return h.Tr(h.Th(
+			h.Scope("row"),
+			h.Code(g.Text(c.Flags)),
+			g.If(c.Price != "", h.Small(g.Text("Trade-off: "+c.Price+"."))),
+		),
+			g.Map(c.Cells[:last], func(text string) g.Node {
+				return page.HTMLCell(page.Cell{Text: text})
+			}),
 			page.HTMLCell(page.Cell{Text: c.Cells[last], Style: style}))
 	}
 	head := func(text string) g.Node { return h.Th(h.Scope("col"), page.Prose(text)) }
-	return h.Table(h.THead(h.Tr(g.Map(t.Head, head))), h.TBody(g.Map(t.Rows, row)))
+	return h.Table(
+		h.THead(h.Tr(g.Map(t.Head, head))),
+		h.TBody(g.Map(t.Rows, row)),
+	)
 }

@@ -59,7 +59,9 @@ func attributeFindings(sources []findingSource) (findings metrics.Findings) {
 				continue
 			}
 
-			i := slices.IndexFunc(findings, func(other metrics.Finding) bool { return other.Code == f.Code && other.Weight == f.Weight })
+			i := slices.IndexFunc(findings, func(other metrics.Finding) bool {
+				return other.Code == f.Code && other.Weight == f.Weight
+			})
 			if len(sources) > maxShownInFull && i >= 0 && !slices.Contains(names[i], s.name) {
 				similarIn[i] = page.AppendNew(similarIn[i], s.name)
 				continue
@@ -80,7 +82,8 @@ func attributeFindings(sources []findingSource) (findings metrics.Findings) {
 		case len(names[i]) == len(sources):
 			findings[i].Text = "all runs: " + f.Text
 		case similarIn[i] != nil:
-			findings[i].Text = strings.Join(names[i], ", ") + ": " + f.Text + " It is similar in " + strings.Join(similarIn[i], ", ") + "."
+			findings[i].Text = strings.Join(names[i], ", ") + ": " + f.Text +
+				" It is similar in " + strings.Join(similarIn[i], ", ") + "."
 		default:
 			findings[i].Text = strings.Join(names[i], ", ") + ": " + f.Text
 		}

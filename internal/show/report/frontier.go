@@ -15,7 +15,9 @@ func (rep *Report) systemNames() (names []string, severalLoads bool) {
 	if !rep.hasSeveralRuns() {
 		return nil, false
 	}
-	severalLoads = rep.anyRun(func(r *run) bool { return r.Digest() != rep.runs[0].Digest() })
+	severalLoads = rep.anyRun(func(r *run) bool {
+		return r.Digest() != rep.runs[0].Digest()
+	})
 	labels := rep.settingLabels(func(key string) bool {
 		severalLoads = severalLoads || page.IsLoad(key)
 		return !page.IsLoad(key)
@@ -40,7 +42,10 @@ func (rep *Report) meanGPUs(r *run) float64 {
 }
 
 func (rep *Report) tokenPoint(r *run) [2]float64 {
-	return [2]float64{1000 / r.Figure(summarykey.P90TPOTMs), r.Figure(summarykey.OutputThroughput) / rep.meanGPUs(r)}
+	return [2]float64{
+		1000 / r.Figure(summarykey.P90TPOTMs),
+		r.Figure(summarykey.OutputThroughput) / rep.meanGPUs(r),
+	}
 }
 
 func (rep *Report) taskPoint(r *run) [2]float64 {
@@ -70,15 +75,27 @@ func (rep *Report) frontierPlots() []page.Plot {
 	return []page.Plot{
 		{Key: "frontier", Title: "output tokens per second per GPU", X: interactivity, Empty: noGPUs,
 			Series: rep.frontierSeries(systems, rep.tokenPoint, 1)},
-		{Key: "frontier-tasks", Title: "tasks per hour per GPU", X: page.Axis{Label: "tasks per hour for one user (3600 ÷ mean task time in s)"}, Empty: noGPUs,
-			Series: rep.frontierSeries(systems, rep.taskPoint, 1)},
-		{Key: "frontier-price", Title: "US$ per million output tokens", X: interactivity, Empty: "Not measured: give a price with --price.",
-			Series: rep.frontierSeries(systems, rep.pricePoint, -1)},
+		{
+			Key:    "frontier-tasks",
+			Title:  "tasks per hour per GPU",
+			X:      page.Axis{Label: "tasks per hour for one user (3600 ÷ mean task time in s)"},
+			Empty:  noGPUs,
+			Series: rep.frontierSeries(systems, rep.taskPoint, 1),
+		},
+		{
+			Key:    "frontier-price",
+			Title:  "US$ per million output tokens",
+			X:      interactivity,
+			Empty:  "Not measured: give a price with --price.",
+			Series: rep.frontierSeries(systems, rep.pricePoint, -1),
+		},
 	}
 }
 
 // frontierSeries returns one series per system. better is 1 if a larger y is better, else −1.
-func (rep *Report) frontierSeries(systems []string, point func(*run) [2]float64, better float64) (series []page.Series) {
+func (rep *Report) frontierSeries(
+	systems []string, point func(*run) [2]float64, better float64,
+) (series []page.Series) {
 	// Runs without a label are listed by name if some other run has a label.
 	unnamed := "all runs"
 	if slices.Max(systems) != "" {
@@ -100,7 +117,11 @@ func (rep *Report) frontierSeries(systems []string, point func(*run) [2]float64,
 		if k < 0 {
 			k, series = len(series), append(series, page.Series{Name: name, Colour: r.colour})
 		}
-		series[k].Marks = append(series[k].Marks, page.Mark{Name: r.Name, Run: r.number, At: xy})
+		series[k].Marks = append(series[k].Marks, page.Mark{
+			Name: r.Name,
+			Run:  r.number,
+			At:   xy,
+		})
 	}
 
 	for k := range series {

@@ -16,7 +16,8 @@ import (
 )
 
 // detailKey matches the keys that come with a choice, such as the thresholds of a scaling policy.
-var detailKey = regexp.MustCompile(`^(scaling|router|global_router|transfer|faults)\.|^(name|input_length_m..|topology)$`)
+var detailKey = regexp.MustCompile(
+	`^(scaling|router|global_router|transfer|faults)\.|^(name|input_length_m..|topology)$`)
 
 // topicOf names what a key is about.
 func topicOf(key string) string {

@@ -18,11 +18,17 @@ import (
 // latencyPlots shows the key latencies over an axis of time, with their targets.
 func (rep *Report) latencyPlots(x page.Axis) (plots []page.Plot) {
 	for _, l := range rep.keyLatencies() {
-		p := page.Plot{Key: l.Key + "-time", Title: fmt.Sprintf("%.0fth percentile of the %s", 100*rep.tailQuantile(), l.Label),
-			X: x, Y: page.Axis{Unit: "ms"}, Empty: rep.runs[0].whyEmpty(),
-			Help: strings.ToUpper(l.Key) + " of the completed requests, by the time of their arrival"}
+		p := page.Plot{
+			Key:   l.Key + "-time",
+			Title: fmt.Sprintf("%.0fth percentile of the %s", 100*rep.tailQuantile(), l.Label),
+			X:     x,
+			Y:     page.Axis{Unit: "ms"},
+			Empty: rep.runs[0].whyEmpty(),
+			Help:  strings.ToUpper(l.Key) + " of the completed requests, by the time of their arrival",
+		}
 		p = rep.overlayRuns(p, func(r *run) page.Series {
-			line, band := binnedQuantiles(r.Requests.Numbers("arrival_ms"), r.OfCompleted(l.Column, math.NaN()), rep.tailQuantile(), x.From, x.To)
+			line, band := binnedQuantiles(r.Requests.Numbers("arrival_ms"),
+				r.OfCompleted(l.Column, math.NaN()), rep.tailQuantile(), x.From, x.To)
 			if rep.hasSeveralRuns() {
 				band = nil
 			}
@@ -95,7 +101,9 @@ func binnedQuantiles(timesMs, values []float64, quantile, fromMs, toMs float64) 
 		if bin != nil {
 			slices.Sort(bin)
 			centerMs := fromMs + float64((float64(k)+0.5)*binMs)
-			line, band = append(line, [2]float64{centerMs, stats.Quantile(bin, quantile)}), append(band, [2]float64{centerMs, stats.Quantile(bin, 0.5)})
+			line, band =
+				append(line, [2]float64{centerMs, stats.Quantile(bin, quantile)}),
+				append(band, [2]float64{centerMs, stats.Quantile(bin, 0.5)})
 		}
 	}
 
@@ -105,12 +113,21 @@ func binnedQuantiles(timesMs, values []float64, quantile, fromMs, toMs float64) 
 
 // readFaults lists the faults that occurred.
 func (r *run) readFaults() (faults []page.Event, err error) {
-	t, err := r.Table(rundir.FleetFile, runs.Columns{Texts: []string{"order", "bucket", "pool"}, Numbers: []string{"time_ms", "instance"}})
+	t, err := r.Table(rundir.FleetFile, runs.Columns{
+		Texts:   []string{"order", "bucket", "pool"},
+		Numbers: []string{"time_ms", "instance"},
+	})
 	names := instanceNames(&t)
 	for i, ms := range t.Numbers("time_ms") {
-		if kind := t.Texts("order").At(i); !math.IsNaN(ms) && slices.Contains([]string{"crash", "hang", "slow", "restart"}, kind) {
+		if kind := t.Texts("order").At(i); !math.IsNaN(ms) &&
+			slices.Contains([]string{"crash", "hang", "slow", "restart"}, kind) {
 			detail := faultName(kind) + " of " + names[i] + " at " + page.Clock(ms)
-			faults = append(faults, page.Event{AtMs: ms, Name: faultName(kind), Detail: detail, Run: r.number})
+			faults = append(faults, page.Event{
+				AtMs:   ms,
+				Name:   faultName(kind),
+				Detail: detail,
+				Run:    r.number,
+			})
 		}
 	}
 	return faults, err
@@ -124,7 +141,9 @@ func (rep *Report) faultMarks(x page.Axis) (marks []page.Event) {
 	for _, r := range rep.runs {
 		lastMarkMs := math.Inf(-1)
 		for _, f := range r.faultEvents {
-			if f.AtMs-lastMarkMs >= (x.To-x.From)/timePoints && f.AtMs >= x.From && f.AtMs <= x.To {
+			if f.AtMs-lastMarkMs >= (x.To-x.From)/timePoints &&
+				f.AtMs >= x.From &&
+				f.AtMs <= x.To {
 				if rep.hasSeveralRuns() {
 					f.Name, f.Detail = f.Name+" in "+r.Name, r.Name+": "+f.Detail
 				}

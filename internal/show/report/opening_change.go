@@ -23,7 +23,8 @@ func (rep *Report) answerOfTwo(c *compare.Result) (a page.Answer) {
 		name := page.Abbreviations.Replace(f.Label)
 		effect = name + " " + describeRatio(float64(f.Ratio))
 		if f.Low.Known() {
-			a.Range = "The 95 % interval of that change of " + name + " is " + human.Change(float64(f.Low)) + " to " + human.Change(float64(f.High)) + "."
+			a.Range = "The 95 % interval of that change of " + name + " is " +
+				human.Change(float64(f.Low)) + " to " + human.Change(float64(f.High)) + "."
 		}
 	}
 	if effects := human.Join(" and ", effect, rep.priceEffect(c)); effects != "" {
@@ -50,7 +51,9 @@ func changeSize(f compare.Figure) float64 {
 
 // sortedByChange returns the figures of a comparison, the largest change first.
 func sortedByChange(c *compare.Result) []compare.Figure {
-	return slices.SortedStableFunc(slices.Values(c.Figures), func(a, b compare.Figure) int { return cmp.Compare(changeSize(b), changeSize(a)) })
+	return slices.SortedStableFunc(slices.Values(c.Figures), func(a, b compare.Figure) int {
+		return cmp.Compare(changeSize(b), changeSize(a))
+	})
 }
 
 // largestChanges lists the primary figures, the attainment, and the rates and costs that moved, the largest change first.
@@ -107,7 +110,10 @@ func (rep *Report) describeChange(c *compare.Result) string {
 		case base == "":
 			return "With " + strings.Join(rep.systems[1].settings.parts(), ", ")
 		default:
-			return "With " + insteadOf(rep.systems[1].settings.parts(), rep.systems[0].settings.parts())
+			return "With " + insteadOf(
+				rep.systems[1].settings.parts(),
+				rep.systems[0].settings.parts(),
+			)
 		}
 	}
 	return "From " + c.Base.Name + " to " + c.New.Name
@@ -129,7 +135,9 @@ func insteadOf(changed, base []string) string {
 // isExact reports whether two simulations show exactly what happens on their trace, although it allows no
 // verdict on other traffic.
 func isExact(c *compare.Result) bool {
-	sameWork := c.SameWork && c.Base.Completed == c.New.Completed && c.Base.LessWork+c.New.LessWork == ""
+	sameWork := c.SameWork &&
+		c.Base.Completed == c.New.Completed &&
+		c.Base.LessWork+c.New.LessWork == ""
 	return c.NoVerdict != "" && c.Method == compare.Stretches && sameWork
 }
 
@@ -147,7 +155,7 @@ func hasMoved(c *compare.Result, f *compare.Figure) bool {
 // largestEffect returns the primary figure with the largest change that is not noise, or nil.
 func largestEffect(c *compare.Result) *compare.Figure {
 	simulated := !c.Base.Live && !c.New.Live
-	happened := isExact(c) || simulated && changesLoad(c)
+	happened := isExact(c) || (simulated && changesLoad(c))
 	for _, f := range sortedByChange(c) {
 		shown := happened || f.Verdict.Better() || f.Verdict.Worse()
 		if f.Primary && shown && !c.WithinModelError(&f) && hasMoved(c, &f) {
@@ -160,7 +168,9 @@ func largestEffect(c *compare.Result) *compare.Figure {
 // priceEffect describes the change of the price of an hour if both fleets have one and keep their size. The cost of
 // such a run also counts the time in which its queues drain. For other fleets, and for a batch job, it is [costEffect].
 func (rep *Report) priceEffect(c *compare.Result) string {
-	if len(rep.systems) != 2 || rep.anyRun((*run).wasResized) || rep.anyRun((*run).IsBatchJob) {
+	if len(rep.systems) != 2 ||
+		rep.anyRun((*run).wasResized) ||
+		rep.anyRun((*run).IsBatchJob) {
 		return costEffect(c)
 	}
 	base, _ := rep.meanCosts(rep.systems[0].runs)
@@ -240,7 +250,7 @@ func comparisonHeadline(c *compare.Result) (text, style string) {
 	exact := isExact(c)
 	for _, f := range c.Figures {
 		isMeasuredPrimary := f.Primary && f.Verdict != compare.NotMeasured
-		if !isMeasuredPrimary || f.Verdict != compare.Same && c.WithinModelError(&f) {
+		if !isMeasuredPrimary || (f.Verdict != compare.Same && c.WithinModelError(&f)) {
 			continue
 		}
 
@@ -259,7 +269,11 @@ func comparisonHeadline(c *compare.Result) (text, style string) {
 		anyTested = anyTested || f.Verdict == compare.NotShown || f.Verdict == compare.Same
 	}
 
-	base := human.Join(", judged by ", human.Join(" at ", c.Base.Name, c.Load), page.ListOf(decidingLabels))
+	base := human.Join(
+		", judged by ",
+		human.Join(" at ", c.Base.Name, c.Load),
+		page.ListOf(decidingLabels),
+	)
 	subject := c.New.Name
 	if exact {
 		subject = "On this trace, " + subject

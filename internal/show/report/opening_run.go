@@ -24,7 +24,11 @@ func (rep *Report) opening() *page.Opening {
 
 	r := rep.runs[0]
 	o := &page.Opening{
-		Origin: r.origin(), Lead: r.leadText(), Answer: r.answer(), Tiles: rep.tiles(rep.runs), Findings: rep.findings(),
+		Origin:   r.origin(),
+		Lead:     r.leadText(),
+		Answer:   r.answer(),
+		Tiles:    rep.tiles(rep.runs),
+		Findings: rep.findings(),
 	}
 
 	o.Title = r.hardware().Title(rep.namedGPUs(r))
@@ -44,14 +48,18 @@ func (rep *Report) opening() *page.Opening {
 	o.Answer.Price = page.HourlyPrice(perHour)
 	o.Answer.Range = r.errorRange()
 	addDiagnosis(o, rep.diagnosis)
-	o.Tiles = append(o.Tiles, page.Tile{Value: human.Count(r.Figure(summarykey.OutputThroughput)), Name: "output tokens/s"})
+	o.Tiles = append(o.Tiles, page.Tile{
+		Value: human.Count(r.Figure(summarykey.OutputThroughput)),
+		Name:  "output tokens/s",
+	})
 	return o
 }
 
 // errorRange says what real servers would show, or returns "". Older versions stored that only in words.
 func (r *run) errorRange() string {
 	var e *metrics.Expected
-	if json.Unmarshal([]byte(r.Summary.Get(summarykey.Expected).Raw), &e) == nil || len(r.Info.Expected) == 0 {
+	if json.Unmarshal([]byte(r.Summary.Get(summarykey.Expected).Raw), &e) == nil ||
+		len(r.Info.Expected) == 0 {
 		return page.RangeOf(e)
 	}
 	return "Real servers: " + strings.Join(r.Info.Expected, "; ") + "."
@@ -101,10 +109,13 @@ func (r *run) describeLoad() string {
 
 	// The load's rate counts tasks, so it is the request rate only if each task is one request.
 	offered := r.Figure(summarykey.AccountingOffered)
-	if l := r.Summary.Get(summarykey.Load); l.Get("rate").Num > 0 && l.Get("reached").Bool() && l.Get("tasks").Num == offered {
+	if l := r.Summary.Get(summarykey.Load); l.Get("rate").Num > 0 &&
+		l.Get("reached").Bool() &&
+		l.Get("tasks").Num == offered {
 		return page.AtRate(l.Get("rate").Num)
 	}
-	if arrivals := r.Requests.Numbers("arrival_ms"); len(arrivals) > 1 && arrivals[len(arrivals)-1] >= arrivals[0]+1000 {
+	if arrivals := r.Requests.Numbers("arrival_ms"); len(arrivals) > 1 &&
+		arrivals[len(arrivals)-1] >= arrivals[0]+1000 {
 		return page.AtRate(1000 * offered / (arrivals[len(arrivals)-1] - arrivals[0]))
 	}
 	return "with " + page.Requests(offered)
@@ -147,7 +158,8 @@ func (r *run) leadText() string {
 		for _, t := range live.Targets {
 			servers = page.AppendNew(servers, t.Server)
 		}
-		return text + ". Replayed on " + human.Join(", version ", human.Plural(len(live.Targets), "server"), page.ListOf(servers)) + "."
+		return text + ". Replayed on " +
+			human.Join(", version ", human.Plural(len(live.Targets), "server"), page.ListOf(servers)) + "."
 	}
 	if r.IsLog() {
 		return text + ". The times are those in the log."
@@ -204,7 +216,9 @@ func (r *run) verdict() slo.Verdict {
 func (r *run) meetsSLO() bool { return r.verdict() == slo.Met }
 
 // missesSLO reports whether the run has an attainment, and misses its SLO.
-func (r *run) missesSLO() bool { return r.verdict().Misses() && !math.IsNaN(r.attainment()) }
+func (r *run) missesSLO() bool {
+	return r.verdict().Misses() && !math.IsNaN(r.attainment())
+}
 
 // headline returns the first line that the run would have printed, had it known the attainment that the report asks
 // for.
@@ -222,7 +236,9 @@ func (r *run) headline() string {
 
 // answer opens with the run's first line, and adds what that leaves out.
 func (r *run) answer() page.Answer {
-	a := page.Answer{Headline: cmp.Or(r.headline(), page.Requests(r.Figure(summarykey.AccountingCompleted))+" completed.")}
+	a := page.Answer{
+		Headline: cmp.Or(r.headline(), page.Requests(r.Figure(summarykey.AccountingCompleted))+" completed."),
+	}
 	verdict, hasSLO := r.verdict(), r.Targets().String() != ""
 	lost := float64(r.Measured().Lost)
 	logged := r.Figure(summarykey.LoggedAttainmentMeasured)
@@ -246,12 +262,14 @@ func (r *run) answer() page.Answer {
 
 	// If the simulation meets the SLO and the log misses it, the headline already says so.
 	if inHeadline := verdict == slo.Met && logMisses; !math.IsNaN(logged) && !inHeadline {
-		sentences = append(sentences, fmt.Sprintf("The times in your log give an SLO attainment of %s%s.", page.FormatAttainment(&logged), human.InClass(r.Summary.Get(summarykey.LoggedAttainmentClass).Str)))
+		sentences = append(sentences, fmt.Sprintf("The times in your log give an SLO attainment of %s%s.",
+			page.FormatAttainment(&logged), human.InClass(r.Summary.Get(summarykey.LoggedAttainmentClass).Str)))
 	}
 	if !hasSLO {
 		sentences = append(sentences, "To judge the latencies, run it with an SLO such as --slo 'ttft<=1s,tpot<=50ms'.")
 	} else if lost > 0 {
-		sentences = append(sentences, fmt.Sprintf("%s of %s could not be served.", human.Count(lost), page.Requests(float64(r.Measured().Calls))))
+		sentences = append(sentences, fmt.Sprintf("%s of %s could not be served.",
+			human.Count(lost), page.Requests(float64(r.Measured().Calls))))
 	}
 	a.Reasons = []string{strings.Join(sentences, " ")}
 	return a
@@ -275,7 +293,11 @@ func (rep *Report) tiles(group []*run) (tiles []page.Tile) {
 		if group[0].Targets().OwnTargets() != nil { // the percentile mixes requests with other bounds
 			bound = nil
 		}
-		tiles = append(tiles, page.LatencyTile(rep.tailPercentile()+" "+strings.ToUpper(l.Key), stored(latencyMetric(l, rep.tailPercentile()).path), bound))
+		tiles = append(tiles, page.LatencyTile(
+			rep.tailPercentile()+" "+strings.ToUpper(l.Key),
+			stored(latencyMetric(l, rep.tailPercentile()).path),
+			bound,
+		))
 	}
 
 	if ms := meanOf(group, (*run).taskMs); group[0].tasks != nil && ms > 0 {
@@ -304,9 +326,12 @@ func (rep *Report) judgesAttainment() bool { return len(rep.systems) == 1 || rep
 // sloPercentile names the percentile that stands for the fraction of the requests which the SLO asks for. It is ""
 // unless all runs are judged, and by the same one.
 func (rep *Report) sloPercentile() string {
-	percentileOf := func(r *run) string { return (&study.Target{SLA: r.Targets(), Attain: r.target.Attain}).Percentile() }
+	percentileOf := func(r *run) string {
+		return (&study.Target{SLA: r.Targets(), Attain: r.target.Attain}).Percentile()
+	}
 	first := percentileOf(rep.runs[0])
-	if !rep.judgesAttainment() || rep.anyRun(func(r *run) bool { return r.Targets().String() == "" || percentileOf(r) != first }) {
+	if !rep.judgesAttainment() ||
+		rep.anyRun(func(r *run) bool { return r.Targets().String() == "" || percentileOf(r) != first }) {
 		return ""
 	}
 	return first
@@ -332,7 +357,8 @@ func (rep *Report) meanCosts(group []*run) (perHour, perMillion float64) {
 	if stored := meanMetric(group, summarykey.USDPerMillionOutputTokens); rep.options.USDPerGPUHour == 0 && stored > 0 {
 		return perHour, stored
 	}
-	return perHour, perHour * meanMetric(group, summarykey.DurationMs) / 3.6e6 / (meanMetric(group, summarykey.TotalOutputTokens) / 1e6)
+	return perHour, perHour * meanMetric(group, summarykey.DurationMs) /
+		3.6e6 / (meanMetric(group, summarykey.TotalOutputTokens) / 1e6)
 }
 
 func meanOf(group []*run, metric func(*run) float64) (sum float64) {

@@ -82,7 +82,8 @@ func (rep *Report) openingOfSeveral() *page.Opening {
 
 	// The title names the load as precisely as all runs agree on it. So far, o.Lead is empty unless their traffic is
 	// the same.
-	if page.All(rep.runs, func(r *run) bool { return r.describeLoad() == first.describeLoad() }) || o.Lead != "" && len(systems) == 1 {
+	if page.All(rep.runs, func(r *run) bool { return r.describeLoad() == first.describeLoad() }) ||
+		(o.Lead != "" && len(systems) == 1) {
 		o.Title += " " + first.describeLoad()
 	} else if o.Lead != "" {
 		o.Title += " with " + page.Requests(first.Figure(summarykey.AccountingOffered))
@@ -95,7 +96,12 @@ func (rep *Report) openingOfSeveral() *page.Opening {
 		o.Table = new(rep.overviewTable())
 	} else {
 		for _, s := range systems {
-			card := page.Card{Name: s.label(), Colour: page.RunColour(s.runs[0].colour), Settings: s.settings.String(), Tiles: rep.tiles(s.runs)}
+			card := page.Card{
+				Name:     s.label(),
+				Colour:   page.RunColour(s.runs[0].colour),
+				Settings: s.settings.String(),
+				Tiles:    rep.tiles(s.runs),
+			}
 			if len(s.runs) == 1 { // the range of one run is not that of a mean over several
 				card.Range = s.runs[0].errorRange()
 			}
@@ -109,7 +115,9 @@ func (rep *Report) openingOfSeveral() *page.Opening {
 	o.Answer = rep.answerOfSeveral(systems)
 	o.Answer.Price = rep.describePrices()
 	if rep.showsChanges() {
-		o.Changes = g.Map(rep.comparisons, func(c *compare.Result) g.Node { return page.HTMLTable(largestChanges(c)) })
+		o.Changes = g.Map(rep.comparisons, func(c *compare.Result) g.Node {
+			return page.HTMLTable(largestChanges(c))
+		})
 	}
 	for _, c := range rep.comparisons {
 		o.Findings.Join(c.Findings...)
@@ -172,7 +180,10 @@ func (rep *Report) answerOfSeveral(systems []system) page.Answer {
 	switch {
 	case target.Headline == "":
 	// The SLO verdict leads if it picks one system, because the faster system may not be the one to take.
-	case rep.hasExplicitAttain() && picksOne && sameTraffic(systems) && !slices.ContainsFunc(rep.comparisons, isUndecidedLive):
+	case rep.hasExplicitAttain() &&
+		picksOne &&
+		sameTraffic(systems) &&
+		!slices.ContainsFunc(rep.comparisons, isUndecidedLive):
 		if a.Reasons == nil {
 			a.Reasons = []string{a.Headline + "."}
 		}
@@ -188,11 +199,14 @@ func (rep *Report) answerOfSeveral(systems []system) page.Answer {
 }
 
 // isUndecidedLive reports whether live runs allow no verdict. Which of them meets an SLO then names no winner either.
-func isUndecidedLive(c *compare.Result) bool { return (c.Base.Live || c.New.Live) && c.NoVerdict != "" }
+func isUndecidedLive(c *compare.Result) bool {
+	return (c.Base.Live || c.New.Live) && c.NoVerdict != ""
+}
 
 // hasExplicitAttain reports whether the user said which fraction of the requests must meet the bounds.
 func (rep *Report) hasExplicitAttain() bool {
-	return rep.options.Attain > 0 || rep.anyRun(func(r *run) bool { return r.Targets().Attain != nil })
+	return rep.options.Attain > 0 ||
+		rep.anyRun(func(r *run) bool { return r.Targets().Attain != nil })
 }
 
 // describeAttainments says which fraction of the requests kept the bounds, without judging it.
@@ -214,7 +228,11 @@ func (rep *Report) describeAttainments(systems []system) string {
 		text += bounds[0]
 	}
 	if len(perSystem) > maxCards {
-		return text + " is " + formatRange(page.FormatAttainment(new(slices.Min(attainments))), page.FormatAttainment(new(slices.Max(attainments)))) + "."
+		return text + " is " +
+			formatRange(
+				page.FormatAttainment(new(slices.Min(attainments))),
+				page.FormatAttainment(new(slices.Max(attainments))),
+			) + "."
 	}
 	return text + " is " + page.ListOf(perSystem) + "."
 }
@@ -228,7 +246,8 @@ func (rep *Report) targetAnswer(systems []system) (a page.Answer, picksOne bool)
 		if !math.IsNaN(s.runs[0].attainment()) {
 			withSLO = append(withSLO, s)
 			first := s.runs[0]
-			target := first.requiredPercent() + " of the " + page.JudgedBy(first.Targets(), "requests") + " within " + first.Targets().String()
+			target := first.requiredPercent() + " of the " +
+				page.JudgedBy(first.Targets(), "requests") + " within " + first.Targets().String()
 			targets = page.AppendNew(targets, target)
 		}
 		if page.All(s.runs, (*run).meetsSLO) {
@@ -270,7 +289,8 @@ func (rep *Report) targetAnswer(systems []system) (a page.Answer, picksOne bool)
 func sameTraffic(systems []system) bool {
 	first := systems[0].runs[0]
 	return page.All(systems, func(s system) bool {
-		return s.runs[0].Digest() == first.Digest() && s.runs[0].describeLoad() == first.describeLoad()
+		return s.runs[0].Digest() == first.Digest() &&
+			s.runs[0].describeLoad() == first.describeLoad()
 	})
 }
 
@@ -290,8 +310,12 @@ func (rep *Report) cheapestClause(systems []system) string {
 	comparable := func(s system) bool {
 		return cost(s) > 0 && s.runs[0].Targets().String() == first.Targets().String()
 	}
-	sorted := slices.SortedStableFunc(slices.Values(systems), func(a, b system) int { return cmp.Compare(cost(a), cost(b)) })
-	if !sameTraffic(systems) || !page.All(systems, comparable) || cost(sorted[0]) > 0.995*cost(sorted[1]) {
+	sorted := slices.SortedStableFunc(slices.Values(systems), func(a, b system) int {
+		return cmp.Compare(cost(a), cost(b))
+	})
+	if !sameTraffic(systems) ||
+		!page.All(systems, comparable) ||
+		cost(sorted[0]) > 0.995*cost(sorted[1]) {
 		return ""
 	}
 	return "; " + sorted[0].name + " costs least"

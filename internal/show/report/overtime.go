@@ -14,19 +14,31 @@ type timeSeries struct {
 }
 
 var allTimeSeries = []timeSeries{
-	{"instances", "instances in the fleet", "count", "instances that serve requests", func(r *run) []float64 { return r.fleetSamples.Instances }, nil},
-	{"offered", "requests offered per second", "", "arrivals", nil, func(r *run) []float64 { return r.Requests.Numbers("arrival_ms") }},
-	{"completed", "requests completed per second", "", "ends of completed requests", nil, func(r *run) []float64 { return r.OfCompleted("end_ms", math.NaN()) }},
-	{"waiting", "requests waiting", "", "sent to an instance and not running", func(r *run) []float64 { return r.fleetSamples.Waiting }, nil},
-	{"running", "requests running", "", "admitted by a scheduler", func(r *run) []float64 { return r.fleetSamples.Running }, nil},
-	{"kv", "KV cache in use", "share", "blocks that running requests hold ÷ all blocks", func(r *run) []float64 { return r.fleetSamples.KVShare }, nil},
+	{"instances", "instances in the fleet", "count", "instances that serve requests",
+		func(r *run) []float64 { return r.fleetSamples.Instances }, nil},
+	{"offered", "requests offered per second", "", "arrivals", nil, func(r *run) []float64 {
+		return r.Requests.Numbers("arrival_ms")
+	}},
+	{"completed", "requests completed per second", "", "ends of completed requests", nil, func(r *run) []float64 {
+		return r.OfCompleted("end_ms", math.NaN())
+	}},
+	{"waiting", "requests waiting", "", "sent to an instance and not running",
+		func(r *run) []float64 { return r.fleetSamples.Waiting }, nil},
+	{"running", "requests running", "", "admitted by a scheduler",
+		func(r *run) []float64 { return r.fleetSamples.Running }, nil},
+	{"kv", "KV cache in use", "share", "blocks that running requests hold ÷ all blocks",
+		func(r *run) []float64 { return r.fleetSamples.KVShare }, nil},
 }
 
 // timeSpan returns the interval from the first arrival of any run to the last end.
 func (rep *Report) timeSpan() (fromMs, toMs float64) {
 	fromMs = math.Inf(1)
 	for _, r := range rep.runs {
-		for _, times := range [][]float64{r.Requests.Numbers("arrival_ms"), r.Requests.Numbers("end_ms"), r.fleetSamples.TimeMs} {
+		for _, times := range [][]float64{
+			r.Requests.Numbers("arrival_ms"),
+			r.Requests.Numbers("end_ms"),
+			r.fleetSamples.TimeMs,
+		} {
 			for _, ms := range times {
 				if !math.IsNaN(ms) {
 					fromMs, toMs = min(fromMs, ms), max(toMs, ms)
@@ -40,11 +52,23 @@ func (rep *Report) timeSpan() (fromMs, toMs float64) {
 
 func (rep *Report) timePlots() (plots []page.Plot) {
 	fromMs, toMs := rep.timeSpan()
-	x := page.Axis{Label: "time since the start of the run (minutes:seconds)", Unit: page.ClockTime, From: fromMs, To: toMs}
+	x := page.Axis{
+		Label: "time since the start of the run (minutes:seconds)",
+		Unit:  page.ClockTime,
+		From:  fromMs,
+		To:    toMs,
+	}
 	plots = rep.latencyPlots(x)
 
 	for _, s := range allTimeSeries {
-		p := page.Plot{Key: s.key, Title: s.title, Help: s.help, Y: page.Axis{Unit: s.unit}, Empty: rep.runs[0].whyEmpty(), X: x}
+		p := page.Plot{
+			Key:   s.key,
+			Title: s.title,
+			Help:  s.help,
+			Y:     page.Axis{Unit: s.unit},
+			Empty: rep.runs[0].whyEmpty(),
+			X:     x,
+		}
 		if s.samples != nil {
 			p.Empty = "Not measured: instances.csv has no such samples."
 		}
@@ -88,7 +112,10 @@ func eventRate(timesMs []float64, fromMs, toMs float64) (line [][2]float64) {
 
 	for k, n := range counts {
 		start := fromMs + float64(float64(k)*binMs)
-		line = append(line, [2]float64{start, 1000 * n / binMs}, [2]float64{start + binMs, 1000 * n / binMs})
+		line = append(line,
+			[2]float64{start, 1000 * n / binMs},
+			[2]float64{start + binMs, 1000 * n / binMs},
+		)
 	}
 	return line
 }
@@ -111,7 +138,9 @@ func downsample(timesMs, values []float64, fromMs, toMs float64) (means, band []
 	}
 
 	for _, b := range bins {
-		means, band = append(means, [2]float64{b.sumMs / b.n, b.sum / b.n}), append(band, [2]float64{b.sumMs / b.n, b.high})
+		means, band =
+			append(means, [2]float64{b.sumMs / b.n, b.sum / b.n}),
+			append(band, [2]float64{b.sumMs / b.n, b.high})
 	}
 	for _, b := range slices.Backward(bins) {
 		band = append(band, [2]float64{b.sumMs / b.n, b.low})

@@ -31,16 +31,27 @@ func (rep *Report) overviewColumns() []overviewColumn {
 
 	columns := []overviewColumn{
 		{"GPUs", mean(rep.namedGPUs), human.Short},
-		{"$/h", func(group []*run) float64 { usd, _ := rep.meanCosts(group); return usd }, func(v float64) string { return human.Fixed(v, 2) }},
+		{"$/h", func(group []*run) float64 {
+			usd, _ := rep.meanCosts(group)
+			return usd
+		}, func(v float64) string { return human.Fixed(v, 2) }},
 		{"$/M output", func(group []*run) float64 { _, usd := rep.meanCosts(group); return usd }, human.Number},
 		{"attainment", mean((*run).attainment), human.Attainment},
 	}
 
 	if rep.anyRun(func(r *run) bool { return r.Measured().Lost > 0 }) {
-		columns = append(columns, overviewColumn{"lost", mean(func(r *run) float64 { return float64(r.Measured().Lost) }), human.Count})
+		columns = append(columns, overviewColumn{
+			"lost",
+			mean(func(r *run) float64 { return float64(r.Measured().Lost) }),
+			human.Count,
+		})
 	}
 	for _, l := range rep.keyLatencies() {
-		columns = append(columns, overviewColumn{rep.tailPercentile() + " " + strings.ToUpper(l.Key), stored(latencyMetric(l, rep.tailPercentile()).path), human.Duration})
+		columns = append(columns, overviewColumn{
+			rep.tailPercentile() + " " + strings.ToUpper(l.Key),
+			stored(latencyMetric(l, rep.tailPercentile()).path),
+			human.Duration,
+		})
 	}
 	if rep.anyRun(func(r *run) bool { return r.tasks != nil }) {
 		columns = append(columns, overviewColumn{"task time", mean((*run).taskMs), human.Duration})
@@ -101,14 +112,24 @@ func (rep *Report) overviewTables() []page.Table {
 	if rep.comparisons == nil { // else the answer has them
 		t.Note = strings.Join(o.Answer.Reasons, " ")
 	}
-	return []page.Table{rep.comparisonAnswer(), {Findings: o.Findings}, t, {Note: "reprise report RUN shows one of them in full, and reprise compare BASE NEW judges two."}}
+	return []page.Table{
+		rep.comparisonAnswer(),
+		{Findings: o.Findings},
+		t,
+		{Note: "reprise report RUN shows one of them in full, and reprise compare BASE NEW judges two."},
+	}
 }
 
 // changesTable has a row for each side of many comparisons: the primary figures, and for a new side their
 // changes and verdicts.
 func changesTable(results []*compare.Result) page.Table {
-	t := page.Table{Head: []page.Cell{{Text: "", Style: page.Words}}, Note: "--all gives each comparison in full, with its intervals and the parts of its time."}
-	lacksVerdict := func(r *compare.Result) bool { return r.NoVerdict != "" && (r.Load == "" || len(r.Regressions) == 0) }
+	t := page.Table{
+		Head: []page.Cell{{Text: "", Style: page.Words}},
+		Note: "--all gives each comparison in full, with its intervals and the parts of its time.",
+	}
+	lacksVerdict := func(r *compare.Result) bool {
+		return r.NoVerdict != "" && (r.Load == "" || len(r.Regressions) == 0)
+	}
 	if i := slices.IndexFunc(results, lacksVerdict); i >= 0 {
 		subject := "any of them"
 		if slices.ContainsFunc(results, func(r *compare.Result) bool { return r.NoVerdict != results[i].NoVerdict }) {
@@ -123,7 +144,10 @@ func changesTable(results []*compare.Result) page.Table {
 		for _, f := range r.Figures {
 			if f.Primary && !slices.Contains(keys, f.Key) {
 				keys = append(keys, f.Key)
-				t.Head = append(t.Head, page.Cell{Text: page.Abbreviations.Replace(f.Label), Help: f.Definition}, page.Cell{Text: "change"})
+				t.Head = append(t.Head,
+					page.Cell{Text: page.Abbreviations.Replace(f.Label), Help: f.Definition},
+					page.Cell{Text: "change"},
+				)
 			}
 		}
 	}
@@ -141,7 +165,8 @@ func changesTable(results []*compare.Result) page.Table {
 			}
 			f := &r.Figures[k]
 			base = append(base, page.Cells(formatNumber(f.Base, f.Unit), "")...)
-			changed = append(changed, page.Cells(formatNumber(f.New, f.Unit), human.Change(float64(f.Ratio)))...)
+			changed = append(changed,
+				page.Cells(formatNumber(f.New, f.Unit), human.Change(float64(f.Ratio)))...)
 		}
 
 		if r.Load != "" {
@@ -162,7 +187,9 @@ func changesTable(results []*compare.Result) page.Table {
 // shortVerdict sums up a comparison in a cell.
 func shortVerdict(r *compare.Result) page.Cell {
 	anyPrimary := func(holds func(compare.Verdict) bool) bool {
-		return slices.ContainsFunc(r.Figures, func(f compare.Figure) bool { return f.Primary && holds(f.Verdict) })
+		return slices.ContainsFunc(r.Figures, func(f compare.Figure) bool {
+			return f.Primary && holds(f.Verdict)
+		})
 	}
 	better := anyPrimary(compare.Verdict.Better)
 	worse := anyPrimary(compare.Verdict.Worse)
@@ -178,7 +205,8 @@ func shortVerdict(r *compare.Result) page.Cell {
 		return page.Cell{Text: "better", Style: page.Good}
 	case worse:
 		return page.Cell{Text: "worse", Style: page.Bad}
-	case r.NoVerdict == "" && anyPrimary(func(v compare.Verdict) bool { return v == compare.NotShown || v == compare.Same }):
+	case r.NoVerdict == "" &&
+		anyPrimary(func(v compare.Verdict) bool { return v == compare.NotShown || v == compare.Same }):
 		return page.Cell{Text: "none shown", Style: page.Words}
 	}
 	return page.Cell{Text: "no verdict", Style: page.Words}

@@ -67,11 +67,26 @@ func (rep *Report) WriteHTML(w io.Writer) error {
 // header renders the first screen and the run toggles.
 func (rep *Report) header(o *page.Opening) g.Node {
 	toggle := func(r *run) g.Node {
-		return button(h.Class("key"), h.Aria("pressed", "true"), h.Disabled(), page.Swatch(page.RunColour(r.colour)), g.Text(r.Name))
+		return button(
+			h.Class("key"),
+			h.Aria("pressed", "true"),
+			h.Disabled(),
+			page.Swatch(page.RunColour(r.colour)),
+			g.Text(r.Name),
+		)
 	}
 	return g.Group{
-		o.Render(button(h.ID("theme"), h.Class(scriptedClass), h.Aria("label", "Switch between light and dark"), g.Text("◐"))),
-		g.If(rep.hasSeveralRuns(), h.Div(h.ID("legend"), page.Labelled("group", "Runs shown"), g.Map(rep.runs, toggle))),
+		o.Render(button(
+			h.ID("theme"),
+			h.Class(scriptedClass),
+			h.Aria("label", "Switch between light and dark"),
+			g.Text("◐"),
+		)),
+		g.If(rep.hasSeveralRuns(), h.Div(
+			h.ID("legend"),
+			page.Labelled("group", "Runs shown"),
+			g.Map(rep.runs, toggle),
+		)),
 	}
 }
 
@@ -97,7 +112,11 @@ func (rep *Report) pageData(plots []page.Plot) (d pageData, err error) {
 
 	var p columnPacker
 	for _, r := range rep.runs {
-		d.Runs = append(d.Runs, pageRun{r.Name, r.number, p.packRun(r, rep.keyLatencies(), rep.tailQuantile())})
+		d.Runs = append(d.Runs, pageRun{
+			r.Name,
+			r.number,
+			p.packRun(r, rep.keyLatencies(), rep.tailQuantile()),
+		})
 	}
 	d.Packed, err = p.encode()
 	return d, err
@@ -106,4 +125,6 @@ func (rep *Report) pageData(plots []page.Plot) (d pageData, err error) {
 // scriptedClass is the class of elements that show only if the page's script runs.
 const scriptedClass = "scripted"
 
-func button(content ...g.Node) g.Node { return h.Button(h.Type("button"), g.Group(content)) }
+func button(content ...g.Node) g.Node {
+	return h.Button(h.Type("button"), g.Group(content))
+}

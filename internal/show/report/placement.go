@@ -59,7 +59,11 @@ func (rep *Report) placementTables() (tables []page.Table) {
 		if r.routingDecisions != nil {
 			add("Routing decisions", r.routingTable())
 		}
-		for _, list := range [][2]string{{"Buckets", "per_bucket"}, {"Pools", "per_pool"}, {"Instances", "per_instance"}} {
+		for _, list := range [][2]string{
+			{"Buckets", "per_bucket"},
+			{"Pools", "per_pool"},
+			{"Instances", "per_instance"},
+		} {
 			if t := r.listTable(list[1], groupMetrics); len(t.Rows) > 1 {
 				add(list[0], t)
 			}
@@ -77,7 +81,9 @@ func (r *run) listTable(listPath string, columns []summaryMetric) page.Table {
 
 	// Leave out the columns for which no item has a number.
 	columns = slices.DeleteFunc(slices.Clone(columns), func(m summaryMetric) bool {
-		return !slices.ContainsFunc(items, func(item gjson.Result) bool { return item.Get(m.path).Type == gjson.Number })
+		return !slices.ContainsFunc(items, func(item gjson.Result) bool {
+			return item.Get(m.path).Type == gjson.Number
+		})
 	})
 
 	for _, m := range columns {
@@ -85,7 +91,12 @@ func (r *run) listTable(listPath string, columns []summaryMetric) page.Table {
 	}
 
 	for i, item := range items {
-		names := []string{item.Get("bucket").Str, item.Get("name").Str, item.Get("pool").Str, item.Get("instance").Raw}
+		names := []string{
+			item.Get("bucket").Str,
+			item.Get("name").Str,
+			item.Get("pool").Str,
+			item.Get("instance").Raw,
+		}
 		names = slices.DeleteFunc(names, func(name string) bool { return name == "" || name == "default" })
 		row := page.Cells(cmp.Or(strings.Join(names, " "), "default"))
 		for _, m := range columns {
@@ -97,10 +108,15 @@ func (r *run) listTable(listPath string, columns []summaryMetric) page.Table {
 }
 
 func (r *run) routingTable() page.Table {
-	t := page.Table{Head: page.Cells("why this bucket", "why this instance", "decisions", "mean regret"), Note: "reprise explain RUN REQUEST shows a single decision."}
-	t.Head[1].Style, t.Head[3].Help = page.Words, "cached prompt blocks on the best instance minus those on the chosen one"
+	t := page.Table{
+		Head: page.Cells("why this bucket", "why this instance", "decisions", "mean regret"),
+		Note: "reprise explain RUN REQUEST shows a single decision.",
+	}
+	t.Head[1].Style, t.Head[3].Help = page.Words,
+		"cached prompt blocks on the best instance minus those on the chosen one"
 	for _, d := range r.routingDecisions {
-		row := page.Cells(cmp.Or(d.GlobalReason, human.Missing), cmp.Or(d.LocalReason, human.Missing),
+		row := page.Cells(cmp.Or(d.GlobalReason, human.Missing),
+			cmp.Or(d.LocalReason, human.Missing),
 			human.Count(float64(d.Count)), formatQuantity(d.RegretBlocks/float64(d.Count), "blocks"))
 		row[1].Style = page.Words
 		t.Add(row...)

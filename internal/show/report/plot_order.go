@@ -27,7 +27,9 @@ func (rep *Report) pagePlots() (shown []page.Plot, flatNote string) {
 		constants = append(constants, p.Title+" ("+page.ListOf(levels)+")")
 	}
 
-	slices.SortStableFunc(shown, func(a, b page.Plot) int { return cmp.Compare(weights[b.Key], weights[a.Key]) })
+	slices.SortStableFunc(shown, func(a, b page.Plot) int {
+		return cmp.Compare(weights[b.Key], weights[a.Key])
+	})
 	if constants != nil {
 		flatNote = "These did not change over time, and are not drawn: " + strings.Join(constants, "; ") + "."
 	}

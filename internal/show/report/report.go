@@ -58,7 +58,9 @@ func New(groups [][]*runs.Run, o Options) (*Report, error) {
 		}
 		rep.comparisons = append(rep.comparisons, results...)
 	}
-	return rep, runs.Parallel(len(rep.runs), func(i int) error { return rep.runs[i].readDetails() })
+	return rep, runs.Parallel(len(rep.runs), func(i int) error {
+		return rep.runs[i].readDetails()
+	})
 }
 
 // newReport sorts runs into systems, and chooses the percentile by which those are compared.
@@ -70,7 +72,12 @@ func newReport(groups [][]*runs.Run, o Options) *Report {
 				r.Reprice(o.USDPerGPUHour)
 			}
 			target := study.Target{Attain: cmp.Or(o.Attain, r.Targets().Share())}
-			rep.runs = append(rep.runs, &run{Run: r, number: len(rep.runs) + 1, group: i, target: target})
+			rep.runs = append(rep.runs, &run{
+				Run:    r,
+				number: len(rep.runs) + 1,
+				group:  i,
+				target: target,
+			})
 		}
 	}
 
@@ -122,7 +129,13 @@ func (rep *Report) Tables() []page.Table {
 		first.Title = a.Headline
 		first.Note = strings.Join(a.Reasons, " ")
 	}
-	return slices.Concat([]page.Table{rep.comparisonAnswer(), first, rep.setupTable()}, rep.keyMetricTables(), rep.outcomeTables(), slices.Concat(rep.comparisonTables()...), rep.placementTables())
+	return slices.Concat(
+		[]page.Table{rep.comparisonAnswer(), first, rep.setupTable()},
+		rep.keyMetricTables(),
+		rep.outcomeTables(),
+		slices.Concat(rep.comparisonTables()...),
+		rep.placementTables(),
+	)
 }
 
 func (rep *Report) comparisonTables() (tables [][]page.Table) {
@@ -134,7 +147,8 @@ func (rep *Report) comparisonTables() (tables [][]page.Table) {
 		list := ComparisonTables(&brief, false)
 		list[0].Title = comparisonTitle(c)
 		if len(c.New.Runs) == 1 {
-			list[0].Run = 1 + slices.IndexFunc(rep.runs, func(r *run) bool { return r.Name == c.New.Name })
+			list[0].Run = 1 +
+				slices.IndexFunc(rep.runs, func(r *run) bool { return r.Name == c.New.Name })
 		}
 		tables = append(tables, list)
 	}

@@ -25,10 +25,14 @@ func (rep *Report) sections(distributions, overTime []page.Plot, flatNote string
 		rep.timeSection(overTime, flatNote),
 		g.If(!frontierLeads, frontierSection(rep.detailSection, rep.frontierPlots())),
 		rep.metricsSection(),
-		g.If(len(outcomes) > 0, page.Section("ends", "How requests ended", g.Map(outcomes, page.HTMLTable))),
+		g.If(len(outcomes) > 0,
+			page.Section("ends", "How requests ended", g.Map(outcomes, page.HTMLTable))),
 		rep.detailSection("spread", "Latency of requests",
-			page.Paragraph("note", "Each curve gives the latency at every percentile. The axis is stretched to the right, so that the slowest requests stay visible."),
-			h.Div(h.Class("plots"), g.Map(distributions, func(p page.Plot) g.Node { return page.HTMLPlot(p, 280, 220) }))),
+			page.Paragraph("note",
+				"Each curve gives the latency at every percentile. The axis is stretched to the right, so that the slowest requests stay visible."),
+			h.Div(h.Class("plots"), g.Map(distributions, func(p page.Plot) g.Node {
+				return page.HTMLPlot(p, 280, 220)
+			}))),
 		rep.detailSection("lanes", "Requests on their instances", rep.ganttView()),
 		rep.placementSection(),
 		rep.requestsSection(),
@@ -51,7 +55,8 @@ func (rep *Report) memorySection() g.Node {
 		if len(rep.systems) == 1 {
 			s.name = ""
 		}
-		bars = append(bars, page.MemoryBars(s.name, s.runs[0].colour, s.runs[0].Deployments())...)
+		bars = append(bars,
+			page.MemoryBars(s.name, s.runs[0].colour, s.runs[0].Deployments())...)
 	}
 	return page.MemorySection("", bars)
 }
@@ -66,13 +71,19 @@ func (rep *Report) metricsSection() g.Node {
 }
 
 func frontierSection(section func(id, title string, content ...g.Node) g.Node, plots []page.Plot) g.Node {
-	option := func(p page.Plot) g.Node { return h.Option(h.Value(p.Key), g.Text(p.Title)) }
-	key := func(s page.Series) g.Node { return page.LegendKey(page.RunColour(s.Colour), g.Text(s.Name)) }
+	option := func(p page.Plot) g.Node {
+		return h.Option(h.Value(p.Key), g.Text(p.Title))
+	}
+	key := func(s page.Series) g.Node {
+		return page.LegendKey(page.RunColour(s.Colour), g.Text(s.Name))
+	}
 	plot := func(p page.Plot) g.Node {
-		return page.HTMLPlot(p, widePlotWidth, 320, page.Paragraph("axis", p.X.Label), g.If(len(p.Series) > 1, page.Toolbar(g.Map(p.Series, key))))
+		return page.HTMLPlot(p, widePlotWidth, 320, page.Paragraph("axis", p.X.Label),
+			g.If(len(p.Series) > 1, page.Toolbar(g.Map(p.Series, key))))
 	}
 	return g.If(len(plots) > 0, section("frontier", "Frontier",
-		page.Paragraph("note", "A point is a run. The step line joins each system's Pareto-optimal runs; nothing is interpolated."),
+		page.Paragraph("note",
+			"A point is a run. The step line joins each system's Pareto-optimal runs; nothing is interpolated."),
 		h.Select(h.Class(scriptedClass), h.Aria("label", "Frontier"), g.Map(plots, option)),
 		g.Map(plots, plot)))
 }
@@ -114,7 +125,12 @@ func (rep *Report) partsSection() g.Node {
 // taskBars renders the mean time of tasks, or nothing if no run has split it.
 func (rep *Report) taskBars() g.Node {
 	bars := rep.taskTimeBars()
-	return g.If(bars != nil, g.Group{page.Paragraph("note", "Mean task time, over the tasks that began and ended in the run."), page.Toolbar(g.Map(taskParts[:], partKey)), g.Map(bars, htmlBar), h.Br()})
+	return g.If(bars != nil, g.Group{
+		page.Paragraph("note", "Mean task time, over the tasks that began and ended in the run."),
+		page.Toolbar(g.Map(taskParts[:], partKey)),
+		g.Map(bars, htmlBar),
+		h.Br(),
+	})
 }
 
 func (rep *Report) timeSection(plots []page.Plot, flatNote string) g.Node {
@@ -138,7 +154,8 @@ func (rep *Report) timeSection(plots []page.Plot, flatNote string) g.Node {
 
 	return rep.detailSection("time", "Over time",
 		h.P(h.Class("note"), g.Text(note+". "),
-			h.Span(h.Class(scriptedClass+" wide"), g.Text("Zoom with Ctrl and the wheel, drag to move, or press + − ← → 0."))),
+			h.Span(h.Class(scriptedClass+" wide"), g.Text(
+				"Zoom with Ctrl and the wheel, drag to move, or press + − ← → 0."))),
 		zoomable(page.Labelled("group", "Time series"), g.Map(plots, plot)),
 		page.Paragraph("note", flatNote))
 }
@@ -153,7 +170,12 @@ func (rep *Report) ganttView() g.Node {
 	return g.Group{page.Paragraph("empty unscripted", "This view needs JavaScript."), h.Div(h.Class(scriptedClass),
 		page.Paragraph("note", "Each bar is a request. Requests that overlap in time are drawn below each other."),
 		page.Toolbar(
-			h.Select(h.ID("lane-run"), h.Aria("label", "Run"), g.If(!rep.hasSeveralRuns(), g.Attr("hidden")), g.Map(rep.runs, option)),
+			h.Select(
+				h.ID("lane-run"),
+				h.Aria("label", "Run"),
+				g.If(!rep.hasSeveralRuns(), g.Attr("hidden")),
+				g.Map(rep.runs, option),
+			),
 			h.Select(h.ID("lane-group"), h.Aria("label", "Lanes")),
 			button(g.Text("Whole run")),
 			page.LegendKey("queue", g.Text("queue")),
@@ -166,7 +188,9 @@ func (rep *Report) ganttView() g.Node {
 }
 
 func (rep *Report) placementSection() g.Node {
-	tables := g.Map(rep.placementTables(), func(t page.Table) g.Node { return page.Collapsible(t.Run == 1 && len(t.Rows) <= 16, t) })
+	tables := g.Map(rep.placementTables(), func(t page.Table) g.Node {
+		return page.Collapsible(t.Run == 1 && len(t.Rows) <= 16, t)
+	})
 	return g.If(len(tables) > 0, rep.detailSection("placement", "Routing, buckets, pools and tiers", tables))
 }
 
@@ -185,5 +209,8 @@ func zoomable(content ...g.Node) g.Node {
 // htmlTile renders a name and a value as a tile.
 func htmlTile(row []page.Cell) g.Node {
 	name, value := row[0], row[1]
-	return h.Div(h.B(page.RunAttr(value.Run), h.Data("key", value.Key), g.Text(value.Text)), h.Span(page.WithTooltip(name.Text, name.Help)))
+	return h.Div(
+		h.B(page.RunAttr(value.Run), h.Data("key", value.Key), g.Text(value.Text)),
+		h.Span(page.WithTooltip(name.Text, name.Help)),
+	)
 }

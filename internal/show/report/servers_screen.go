@@ -21,7 +21,11 @@ func (c Comparisons) ServerTables(baseAddress, newAddress string, inFull bool) [
 	r := c.Results[0]
 	answer := page.Table{Title: serversHeadline(r, baseAddress, newAddress)}
 	if inFull {
-		return slices.Concat([]page.Table{answer}, ComparisonTables(r, true), []page.Table{legendTable(r)})
+		return slices.Concat(
+			[]page.Table{answer},
+			ComparisonTables(r, true),
+			[]page.Table{legendTable(r)},
+		)
 	}
 
 	answer.AddText(workRow(r, false))
@@ -92,7 +96,8 @@ func serversHeadline(r *compare.Result, baseAddress, newAddress string) string {
 	switch {
 	case isVoid(r):
 	case baseLeads != nil && newLeads != nil:
-		return baseAddress + " has " + page.ListOf(baseLeads) + ", but " + newAddress + " has " + page.ListOf(newLeads) + "."
+		return baseAddress + " has " + page.ListOf(baseLeads) + ", but " +
+			newAddress + " has " + page.ListOf(newLeads) + "."
 	case baseLeads != nil:
 		return baseAddress + beats + newAddress + ", with " + page.ListOf(baseLeads) + "."
 	case newLeads != nil:

@@ -39,7 +39,10 @@ func (rep *Report) setupTable() (t page.Table) {
 			continue
 		}
 		for _, value := range values {
-			t.Add(page.Cell{Text: fact[0]}, page.Cell{Text: strings.Join(runsByValue[value], ", ") + ": " + cmp.Or(value, human.Missing), Style: page.Differs})
+			t.Add(page.Cell{Text: fact[0]}, page.Cell{
+				Text:  strings.Join(runsByValue[value], ", ") + ": " + cmp.Or(value, human.Missing),
+				Style: page.Differs,
+			})
 			fact[0] = ""
 		}
 	}
@@ -49,10 +52,14 @@ func (rep *Report) setupTable() (t page.Table) {
 func (r *run) setupFacts() [][2]string {
 	var traces, fleet []string
 	for _, t := range r.Info.Traces {
-		traces = append(traces, fmt.Sprintf("%s, %s of %s rows", t.Path, human.Count(float64(t.Used)), human.Count(float64(t.Rows))))
+		traces = append(traces, fmt.Sprintf("%s, %s of %s rows",
+			t.Path, human.Count(float64(t.Used)), human.Count(float64(t.Rows))))
 	}
 	if means := r.Summary.Get(summarykey.LoadAssumed); means.Exists() { // the rows are only those of a sample
-		traces = []string{fmt.Sprintf("assumed traffic: %.6g tokens in, %.6g out, %.6g %% cached", means.Get("input").Num, means.Get("output").Num, 100*means.Get("cached").Num)}
+		traces = []string{
+			fmt.Sprintf("assumed traffic: %.6g tokens in, %.6g out, %.6g %% cached",
+				means.Get("input").Num, means.Get("output").Num, 100*means.Get("cached").Num),
+		}
 	}
 
 	arrivals := fmt.Sprintf("as in the trace, speed-up %s", r.Setting("arrival.speedup"))
@@ -69,14 +76,16 @@ func (r *run) setupFacts() [][2]string {
 	} else if scale := r.Setting("arrival.scale").Num; scale > 0 && scale != 1 {
 		arrivals += ", times " + human.Short(scale)
 	}
-	if load := r.Summary.Get(summarykey.Load); load.Get("peak_tasks").Int() < load.Get("concurrency").Int() && load.Get("peak_tasks").Exists() {
+	if load := r.Summary.Get(summarykey.Load); load.Get("peak_tasks").Int() < load.Get("concurrency").Int() &&
+		load.Get("peak_tasks").Exists() {
 		arrivals += ", but only " + load.Get("peak_tasks").Raw + " ran"
 	}
 
 	engine, accuracy := "", ""
 	if live := r.Info.Live; live != nil {
 		for _, t := range live.Targets {
-			fleet = append(fleet, fmt.Sprintf("%s (%s)", t.URL, strings.TrimSpace(t.Server+" "+t.Model)))
+			fleet = append(fleet, fmt.Sprintf("%s (%s)",
+				t.URL, strings.TrimSpace(t.Server+" "+t.Model)))
 		}
 		engine = "outputs forced by: " + live.Force
 	} else if !r.IsLog() {
@@ -84,15 +93,24 @@ func (r *run) setupFacts() [][2]string {
 		routers := byPool(pools, func(d *metrics.Deployment) string { return d.Router })
 		fleet = slices.Concat([]string{r.describeSize(), routers}, r.scalingPolicies())
 		engine = byPool(pools, func(d *metrics.Deployment) string {
-			return fmt.Sprintf("%s, %s blocks of %s", d.Rules, human.Count(float64(d.Blocks)), human.Plural(d.BlockSize, "token"))
+			return fmt.Sprintf("%s, %s blocks of %s",
+				d.Rules, human.Count(float64(d.Blocks)), human.Plural(d.BlockSize, "token"))
 		})
 		accuracy = cmp.Or(r.Info.LatencySource, "these times are not a prediction for a GPU")
 	}
 
-	return [][2]string{{"trace", strings.Join(traces, "; ")}, {"not read", human.Names(r.NotRead())},
-		{"arrivals", arrivals}, {"fleet", strings.Join(fleet, ", ")}, {"faults", r.describeFaults()},
-		{"engine", engine}, {"latency model", r.Info.LatencyModel}, {"accuracy", accuracy}, {"expected", strings.Join(r.Info.Expected, "; ")},
-		{"program", fmt.Sprintf("reprise %s (%.7s), seed %d", r.Info.Tool.Version, r.Info.Tool.Commit, r.Info.Seed)}}
+	return [][2]string{
+		{"trace", strings.Join(traces, "; ")},
+		{"not read", human.Names(r.NotRead())},
+		{"arrivals", arrivals},
+		{"fleet", strings.Join(fleet, ", ")},
+		{"faults", r.describeFaults()},
+		{"engine", engine},
+		{"latency model", r.Info.LatencyModel},
+		{"accuracy", accuracy},
+		{"expected", strings.Join(r.Info.Expected, "; ")},
+		{"program", fmt.Sprintf("reprise %s (%.7s), seed %d", r.Info.Tool.Version, r.Info.Tool.Commit, r.Info.Seed)},
+	}
 }
 
 // byPool returns one text if all pools agree, and otherwise each pool's name and text.
@@ -137,7 +155,10 @@ func (r *run) describeInstances() (size string, pools []string) {
 	}
 
 	for _, p := range scaling.Get("pools").Array() {
-		names := slices.DeleteFunc([]string{p.Get("bucket").Str, p.Get("pool").Str}, func(s string) bool { return s == "default" || s == "aggregated" })
+		names := slices.DeleteFunc(
+			[]string{p.Get("bucket").Str, p.Get("pool").Str},
+			func(s string) bool { return s == "default" || s == "aggregated" },
+		)
 		pools = append(pools, strings.Join(append(names, span(p)), " "))
 	}
 	return size, pools
@@ -171,7 +192,8 @@ func (r *run) describeFaults() string {
 		pool := strings.TrimSpace(f.Get("bucket").Str + " " + f.Get("pool").Str)
 		target = human.Join(" in ", target, pool)
 		kind := faultName(f.Get("kind").Str)
-		list = append(list, fmt.Sprintf("%s of %s at %s", kind, target, human.Duration(f.Get("at_ms").Num)))
+		list = append(list, fmt.Sprintf("%s of %s at %s",
+			kind, target, human.Duration(f.Get("at_ms").Num)))
 	}
 
 	if len(list) > maxListed {

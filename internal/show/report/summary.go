@@ -42,18 +42,49 @@ func (rep *Report) runMetrics() (list []summaryMetric) {
 		list = append(list, summaryMetric{m.Summary, m.Label, m.Unit, m.Definition})
 	}
 	list = append(list,
-		summaryMetric{summarykey.Attainment, "SLO attainment", "share", "requests that meet the SLO ÷ requests that were due, lost ones included"},
-		summaryMetric{summarykey.TasksPerHour, "tasks per hour", "", "tasks that completed in the measured window ÷ its hours; while the mix of the users' tasks changes, calls per hour ÷ the mean calls of a task"},
-		summaryMetric{summarykey.Preemptions, "preemptions", "count", "times that a request lost its KV blocks and was computed again"},
-		summaryMetric{summarykey.AcceptanceLength, "acceptance length", "", "mean output tokens of a verification step in speculative decoding"},
-		summaryMetric{summarykey.FaultsResumedRequests, "resumed after faults", "count", "requests that lost their instance and resumed elsewhere"},
-		summaryMetric{summarykey.FaultsFailedRequests, "failed by faults", "count", "requests that lost their instance and did not resume"},
+		summaryMetric{
+			summarykey.Attainment,
+			"SLO attainment",
+			"share",
+			"requests that meet the SLO ÷ requests that were due, lost ones included",
+		},
+		summaryMetric{
+			summarykey.TasksPerHour,
+			"tasks per hour",
+			"",
+			"tasks that completed in the measured window ÷ its hours; while the mix of the users' tasks changes, calls per hour ÷ the mean calls of a task",
+		},
+		summaryMetric{
+			summarykey.Preemptions,
+			"preemptions",
+			"count",
+			"times that a request lost its KV blocks and was computed again",
+		},
+		summaryMetric{
+			summarykey.AcceptanceLength,
+			"acceptance length",
+			"",
+			"mean output tokens of a verification step in speculative decoding",
+		},
+		summaryMetric{
+			summarykey.FaultsResumedRequests,
+			"resumed after faults",
+			"count",
+			"requests that lost their instance and resumed elsewhere",
+		},
+		summaryMetric{
+			summarykey.FaultsFailedRequests,
+			"failed by faults",
+			"count",
+			"requests that lost their instance and did not resume",
+		},
 		summaryMetric{summarykey.GPUHours, "GPU-hours", "", "instances × GPUs of each × hours"},
 		summaryMetric{summarykey.ScalingUSD, "cost", "US$", "GPU-hours × the configured price"})
 
 	// The first metric stays even if no run has it.
 	return slices.DeleteFunc(list, func(m summaryMetric) bool {
-		return m != list[0] && !rep.anyRun(func(r *run) bool { return !math.IsNaN(r.Figure(m.path)) })
+		return m != list[0] &&
+			!rep.anyRun(func(r *run) bool { return !math.IsNaN(r.Figure(m.path)) })
 	})
 }
 
@@ -82,7 +113,11 @@ func (rep *Report) rowAcrossRuns(first page.Cell, cellOf func(*run) page.Cell) [
 
 // tableByRun returns a table of metrics with a column for each run.
 func (rep *Report) tableByRun(rows ...summaryMetric) page.Table {
-	t := page.Table{Head: rep.rowAcrossRuns(page.Cell{}, func(r *run) page.Cell { return page.Cell{Text: r.Name} })}
+	t := page.Table{
+		Head: rep.rowAcrossRuns(page.Cell{}, func(r *run) page.Cell {
+			return page.Cell{Text: r.Name}
+		}),
+	}
 	for _, m := range rows {
 		t.Add(rep.rowAcrossRuns(m.labelCell(), func(r *run) page.Cell { return m.cell(r) })...)
 	}
@@ -120,10 +155,20 @@ func (rep *Report) outcomeTables() []page.Table {
 		return nil
 	}
 
-	t := rep.tableByRun(summaryMetric{summarykey.AccountingOffered, "offered", "count", "requests that were due to be sent"},
-		summaryMetric{summarykey.AccountingCompleted, "completed", "count", "latencies and rates describe only these requests"})
+	t := rep.tableByRun(summaryMetric{
+		summarykey.AccountingOffered, "offered", "count", "requests that were due to be sent",
+	},
+		summaryMetric{
+			summarykey.AccountingCompleted,
+			"completed",
+			"count",
+			"latencies and rates describe only these requests",
+		})
 	for _, kind := range slices.Sorted(maps.Keys(kinds)) {
-		t.Add(rep.rowAcrossRuns(page.Cell{Text: outcomeInWords(kind), Help: kind}, func(r *run) page.Cell { return page.Cell{Text: human.Count(r.Outcomes()[kind])} })...)
+		t.Add(rep.rowAcrossRuns(
+			page.Cell{Text: outcomeInWords(kind), Help: kind},
+			func(r *run) page.Cell { return page.Cell{Text: human.Count(r.Outcomes()[kind])} },
+		)...)
 	}
 	return []page.Table{t}
 }
@@ -132,11 +177,13 @@ func (rep *Report) outcomeTables() []page.Table {
 func topTenRows(values []float64) (rows []int) {
 	const n = 10
 	for i, v := range values {
-		if math.IsNaN(v) || len(rows) == n && v <= values[rows[n-1]] {
+		if math.IsNaN(v) || (len(rows) == n && v <= values[rows[n-1]]) {
 			continue
 		}
 		rows = append(rows, i)
-		slices.SortStableFunc(rows, func(a, b int) int { return cmp.Compare(values[b], values[a]) })
+		slices.SortStableFunc(rows, func(a, b int) int {
+			return cmp.Compare(values[b], values[a])
+		})
 		rows = rows[:min(n, len(rows))]
 	}
 	return rows
@@ -144,10 +191,15 @@ func topTenRows(values []float64) (rows []int) {
 
 // slowestRequestsTable lists the slowest requests of a run.
 func (r *run) slowestRequestsTable() page.Table {
-	columns := []summaryMetric{{"arrival_ms", "arrived", "ms", "since the start of the run"}, {"input_tokens", "input tokens", "count", ""},
-		{"cached_tokens", "from the cache", "count", "at the first admission"}, {"output_tokens", "output tokens", "count", ""},
+	columns := []summaryMetric{
+		{"arrival_ms", "arrived", "ms", "since the start of the run"},
+		{"input_tokens", "input tokens", "count", ""},
+		{"cached_tokens", "from the cache", "count", "at the first admission"},
+		{"output_tokens", "output tokens", "count", ""},
 		{"queue_ms", "queue", "ms", "until the scheduler first admitted it"},
-		{"ttft_ms", "TTFT", "ms", compare.TTFT.Definition}, {"e2e_ms", "E2E", "ms", compare.E2E.Definition}}
+		{"ttft_ms", "TTFT", "ms", compare.TTFT.Definition},
+		{"e2e_ms", "E2E", "ms", compare.E2E.Definition},
+	}
 
 	t, instances := page.Table{Head: page.Cells("request", "served by")}, instanceNames(&r.Requests)
 	for _, m := range columns {
@@ -157,7 +209,9 @@ func (r *run) slowestRequestsTable() page.Table {
 	for _, i := range topTenRows(r.OfMeasured("e2e_ms")) {
 		row := page.Cells(r.Requests.Texts("request_id").At(i), instances[i])
 		for _, m := range columns {
-			row = append(row, page.Cell{Text: formatQuantity(r.Requests.Numbers(m.path)[i], m.unit)})
+			row = append(row, page.Cell{
+				Text: formatQuantity(r.Requests.Numbers(m.path)[i], m.unit),
+			})
 		}
 		t.Add(row...)
 	}
@@ -209,7 +263,9 @@ func (rep *Report) differingRequestsTable() page.Table {
 	t := rep.tableByRun()
 	t.Note = "Time to the last token of the same request in each run."
 	for _, i := range topTenRows(maxDiffMs) {
-		e2eOf := func(r *run) page.Cell { return page.Cell{Text: human.Duration(e2eByRun[r][i])} }
+		e2eOf := func(r *run) page.Cell {
+			return page.Cell{Text: human.Duration(e2eByRun[r][i])}
+		}
 		t.Add(rep.rowAcrossRuns(page.Cell{Text: first.Requests.Texts("request_id").At(i)}, e2eOf)...)
 	}
 	if t.Rows == nil {
@@ -219,7 +275,9 @@ func (rep *Report) differingRequestsTable() page.Table {
 }
 
 func (rep *Report) definitionsTable() page.Table {
-	t := page.Table{Note: "Latencies describe completed requests. A percentile is a sample, chosen by rounded rank and never interpolated."}
+	t := page.Table{
+		Note: "Latencies describe completed requests. A percentile is a sample, chosen by rounded rank and never interpolated.",
+	}
 	for _, l := range rep.latencies() {
 		t.AddText(l.Label, l.Definition)
 	}

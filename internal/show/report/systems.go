@@ -45,12 +45,14 @@ func systemsTable(results []*compare.Result) page.Table {
 	var shownKeys []string
 	for _, r := range results {
 		for _, f := range r.Figures {
-			if slices.Contains(shownKeys, f.Key) || !f.Primary && !f.Common {
+			if slices.Contains(shownKeys, f.Key) || (!f.Primary && !f.Common) {
 				continue
 			}
 			row := []page.Cell{{Text: f.Label, Help: f.Definition}}
 			for _, s := range systems {
-				row = append(row, page.Cell{Text: cmp.Or(valueIn(s.result, f.Key, s.isNew), human.Missing)})
+				row = append(row, page.Cell{
+					Text: cmp.Or(valueIn(s.result, f.Key, s.isNew), human.Missing),
+				})
 			}
 			shownKeys = append(shownKeys, f.Key)
 			t.Add(row...)
@@ -87,7 +89,12 @@ func groupsTable(groups []compare.Group) page.Table {
 }
 
 func valuesRow(label string, v compare.Values, unit string) []page.Cell {
-	return page.Cells(label, formatNumber(v.Base, unit), formatNumber(v.New, unit), human.Change(float64(v.Ratio)))
+	return page.Cells(
+		label,
+		formatNumber(v.Base, unit),
+		formatNumber(v.New, unit),
+		human.Change(float64(v.Ratio)),
+	)
 }
 
 // formatNumber is [formatQuantity] with another digit for fractions that are close to 1.

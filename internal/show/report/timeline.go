@@ -56,7 +56,12 @@ func addRequests(w *timeline.Writer, r *runs.Run) error {
 		if stepsByTask[row.Task] == nil {
 			taskIDs = append(taskIDs, row.Task)
 		}
-		stepsByTask[row.Task] = append(stepsByTask[row.Task], timeline.Step{ID: row.Request, Kind: trace.LLM, StartMs: row.ArrivalMs, EndMs: row.EndMs})
+		stepsByTask[row.Task] = append(stepsByTask[row.Task], timeline.Step{
+			ID:      row.Request,
+			Kind:    trace.LLM,
+			StartMs: row.ArrivalMs,
+			EndMs:   row.EndMs,
+		})
 	}
 
 	// Tasks are written only if some task has several requests.

@@ -31,7 +31,10 @@ func betterAtSamePrice(r *study.Recommendation) (better *study.Fleet) {
 	bestAttainment := attainmentOf(r.Best, &r.Target)
 	toBeat := bestAttainment + max((1-bestAttainment)/2, noticeableGain)
 	for _, a := range r.Alternatives {
-		isSamePrice := a.Fleet != nil && !a.Advisory && !a.Fleet.Estimated && priceOf(a.Fleet) == priceOf(r.Best)
+		isSamePrice := a.Fleet != nil &&
+			!a.Advisory &&
+			!a.Fleet.Estimated &&
+			priceOf(a.Fleet) == priceOf(r.Best)
 		if isSamePrice && attainmentOf(a.Fleet, &r.Target) > toBeat {
 			better = a.Fleet
 			toBeat = attainmentOf(better, &r.Target)
@@ -58,7 +61,7 @@ func shownAlternatives(r *study.Recommendation) []study.Alternative {
 	better := betterAtSamePrice(r)
 	return slices.DeleteFunc(slices.Clone(r.Alternatives), func(a study.Alternative) bool {
 		compared := a.Axis == tunable.GPU && len(r.Comparisons) > 1
-		shown := a.Asked && !compared || a.Axis == tunable.Router || a.Border != nil
+		shown := (a.Asked && !compared) || a.Axis == tunable.Router || a.Border != nil
 		isCovered := r.Comparisons != nil && !shown
 		isBetter := better != nil && a.Fleet == better
 		return !isBetter && (isCovered || isRouterWithoutSaving(&a, r.Best))
@@ -119,7 +122,11 @@ func addAlternatives(t *page.Table, answer *study.Recommendation, m outputMedium
 	}
 	var rows []row
 	for _, a := range alternatives {
-		r := row{axis: study.ShortAxis(a.Axis) + " ", separator: ", ", cost: noneFound(answer.Search.MaxGPUs)}
+		r := row{
+			axis:      study.ShortAxis(a.Axis) + " ",
+			separator: ", ",
+			cost:      noneFound(answer.Search.MaxGPUs),
+		}
 		if a.Fleet != nil {
 			r.cost = formatCost(a.Fleet)
 			keepsLayout := slices.EqualFunc(a.Fleet.Deployments, answer.Best.Deployments, sameLayout)
@@ -158,7 +165,9 @@ func addAlternatives(t *page.Table, answer *study.Recommendation, m outputMedium
 			}
 		}
 
-		i := slices.IndexFunc(rows, func(o row) bool { return o.axis == r.axis && o.cost == r.cost && o.remark == r.remark })
+		i := slices.IndexFunc(rows, func(o row) bool {
+			return o.axis == r.axis && o.cost == r.cost && o.remark == r.remark
+		})
 		if i < 0 {
 			i, rows = len(rows), append(rows, r)
 		}
@@ -172,7 +181,10 @@ func addAlternatives(t *page.Table, answer *study.Recommendation, m outputMedium
 	for _, r := range rows {
 		text := r.axis + strings.Join(r.values, r.separator) + ": " + r.cost
 		if r.attainments != nil {
-			ends := []string{human.Attainment(slices.Min(r.attainments)), human.Attainment(slices.Max(r.attainments))}
+			ends := []string{
+				human.Attainment(slices.Min(r.attainments)),
+				human.Attainment(slices.Max(r.attainments)),
+			}
 			text += "; " + strings.Join(slices.Compact(ends), " to ") + " meet the SLO"
 		}
 		t.AddText(label, text+r.remark)
@@ -199,7 +211,7 @@ func describeBucketPayoff(alternatives []study.Alternative) string {
 
 	const untried = "; routers that were not tried for one pool may close the gap"
 	switch {
-	case !searchedBuckets || onePool == nil && bucketed == nil:
+	case !searchedBuckets || (onePool == nil && bucketed == nil):
 		return ""
 	case bucketed == nil:
 		return "do not pay: no fleet with buckets was found"
@@ -207,7 +219,9 @@ func describeBucketPayoff(alternatives []study.Alternative) string {
 		return "pay: no fleet with one pool was found" + untried
 	}
 
-	cheapest := slices.MinFunc(bucketed, func(a, b *study.Fleet) int { return cmp.Compare(priceOf(a), priceOf(b)) })
+	cheapest := slices.MinFunc(bucketed, func(a, b *study.Fleet) int {
+		return cmp.Compare(priceOf(a), priceOf(b))
+	})
 	sizes := formatCost(cheapest) + " with buckets, " + formatCost(onePool[0]) + " with one pool"
 	if isCheaper(cheapest, onePool[0]) {
 		return "pay: " + sizes + untried
@@ -217,5 +231,7 @@ func describeBucketPayoff(alternatives []study.Alternative) string {
 
 // isCorrected reports whether a correction from reprise fit applies to all pools of a fleet.
 func isCorrected(f *study.Fleet) bool {
-	return f != nil && f.Deployments != nil && !slices.ContainsFunc(f.Deployments, func(d metrics.Deployment) bool { return d.Correction == 0 })
+	return f != nil &&
+		f.Deployments != nil &&
+		!slices.ContainsFunc(f.Deployments, func(d metrics.Deployment) bool { return d.Correction == 0 })
 }

@@ -57,7 +57,9 @@ func fleetBars(r *study.Recommendation, failed []study.Record) []fleetBar {
 		bars = append(bars, fleetBar{"Today", "SLO attainment " + describeVerdict(f, &r.Target), f, todayColour})
 	}
 	if c := r.Confirmation; c != nil && c.Replaced != nil {
-		bars = append(bars, fleetBar{"Not sustainable", "misses the SLO on the traffic repeated", c.Replaced, failingColour})
+		bars = append(bars, fleetBar{
+			"Not sustainable", "misses the SLO on the traffic repeated", c.Replaced, failingColour,
+		})
 	}
 	if f := r.OneFewer; f != nil && !f.Meets {
 		bars = append(bars, fleetBar{"One instance fewer", whyItFails(f, &r.Target), f, failingColour})
@@ -70,7 +72,12 @@ func fleetBars(r *study.Recommendation, failed []study.Record) []fleetBar {
 		for _, name := range s.Levers {
 			titles = append(titles, tunable.LeverNamed(name).Title)
 		}
-		bars = append(bars, fleetBar{"With " + page.ListOf(titles), "only if " + conditionsOf(s.Levers), s.Fleet, conditionalColour})
+		bars = append(bars, fleetBar{
+			"With " + page.ListOf(titles),
+			"only if " + conditionsOf(s.Levers),
+			s.Fleet,
+			conditionalColour,
+		})
 	}
 
 	// Add the rivals whose fleet has no bar yet.
@@ -83,7 +90,9 @@ func fleetBars(r *study.Recommendation, failed []study.Record) []fleetBar {
 		}
 	}
 
-	slices.SortStableFunc(bars, func(a, b fleetBar) int { return cmp.Compare(a.length(), b.length()) })
+	slices.SortStableFunc(bars, func(a, b fleetBar) int {
+		return cmp.Compare(a.length(), b.length())
+	})
 	return bars
 }
 
@@ -112,7 +121,12 @@ func rivalBars(r *study.Recommendation) (bars []fleetBar) {
 			continue
 		}
 
-		b := fleetBar{"With " + axisPhrase(a.Axis, alternativeValue(&a)), compareWithBest(a.Fleet, r), a.Fleet, costlierColour}
+		b := fleetBar{
+			"With " + axisPhrase(a.Axis, alternativeValue(&a)),
+			compareWithBest(a.Fleet, r),
+			a.Fleet,
+			costlierColour,
+		}
 		if how, lever := leverChange(&a, r.Best); how != "" {
 			b.name = human.Capitalize(how) + " " + lever
 		}
@@ -176,11 +190,19 @@ func (b fleetBar) length() float64 {
 
 func (b fleetBar) render(longest float64) g.Node {
 	if b.fleet == nil {
-		return h.Div(h.Class("fleet"), h.Div(h.B(g.Text(b.name))), h.Div(h.Small(g.Text(b.remark))))
+		return h.Div(
+			h.Class("fleet"),
+			h.Div(h.B(g.Text(b.name))),
+			h.Div(h.Small(g.Text(b.remark))),
+		)
 	}
 	length := h.Style(fmt.Sprintf("width:calc((100%% - 8em)*%.4f);%s", b.length()/longest, page.Background(b.colour)))
-	return h.Div(h.Class("fleet"), h.Div(h.B(g.Text(b.name)), h.Small(g.Text(summarizeFleet(b.fleet)))),
-		h.Div(h.P(h.I(length), h.B(g.Text(formatCost(b.fleet)))), h.Small(g.Text(b.remark))))
+	return h.Div(h.Class("fleet"),
+		h.Div(h.B(g.Text(b.name)), h.Small(g.Text(summarizeFleet(b.fleet)))),
+		h.Div(
+			h.P(h.I(length), h.B(g.Text(formatCost(b.fleet)))),
+			h.Small(g.Text(b.remark)),
+		))
 }
 
 // cheaperFailures returns the trials that cost less than the best fleet and missed the target.
@@ -188,12 +210,18 @@ func cheaperFailures(best *study.Fleet, records []study.Record) []study.Record {
 	if best == nil {
 		return nil
 	}
-	return slices.DeleteFunc(slices.Clone(records), func(t study.Record) bool { return t["meets"] != "false" || !isCheaper(fleetOfRecord(t), best) })
+	return slices.DeleteFunc(slices.Clone(records), func(t study.Record) bool {
+		return t["meets"] != "false" || !isCheaper(fleetOfRecord(t), best)
+	})
 }
 
 // fleetOfRecord returns the little that a row of results.csv says about its fleet.
 func fleetOfRecord(t study.Record) *study.Fleet {
-	f := &study.Fleet{GPUs: t.Number("gpus"), USDPerHour: study.FiniteOrNil(t.Number("usd_per_hour")), Attainment: study.FiniteOrNil(t.Number("attainment"))}
+	f := &study.Fleet{
+		GPUs:       t.Number("gpus"),
+		USDPerHour: study.FiniteOrNil(t.Number("usd_per_hour")),
+		Attainment: study.FiniteOrNil(t.Number("attainment")),
+	}
 	f.Attainment = cmp.Or(study.FiniteOrNil(t.Number(study.LowestColumn)), f.Attainment)
 	f.System = formatGPUs(f)
 	if gpu := t[tunable.GPU]; gpu != "" {
@@ -208,7 +236,10 @@ func costliestFailure(failed []study.Record) fleetBar {
 		return fleetBar{"Next cheaper", t["reason"], fleetOfRecord(t), failingColour}
 	}
 	b := bar(slices.MaxFunc(failed, func(a, b study.Record) int {
-		return cmp.Or(cmp.Compare(bar(a).length(), bar(b).length()), cmp.Compare(a.Number("attainment"), b.Number("attainment")))
+		return cmp.Or(
+			cmp.Compare(bar(a).length(), bar(b).length()),
+			cmp.Compare(a.Number("attainment"), b.Number("attainment")),
+		)
 	}))
 	if b.fleet.Attainment != nil {
 		b.remark = "SLO attainment " + page.FormatAttainment(b.fleet.Attainment) + ", but misses the SLO"
@@ -247,12 +278,18 @@ func fleetsSection(r *study.Recommendation, records []study.Record) g.Node {
 	case r.Best == nil:
 	case r.Search.Proven:
 		title = "Why no cheaper fleet was chosen"
-		note += " The search covered " + human.Plural(r.Search.Shapes, "configuration") + ", and no cheaper fleet among them meets the SLO. Not searched: " + describeUntried(r, onPage) + "."
+		note += " The search covered " + human.Plural(r.Search.Shapes, "configuration") +
+			", and no cheaper fleet among them meets the SLO. Not searched: " + describeUntried(r, onPage) + "."
 	default:
 		title = "Why no cheaper fleet was chosen"
 		note += " This is the cheapest fleet found, without a proof."
 	}
-	return page.Section("fleets", title, page.Paragraph("note", note), g.Map(bars, func(b fleetBar) g.Node { return b.render(longest) }))
+	return page.Section(
+		"fleets",
+		title,
+		page.Paragraph("note", note),
+		g.Map(bars, func(b fleetBar) g.Node { return b.render(longest) }),
+	)
 }
 
 // savingAnswer compares the recommended fleet with today's, in a headline and, if it saves money, a sentence.
@@ -272,7 +309,8 @@ func savingAnswer(best, today *study.Fleet) (headline, inAYear string) {
 	case today.Unscaled:
 		headline = "SLO met; today's fleet ran without its autoscaler, and is not judged"
 	case after < before:
-		headline = fmt.Sprintf("Saves %s (%s) against today's fleet", format(before-after), roundedPercent(1-after/before))
+		headline = fmt.Sprintf("Saves %s (%s) against today's fleet",
+			format(before-after), roundedPercent(1-after/before))
 		if priced {
 			const hoursAYear = 365 * 24
 			inAYear = "That is $" + human.Count(hoursAYear*(before-after)) + " a year."
@@ -280,7 +318,8 @@ func savingAnswer(best, today *study.Fleet) (headline, inAYear string) {
 	case today.Meets && after == before:
 		headline = "No saving: the search found no cheaper fleet than today's"
 	case today.Meets:
-		headline = "Today's fleet meets the SLO on this traffic, but the recommended one takes " + format(after-before) + " more"
+		headline = "Today's fleet meets the SLO on this traffic, but the recommended one takes " +
+			format(after-before) + " more"
 	case after == before:
 		headline = "Today's fleet misses the SLO; this one meets it at the same cost"
 	default:

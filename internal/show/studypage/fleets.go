@@ -203,7 +203,8 @@ func comparedGPUs(r *study.Recommendation) (gpus []string) {
 // are several GPU types.
 func comparisonTable(r *study.Recommendation) (t page.Table) {
 	comparisons := r.Comparisons
-	if len(comparedGPUs(r)) < 2 || !slices.ContainsFunc(comparisons, func(c study.Comparison) bool { return c.Fleet != nil }) {
+	if len(comparedGPUs(r)) < 2 ||
+		!slices.ContainsFunc(comparisons, func(c study.Comparison) bool { return c.Fleet != nil }) {
 		return t
 	}
 
@@ -212,15 +213,23 @@ func comparisonTable(r *study.Recommendation) (t page.Table) {
 	})
 	t.Head = page.Cells("")
 	for _, kind := range kinds {
-		t.Head = append(t.Head, page.Cell{Text: map[string]string{study.OnePool: "aggregated", study.SplitPools: "disaggregated (prefill + decode)"}[kind], Style: page.Words})
+		t.Head = append(t.Head, page.Cell{
+			Text: map[string]string{
+				study.OnePool:    "aggregated",
+				study.SplitPools: "disaggregated (prefill + decode)",
+			}[kind],
+			Style: page.Words,
+		})
 	}
 
 	// Consecutive comparisons of one GPU type fill one row.
 	for i, c := range comparisons {
 		if i == 0 || comparisons[i-1].GPU != c.GPU {
-			t.Add(append(page.Cells(cmp.Or(c.GPU, "cheapest")), slices.Repeat([]page.Cell{{Style: page.Words}}, len(kinds))...)...)
+			t.Add(append(page.Cells(cmp.Or(c.GPU, "cheapest")),
+				slices.Repeat([]page.Cell{{Style: page.Words}}, len(kinds))...)...)
 		}
-		t.Rows[len(t.Rows)-1][1+slices.Index(kinds, c.Pools)].Text = describeComparison(&c, r.Findings.Has("fit_not_applied"))
+		t.Rows[len(t.Rows)-1][1+slices.Index(kinds, c.Pools)].Text = describeComparison(
+			&c, r.Findings.Has("fit_not_applied"))
 	}
 	return t
 }
@@ -230,7 +239,8 @@ func describeComparison(c *study.Comparison, partlyCorrected bool) string {
 	case c.Fleet != nil && partlyCorrected && !isCorrected(c.Fleet):
 		return formatCost(c.Fleet) + "  " + poolsOf(c.Fleet) + " (not corrected)"
 	case c.Fleet != nil && c.Fleet.Job != nil && c.Fleet.Job.USD != nil:
-		return formatCost(c.Fleet) + "  " + poolsOf(c.Fleet) + " (" + page.Dollars(*c.Fleet.Job.USD) + " in all)"
+		return formatCost(c.Fleet) + "  " + poolsOf(c.Fleet) +
+			" (" + page.Dollars(*c.Fleet.Job.USD) + " in all)"
 	case c.Fleet != nil:
 		return formatCost(c.Fleet) + "  " + poolsOf(c.Fleet)
 	case c.MaxGPUs == 0:
@@ -247,13 +257,16 @@ func UsefulSavings(savings []study.Saving) []study.Saving {
 	const maxSavings = 3
 	useful := slices.DeleteFunc(slices.Clone(savings), func(s study.Saving) bool {
 		return slices.ContainsFunc(savings, func(other study.Saving) bool {
-			milder := slices.Equal(other.Levers, []string{tunable.FP8.Name}) && slices.Equal(s.Levers, []string{tunable.FP4.Name})
+			milder := slices.Equal(other.Levers, []string{tunable.FP8.Name}) &&
+				slices.Equal(s.Levers, []string{tunable.FP4.Name})
 			fewer := len(other.Levers) < len(s.Levers)
 			return priceOf(other.Fleet) <= priceOf(s.Fleet) && (fewer || milder)
 		})
 	})
 	useful = useful[:min(maxSavings, len(useful))]
-	slices.SortStableFunc(useful, func(a, b study.Saving) int { return cmp.Compare(len(a.Levers), len(b.Levers)) })
+	slices.SortStableFunc(useful, func(a, b study.Saving) int {
+		return cmp.Compare(len(a.Levers), len(b.Levers))
+	})
 	return useful
 }
 
@@ -282,11 +295,14 @@ func addSavings(t *page.Table, r *study.Recommendation, m outputMedium) {
 		if len(s.Levers) > 1 {
 			label = "optimized"
 		}
-		t.AddText(label, text+", if "+conditionsOf(s.Levers)+m.hint(" (--also "+strings.Join(s.Levers, ",")+")"))
+		t.AddText(label, text+", if "+conditionsOf(s.Levers)+
+			m.hint(" (--also "+strings.Join(s.Levers, ",")+")"))
 	}
 }
 
-func formatGPUs(f *study.Fleet) string { return human.Short(f.GPUs) + page.Plural(f.GPUs, " GPU") }
+func formatGPUs(f *study.Fleet) string {
+	return human.Short(f.GPUs) + page.Plural(f.GPUs, " GPU")
+}
 
 // BriefFleet describes a fleet in one line.
 func BriefFleet(f *study.Fleet) string {
@@ -301,7 +317,8 @@ var poolSection = strings.NewReplacer(".latency.", " ", ".engine.", " ", ".route
 
 // remainingSettings lists the settings of a fleet that its description leaves out.
 func remainingSettings(f *study.Fleet) string {
-	shownElsewhere := []string{"gpu", "tensor_parallel_size", "dp_size", "expert_parallel_size", "num_instances", "mode", "name", "input_length_min", "backend",
+	shownElsewhere := []string{"gpu", "tensor_parallel_size", "dp_size", "expert_parallel_size",
+		"num_instances", "mode", "name", "input_length_min", "backend",
 		"pipeline_parallel_size", "decode_context_parallel_size"}
 	var parts, leverKeys []string
 	for _, n := range usedLevers(f) {
@@ -309,9 +326,13 @@ func remainingSettings(f *study.Fleet) string {
 	}
 
 	for _, m := range f.Settings {
-		name, value := m.Key[strings.LastIndexByte(m.Key, '.')+1:], strings.Trim(string(m.Value), `"`)
+		name, value :=
+			m.Key[strings.LastIndexByte(m.Key, '.')+1:],
+			strings.Trim(string(m.Value), `"`)
 		switch {
-		case slices.ContainsFunc(f.Repairs, func(r study.Repair) bool { return strings.HasSuffix(m.Key, r.Key) }):
+		case slices.ContainsFunc(f.Repairs, func(r study.Repair) bool {
+			return strings.HasSuffix(m.Key, r.Key)
+		}):
 		case slices.Contains(leverKeys, m.Key):
 		case name == "input_length_max":
 			parts = append(parts, "border at "+value+" tokens")
@@ -336,7 +357,8 @@ func missedPeak(f *study.Fleet) string {
 	if f.MissedPeak == nil {
 		return ""
 	}
-	return fmt.Sprintf("but %s in the quarter of an hour from %s", page.FormatAttainment(&f.MissedPeak.Attainment), human.Clock(f.MissedPeak.StartMs))
+	return fmt.Sprintf("but %s in the quarter of an hour from %s",
+		page.FormatAttainment(&f.MissedPeak.Attainment), human.Clock(f.MissedPeak.StartMs))
 }
 
 // describePrediction gives the SLO attainment of a fleet, a remark on that, and its latencies.
@@ -368,7 +390,9 @@ func describeMisses(f *study.Fleet) string {
 	var parts []string
 	for i, n := range []int64{f.Misses.TTFT, f.Misses.TPOT, f.Misses.E2E, f.Misses.NotCompleted} {
 		if n > 0 {
-			parts = append(parts, human.Count(float64(n))+page.Plural(float64(n), " "+requestWord(f.Load))+" "+[...]string{"missed TTFT", "missed TPOT", "missed E2E", "did not complete"}[i])
+			parts = append(parts,
+				human.Count(float64(n))+page.Plural(float64(n), " "+requestWord(f.Load))+
+					" "+[...]string{"missed TTFT", "missed TPOT", "missed E2E", "did not complete"}[i])
 		}
 	}
 	if n := f.Misses.Tasks; n > 0 {
@@ -386,7 +410,8 @@ func describeVerdict(f *study.Fleet, t *study.Target) string {
 	switch {
 	case f.LogDiffers():
 		p := f.Logged.Attainment
-		return fmt.Sprintf("%s%s in the simulation, but %s in your log", page.FormatAttainment(&p.Simulated), human.InClass(p.Class), page.FormatAttainment(&p.Measured))
+		return fmt.Sprintf("%s%s in the simulation, but %s in your log",
+			page.FormatAttainment(&p.Simulated), human.InClass(p.Class), page.FormatAttainment(&p.Measured))
 	case f.Unscaled:
 		return text + " at that fixed size, without the autoscaler"
 	case f.Meets:

@@ -20,13 +20,25 @@ func frontierTradeoff(points []study.FrontierPoint) *tradeoff {
 	for _, p := range points {
 		gpus = page.AppendNew(gpus, p.GPU)
 		split := p.Pools == study.SplitPools
-		i := slices.IndexFunc(t.curves, func(c costCurve) bool { return c.name == p.GPU && c.disaggregated == split })
+		i := slices.IndexFunc(t.curves, func(c costCurve) bool {
+			return c.name == p.GPU && c.disaggregated == split
+		})
 		if i < 0 {
 			i = len(t.curves)
-			t.curves = append(t.curves, costCurve{name: p.GPU, colour: 1 + slices.Index(gpus, p.GPU), disaggregated: split})
+			t.curves = append(t.curves, costCurve{
+				name:          p.GPU,
+				colour:        1 + slices.Index(gpus, p.GPU),
+				disaggregated: split,
+			})
 		}
 
-		t.curves[i].points = append(t.curves[i].points, operatingPoint{p.Label, p.Layout, p.PerUser, p.PerGPU, page.OrNaN(p.USDPerMillion)})
+		t.curves[i].points = append(t.curves[i].points, operatingPoint{
+			p.Label,
+			p.Layout,
+			p.PerUser,
+			p.PerGPU,
+			page.OrNaN(p.USDPerMillion),
+		})
 		t.hasPrices = t.hasPrices && p.USDPerMillion != nil
 	}
 	return t
@@ -55,7 +67,9 @@ func frontierHeadline(r *study.Recommendation) string {
 	deciding, _ := t.byPools()
 	t.modelError = max(0, r.Sensitivity.Factor-1)
 	text := t.headline("Of the loads that ran, "+cmp.Or(points[0].Model, "the model"), deciding)
-	if slices.ContainsFunc(t.comparedSpeeds(), func(speed float64) bool { return len(t.equalAt(deciding, speed)) > 1 }) {
+	if slices.ContainsFunc(t.comparedSpeeds(), func(speed float64) bool {
+		return len(t.equalAt(deciding, speed)) > 1
+	}) {
 		text += ". Costs within the model's error of " + roundedPercent(t.modelError) + " count as equal"
 	}
 	return text
@@ -89,7 +103,8 @@ func promptsOf(points []study.FrontierPoint) string {
 	slices.Sort(ratios)
 	slices.Sort(cached)
 	middle := len(ratios) / 2
-	return fmt.Sprintf(". Each output token comes with %s prompt tokens, of which %.0f %% are cached", human.Short(ratios[middle]), 100*cached[middle])
+	return fmt.Sprintf(". Each output token comes with %s prompt tokens, of which %.0f %% are cached",
+		human.Short(ratios[middle]), 100*cached[middle])
 }
 
 // frontierTables returns the cheapest run of each GPU type at some speeds.
@@ -141,7 +156,9 @@ func (t *tradeoff) tables(title string, curves, rivals []costCurve) (tables []pa
 
 	// Drop the speeds at which no column of a table has a value.
 	for i := range tables {
-		tables[i].Rows = slices.DeleteFunc(tables[i].Rows, func(row []page.Cell) bool { return !slices.ContainsFunc(row[1:], hasValue) })
+		tables[i].Rows = slices.DeleteFunc(tables[i].Rows, func(row []page.Cell) bool {
+			return !slices.ContainsFunc(row[1:], hasValue)
+		})
 	}
 	return tables
 }

@@ -38,11 +38,13 @@ func describeKnee(k *study.Knee, axis string, hasSLO bool) string {
 	case k.WouldNotStart:
 		return "none: the servers " + study.WouldNotStart
 	case k.Unreached != nil && k.Meets != nil:
-		return fmt.Sprintf("none: %s at %s, but the run did not reach the next load", v.meets, namedLoad(axis, *k.Meets))
+		return fmt.Sprintf("none: %s at %s, but the run did not reach the next load",
+			v.meets, namedLoad(axis, *k.Meets))
 	case k.Unreached != nil:
 		return "none: the run did not reach the lowest load, " + namedLoad(axis, *k.Unreached)
 	case k.Meets != nil && k.Fails != nil:
-		return fmt.Sprintf("%s up to %s, and %s at %s", v.meets, namedLoad(axis, *k.Meets), v.missesIt, formatLoad(*k.Fails))
+		return fmt.Sprintf("%s up to %s, and %s at %s",
+			v.meets, namedLoad(axis, *k.Meets), v.missesIt, formatLoad(*k.Fails))
 	case k.Meets != nil:
 		return v.meets + " at every load, up to " + namedLoad(axis, *k.Meets)
 	case k.Fails != nil:

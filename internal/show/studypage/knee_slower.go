@@ -15,7 +15,10 @@ func addGivenLoads(t *page.Table, s *study.Sweep) {
 	label := "your load"
 	for i, p := range s.Points {
 		isGiven := func(q study.Point) bool {
-			return q.Purpose == study.Given && !q.Slower && *q.Load == *p.Load && slices.Equal(q.Labels, p.Labels)
+			return q.Purpose == study.Given &&
+				!q.Slower &&
+				*q.Load == *p.Load &&
+				slices.Equal(q.Labels, p.Labels)
 		}
 		if !isGiven(p) || slices.ContainsFunc(s.Points[i+1:], isGiven) { // a longer run comes last, and wins
 			continue
@@ -76,7 +79,10 @@ func addSlowerKnees(t *page.Table, s *study.Sweep) {
 		}
 	}
 	if texts != nil {
-		t.AddText(fmt.Sprintf("%.4g %% slower", 100*(s.SlowerFactor-1)), "the SLO is met "+strings.Join(texts, "; "))
+		t.AddText(
+			fmt.Sprintf("%.4g %% slower", 100*(s.SlowerFactor-1)),
+			"the SLO is met "+strings.Join(texts, "; "),
+		)
 	}
 }
 

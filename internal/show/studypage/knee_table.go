@@ -13,7 +13,9 @@ import (
 
 // isSearched reports whether a search chose the loads of a sweep.
 func isSearched(s *study.Sweep) bool {
-	return len(s.Knees) > 0 && s.Knees[0].Searched && len(s.Knees[0].Labels) == len(s.Axes)-1
+	return len(s.Knees) > 0 &&
+		s.Knees[0].Searched &&
+		len(s.Knees[0].Labels) == len(s.Axes)-1
 }
 
 // hasOneFleet reports whether all trials of a sweep ran on the fleet of the first.
@@ -64,11 +66,16 @@ func searchedKneeTable(s *study.Sweep, records []study.Record) page.Table {
 
 	// Leave out the columns without a value at any knee, and the GPUs if all trials have the same number.
 	columns := slices.DeleteFunc(trialColumns(s, kneeRecords), func(c trialColumn) bool {
-		sameForAll := page.All(records, func(r study.Record) bool { return r[c.key] == records[0][c.key] })
-		return !c.knownIn(kneeRecords) || c.key == "gpus" && sameForAll
+		sameForAll := page.All(records, func(r study.Record) bool {
+			return r[c.key] == records[0][c.key]
+		})
+		return !c.knownIn(kneeRecords) || (c.key == "gpus" && sameForAll)
 	})
 
-	t.Head = append(axisHeads(s.Axes[:last]), page.Cell{Text: study.ShortAxis(axis)}, page.Cell{Text: "fails at"})
+	t.Head = append(axisHeads(s.Axes[:last]),
+		page.Cell{Text: study.ShortAxis(axis)},
+		page.Cell{Text: "fails at"},
+	)
 	for _, c := range columns {
 		t.Head = append(t.Head, page.Cell{Text: c.name})
 	}
@@ -107,7 +114,9 @@ func searchedKneeTable(s *study.Sweep, records []study.Record) page.Table {
 
 // isOfSeries reports whether a trial has some labels on the first axes.
 func isOfSeries(r study.Record, axes, labels []string) bool {
-	return slices.EqualFunc(axes[:len(labels)], labels, func(axis, label string) bool { return r[axis] == label })
+	return slices.EqualFunc(axes[:len(labels)], labels, func(axis, label string) bool {
+		return r[axis] == label
+	})
 }
 
 // recordAt returns the trial of a series at a load, or nil. load may be nil. A longer run comes last, and wins.
@@ -133,18 +142,23 @@ func withoutSuperseded(s *study.Sweep, records []study.Record) []study.Record {
 		}
 	}
 	return slices.DeleteFunc(slices.Clone(records), func(r study.Record) bool {
-		return r["meets"] == "true" && r.Number(s.Axes[last]) > kneeBySeries[trialLabel(s.Axes[:last], r)]
+		return r["meets"] == "true" &&
+			r.Number(s.Axes[last]) > kneeBySeries[trialLabel(s.Axes[:last], r)]
 	})
 }
 
 // kneeHeadline says up to which loads the series of a search meet the target, or returns "" if none does.
 func kneeHeadline(s *study.Sweep) string {
-	knees := slices.DeleteFunc(slices.Clone(s.Knees), func(k study.Knee) bool { return k.Meets == nil })
+	knees := slices.DeleteFunc(slices.Clone(s.Knees), func(k study.Knee) bool {
+		return k.Meets == nil
+	})
 	if len(knees) == 0 {
 		return ""
 	}
 	describe := func(k study.Knee) string { return loadOfSeries(s, k.Labels, *k.Meets) }
-	slices.SortStableFunc(knees, func(a, b study.Knee) int { return cmp.Compare(*a.Meets, *b.Meets) })
+	slices.SortStableFunc(knees, func(a, b study.Knee) int {
+		return cmp.Compare(*a.Meets, *b.Meets)
+	})
 	text := "The SLO is met up to " + describe(knees[len(knees)-1])
 	if len(knees) > 1 {
 		text += ", and up to " + describe(knees[0])

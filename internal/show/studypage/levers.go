@@ -48,11 +48,34 @@ func usedLevers(f *study.Fleet) (levers []usedLever) {
 		}
 	}
 	add(values[weights] == "fp8", tunable.FP8, "FP8 weights", weights)
-	add(values[weights] == "nvfp4" || values[weights] == "mxfp4", tunable.FP4, strings.ToUpper(values[weights])+" weights", weights)
+	add(
+		values[weights] == "nvfp4" || values[weights] == "mxfp4",
+		tunable.FP4,
+		strings.ToUpper(values[weights])+" weights",
+		weights,
+	)
 	add(values[cache] == "fp8", tunable.FP8Cache, "an FP8 KV cache", cache)
-	add(values[method] == tunable.MTP.Name && values[drafts] == "2", tunable.MTP, "MTP with 2 draft tokens", method, drafts)
-	add(values[gib] != "" && values[ratio] == "", tunable.HostCache, "CPU offload of "+values[gib]+" GiB for each instance", gib, ratio)
-	add(values[ratio] != "" && values[gib] == "", tunable.HostCache, "CPU offload of "+values[ratio]+" times the KV cache", gib, ratio)
+	add(
+		values[method] == tunable.MTP.Name && values[drafts] == "2",
+		tunable.MTP,
+		"MTP with 2 draft tokens",
+		method,
+		drafts,
+	)
+	add(
+		values[gib] != "" && values[ratio] == "",
+		tunable.HostCache,
+		"CPU offload of "+values[gib]+" GiB for each instance",
+		gib,
+		ratio,
+	)
+	add(
+		values[ratio] != "" && values[gib] == "",
+		tunable.HostCache,
+		"CPU offload of "+values[ratio]+" times the KV cache",
+		gib,
+		ratio,
+	)
 	add(values[store] != "", tunable.SharedStore, "a shared KV store of "+values[store]+" GiB for each GPU", store)
 	return levers
 }

@@ -33,7 +33,15 @@ type loadPoint struct {
 }
 
 func pointOf(load float64, l study.Latency, attainment *float64) loadPoint {
-	return loadPoint{load: load, values: [...]float64{page.OrNaN(l.TTFTMs), page.OrNaN(l.TPOTMs), page.OrNaN(l.E2EMs), page.OrNaN(attainment)}}
+	return loadPoint{
+		load: load,
+		values: [...]float64{
+			page.OrNaN(l.TTFTMs),
+			page.OrNaN(l.TPOTMs),
+			page.OrNaN(l.E2EMs),
+			page.OrNaN(attainment),
+		},
+	}
 }
 
 // curveOf returns a metric against the load. Of two points at one load it takes the later, which is the longer run.
@@ -43,8 +51,12 @@ func curveOf(points []loadPoint, metric func(loadPoint) float64) (curve [][2]flo
 			curve = append(curve, xy)
 		}
 	}
-	slices.SortStableFunc(curve, func(a, b [2]float64) int { return cmp.Compare(a[0], b[0]) })
-	return slices.CompactFunc(curve, func(a, b [2]float64) bool { return a[0] == b[0] })
+	slices.SortStableFunc(curve, func(a, b [2]float64) int {
+		return cmp.Compare(a[0], b[0])
+	})
+	return slices.CompactFunc(curve, func(a, b [2]float64) bool {
+		return a[0] == b[0]
+	})
 }
 
 // loadChart is what the plots against one load have in common.
@@ -66,7 +78,8 @@ func headroomPlots(r *study.Recommendation) []page.Plot {
 
 	series := loadSeries{name: "the recommended fleet"}
 	for _, l := range r.Loads {
-		series.points = append(series.points, pointOf(l.Factor, l.Latency, cmp.Or(l.Lowest, l.Attainment)))
+		series.points = append(series.points,
+			pointOf(l.Factor, l.Latency, cmp.Or(l.Lowest, l.Attainment)))
 	}
 
 	c := loadChart{x: page.Axis{Label: "multiple of the given load", From: 1}, target: &r.Target, kneeName: "headroom"}
@@ -82,7 +95,11 @@ func headroomPlots(r *study.Recommendation) []page.Plot {
 
 // sweepPlots shows each series of a sweep against its load. The one with the highest knee gets the bands.
 func sweepPlots(sweep *study.Sweep, records []study.Record, expected rangesByDigest) []page.Plot {
-	c := loadChart{target: &sweep.Target, kneeName: "knee", slowerName: "up to " + roundedPercent(sweep.SlowerFactor-1) + " slower"}
+	c := loadChart{
+		target:     &sweep.Target,
+		kneeName:   "knee",
+		slowerName: "up to " + roundedPercent(sweep.SlowerFactor-1) + " slower",
+	}
 	key := sweep.Target.FigureOf
 	attainmentKey := attainmentColumn(&sweep.Target, records).key
 	highestKnee := 0.0
@@ -93,7 +110,11 @@ func sweepPlots(sweep *study.Sweep, records []study.Record, expected rangesByDig
 
 		loadAxis := sweep.Axes[len(k.Labels)]
 		c.x.Label = loadAxes[loadAxis]
-		s := loadSeries{name: pointLabel(sweep.Axes[:len(k.Labels)], func(i int) string { return k.Labels[i] })}
+		s := loadSeries{
+			name: pointLabel(sweep.Axes[:len(k.Labels)], func(i int) string {
+				return k.Labels[i]
+			}),
+		}
 		if k.Fails != nil {
 			s.knee = k.Meets
 		}
@@ -103,7 +124,12 @@ func sweepPlots(sweep *study.Sweep, records []study.Record, expected rangesByDig
 
 		for _, r := range records {
 			if r["status"] == string(study.OK) && isOfSeries(r, sweep.Axes, k.Labels) {
-				values := [...]float64{r.Number(key("ttft")), r.Number(key("tpot")), r.Number(key("e2e_latency")), r.Number(attainmentKey)}
+				values := [...]float64{
+					r.Number(key("ttft")),
+					r.Number(key("tpot")),
+					r.Number(key("e2e_latency")),
+					r.Number(attainmentKey),
+				}
 				s.points = append(s.points, loadPoint{r.Number(loadAxis), values, expected[r["digest"]]})
 			}
 		}
@@ -123,11 +149,16 @@ func (c *loadChart) plots() (plots []page.Plot) {
 	sla := *cmp.Or(c.target.SLA, &metrics.SLA{})
 	bounds := [...]*float64{sla.TTFTMs, sla.ITLMs, sla.E2EMs, &c.target.Attain}
 	for i, name := range [...]string{"TTFT", "TPOT", "E2E", "attainment"} {
-		p := page.Plot{Key: loadPlotPrefix + strings.ToLower(name), Title: c.target.Percentile() + " " + name + " as the load grows", X: c.x, Y: page.Axis{Unit: "ms"},
-			Help: "The " + c.kneeName + " marks the highest load that meets the SLO."}
+		p := page.Plot{
+			Key:   loadPlotPrefix + strings.ToLower(name),
+			Title: c.target.Percentile() + " " + name + " as the load grows",
+			X:     c.x,
+			Y:     page.Axis{Unit: "ms"},
+			Help:  "The " + c.kneeName + " marks the highest load that meets the SLO.",
+		}
 		metric := func(point loadPoint) float64 { return point.values[i] }
 		p.Series = c.lines(metric)
-		if p.Series == nil || name == "E2E" && bounds[i] == nil {
+		if p.Series == nil || (name == "E2E" && bounds[i] == nil) {
 			continue
 		}
 
@@ -138,7 +169,12 @@ func (c *loadChart) plots() (plots []page.Plot) {
 
 		// The band spans from the predicted latencies to those on slower servers.
 		s := &c.series[c.bandedIndex]
-		p.Series = c.withBand(p.Series, c.slowerName, curveOf(s.points, metric), extendAboveTop(&p, curveOf(s.slowerPoints, metric)))
+		p.Series = c.withBand(
+			p.Series,
+			c.slowerName,
+			curveOf(s.points, metric),
+			extendAboveTop(&p, curveOf(s.slowerPoints, metric)),
+		)
 		if from, to := p.Extent(0); bounds[i] != nil && p.Limit == nil {
 			p.Series = append(p.Series, page.TargetLine(min(from, c.x.From), to, *bounds[i]))
 		}
@@ -154,7 +190,11 @@ func (c *loadChart) plots() (plots []page.Plot) {
 // lines returns a metric of each series that has it.
 func (c *loadChart) lines(metric func(loadPoint) float64) (lines []page.Series) {
 	for i, s := range c.series {
-		line := page.Series{Name: cmp.Or(s.name, "the fleet"), Colour: i + 1, Line: curveOf(s.points, metric)}
+		line := page.Series{
+			Name:   cmp.Or(s.name, "the fleet"),
+			Colour: i + 1,
+			Line:   curveOf(s.points, metric),
+		}
 		for _, xy := range line.Line {
 			m := page.Mark{At: xy, Small: true}
 			if xy[0] == page.OrNaN(s.knee) {
@@ -210,9 +250,19 @@ func (c *loadChart) rangePlot() []page.Plot {
 		return nil
 	}
 
-	line := page.Series{Name: cmp.Or(s.name, "the fleet"), Colour: c.bandedIndex + 1, Line: tpotCurve(func(r *metrics.Interval) float64 { return r.Predicted })}
-	return []page.Plot{{Key: loadPlotPrefix + "mean-tpot", Title: "mean TPOT and its error range", X: c.x, Y: page.Axis{Unit: "ms"},
-		Help: "No range is known for loads near capacity.", Series: append([]page.Series{line}, band...)}}
+	line := page.Series{
+		Name:   cmp.Or(s.name, "the fleet"),
+		Colour: c.bandedIndex + 1,
+		Line:   tpotCurve(func(r *metrics.Interval) float64 { return r.Predicted }),
+	}
+	return []page.Plot{{
+		Key:    loadPlotPrefix + "mean-tpot",
+		Title:  "mean TPOT and its error range",
+		X:      c.x,
+		Y:      page.Axis{Unit: "ms"},
+		Help:   "No range is known for loads near capacity.",
+		Series: append([]page.Series{line}, band...),
+	}}
 }
 
 // scaleLatencies ends the y axis a little above a bound, which may be nil: it does not matter by how much an

@@ -24,7 +24,11 @@ func studyOrigin(live bool, system string, hardware page.Hardware) string {
 
 func recommendationOpening(r *study.Recommendation, records []study.Record) *page.Opening {
 	o := &page.Opening{Origin: page.OriginOf(false), Title: "A recommendation", Findings: r.Findings,
-		Answer: page.Answer{Headline: "No fleet meets the SLO", Style: page.Bad, Reasons: []string{"The SLO is " + describeTarget(&r.Target, shownLoad(r)) + "."}}}
+		Answer: page.Answer{
+			Headline: "No fleet meets the SLO",
+			Style:    page.Bad,
+			Reasons:  []string{"The SLO is " + describeTarget(&r.Target, shownLoad(r)) + "."},
+		}}
 	fleet := cmp.Or(r.Best, r.Closest)
 	if fleet == nil {
 		return o
@@ -56,7 +60,8 @@ func recommendationOpening(r *study.Recommendation, records []study.Record) *pag
 	} else if n := trial.Number(summarykey.NumRequests); n > 0 {
 		o.Title = cmp.Or(hardware.Title(math.NaN()), "A fleet") + " with " + page.Requests(n)
 	}
-	o.Answer.Range = human.Join(" ", o.Answer.Range, strings.Join(sensitivitySentences(fleetSensitivityRows(r, true)), " "))
+	o.Answer.Range = human.Join(
+		" ", o.Answer.Range, strings.Join(sensitivitySentences(fleetSensitivityRows(r, true)), " "))
 
 	cost := page.CostTile(page.OrNaN(fleet.USDPerHour), page.OrNaN(fleet.USDPerMillion), fleet.GPUs)
 	if o.Answer.Price != "" && fleet.USDPerMillion != nil { // the answer has the price of an hour
@@ -64,10 +69,14 @@ func recommendationOpening(r *study.Recommendation, records []study.Record) *pag
 	}
 
 	attainment, scope := fleet.Deciding(&r.Target)
-	o.Tiles = append([]page.Tile{page.AttainmentTile(attainment, fleet.Meets), cost}, trialLatencies(trial, &r.Target)...)
+	o.Tiles = append([]page.Tile{page.AttainmentTile(attainment, fleet.Meets), cost},
+		trialLatencies(trial, &r.Target)...)
 	o.Tiles[0].Remark = cmp.Or(scope, missedPeak(fleet))
 	if c := r.Confirmation; r.Refuted() { // the metrics of the given traffic would flatter the fleet
-		o.Tiles = []page.Tile{page.AttainmentTile(cmp.Or(c.Lowest, c.Attainment), false), page.CostTile(page.OrNaN(fleet.USDPerHour), math.NaN(), fleet.GPUs)}
+		o.Tiles = []page.Tile{
+			page.AttainmentTile(cmp.Or(c.Lowest, c.Attainment), false),
+			page.CostTile(page.OrNaN(fleet.USDPerHour), math.NaN(), fleet.GPUs),
+		}
 		o.Tiles[0].Remark = "on the traffic repeated for " + repetitionLength(c)
 	} else if r.Best != nil {
 		o.Tiles[0].Remark = strings.TrimSpace(o.Tiles[0].Remark + repeatedAttainmentNote(r))
@@ -82,12 +91,20 @@ func recommendationOpening(r *study.Recommendation, records []study.Record) *pag
 // todayTile shows the size of today's fleet, and how it did.
 func todayTile(r *study.Recommendation) page.Tile {
 	today := r.Baseline
-	return page.Tile{Value: formatGPUs(today), Name: "today", Remark: human.Join(", ", atMaxLoad(r), "SLO attainment "+describeVerdict(today, &r.Target))}
+	return page.Tile{
+		Value:  formatGPUs(today),
+		Name:   "today",
+		Remark: human.Join(", ", atMaxLoad(r), "SLO attainment "+describeVerdict(today, &r.Target)),
+	}
 }
 
 // recommendedAnswer is the verdict on the best fleet, with a paragraph on what it meets and one on slower servers.
 func recommendedAnswer(r *study.Recommendation) page.Answer {
-	a, f := page.Answer{Headline: "SLO met by the cheapest fleet found", Style: page.Good, Range: onSlowerServers(r)}, r.Best
+	a, f := page.Answer{
+		Headline: "SLO met by the cheapest fleet found",
+		Style:    page.Good,
+		Range:    onSlowerServers(r),
+	}, r.Best
 	var paragraph string
 	addSentence := func(begin, text string) {
 		if text != "" {
@@ -131,7 +148,8 @@ func trialLatencies(trial study.Record, target *study.Target) []page.Tile {
 		page.LatencyTile(p+" TPOT", trial.Number(target.FigureOf("tpot")), sla.ITLMs),
 	}
 	if sla.E2EMs != nil {
-		tiles = append(tiles, page.LatencyTile(p+" E2E", trial.Number(target.FigureOf("e2e_latency")), sla.E2EMs))
+		tiles = append(tiles,
+			page.LatencyTile(p+" E2E", trial.Number(target.FigureOf("e2e_latency")), sla.E2EMs))
 	}
 	return tiles
 }
@@ -140,12 +158,15 @@ func sweepOpening(s *study.Sweep, records []study.Record, expected rangesByDiges
 	origin := studyOrigin(s.Live, s.System, hardwareOfStudy(s.Deployments, s.System))
 	o := &page.Opening{Origin: origin, Title: sweepTitle(s, records), Findings: s.Findings}
 
-	meeting := slices.DeleteFunc(slices.Clone(records), func(r study.Record) bool { return r["meets"] != "true" })
+	meeting := slices.DeleteFunc(slices.Clone(records), func(r study.Record) bool {
+		return r["meets"] != "true"
+	})
 	o.Lead = human.Plural(len(records), "trial") + "."
 	if len(records) > 0 && page.All(records, func(r study.Record) bool {
 		return r.Number(summarykey.NumRequests) == records[0].Number(summarykey.NumRequests)
 	}) {
-		o.Lead = human.Plural(len(records), "trial") + " of " + page.Requests(records[0].Number(summarykey.NumRequests)) + " each."
+		o.Lead = human.Plural(len(records), "trial") + " of " +
+			page.Requests(records[0].Number(summarykey.NumRequests)) + " each."
 	}
 	if s.Target.SLA != nil && !variesSLO(s) {
 		o.Lead += " The SLO is " + describeTarget(&s.Target, s.Load) + "."
@@ -169,7 +190,9 @@ func sweepOpening(s *study.Sweep, records []study.Record, expected rangesByDiges
 	}
 
 	best, how := bestTrial(s.Axes, passing)
-	o.Answer.Reasons = []string{fmt.Sprintf("The figures are of %s: %s.", how, cmp.Or(trialLabel(s.Axes, best), "the only trial"))}
+	o.Answer.Reasons = []string{
+		fmt.Sprintf("The figures are of %s: %s.", how, cmp.Or(trialLabel(s.Axes, best), "the only trial")),
+	}
 	column := attainmentColumn(&s.Target, []study.Record{best})
 	if attainment := best.Number(column.key); !math.IsNaN(attainment) {
 		o.Tiles = []page.Tile{page.AttainmentTile(&attainment, true)}
@@ -180,8 +203,10 @@ func sweepOpening(s *study.Sweep, records []study.Record, expected rangesByDiges
 
 	perHour := best.Number("usd_per_hour")
 	o.Answer.Price = page.HourlyPrice(perHour)
-	o.Answer.Range = human.Join(" ", page.RangeOf(expected[best["digest"]]), slowerKneeNote(s, best))
-	o.Tiles = append(o.Tiles, page.CostTile(perHour, best.Number(study.PriceColumn), best.Number("gpus")))
+	o.Answer.Range = human.Join(
+		" ", page.RangeOf(expected[best["digest"]]), slowerKneeNote(s, best))
+	o.Tiles = append(o.Tiles,
+		page.CostTile(perHour, best.Number(study.PriceColumn), best.Number("gpus")))
 	o.Tiles = append(o.Tiles, trialLatencies(best, &target)...)
 	return o
 }
@@ -203,8 +228,11 @@ func replaceHeadline(o *page.Opening, headline string, hasTarget bool) {
 // "".
 func slowerKneeNote(s *study.Sweep, trial study.Record) string {
 	for _, k := range s.Knees {
-		if k.Slower != nil && len(k.Labels) == len(s.Axes)-1 && isOfSeries(trial, s.Axes, k.Labels) {
-			return "On servers that are " + roundedPercent(s.SlowerFactor-1) + " slower, the SLO is met " + describeSlower(s, &k) + "."
+		if k.Slower != nil &&
+			len(k.Labels) == len(s.Axes)-1 &&
+			isOfSeries(trial, s.Axes, k.Labels) {
+			return "On servers that are " + roundedPercent(s.SlowerFactor-1) +
+				" slower, the SLO is met " + describeSlower(s, &k) + "."
 		}
 	}
 	if isSearched(s) && !s.Live {

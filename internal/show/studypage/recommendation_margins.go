@@ -34,7 +34,8 @@ func slowerSize(s *study.Sensitivity) string {
 	text := formatGPUs(s.Slower)
 	changes := maps.Clone(s.SlowerChanges)
 	if usd := s.Slower.USDPerHour; usd != nil && changes[tunable.GPU] != "" {
-		text = fmt.Sprintf("%s × %s (%s/h)", human.Short(s.Slower.GPUs), changes[tunable.GPU], page.Dollars(*usd))
+		text = fmt.Sprintf("%s × %s (%s/h)",
+			human.Short(s.Slower.GPUs), changes[tunable.GPU], page.Dollars(*usd))
 		delete(changes, tunable.GPU)
 	}
 	return text + withChanges(changes)
@@ -62,7 +63,8 @@ func onRealServers(r *study.Recommendation) string {
 	}
 	text := page.RangeOf(r.Best.Expected)
 	if s := &r.Sensitivity; s.Faster != nil && s.Faster.GPUs < r.Best.GPUs {
-		text = human.Join(" ", text, "On servers that are "+roundedPercent(s.Factor-1)+" faster than predicted, "+formatGPUs(s.Faster)+" would be enough.")
+		text = human.Join(" ", text, "On servers that are "+roundedPercent(s.Factor-1)+
+			" faster than predicted, "+formatGPUs(s.Faster)+" would be enough.")
 	}
 	return text
 }

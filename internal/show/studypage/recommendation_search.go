@@ -28,7 +28,8 @@ func describeSearch(r *study.Recommendation, m outputMedium) string {
 	case s.Proven:
 		return "no cheaper fleet among " + combinations
 	case r.Best == nil:
-		return fmt.Sprintf("none found up to %s in %s", human.Plural(s.MaxGPUs, "GPU"), effort) + m.hint("; a higher --max-trials tries all")
+		return fmt.Sprintf("none found up to %s in %s", human.Plural(s.MaxGPUs, "GPU"), effort) +
+			m.hint("; a higher --max-trials tries all")
 	case s.Brief, c != nil && c.Replaced != nil:
 		return "nothing cheaper found"
 	}

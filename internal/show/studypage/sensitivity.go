@@ -39,7 +39,9 @@ func withChanges(changes map[string]string) string {
 
 // strongestCases returns the sensitivity cases that move an answer most in each direction; either may be nil. strain is
 // greater for more GPUs or less load.
-func strongestCases(cases []study.Dependence, strain func(*study.Dependence) float64) (harder, easier *study.Dependence) {
+func strongestCases(
+	cases []study.Dependence, strain func(*study.Dependence) float64,
+) (harder, easier *study.Dependence) {
 	for i := range cases {
 		switch d := &cases[i]; {
 		case !d.Moves:
@@ -55,11 +57,17 @@ func strongestCases(cases []study.Dependence, strain func(*study.Dependence) flo
 // fleetSensitivityRows returns at most two rows on the assumptions that decide a recommendation. That on a
 // smaller fleet is a detail.
 func fleetSensitivityRows(r *study.Recommendation, inDetail bool) (rows []sensitivityRow) {
-	if r.MaxLoad != nil || r.Maximized != "" && r.Best == nil {
-		return loadSensitivityRows(r.DependsOn, []string{maximizedAxis(r)}, []study.Knee{{Meets: r.MaxLoad}})
+	if r.MaxLoad != nil || (r.Maximized != "" && r.Best == nil) {
+		return loadSensitivityRows(
+			r.DependsOn,
+			[]string{maximizedAxis(r)},
+			[]study.Knee{{Meets: r.MaxLoad}},
+		)
 	}
 
-	harder, easier := strongestCases(r.DependsOn, func(d *study.Dependence) float64 { return *cmp.Or(d.GPUs, new(math.Inf(1))) })
+	harder, easier := strongestCases(r.DependsOn, func(d *study.Dependence) float64 {
+		return *cmp.Or(d.GPUs, new(math.Inf(1)))
+	})
 	if harder != nil {
 		needs := "another SLO or GPU, since no fleet that was tried meets it"
 		if harder.GPUs != nil {
@@ -69,7 +77,10 @@ func fleetSensitivityRows(r *study.Recommendation, inDetail bool) (rows []sensit
 	}
 
 	if inDetail && easier != nil && easier.GPUs != nil {
-		rows = append(rows, sensitivityRow{"may save", human.Plural(int(*easier.GPUs), "GPU") + withChanges(easier.Changes) + " would be enough " + easier.Text})
+		rows = append(rows, sensitivityRow{
+			"may save",
+			human.Plural(int(*easier.GPUs), "GPU") + withChanges(easier.Changes) + " would be enough " + easier.Text,
+		})
 	}
 	return rows
 }
@@ -78,13 +89,18 @@ func fleetSensitivityRows(r *study.Recommendation, inDetail bool) (rows []sensit
 // load.
 func loadSensitivityRows(cases []study.Dependence, axes []string, knees []study.Knee) (rows []sensitivityRow) {
 	kneeOf := func(d study.Dependence) int {
-		return slices.IndexFunc(knees, func(k study.Knee) bool { return slices.Equal(k.Labels, d.Labels) })
+		return slices.IndexFunc(knees, func(k study.Knee) bool {
+			return slices.Equal(k.Labels, d.Labels)
+		})
 	}
-	cases = slices.DeleteFunc(slices.Clone(cases), func(d study.Dependence) bool { return kneeOf(d) < 0 || len(d.Labels) != len(axes)-1 })
+	cases = slices.DeleteFunc(slices.Clone(cases), func(d study.Dependence) bool {
+		return kneeOf(d) < 0 || len(d.Labels) != len(axes)-1
+	})
 
 	// Rank the cases by the ratio of their series' knee to the load under the case.
 	harder, easier := strongestCases(cases, func(d *study.Dependence) float64 {
-		return *cmp.Or(knees[kneeOf(*d)].Meets, new(math.SmallestNonzeroFloat32)) / *cmp.Or(d.Load, new(0.0))
+		return *cmp.Or(knees[kneeOf(*d)].Meets, new(math.SmallestNonzeroFloat32)) /
+			*cmp.Or(d.Load, new(0.0))
 	})
 
 	for i, d := range []*study.Dependence{harder, easier} {

@@ -100,8 +100,14 @@ func newRecommendationStudy(r *study.Recommendation, records []study.Record) *St
 	}
 
 	s.opening = recommendationOpening(r, records)
-	s.opening.First = g.Group{page.Paragraph("note range", onRealServers(r)), launchSection(r), s.frontierSection(frontierHeadline(r) + "."), fleetsSection(r, records)}
-	s.memory = page.MemorySection("", page.MemoryBars("", 1, cmp.Or(r.Best, r.Closest, &study.Fleet{}).Deployments))
+	s.opening.First = g.Group{
+		page.Paragraph("note range", onRealServers(r)),
+		launchSection(r),
+		s.frontierSection(frontierHeadline(r) + "."),
+		fleetsSection(r, records),
+	}
+	s.memory = page.MemorySection("", page.MemoryBars(
+		"", 1, cmp.Or(r.Best, r.Closest, &study.Fleet{}).Deployments))
 	s.plots = headroomPlots(r)
 	s.exportOnlyPlots = []page.Plot{costPlot(&study.Sweep{Target: r.Target}, records)} // on the page, the bars say more
 	return s
@@ -112,31 +118,50 @@ func launchSection(r *study.Recommendation) g.Node {
 	if r.Best == nil {
 		return nil
 	}
-	text := study.LaunchFile + ", in the folder of this result, starts " + page.ListOf(page.AppendNew(nil, "the fleet", r.Router)) + "."
+	text := study.LaunchFile + ", in the folder of this result, starts " +
+		page.ListOf(page.AppendNew(nil, "the fleet", r.Router)) + "."
 	if r.Findings.Has("not_launched") {
 		text = study.LaunchFile + ", in the folder of this result, lacks what the cautions above name."
 	}
 	if r.Command != "" {
 		text += " A single instance starts with:"
 	}
-	return page.Section("launch", "Launch", page.Paragraph("note", text), g.If(r.Command != "", h.Pre(h.Code(g.Text(r.Command)))))
+	return page.Section(
+		"launch",
+		"Launch",
+		page.Paragraph("note", text),
+		g.If(r.Command != "", h.Pre(h.Code(g.Text(r.Command)))),
+	)
 }
 
 // loadAxes labels the axes that set the load.
-var loadAxes = map[string]string{"arrival.rate": "arrivals per second", "arrival.speedup": "multiple of the trace's load", "arrival.concurrency": "concurrent tasks",
-	"arrival.scale": "multiple of the trace's users", "arrival.users": "users"}
+var loadAxes = map[string]string{
+	"arrival.rate":        "arrivals per second",
+	"arrival.speedup":     "multiple of the trace's load",
+	"arrival.concurrency": "concurrent tasks",
+	"arrival.scale":       "multiple of the trace's users",
+	"arrival.users":       "users",
+}
 
 // maxNamedTrials is the number of trials up to which a plot names each.
 const maxNamedTrials = 12
 
 func newSweepStudy(sweep *study.Sweep, records []study.Record, expected rangesByDigest) *Study {
-	s := &Study{opening: sweepOpening(sweep, records, expected), tables: sweepTables(sweep, records, true), listsTrials: true}
-	s.memory = page.MemorySection("This is the first trial: "+sweep.System+".", page.MemoryBars("", 1, sweep.Deployments))
+	s := &Study{
+		opening:     sweepOpening(sweep, records, expected),
+		tables:      sweepTables(sweep, records, true),
+		listsTrials: true,
+	}
+	s.memory = page.MemorySection(
+		"This is the first trial: "+sweep.System+".",
+		page.MemoryBars("", 1, sweep.Deployments),
+	)
 
 	records = withoutSuperseded(sweep, records)
 	if t := sweepTradeoff(sweep.Axes, records); t != nil {
 		s.frontierPlots = t.plots()
-		s.opening.First = s.frontierSection("Each point is labelled with its " + study.ShortAxis(sweepLoad(sweep.Axes, records)) + ".")
+		s.opening.First = s.frontierSection(
+			"Each point is labelled with its " + study.ShortAxis(sweepLoad(sweep.Axes, records)) + ".")
 		if headline := t.sweepHeadline(sweep, records); headline != "" {
 			replaceHeadline(s.opening, headline, sweep.Target.SLA != nil)
 			s.opening.Answer.Price = "" // the headline is about no single fleet
@@ -145,7 +170,8 @@ func newSweepStudy(sweep *study.Sweep, records []study.Record, expected rangesBy
 
 	if isSearched(sweep) && kneeHeadline(sweep) != "" {
 		replaceHeadline(s.opening, kneeHeadline(sweep), true)
-		s.opening.Answer.Reasons = append(s.opening.Answer.Reasons, sensitivitySentences(loadSensitivityRows(sweep.DependsOn, sweep.Axes, sweep.Knees))...)
+		s.opening.Answer.Reasons = append(s.opening.Answer.Reasons,
+			sensitivitySentences(loadSensitivityRows(sweep.DependsOn, sweep.Axes, sweep.Knees))...)
 	}
 
 	if p := costPlot(sweep, records); p.Series != nil {
@@ -158,12 +184,20 @@ func newSweepStudy(sweep *study.Sweep, records []study.Record, expected rangesBy
 // costPlot shows cost against attainment for the trials that ran to their end.
 func costPlot(sweep *study.Sweep, records []study.Record) page.Plot {
 	target := &sweep.Target
-	p := page.Plot{Key: "cost", Title: "requests within the SLO, by cost", X: page.Axis{Label: "US$ an hour"}, Y: page.Axis{Unit: "share", From: target.Attain},
-		Help: "A point is a trial that ran to its end.", Empty: "No trial with an SLO ran to its end."}
+	p := page.Plot{
+		Key:   "cost",
+		Title: "requests within the SLO, by cost",
+		X:     page.Axis{Label: "US$ an hour"},
+		Y:     page.Axis{Unit: "share", From: target.Attain},
+		Help:  "A point is a trial that ran to its end.",
+		Empty: "No trial with an SLO ran to its end.",
+	}
 
 	// Count GPUs in place of dollars if some trial has no price.
 	costKey := "usd_per_hour"
-	if slices.ContainsFunc(records, func(r study.Record) bool { return r["status"] == string(study.OK) && math.IsNaN(r.Number(costKey)) }) {
+	if slices.ContainsFunc(records, func(r study.Record) bool {
+		return r["status"] == string(study.OK) && math.IsNaN(r.Number(costKey))
+	}) {
 		costKey, p.X = "gpus", page.Axis{Label: "GPUs", Unit: "count"}
 	}
 
@@ -185,7 +219,10 @@ func costPlot(sweep *study.Sweep, records []study.Record) page.Plot {
 		p.Y.From = min(p.Y.From, m.At[1])
 	}
 
-	p.Series = lists.Filter([]page.Series{misses, meets}, func(s page.Series) bool { return s.Marks != nil })
+	p.Series = lists.Filter(
+		[]page.Series{misses, meets},
+		func(s page.Series) bool { return s.Marks != nil },
+	)
 	if p.Series == nil {
 		return p
 	}
@@ -210,7 +247,8 @@ func studyPlot(p page.Plot, width, height float64) g.Node {
 		}
 		return g.If(!s.Dashed, page.LegendKey(s.ColourName(), g.Text(s.Name)))
 	}
-	return page.HTMLPlot(p, width, height, page.Paragraph("axis", p.X.Label), page.Toolbar(g.Map(p.Series, key)))
+	return page.HTMLPlot(p, width, height, page.Paragraph("axis", p.X.Label),
+		page.Toolbar(g.Map(p.Series, key)))
 }
 
 // frontierSection shows the first plot of the frontier at full width. It is nil without one.
@@ -218,7 +256,12 @@ func (s *Study) frontierSection(note string) g.Node {
 	if s.frontierPlots == nil {
 		return nil
 	}
-	return page.Section("frontier", "Cost against speed", page.Paragraph("note", note), studyPlot(s.frontierPlots[0], 800, 340))
+	return page.Section(
+		"frontier",
+		"Cost against speed",
+		page.Paragraph("note", note),
+		studyPlot(s.frontierPlots[0], 800, 340),
+	)
 }
 
 // furtherPlots returns the plots that follow the opening, with attainment against load first.
@@ -254,9 +297,14 @@ func (s *Study) WriteHTML(w io.Writer) error {
 	plots := s.furtherPlots()
 
 	body := h.Body(s.opening.Render(),
-		h.Main(g.If(len(plots) > 0, page.Section("plots", titleOfPlots(plots), h.Div(h.Class("plots two"), g.Map(plots, plot)))), s.memory,
+		h.Main(g.If(len(plots) > 0, page.Section(
+			"plots",
+			titleOfPlots(plots),
+			h.Div(h.Class("plots two"), g.Map(plots, plot)),
+		)), s.memory,
 			g.If(len(detailTables) > 0, page.Section("details", "In detail", g.Map(detailTables, table))),
-			g.If(len(trialTables) > 0, page.Section("trials", "Trials", g.Map(trialTables, table)))),
+			g.If(len(trialTables) > 0,
+				page.Section("trials", "Trials", g.Map(trialTables, table)))),
 		h.Footer(g.Text("Made by Reprise. This file loads nothing.")))
 	return h.Doctype(h.HTML(h.Lang("en"), page.Head(s.opening.Title), body)).Render(w)
 }

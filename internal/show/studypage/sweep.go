@@ -30,7 +30,9 @@ func sweepTables(s *study.Sweep, records []study.Record, inFull bool) []page.Tab
 		answer = searchedKneeTable(s, records)
 	} else if t := sweepTradeoff(s.Axes, records); t != nil {
 		answer.Title = human.Join(". ", describeMetCount(s, records), t.sweepHeadline(s, records)) + "."
-		columns = slices.DeleteFunc(append(columns, tokenColumns()...), func(c trialColumn) bool { return !inFull && t.isRedundantColumn(c.key) })
+		columns = slices.DeleteFunc(append(columns, tokenColumns()...), func(c trialColumn) bool {
+			return !inFull && t.isRedundantColumn(c.key)
+		})
 	} else if meeting := lists.Filter(records, meetsSLO); hasSLO(s) && len(s.Knees) == 0 && len(meeting) > 1 {
 		best, _ := bestTrial(nil, meeting)
 		answer.Title += " Ranked by cost and then by attainment, none of those beats " + recordName(s.Axes, best) + "."
@@ -41,23 +43,32 @@ func sweepTables(s *study.Sweep, records []study.Record, inFull bool) []page.Tab
 	if !onlyAnswer {
 		trials = trialTable(s, columns, records)
 	}
-	return []page.Table{answer, trials, notRunTable(s.Axes, records), sweepConditions(s, records, onlyAnswer), {Findings: s.Findings}}
+	return []page.Table{
+		answer,
+		trials,
+		notRunTable(s.Axes, records),
+		sweepConditions(s, records, onlyAnswer),
+		{Findings: s.Findings},
+	}
 }
 
 // isRedundantColumn reports whether a column follows from the GPUs and the cost of a token, or gives that cost in
 // another unit.
 func (t *tradeoff) isRedundantColumn(key string) bool {
-	return key == summarykey.OutputThroughput || key == "usd_per_hour" || t.hasPrices && key == study.PerGPUColumn
+	return key == summarykey.OutputThroughput || key == "usd_per_hour" || (t.hasPrices && key == study.PerGPUColumn)
 }
 
 // describeMetCount says how many trials meet the target, without a full stop.
 func describeMetCount(s *study.Sweep, records []study.Record) string {
-	count := fmt.Sprintf("%d of %s", len(lists.Filter(records, meetsSLO)), human.Plural(len(records), "trial"))
+	count := fmt.Sprintf("%d of %s",
+		len(lists.Filter(records, meetsSLO)), human.Plural(len(records), "trial"))
 	text := "SLO met in " + count
 	if !hasSLO(s) {
 		text = "No SLO was set; " + count + " served every request without overload"
 	}
-	if undecided := lists.Filter(records, func(r study.Record) bool { return r["meets"] == "" || r["status"] != string(study.OK) }); len(undecided) > 0 {
+	if undecided := lists.Filter(records, func(r study.Record) bool {
+		return r["meets"] == "" || r["status"] != string(study.OK)
+	}); len(undecided) > 0 {
 		text += fmt.Sprintf("; no verdict for %d", len(undecided))
 	}
 	return text
@@ -146,7 +157,9 @@ type trialColumn struct {
 }
 
 func (c *trialColumn) knownIn(records []study.Record) bool {
-	return slices.ContainsFunc(records, func(r study.Record) bool { return !math.IsNaN(r.Number(c.key)) })
+	return slices.ContainsFunc(records, func(r study.Record) bool {
+		return !math.IsNaN(r.Number(c.key))
+	})
 }
 
 func (c *trialColumn) cell(r study.Record) page.Cell {
@@ -155,7 +168,9 @@ func (c *trialColumn) cell(r study.Record) page.Cell {
 
 // attainmentColumn is the attainment that decides: the mean, unless a class or a window is lower in some trial.
 func attainmentColumn(target *study.Target, records []study.Record) trialColumn {
-	if slices.ContainsFunc(records, func(r study.Record) bool { return r.Number(study.LowestColumn) < r.Number("attainment") }) {
+	if slices.ContainsFunc(records, func(r study.Record) bool {
+		return r.Number(study.LowestColumn) < r.Number("attainment")
+	}) {
 		return trialColumn{study.LowestColumn, cmp.Or(target.LowestOf(), "lowest class"), human.Attainment}
 	}
 	return trialColumn{"attainment", "attainment", human.Attainment}
@@ -165,9 +180,11 @@ func trialColumns(s *study.Sweep, records []study.Record) []trialColumn {
 	target := &s.Target
 	percentile := target.Percentile()
 	columns := []trialColumn{
-		{"gpus", "GPUs", human.Short}, {"usd_per_hour", "$/h", func(v float64) string { return human.Fixed(v, 2) }},
+		{"gpus", "GPUs", human.Short},
+		{"usd_per_hour", "$/h", func(v float64) string { return human.Fixed(v, 2) }},
 		attainmentColumn(target, records),
-		{target.FigureOf("ttft"), percentile + " TTFT", human.Duration}, {target.FigureOf("tpot"), percentile + " TPOT", human.Duration},
+		{target.FigureOf("ttft"), percentile + " TTFT", human.Duration},
+		{target.FigureOf("tpot"), percentile + " TPOT", human.Duration},
 		{summarykey.OutputThroughput, "output tok/s", human.Count},
 	}
 
@@ -185,7 +202,10 @@ func trialColumns(s *study.Sweep, records []study.Record) []trialColumn {
 
 // isCacheAxis reports whether a key sets what the prefix cache keeps.
 func isCacheAxis(key string) bool {
-	return slices.ContainsFunc([]string{".cache.", "prefix_cach", "radix_"}, func(part string) bool { return strings.Contains(key, part) })
+	return slices.ContainsFunc(
+		[]string{".cache.", "prefix_cach", "radix_"},
+		func(part string) bool { return strings.Contains(key, part) },
+	)
 }
 
 // differInReuse reports whether two trials are four points apart in their cache hits.
@@ -210,7 +230,9 @@ func tokenColumns() []trialColumn {
 // trialTable has a row for each trial that ran to its end. It leaves out the metrics that none has, and
 // the verdict on batch jobs that have no target and did not fail.
 func trialTable(s *study.Sweep, columns []trialColumn, records []study.Record) (t page.Table) {
-	records = slices.DeleteFunc(slices.Clone(records), func(r study.Record) bool { return r["status"] != string(study.OK) })
+	records = slices.DeleteFunc(slices.Clone(records), func(r study.Record) bool {
+		return r["status"] != string(study.OK)
+	})
 	columns = slices.DeleteFunc(columns, func(c trialColumn) bool { return !c.knownIn(records) })
 	if len(records) == 0 {
 		return t
@@ -301,7 +323,9 @@ func kneeTable(s *study.Sweep) (t page.Table) {
 			continue
 		}
 		text := describeKnee(&k, s.Axes[len(k.Labels)], hasSLO(s))
-		name := study.PointName(s.Axes[:len(k.Labels)], func(i int) string { return k.Labels[i] })
+		name := study.PointName(s.Axes[:len(k.Labels)], func(i int) string {
+			return k.Labels[i]
+		})
 		t.AddText(label, human.Join(": ", name, text))
 		label = ""
 	}

@@ -75,7 +75,9 @@ func (t *tradeoff) comparedSpeeds() []float64 {
 	candidates := study.RoundSpeeds(fastest)
 	var distinct []float64
 	for i, speed := range candidates {
-		changes := func(c costCurve) bool { return t.cheapestAt(&c, speed) != t.cheapestAt(&c, candidates[i+1]) }
+		changes := func(c costCurve) bool {
+			return t.cheapestAt(&c, speed) != t.cheapestAt(&c, candidates[i+1])
+		}
 		if i == len(candidates)-1 || slices.ContainsFunc(t.curves, changes) {
 			distinct = append(distinct, speed)
 		}
@@ -142,7 +144,8 @@ func (t *tradeoff) describeLeaders(curves []costCurve) string {
 	}
 
 	if last := len(ranges) - 1; last >= maxRanges {
-		return fmt.Sprintf("on %s from %s tokens/s per user; below that the lead changes %d times", ranges[last].name, human.Short(ranges[last].from), last-1)
+		return fmt.Sprintf("on %s from %s tokens/s per user; below that the lead changes %d times",
+			ranges[last].name, human.Short(ranges[last].from), last-1)
 	}
 
 	var parts []string
@@ -177,7 +180,9 @@ func (t *tradeoff) headline(subject string, curves []costCurve) string {
 	}
 
 	// A single curve has no rival, so give its cost at its slowest and its fastest speed.
-	speeds := slices.DeleteFunc(t.comparedSpeeds(), func(speed float64) bool { return t.cheapestAt(&curves[0], speed) == nil })
+	speeds := slices.DeleteFunc(t.comparedSpeeds(), func(speed float64) bool {
+		return t.cheapestAt(&curves[0], speed) == nil
+	})
 	slow, fast := speeds[0], speeds[len(speeds)-1]
 	amount := func(speed float64) string { return t.formatPoint(t.cheapestAt(&curves[0], speed)) }
 	text := fmt.Sprintf("%s gives %s output tokens/s per GPU", subject, amount(slow))
@@ -203,12 +208,16 @@ func (t *tradeoff) formatPoint(p *operatingPoint) string {
 // plots returns cost against speed: in dollars if there are prices, and in GPUs.
 func (t *tradeoff) plots() (plots []page.Plot) {
 	if t.hasPrices {
-		plots = append(plots, t.plot("frontier-price", "US$ per million output tokens", func(p operatingPoint) float64 { return p.usdPerMillion }))
+		plots = append(plots, t.plot("frontier-price", "US$ per million output tokens", func(p operatingPoint) float64 {
+			return p.usdPerMillion
+		}))
 		p := &plots[0]
 		low, high := p.Extent(1)
 		p.Y = page.Axis{Unit: page.USD, Log: high > 10*low}
 	}
-	return append(plots, t.plot("frontier", "output tokens per second per GPU", func(p operatingPoint) float64 { return p.perGPU }))
+	return append(plots, t.plot("frontier", "output tokens per second per GPU", func(p operatingPoint) float64 {
+		return p.perGPU
+	}))
 }
 
 // plot draws a metric against speed.
@@ -228,8 +237,15 @@ func (t *tradeoff) plot(key, title string, metric func(operatingPoint) float64) 
 	}
 
 	for _, c := range t.curves {
-		s := page.Series{Name: cmp.Or(c.name, "the fleet"), Colour: c.colour, Marks: marks(c.points), Uncertain: c.disaggregated}
-		for _, m := range marks(study.Pareto(c.points, func(p operatingPoint) (speed, cost float64) { return p.perUser, t.cost(p) })) {
+		s := page.Series{
+			Name:      cmp.Or(c.name, "the fleet"),
+			Colour:    c.colour,
+			Marks:     marks(c.points),
+			Uncertain: c.disaggregated,
+		}
+		for _, m := range marks(study.Pareto(c.points, func(p operatingPoint) (speed, cost float64) {
+			return p.perUser, t.cost(p)
+		})) {
 			s.Line = append(s.Line, m.At)
 		}
 		if c.disaggregated {
@@ -247,7 +263,9 @@ func (t *tradeoff) plot(key, title string, metric func(operatingPoint) float64) 
 // sweepLoad returns the axis of the load, if a sweep tries several systems under several loads. Else it is "".
 func sweepLoad(axes []string, records []study.Record) string {
 	varies := func(axis string) bool {
-		return slices.ContainsFunc(records, func(r study.Record) bool { return r[axis] != records[0][axis] })
+		return slices.ContainsFunc(records, func(r study.Record) bool {
+			return r[axis] != records[0][axis]
+		})
 	}
 	load := slices.IndexFunc(axes, func(axis string) bool { return loadAxes[axis] != "" && varies(axis) })
 	namesSystems := func(axis string) bool {
@@ -271,7 +289,11 @@ func sweepTradeoff(axes []string, records []study.Record) *tradeoff {
 	otherAxes := slices.DeleteFunc(slices.Clone(axes), func(axis string) bool { return axis == loadAxis })
 	t := &tradeoff{hasPrices: true}
 	for _, r := range records {
-		p := operatingPoint{perUser: r.Number(study.PerUserColumn), perGPU: r.Number(study.PerGPUColumn), usdPerMillion: r.Number(study.PriceColumn)}
+		p := operatingPoint{
+			perUser:       r.Number(study.PerUserColumn),
+			perGPU:        r.Number(study.PerGPUColumn),
+			usdPerMillion: r.Number(study.PriceColumn),
+		}
 		if !(p.perUser > 0 && p.perGPU > 0) {
 			continue
 		}

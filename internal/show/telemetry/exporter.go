@@ -61,7 +61,8 @@ func NewExporter(endpoint, headers string) (*Exporter, error) {
 			Remedy("Give the URL of the collector's OTLP/HTTP port, such as http://localhost:4318")
 	}
 	if strings.HasSuffix(u.Host, ":") {
-		return nil, usererr.New("the address has no port after its colon").Remedy("Add the port, as in http://localhost:4318")
+		return nil, usererr.New("the address has no port after its colon").
+			Remedy("Add the port, as in http://localhost:4318")
 	}
 
 	u.Path = cmp.Or(strings.TrimSuffix(u.Path, "/"), "/v1/traces")
@@ -79,7 +80,10 @@ func NewExporter(endpoint, headers string) (*Exporter, error) {
 	}
 
 	// Headers hold secrets, so a redirect is not followed.
-	e.client = http.Client{Timeout: timeout, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+	e.client = http.Client{
+		Timeout:       timeout,
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}
 
 	ctx, cancel := context.WithCancel(context.Background())
 	e.cancel = cancel
@@ -102,10 +106,13 @@ func (e *Exporter) Close() (err error) {
 	e.waitForQueue()
 
 	if e.numSentTasks < e.numTasks {
-		err = fmt.Errorf("the spans of %s did not reach the collector: %w", human.Plural(e.numTasks-e.numSentTasks, "task"), cmp.Or(e.firstErr, errors.New("it is too slow")))
+		err = fmt.Errorf("the spans of %s did not reach the collector: %w",
+			human.Plural(e.numTasks-e.numSentTasks, "task"),
+			cmp.Or(e.firstErr, errors.New("it is too slow")))
 	}
 	if e.rejectedSpans > 0 {
-		err = errors.Join(err, fmt.Errorf("the collector rejected %s: %.200q", human.Plural(int(e.rejectedSpans), "span"), cmp.Or(e.rejectReason, "no reason given")))
+		err = errors.Join(err, fmt.Errorf("the collector rejected %s: %.200q",
+			human.Plural(int(e.rejectedSpans), "span"), cmp.Or(e.rejectReason, "no reason given")))
 	}
 	return err
 }
@@ -198,7 +205,8 @@ func (e *Exporter) postOnce(ctx context.Context, body []byte) (canRetry bool, re
 
 	text, _ := io.ReadAll(io.LimitReader(response.Body, 1<<16))
 	if code := response.StatusCode; code/100 != 2 {
-		return code == 429 || 502 <= code && code <= 504, keepalive.RetryAfter(response.Header, time.Now()), fmt.Errorf("it answered with status %d", code)
+		return code == 429 || (502 <= code && code <= 504), keepalive.RetryAfter(response.Header, time.Now()),
+			fmt.Errorf("it answered with status %d", code)
 	}
 	if n, reason := parsePartialSuccess(text); n > 0 {
 		e.rejectedSpans, e.rejectReason = e.rejectedSpans+n, cmp.Or(e.rejectReason, reason)

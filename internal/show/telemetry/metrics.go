@@ -36,27 +36,41 @@ func NewMetrics() *Metrics {
 	}
 	seconds := func(name, help string) *prometheus.HistogramVec {
 		buckets := prometheus.ExponentialBuckets(0.001, 2, 21)
-		return factory.NewHistogramVec(prometheus.HistogramOpts{Name: name + "_seconds", Help: help, Buckets: buckets}, []string{"target"})
+		return factory.NewHistogramVec(
+			prometheus.HistogramOpts{Name: name + "_seconds", Help: help, Buckets: buckets},
+			[]string{"target"},
+		)
 	}
 
 	return &Metrics{
-		Handler:         promhttp.HandlerFor(registry, promhttp.HandlerOpts{}),
-		repetition:      factory.NewGauge(prometheus.GaugeOpts{Name: "repetition", Help: "Current repetition, from 1."}),
-		openRequests:    factory.NewGauge(prometheus.GaugeOpts{Name: "requests_open", Help: "Requests that are due and have not ended."}),
-		offeredRequests: factory.NewCounter(prometheus.CounterOpts{Name: "requests_offered_total", Help: "Requests that became due."}),
-		endedRequests:   counter("requests_total", "Requests that have ended.", "status", "reason"),
-		unfaithful:      counter("requests_unfaithful_total", "Completed requests that differ from the recording."),
-		inputTokens:     counter("input_tokens_total", "Input tokens of completed requests."),
-		outputTokens:    counter("output_tokens_total", "Output tokens of completed requests."),
-		ttft:            seconds("ttft", "From the time a request was due to its first token."),
-		tpot:            seconds("tpot", "(Last - first token) / (tokens - 1) of a request."),
-		e2e:             seconds("e2e", "From the time a request was due to its last token."),
-		lag:             seconds("lag", "From the time a request was due to its first attempt."),
+		Handler: promhttp.HandlerFor(registry, promhttp.HandlerOpts{}),
+		repetition: factory.NewGauge(prometheus.GaugeOpts{
+			Name: "repetition",
+			Help: "Current repetition, from 1.",
+		}),
+		openRequests: factory.NewGauge(prometheus.GaugeOpts{
+			Name: "requests_open",
+			Help: "Requests that are due and have not ended.",
+		}),
+		offeredRequests: factory.NewCounter(prometheus.CounterOpts{
+			Name: "requests_offered_total",
+			Help: "Requests that became due.",
+		}),
+		endedRequests: counter("requests_total", "Requests that have ended.", "status", "reason"),
+		unfaithful:    counter("requests_unfaithful_total", "Completed requests that differ from the recording."),
+		inputTokens:   counter("input_tokens_total", "Input tokens of completed requests."),
+		outputTokens:  counter("output_tokens_total", "Output tokens of completed requests."),
+		ttft:          seconds("ttft", "From the time a request was due to its first token."),
+		tpot:          seconds("tpot", "(Last - first token) / (tokens - 1) of a request."),
+		e2e:           seconds("e2e", "From the time a request was due to its last token."),
+		lag:           seconds("lag", "From the time a request was due to its first attempt."),
 	}
 }
 
 // Begin implements live.Observer.
-func (m *Metrics) Begin(repetition int, _ string, _ time.Time) { m.repetition.Set(float64(repetition)) }
+func (m *Metrics) Begin(repetition int, _ string, _ time.Time) {
+	m.repetition.Set(float64(repetition))
+}
 
 // Offered implements live.Observer.
 func (m *Metrics) Offered() {

@@ -65,13 +65,22 @@ func (s *Spans) Offered() {}
 
 // Call implements live.Observer.
 func (s *Spans) Call(task *trace.Task, row *metrics.Row, call *rundir.LiveCall) {
-	s.openTaskFor(task).calls[row.Request] = endedCall{*row, call.Target, cmp.Or(s.providerByTarget[call.Target], dialect.OpenAI.Provider)}
+	s.openTaskFor(task).calls[row.Request] = endedCall{
+		*row,
+		call.Target,
+		cmp.Or(s.providerByTarget[call.Target], dialect.OpenAI.Provider),
+	}
 	s.endStep(task, row.Request, timeline.Observe(row))
 }
 
 // Tool implements live.Observer.
 func (s *Spans) Tool(task *trace.Task, id string, startMs, endMs float64) {
-	s.endStep(task, id, timeline.Observed{StartMs: startMs, FirstMs: math.NaN(), EndMs: endMs, Completed: true})
+	s.endStep(task, id, timeline.Observed{
+		StartMs:   startMs,
+		FirstMs:   math.NaN(),
+		EndMs:     endMs,
+		Completed: true,
+	})
 }
 
 // End implements live.Observer. It sends the unfinished tasks.
@@ -84,9 +93,13 @@ func (s *Spans) End() {
 func (s *Spans) openTaskFor(task *trace.Task) *openTask {
 	t := s.openTasks[task]
 	if t == nil {
-		t = &openTask{repetition: s.repetition, observedSteps: map[string]timeline.Observed{}, calls: map[string]endedCall{}}
+		t = &openTask{
+			repetition:    s.repetition,
+			observedSteps: map[string]timeline.Observed{},
+			calls:         map[string]endedCall{},
+		}
 		for i := range task.Nodes {
-			if kind := task.Nodes[i].Kind; kind == trace.LLM || kind == trace.Tool && s.Executes {
+			if kind := task.Nodes[i].Kind; kind == trace.LLM || (kind == trace.Tool && s.Executes) {
 				t.pendingSteps++
 			}
 		}
@@ -144,7 +157,8 @@ func (t *openTask) appendTo(spans ptrace.SpanSlice) {
 	for _, step := range t.timeline.Steps {
 		switch step.Kind {
 		case trace.Tool:
-			addSpan("execute_tool", step.Name, step.StartMs, step.EndMs).Attributes().PutStr("gen_ai.tool.name", step.Name)
+			addSpan("execute_tool", step.Name, step.StartMs, step.EndMs).
+				Attributes().PutStr("gen_ai.tool.name", step.Name)
 		case trace.LLM:
 			call := t.calls[step.ID]
 			call.annotateSpan(addSpan("text_completion", t.model, step.StartMs, step.EndMs), t.model)

@@ -51,7 +51,8 @@ func parseForm(w http.ResponseWriter, r *http.Request) (ok bool) {
 	r.Body = http.MaxBytesReader(w, r.Body, maxFormBytes)
 	ok = r.ParseForm() == nil
 	if !ok {
-		http.Error(w, fmt.Sprintf("The fields cannot be read. They may hold %d KiB in all.", maxFormBytes>>10), http.StatusRequestEntityTooLarge)
+		http.Error(w, fmt.Sprintf("The fields cannot be read. They may hold %d KiB in all.", maxFormBytes>>10),
+			http.StatusRequestEntityTooLarge)
 	}
 	return ok
 }
@@ -162,7 +163,14 @@ func (u *setupResult) finish(form *checkedForm, sweep *study.Sweep, err error) {
 	}
 
 	// The final result replaces all that the progress events have reported.
-	*u = setupResult{letter: u.letter, autoLayout: u.autoLayout, repairs: u.repairs, points: sweep.Points, deployments: sweep.Deployments, sweep: sweep}
+	*u = setupResult{
+		letter:      u.letter,
+		autoLayout:  u.autoLayout,
+		repairs:     u.repairs,
+		points:      sweep.Points,
+		deployments: sweep.Deployments,
+		sweep:       sweep,
+	}
 	if p := u.trialAtUserLoad(); p != nil {
 		u.findings = slices.Clone(p.Findings)
 		for i, f := range u.findings {
@@ -181,7 +189,10 @@ func (u *setupResult) finish(form *checkedForm, sweep *study.Sweep, err error) {
 
 // contextTooShort reports whether a setting limits the context to less than the longest request.
 func (u *setupResult) contextTooShort(key, value string) bool {
-	return contextField.setsKey(key) && value != "" && u.sweep != nil && toNumber(value) < float64(u.sweep.LongestRequest)
+	return contextField.setsKey(key) &&
+		value != "" &&
+		u.sweep != nil &&
+		toNumber(value) < float64(u.sweep.LongestRequest)
 }
 
 // runSetup runs the command of a setup, and makes each change to the setup through update. If the servers hold the
@@ -220,7 +231,11 @@ func (s *Server) streamResults(ctx context.Context, form *checkedForm, send func
 	for _, setupLetter := range form.setupLetters() {
 		setups = append(setups, &setupResult{letter: setupLetter})
 	}
-	send(domUpdates{"about": s.renderModelInfo(form), "commands": renderCommands(form, setups), "runs": s.runLinks()})
+	send(domUpdates{
+		"about":    s.renderModelInfo(form),
+		"commands": renderCommands(form, setups),
+		"runs":     s.runLinks(),
+	})
 
 	// The setups run concurrently, so each change to them is made and rendered under one lock.
 	var mu sync.Mutex
@@ -235,7 +250,9 @@ func (s *Server) streamResults(ctx context.Context, form *checkedForm, send func
 	var simulations sync.WaitGroup
 	for _, setup := range setups {
 		simulations.Go(func() {
-			s.runSetup(ctx, form, setup, func(change func()) { show(func() domUpdates { change(); return resultUpdates(form, setups) }) })
+			s.runSetup(ctx, form, setup, func(change func()) {
+				show(func() domUpdates { change(); return resultUpdates(form, setups) })
+			})
 		})
 	}
 

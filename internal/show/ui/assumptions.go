@@ -21,7 +21,8 @@ import (
 // isAboutLoad reports whether a finding tells how servers bore their load, which says nothing of a setup that would not start.
 func isAboutLoad(f metrics.Finding) bool {
 	return slo.DescribesStrain(f) || slices.Contains([]string{
-		"long_prompts", "rejected", "saturated", "not_completed", "short_window", "thin_evidence", "fragile", "idle_instances", "unbalanced_ranks",
+		"long_prompts", "rejected", "saturated", "not_completed", "short_window",
+		"thin_evidence", "fragile", "idle_instances", "unbalanced_ranks",
 	}, f.Code)
 }
 
@@ -45,10 +46,14 @@ func (u *setupResult) otherFindings(form *checkedForm) (findings metrics.Finding
 // nil.
 func (u *setupResult) nearestTrialWith(f metrics.Finding) (finding metrics.Finding, nearest *study.Point) {
 	capacity := optional.Or(cmp.Or(u.knee, &study.Knee{}).Meets, 0)
-	distance := func(p *study.Point) float64 { return math.Abs(optional.Or(p.Load, 0) - capacity) }
+	distance := func(p *study.Point) float64 {
+		return math.Abs(optional.Or(p.Load, 0) - capacity)
+	}
 
 	for _, p := range u.points {
-		i := slices.IndexFunc(p.Findings, func(other metrics.Finding) bool { return other.Code == f.Code && other.Setting == f.Setting })
+		i := slices.IndexFunc(p.Findings, func(other metrics.Finding) bool {
+			return other.Code == f.Code && other.Setting == f.Setting
+		})
 		if i >= 0 && (nearest == nil || distance(&p) < distance(nearest)) {
 			finding = p.Findings[i]
 			nearest = &p
@@ -65,7 +70,11 @@ func (u *setupResult) scenarios() []study.Dependence {
 
 	scenarios := lists.Filter(u.sweep.DependsOn, func(d study.Dependence) bool { return d.Moves })
 	if k := u.knee.Slower; k != nil && u.knee.Meets != nil && k.Fails != nil {
-		scenarios = append(scenarios, study.Dependence{Condition: "if the servers are " + slowerLabel, Harder: true, Load: k.Meets})
+		scenarios = append(scenarios, study.Dependence{
+			Condition: "if the servers are " + slowerLabel,
+			Harder:    true,
+			Load:      k.Meets,
+		})
 	}
 	return scenarios
 }
@@ -73,12 +82,16 @@ func (u *setupResult) scenarios() []study.Dependence {
 // lowestCapacityText names the scenario with the lowest capacity, or is "" if none differs from the setup's.
 func (u *setupResult) lowestCapacityText() string {
 	load := func(d study.Dependence) float64 { return optional.Or(d.Load, 0) }
-	others := lists.Filter(u.scenarios(), func(d study.Dependence) bool { return load(d) != optional.Or(u.knee.Meets, 0) })
+	others := lists.Filter(u.scenarios(), func(d study.Dependence) bool {
+		return load(d) != optional.Or(u.knee.Meets, 0)
+	})
 	if others == nil {
 		return ""
 	}
 
-	lowest := slices.MinFunc(others, func(a, b study.Dependence) int { return cmp.Compare(load(a), load(b)) })
+	lowest := slices.MinFunc(others, func(a, b study.Dependence) int {
+		return cmp.Compare(load(a), load(b))
+	})
 	return formatExact(load(lowest)) + " " + lowest.Condition
 }
 
@@ -99,15 +112,17 @@ func (u *setupResult) renderVerdictCaveat(form *checkedForm) g.Node {
 	if meets {
 		verb = "miss"
 	}
-	return g.If(conditions != nil, h.P(h.Class("caution"), g.Textf("It may %s the SLO %s.", verb, strings.Join(conditions, ", or "))))
+	return g.If(conditions != nil,
+		h.P(h.Class("caution"), g.Textf("It may %s the SLO %s.", verb, strings.Join(conditions, ", or "))))
 }
 
 // renderCautions shows what may change the decision, and so stays in view.
 func (u *setupResult) renderCautions(form *checkedForm) g.Node {
 	nodes := g.Map(u.repairs, func(r study.Repair) g.Node {
 		f, _ := setupField(r.Key)
-		return h.P(h.Class("caution"), g.Textf("“%s” was lowered to %s, because the server would not start with its default. Set the same limit on your server.",
-			f.label, human.Count(float64(r.Value))))
+		return h.P(h.Class("caution"),
+			g.Textf("“%s” was lowered to %s, because the server would not start with its default. Set the same limit on your server.",
+				f.label, human.Count(float64(r.Value))))
 	})
 	if u.sweep != nil && u.sweep.NotRead != nil {
 		nodes = append(nodes, hint("These columns of the log were not read: "+strings.Join(u.sweep.NotRead, ", ")+"."))
@@ -116,7 +131,9 @@ func (u *setupResult) renderCautions(form *checkedForm) g.Node {
 	// If the server would not start, renderStartFailure shows the void findings, and those about load mean nothing.
 	shown := u.findings
 	if u.failsToStart() {
-		shown = lists.Filter(shown, func(f metrics.Finding) bool { return !isAboutLoad(f) && !slices.Contains(u.voidFindings, f) })
+		shown = lists.Filter(shown, func(f metrics.Finding) bool {
+			return !isAboutLoad(f) && !slices.Contains(u.voidFindings, f)
+		})
 	}
 	return g.Group{nodes, form.renderCautions(u.letter, shown)}
 }
@@ -129,23 +146,31 @@ func (u *setupResult) renderAssumptions(form *checkedForm) g.Node {
 
 	var nodes g.Group
 	for _, d := range u.scenarios() {
-		nodes = append(nodes, h.P(g.Textf("The capacity is %s %s. ", form.loadText(optional.Or(d.Load, 0)), d.Condition), form.settingsButton(u.letter, d.Settings)))
+		nodes = append(nodes, h.P(
+			g.Textf("The capacity is %s %s. ", form.loadText(optional.Or(d.Load, 0)), d.Condition),
+			form.settingsButton(u.letter, d.Settings),
+		))
 	}
 
 	// For an overloaded setup, the hint "near capacity" would contradict the verdict.
 	p := u.trialAtUserLoad()
 	isOverloaded := !u.meetsSLO() && p.Expected != nil && p.Expected.NearCapacity
-	nodes = append(nodes, g.If(!isOverloaded && !form.isBatch(), hint(page.RangeOf(p.Expected))))
+	nodes = append(nodes,
+		g.If(!isOverloaded && !form.isBatch(), hint(page.RangeOf(p.Expected))))
 
 	for _, f := range u.findings.Of(metrics.Note) {
 		nodes = append(nodes, form.renderFinding(u.letter, "hint", f))
-		if canFit := u.letter == allSetupLetters[0] && form.filesBySlot[fittedFile] == nil && form.filesBySlot[benchmarkFile] == nil; canFit && f.Code == "unmeasured" {
+		if canFit := u.letter == allSetupLetters[0] &&
+			form.filesBySlot[fittedFile] == nil &&
+			form.filesBySlot[benchmarkFile] == nil; canFit &&
+			f.Code == "unmeasured" {
 			nodes = append(nodes, h.P(pickFileButton("Add a benchmark of your server")))
 		}
 	}
 
 	if form.rebuiltTraffic != nil && form.rebuiltTraffic.sourceSetup != "" {
-		nodes = append(nodes, hint("The traffic is rebuilt from the server’s counters, assuming that setup "+strings.ToUpper(form.rebuiltTraffic.sourceSetup)+" is that server."))
+		nodes = append(nodes, hint("The traffic is rebuilt from the server’s counters, assuming that setup "+
+			strings.ToUpper(form.rebuiltTraffic.sourceSetup)+" is that server."))
 	}
 	if u.sweep != nil && u.sweep.Trace != "" {
 		nodes = append(nodes, hint("The log: "+u.sweep.Trace+"."))

@@ -59,7 +59,8 @@ func (q *checkedForm) renderLoadTable(l measuredLoad) g.Node {
 	t := page.Table{Head: page.Cells("", "measured", "expected", "usual range", "")}
 	add := func(name string, e *metricComparison, format func(float64) string) {
 		if e != nil {
-			t.Add(page.Cells(name, format(e.Measured), format(e.Expected), format(e.Low)+" to "+format(e.High), e.Position)...)
+			t.Add(page.Cells(name, format(e.Measured), format(e.Expected),
+				format(e.Low)+" to "+format(e.High), e.Position)...)
 		}
 	}
 
@@ -67,7 +68,11 @@ func (q *checkedForm) renderLoadTable(l measuredLoad) g.Node {
 	add("TPOT", l.TPOT, human.Duration)
 	add("E2E", l.E2E, human.Duration)
 	add("output tokens/s", l.Throughput, human.Number)
-	return g.Group{page.HTMLTable(t), g.If(l.Traffic != nil && !q.hasLog(), h.P(setFieldsButton("Use its traffic", url.Values(l.trafficValues(q.loadKind())))))}
+	return g.Group{
+		page.HTMLTable(t),
+		g.If(l.Traffic != nil && !q.hasLog(),
+			h.P(setFieldsButton("Use its traffic", url.Values(l.trafficValues(q.loadKind()))))),
+	}
 }
 
 // explanation is what "reprise explain" says of a file.
@@ -79,7 +84,9 @@ type explanation struct {
 }
 
 // explainFile compares a benchmark's result or an engine's log with a setup.
-func (s *Server) explainFile(ctx context.Context, form *checkedForm, setupLetter string, file upload) (result explanation) {
+func (s *Server) explainFile(
+	ctx context.Context, form *checkedForm, setupLetter string, file upload,
+) (result explanation) {
 	title := "Your benchmark against setup A: " + file.name
 	if file.kind != benchmarkFile {
 		title = "Your server’s log against setup " + strings.ToUpper(setupLetter) + ": " + file.name
@@ -130,9 +137,16 @@ func (s *Server) explainFile(ctx context.Context, form *checkedForm, setupLetter
 		})
 	}
 
-	remedies := h.Div(h.Class("actions"), g.Map(report.WouldFit, func(r startupRemedy) g.Node { return form.settingsButton(setupLetter, r.valuesByKey()) }))
-	content := g.Group{paragraph(human.Join(" ", report.Text, report.Limits.Text)), paragraph(form.comparisonBasis(setupLetter, file, report.Server)),
-		g.Map(report.Loads, form.renderLoadTable), remedies, form.renderCautions(setupLetter, report.Findings)}
+	remedies := h.Div(h.Class("actions"), g.Map(report.WouldFit, func(r startupRemedy) g.Node {
+		return form.settingsButton(setupLetter, r.valuesByKey())
+	}))
+	content := g.Group{
+		paragraph(human.Join(" ", report.Text, report.Limits.Text)),
+		paragraph(form.comparisonBasis(setupLetter, file, report.Server)),
+		g.Map(report.Loads, form.renderLoadTable),
+		remedies,
+		form.renderCautions(setupLetter, report.Findings),
+	}
 	result.panel = banner(title, content, g.Group{status, trafficButton}, cmd)
 	result.loads = report.Loads
 	return result
@@ -161,7 +175,8 @@ func (q *checkedForm) comparisonBasis(setupLetter string, file upload, server st
 	text := "The expected figures are for " + cmp.Or(server, "such a server") + ", before any fit"
 	switch file.kind {
 	case engineLog:
-		return text + ". The setup takes its settings from " + serverDescriptions(q.filesBySlot[serverSlot.forSetup(setupLetter).name])[0].name + ", but not its speed."
+		return text + ". The setup takes its settings from " +
+			serverDescriptions(q.filesBySlot[serverSlot.forSetup(setupLetter).name])[0].name + ", but not its speed."
 	case logExcerpt:
 		return text + ". The log lacks its start-up lines, so give setup A the settings of the server that wrote it."
 	}
@@ -172,7 +187,8 @@ func (q *checkedForm) comparisonBasis(setupLetter string, file upload, server st
 // requests.
 func (q *checkedForm) useAsTrafficButton(setupLetter string, log upload) g.Node {
 	var ids []string
-	for _, file := range slices.Concat(q.filesBySlot[serverSlot.forSetup(setupLetter).name], q.filesBySlot[benchmarkFile]) {
+	for _, file := range slices.Concat(
+		q.filesBySlot[serverSlot.forSetup(setupLetter).name], q.filesBySlot[benchmarkFile]) {
 		if file.hasRequests {
 			ids = append(ids, filepath.Base(file.path))
 		}
@@ -182,5 +198,8 @@ func (q *checkedForm) useAsTrafficButton(setupLetter string, log upload) g.Node 
 	if len(ids) > 1 {
 		text = "Use the traffic of " + human.Plural(len(ids), "log")
 	}
-	return g.If(log.hasRequests && !q.hasLog(), setFieldsButton(text, url.Values{logSlot.name: {strings.Join(ids, ",")}, loadKindField.name: {byScale}}))
+	return g.If(log.hasRequests && !q.hasLog(), setFieldsButton(text, url.Values{
+		logSlot.name:       {strings.Join(ids, ",")},
+		loadKindField.name: {byScale},
+	}))
 }

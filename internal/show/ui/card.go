@@ -19,7 +19,11 @@ import (
 // wasSimulated reports whether the setup was simulated at the user's load, on servers that would start.
 func (u *setupResult) wasSimulated() bool {
 	p := u.trialAtUserLoad()
-	return p != nil && p.Status != study.Refused && p.Reason != study.WouldNotStart && p.GPUs != nil && u.deployments != nil
+	return p != nil &&
+		p.Status != study.Refused &&
+		p.Reason != study.WouldNotStart &&
+		p.GPUs != nil &&
+		u.deployments != nil
 }
 
 func (u *setupResult) failsToStart() bool {
@@ -30,7 +34,7 @@ func (u *setupResult) failsToStart() bool {
 // lacksVerdict reports whether a setup that ran has no verdict.
 func (u *setupResult) lacksVerdict() bool {
 	meets := u.trialAtUserLoad().Meets
-	return meets == nil || *meets && u.voidFindings != nil
+	return meets == nil || (*meets && u.voidFindings != nil)
 }
 
 // cannotSimulateLoad reports whether the user's load could not be simulated, although others could.
@@ -41,7 +45,12 @@ func (u *setupResult) cannotSimulateLoad() bool {
 
 // render returns the part of a card below its controls.
 func (u *setupResult) render(form *checkedForm) g.Node {
-	return g.Group{u.renderOutcome(form), u.renderCautions(form), u.renderMemory(form), u.renderAssumptions(form)}
+	return g.Group{
+		u.renderOutcome(form),
+		u.renderCautions(form),
+		u.renderMemory(form),
+		u.renderAssumptions(form),
+	}
 }
 
 // renderOutcome shows the verdict with its metrics, or the reason why there is none.
@@ -59,8 +68,12 @@ func (u *setupResult) renderOutcome(form *checkedForm) g.Node {
 	case u.failsToStart():
 		return u.renderStartFailure(form)
 	case u.cannotSimulateLoad():
-		return g.Group{renderVerdict(styleUnknown, "No verdict"), h.Div(h.Class("figures"), u.capacityTile(form)),
-			form.renderRefusedTrial(u.letter, trial), invalidFieldMarker(form.loadField().name)}
+		return g.Group{
+			renderVerdict(styleUnknown, "No verdict"),
+			h.Div(h.Class("figures"), u.capacityTile(form)),
+			form.renderRefusedTrial(u.letter, trial),
+			invalidFieldMarker(form.loadField().name),
+		}
 	case !u.wasSimulated():
 		return g.Group{renderVerdict(styleBad, "Cannot run"), form.renderRefusedTrial(u.letter, trial)}
 	case form.isBatch() && trial.Job != nil:
@@ -76,13 +89,15 @@ func (u *setupResult) renderOutcome(form *checkedForm) g.Node {
 
 	return g.Group{
 		renderVerdict(style, text, h.Span(g.Text(trial.Percentile+":")),
-			renderLatency(trial, "TTFT", trial.TTFTMs, form.get(ttftField)), renderLatency(trial, "TPOT", trial.TPOTMs, form.get(tpotField))),
+			renderLatency(trial, "TTFT", trial.TTFTMs, form.get(ttftField)),
+			renderLatency(trial, "TPOT", trial.TPOTMs, form.get(tpotField))),
 		h.Div(h.Class("figures"), u.capacityTile(form), costTile(trial)), u.renderThroughput(*trial, style == styleBad),
 		g.Iff(style == styleBad && trial.Attainment != nil, func() g.Node {
 			if trial.Overloaded {
 				return paragraph("Your load overloads this setup, so its queue keeps growing.")
 			}
-			return paragraph("At your load, " + human.Attainment(*trial.Attainment) + " of the requests are fast enough.")
+			return paragraph(
+				"At your load, " + human.Attainment(*trial.Attainment) + " of the requests are fast enough.")
 		}),
 		g.Iff(u.cmdErr != nil, func() g.Node { return form.renderCommandError(u.letter, u.cmdErr) }),
 		g.If(style != styleUnknown, u.renderVerdictCaveat(form)), h.Div(h.Class("actions"), u.moreGPUsButton()),
@@ -93,7 +108,8 @@ func (u *setupResult) renderOutcome(form *checkedForm) g.Node {
 // misses the SLO has no price.
 func (u *setupResult) renderThroughput(atUserLoad study.Point, missesSLO bool) g.Node {
 	line := func(where string, p *study.Point) g.Node {
-		return h.P(h.Span(g.Text(where+": ")), g.Text(human.Join(" at ", throughputText(p), tokenPriceText(p))))
+		return h.P(h.Span(g.Text(where+": ")),
+			g.Text(human.Join(" at ", throughputText(p), tokenPriceText(p))))
 	}
 
 	if missesSLO {
@@ -139,15 +155,26 @@ func (u *setupResult) renderBatch(form *checkedForm, p *study.Point) g.Node {
 	if p.Job.USD != nil {
 		price = tile("cost", "Cost", page.Dollars(*p.Job.USD), "in all", tokenPriceText(p)+" output tokens")
 	}
-	duration := tile("duration", "Duration", human.Duration(p.Job.EndMs), "on "+formatExact(*p.GPUs)+" "+page.Plural(*p.GPUs, "GPU"), throughputText(p))
+	duration := tile(
+		"duration",
+		"Duration",
+		human.Duration(p.Job.EndMs),
+		"on "+formatExact(*p.GPUs)+" "+page.Plural(*p.GPUs, "GPU"),
+		throughputText(p),
+	)
 
-	return g.Group{mark, h.Div(h.Class("figures"), duration, price), h.Div(h.Class("actions"), u.moreGPUsButton()),
-		g.If(end != "", hint("On real servers, expect it to end after "+end+"."))}
+	return g.Group{
+		mark,
+		h.Div(h.Class("figures"), duration, price),
+		h.Div(h.Class("actions"), u.moreGPUsButton()),
+		g.If(end != "", hint("On real servers, expect it to end after "+end+".")),
+	}
 }
 
 // shorterContext returns the context with which the servers would start, if that holds the longest request, or else 0.
 func (u *setupResult) shorterContext() int {
-	if len(u.deployments) != 1 || u.contextTooShort(contextField.configKey, strconv.Itoa(u.deployments[0].ContextThatFits)) {
+	if len(u.deployments) != 1 ||
+		u.contextTooShort(contextField.configKey, strconv.Itoa(u.deployments[0].ContextThatFits)) {
 		return 0
 	}
 	return u.deployments[0].ContextThatFits
@@ -155,23 +182,39 @@ func (u *setupResult) shorterContext() int {
 
 // moreGPUsButton offers the smallest layout that holds the requests, if the setup's does not.
 func (u *setupResult) moreGPUsButton() g.Node {
-	return g.Iff(u.sweep != nil && u.sweep.Layout != nil, func() g.Node { return u.layoutButton(u.sweep.Layout) })
+	return g.Iff(u.sweep != nil && u.sweep.Layout != nil, func() g.Node {
+		return u.layoutButton(u.sweep.Layout)
+	})
 }
 
 // renderStartFailure gives the engine's reasons, and offers the context or the layout with which it would start.
 func (u *setupResult) renderStartFailure(form *checkedForm) g.Node {
 	offer := u.moreGPUsButton()
 	if tokens := u.shorterContext(); tokens > 0 {
-		offer = g.Group{offer, setFieldsButton("Limit the context to "+human.Counted(tokens, "token"), url.Values{contextField.forSetup(u.letter).name: {strconv.Itoa(tokens)}})}
+		offer = g.Group{
+			offer,
+			setFieldsButton("Limit the context to "+human.Counted(tokens, "token"), url.Values{
+				contextField.forSetup(u.letter).name: {strconv.Itoa(tokens)},
+			}),
+		}
 		if u.deployments[0].MemoryShare > 0 {
-			offer = g.Group{offer, hint("The size of the KV cache is an estimate, so this limit leaves 1 GB free. If you have the server’s log, enter its “" + cacheSizeField.label + "” under “More settings”.")}
+			offer = g.Group{
+				offer,
+				hint("The size of the KV cache is an estimate, so this limit leaves 1 GB free. If you have the server’s log, enter its “" +
+					cacheSizeField.label + "” under “More settings”."),
+			}
 		}
 	} else if len(u.deployments) == 1 && u.deployments[0].ContextThatFits > 0 {
 		offer = g.Group{offer, hint("A context that fits would be shorter than your longest requests.")}
 	}
 
 	if context := form.get(contextField.forSetup(u.letter)); u.findings.Has("beyond_context") && context != "" {
-		offer = g.Group{offer, setFieldsButton("The server scales RoPE to this context", url.Values{ropeField.forSetup(u.letter).name: {context}})}
+		offer = g.Group{
+			offer,
+			setFieldsButton("The server scales RoPE to this context", url.Values{
+				ropeField.forSetup(u.letter).name: {context},
+			}),
+		}
 	}
 
 	reasons := g.Map(u.voidFindings, func(f metrics.Finding) g.Node {
@@ -192,11 +235,19 @@ func renderLatency(p *study.Point, name string, ms *float64, limitMs string) g.N
 		return nil
 	}
 	return h.Span(h.Title(p.Percentile+" at your load"), g.Text(name+" "),
-		h.B(g.If(limitMs != "" && *ms > toNumber(limitMs), h.Class(styleBad)), g.Text(human.Duration(*ms))))
+		h.B(
+			g.If(limitMs != "" && *ms > toNumber(limitMs), h.Class(styleBad)),
+			g.Text(human.Duration(*ms)),
+		))
 }
 
 func tile(class, name, value, unit, remark string) g.Node {
-	return h.Div(h.Class(class), h.Span(g.Text(name)), h.B(g.Text(value), h.I(g.Text(" "+unit))), h.Small(g.Text(remark)))
+	return h.Div(
+		h.Class(class),
+		h.Span(g.Text(name)),
+		h.B(g.Text(value), h.I(g.Text(" "+unit))),
+		h.Small(g.Text(remark)),
+	)
 }
 
 func (u *setupResult) capacityTile(form *checkedForm) g.Node {
@@ -204,14 +255,17 @@ func (u *setupResult) capacityTile(form *checkedForm) g.Node {
 	switch k := u.knee; {
 	case k == nil && !u.hasEnded():
 		return tile("capacity pending", name, "…", "", "searching")
-	case k == nil || k.Meets == nil && k.Fails == nil:
+	case k == nil || (k.Meets == nil && k.Fails == nil):
 		return tile("capacity", name, human.Missing, "", "not found")
 	case k.Meets == nil:
-		return tile("capacity", name, "none", "", cmp.Or(u.lowestCapacityText(), "no load that was tried meets the SLO"))
+		return tile("capacity", name, "none", "", cmp.Or(u.lowestCapacityText(),
+			"no load that was tried meets the SLO"))
 	case k.Fails == nil:
-		return tile("capacity", name, "≥\u00a0"+formatExact(*k.Meets), form.loadUnitFor(*k.Meets), u.lowestCapacityText())
+		return tile("capacity", name, "≥\u00a0"+formatExact(*k.Meets),
+			form.loadUnitFor(*k.Meets), u.lowestCapacityText())
 	default:
-		return tile("capacity", name, formatExact(*k.Meets), form.loadUnitFor(*k.Meets), u.lowestCapacityText())
+		return tile("capacity", name, formatExact(*k.Meets),
+			form.loadUnitFor(*k.Meets), u.lowestCapacityText())
 	}
 }
 
@@ -219,7 +273,13 @@ func costTile(p *study.Point) g.Node {
 	if p.USDPerHour == nil {
 		return tile("cost", "Cost", formatExact(*p.GPUs), page.Plural(*p.GPUs, "GPU"), "no price entered")
 	}
-	return tile("cost", "Cost", page.Dollars(*p.USDPerHour), "an hour", "for "+formatExact(*p.GPUs)+" "+page.Plural(*p.GPUs, "GPU"))
+	return tile(
+		"cost",
+		"Cost",
+		page.Dollars(*p.USDPerHour),
+		"an hour",
+		"for "+formatExact(*p.GPUs)+" "+page.Plural(*p.GPUs, "GPU"),
+	)
 }
 
 // renderMemory shows the memory of each pool, and tells the script what the empty fields stand for.
@@ -230,7 +290,9 @@ func (u *setupResult) renderMemory(form *checkedForm) (nodes g.Group) {
 
 	for _, d := range u.deployments {
 		if form.describesServer(u.letter) || form.hasCorrection() || len(u.deployments) > 1 {
-			nodes = append(nodes, hint("Simulated as "+human.Join(" ", d.Name, fmt.Sprintf("%d × %s, %s, %s.", d.Instances, d.Model, d.Layout, d.Rules))))
+			nodes = append(nodes, hint("Simulated as "+
+				human.Join(" ", d.Name, fmt.Sprintf("%d × %s, %s, %s.",
+					d.Instances, d.Model, d.Layout, d.Rules))))
 		}
 		if d.Memory != nil {
 			memory := page.PoolMemory(d)
@@ -294,17 +356,28 @@ func (u *setupResult) renderShortage(form *checkedForm, shortage *study.Shortage
 			continue
 		}
 		value := gjson.ParseBytes(change.Value).String()
-		text := map[string]string{tpField.name: "Use " + human.Plural(change.GPUs, "GPU"), weightsField.name: "Use " + value + " weights"}[f.name]
-		offers = append(offers, setFieldsButton(cmp.Or(text, "Set “"+f.label+"” to "+value), url.Values{f.forSetup(u.letter).name: {value}}))
+		text := map[string]string{
+			tpField.name:      "Use " + human.Plural(change.GPUs, "GPU"),
+			weightsField.name: "Use " + value + " weights",
+		}[f.name]
+		offers = append(offers, setFieldsButton(cmp.Or(text, "Set “"+f.label+"” to "+value), url.Values{
+			f.forSetup(u.letter).name: {value},
+		}))
 	}
 
 	memory := page.MemoryOf(&shortage.Memory)
 	memory.Excess = shortage.Excess
 	return g.Group{
 		renderVerdict(styleBad, "Does not fit"),
-		h.P(g.Textf("%s needs %s on each GPU, and may use %s.", form.modelDisplayName(u.letter, shortage.Model), formatGB(shortage.Needs), formatGB(shortage.Memory.Usable))),
+		h.P(g.Textf("%s needs %s on each GPU, and may use %s.",
+			form.modelDisplayName(u.letter, shortage.Model),
+			formatGB(shortage.Needs),
+			formatGB(shortage.Memory.Usable))),
 		memory.Bar(),
 		h.Div(h.Class("actions"), offers),
-		g.If(offers == nil, hint("No single change was found with which it starts. Try a larger GPU, or more GPUs and smaller weights together.")),
+		g.If(
+			offers == nil,
+			hint("No single change was found with which it starts. Try a larger GPU, or more GPUs and smaller weights together."),
+		),
 	}
 }

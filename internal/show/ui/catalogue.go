@@ -38,7 +38,12 @@ func (c *catalogue) load(ctx context.Context, p *executor) error {
 	list := func(what string, v any) error {
 		return p.runJSON(ctx, command{args: []string{"catalog", what}}, v, nil)
 	}
-	err := errors.Join(list("models", &c.models), list("gpus", &gpus), list("engines", &engines), list("routers", &routers))
+	err := errors.Join(
+		list("models", &c.models),
+		list("gpus", &gpus),
+		list("engines", &engines),
+		list("routers", &routers),
+	)
 
 	c.optionsByKey = map[string][]menuOption{}
 	for _, gpu := range gpus {
@@ -47,14 +52,23 @@ func (c *catalogue) load(ctx context.Context, p *executor) error {
 	}
 
 	for _, engine := range engines {
-		c.optionsByKey[engineField.configKey] = append(c.optionsByKey[engineField.configKey], menuOption{value: engine.Name, text: engine.Name})
-		versions := slices.DeleteFunc(engine.Rules, func(rules string) bool { return !strings.HasPrefix(rules, engine.Name) })
-		c.optionsByKey[versionField.configKey] = append(c.optionsByKey[versionField.configKey], plainOptions(versions...)...)
+		c.optionsByKey[engineField.configKey] = append(c.optionsByKey[engineField.configKey], menuOption{
+			value: engine.Name,
+			text:  engine.Name,
+		})
+		versions := slices.DeleteFunc(engine.Rules, func(rules string) bool {
+			return !strings.HasPrefix(rules, engine.Name)
+		})
+		c.optionsByKey[versionField.configKey] = append(c.optionsByKey[versionField.configKey],
+			plainOptions(versions...)...)
 	}
 
 	for _, router := range routers {
 		if router.Key == routerField.configKey {
-			c.optionsByKey[routerField.configKey] = append(c.optionsByKey[routerField.configKey], menuOption{value: router.Name, text: router.Name})
+			c.optionsByKey[routerField.configKey] = append(c.optionsByKey[routerField.configKey], menuOption{
+				value: router.Name,
+				text:  router.Name,
+			})
 		}
 	}
 	return err
@@ -86,7 +100,8 @@ var modelSizeSuffix = regexp.MustCompile(`-[\d.x]+b\b.*`)
 func (c *catalogue) modelFamily(text string) (names []string) {
 	for _, m := range c.models {
 		name, isFullMatch := arch.Match(text + modelSizeSuffix.FindString(m.Name))
-		if isFullMatch && !slices.ContainsFunc(names, func(other string) bool { return strings.HasPrefix(name, other) }) {
+		if isFullMatch &&
+			!slices.ContainsFunc(names, func(other string) bool { return strings.HasPrefix(name, other) }) {
 			names = append(names, name)
 		}
 	}
@@ -97,7 +112,7 @@ func (c *catalogue) isSameModel(a, b string) bool {
 	first, errA := arch.Find(c.modelNamed(a))
 	second, errB := arch.Find(c.modelNamed(b))
 	areKnown := errA == nil && errB == nil
-	return a == b || areKnown && first.SameShape(second)
+	return a == b || (areKnown && first.SameShape(second))
 }
 
 // gpuNamed returns the catalogue's name for a text such as "DGX Spark" or "4090", or "".
@@ -126,7 +141,9 @@ func (c *catalogue) modelsLike(text string) []string {
 		return family
 	}
 	near := modelname.NewIndex(c.modelNames(), regexp.MustCompile(`$`)).Nearest(text)
-	return lists.Filter(near, func(name string) bool { return strings.Contains(strings.ToLower(text), modelBrand.FindString(name)) })
+	return lists.Filter(near, func(name string) bool {
+		return strings.Contains(strings.ToLower(text), modelBrand.FindString(name))
+	})
 }
 
 // modelBrand matches the first word of a model's name.

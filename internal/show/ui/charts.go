@@ -57,7 +57,10 @@ func renderCharts(form *checkedForm, setups []*setupResult) g.Node {
 		return nil
 	}
 
-	c.loadAxis = page.Axis{Label: form.loadUnit(), Max: loadAxisMax(c.setups, form.userLoad())}
+	c.loadAxis = page.Axis{
+		Label: form.loadUnit(),
+		Max:   loadAxisMax(c.setups, form.userLoad()),
+	}
 	if form.loadKind() == byConcurrency || form.loadKind() == byUsers {
 		c.loadAxis.Unit = "count"
 	}
@@ -70,22 +73,38 @@ func renderCharts(form *checkedForm, setups []*setupResult) g.Node {
 		note = "A request must meet both times, so the capacity can end while TTFT and TPOT are each below their line. " + note
 	}
 
-	legend := func(sample g.Node, text string) g.Node { return h.Span(h.Class("key"), sample, g.Text(text)) }
+	legend := func(sample g.Node, text string) g.Node {
+		return h.Span(h.Class("key"), sample, g.Text(text))
+	}
 	return h.Section(h.Class("panel"),
-		page.Toolbar(legend(setupChip(c.setups[0].letter), "capacity: the highest load that meets the SLO"), legend(h.I(h.Class("dot")), "at your load"),
+		page.Toolbar(legend(setupChip(c.setups[0].letter), "capacity: the highest load that meets the SLO"),
+			legend(h.I(h.Class("dot")), "at your load"),
 			legend(h.I(h.Class("slower")), "servers "+slowerLabel+", and their capacity")),
-		h.Div(h.Class("plots"), c.attainmentChart(), c.costChart(), c.latencyChart("Time to first token", ttftMetric, ttftField), c.latencyChart("Time per output token", tpotMetric, tpotField)),
+		h.Div(
+			h.Class("plots"),
+			c.attainmentChart(),
+			c.costChart(),
+			c.latencyChart("Time to first token", ttftMetric, ttftField),
+			c.latencyChart("Time per output token", tpotMetric, tpotField),
+		),
 		hint(note))
 }
 
 // renderChart draws a plot. The name of its SLO's line stands beside the title, where no curve can cross it.
 func renderChart(p page.Plot, slo string, notes ...g.Node) g.Node {
-	return page.HTMLPlot(p, 440, 190, page.Paragraph("axis", p.X.Label), page.Paragraph("target", slo), g.Group(notes))
+	return page.HTMLPlot(p, 440, 190, page.Paragraph("axis", p.X.Label),
+		page.Paragraph("target", slo), g.Group(notes))
 }
 
 // plotAgainstLoad returns the plot of a metric, without its y axis, and the values at the user's load.
 func (c loadCharts) plotAgainstLoad(key, title string, metric trialMetric) (p page.Plot, atLoad []float64) {
-	p = page.Plot{Key: key, Title: title, Empty: "No request has this figure.", X: c.loadAxis, Here: &page.Rule{Label: "your load", At: c.userLoad()}}
+	p = page.Plot{
+		Key:   key,
+		Title: title,
+		Empty: "No request has this figure.",
+		X:     c.loadAxis,
+		Here:  &page.Rule{Label: "your load", At: c.userLoad()},
+	}
 	for _, slower := range []bool{true, false} {
 		for _, setup := range c.setups {
 			if s := setup.curve(metric, slower, c.userLoad()); s.Line != nil {
@@ -118,7 +137,8 @@ func (c loadCharts) attainmentChart() g.Node {
 		if slices.ContainsFunc(points, func(p study.Point) bool {
 			return isAtLoad(p, knee.Fails) && p.Overloaded && optional.Or(p.Attainment, 0) >= target
 		}) {
-			notes = append(notes, hint("Beyond its capacity, setup "+strings.ToUpper(setup.letter)+" is overloaded: its queue keeps growing, so it misses the SLO even above the line."))
+			notes = append(notes, hint("Beyond its capacity, setup "+strings.ToUpper(setup.letter)+
+				" is overloaded: its queue keeps growing, so it misses the SLO even above the line."))
 		}
 	}
 
@@ -133,7 +153,11 @@ func (c loadCharts) attainmentChart() g.Node {
 }
 
 func (c loadCharts) latencyChart(title string, metric trialMetric, limitField formField) g.Node {
-	plot, atLoad := c.plotAgainstLoad(limitField.name, title+", "+c.setups[0].trialAtUserLoad().Percentile, metric)
+	plot, atLoad := c.plotAgainstLoad(
+		limitField.name,
+		title+", "+c.setups[0].trialAtUserLoad().Percentile,
+		metric,
+	)
 	plot.Y.Unit = "ms"
 	limitMs := toNumber(c.get(limitField))
 
@@ -149,7 +173,10 @@ func (c loadCharts) latencyChart(title string, metric trialMetric, limitField fo
 	}
 
 	best, _ := plot.Extent(1)
-	plot.Y.Max = min(max(beyondSLO*limitMs, 1.1*slices.Max(append(atLoad, 0))), farthestLatency*max(limitMs, best))
+	plot.Y.Max = min(
+		max(beyondSLO*limitMs, 1.1*slices.Max(append(atLoad, 0))),
+		farthestLatency*max(limitMs, best),
+	)
 	plot.Limit = &page.Rule{At: limitMs}
 	return renderChart(plot, "SLO "+human.Bound(limitMs))
 }

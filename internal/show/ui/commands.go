@@ -77,7 +77,7 @@ func (q *checkedForm) withSetup(cmd command, setupLetter string, fields []formFi
 
 			// A field overrides the file, unless it is empty, or cannot be empty and still has its first value.
 			f, hasField := q.fieldOf(setupLetter, setting.Key)
-			isUntouched := q.get(f) == "" || f.required && q.get(f) == f.example
+			isUntouched := q.get(f) == "" || (f.required && q.get(f) == f.example)
 			if !hasField || isUntouched {
 				cmd = cmd.withArgs("--set=" + setting.Key + "=" + string(setting.Value))
 			}
@@ -99,7 +99,8 @@ func (q *checkedForm) withRequests(c command) command {
 	if q.rebuiltTraffic != nil {
 		return c.withFiles("--trace=", q.rebuiltTraffic.file)
 	}
-	return c.withFiles("--trace=", q.filesBySlot[logFile]...).withArgs(q.argsFor(q.requestFields()...)...)
+	return c.withFiles("--trace=", q.filesBySlot[logFile]...).
+		withArgs(q.argsFor(q.requestFields()...)...)
 }
 
 // withTraffic adds all but the servers and the kind of load to a command.
@@ -143,7 +144,10 @@ func (q *checkedForm) sweepCommand(setup *setupResult) command {
 	if q.isBatch() {
 		return c.withArgs("--vary=arrival=burst")
 	}
-	return c.withArgs("--vary="+q.loadKind()+"="+q.get(q.loadField())+",max", "--model-error="+slowdownPercent+"%")
+	return c.withArgs(
+		"--vary="+q.loadKind()+"="+q.get(q.loadField())+",max",
+		"--model-error="+slowdownPercent+"%",
+	)
 }
 
 // recommendCommand returns the command that searches for a fleet which keeps some fields of a setup. It lacks the GPUs.
@@ -187,7 +191,11 @@ func (q *checkedForm) argsFromCorrection(setupLetter string) (args []string) {
 
 	add(true, gpuField.forSetup(setupLetter), correction.fittedGPU)
 	add(!q.describesServer(setupLetter) && q.filesBySlot[modelFile] == nil, modelField, correction.fittedModel)
-	add(!q.describesServer(setupLetter), tpField.forSetup(setupLetter), strconv.Itoa(max(1, correction.fittedServer.TensorParallel)))
+	add(
+		!q.describesServer(setupLetter),
+		tpField.forSetup(setupLetter),
+		strconv.Itoa(max(1, correction.fittedServer.TensorParallel)),
+	)
 	add(!q.describesServer(setupLetter), engineField.forSetup(setupLetter), correction.fittedServer.Backend)
 	return args
 }

@@ -29,15 +29,21 @@ func (u *setupResult) colourIndex() int { return slices.Index(allSetupLetters, u
 // trialsByLoad returns the trials by rising load, and their knee, which may be empty. Of two trials at one load it
 // takes the later, which is the longer run.
 func (u *setupResult) trialsByLoad(slower bool) ([]study.Point, *study.Knee) {
-	points := lists.Filter(u.points, func(p study.Point) bool { return p.Slower == slower && p.Load != nil })
+	points := lists.Filter(u.points, func(p study.Point) bool {
+		return p.Slower == slower && p.Load != nil
+	})
 	slices.Reverse(points)
-	slices.SortStableFunc(points, func(a, b study.Point) int { return cmp.Compare(*a.Load, *b.Load) })
+	slices.SortStableFunc(points, func(a, b study.Point) int {
+		return cmp.Compare(*a.Load, *b.Load)
+	})
 
 	knee := cmp.Or(u.knee, &study.Knee{})
 	if slower {
 		knee = cmp.Or(knee.Slower, &study.Knee{})
 	}
-	return slices.CompactFunc(points, func(a, b study.Point) bool { return *a.Load == *b.Load }), knee
+	return slices.CompactFunc(points, func(a, b study.Point) bool {
+		return *a.Load == *b.Load
+	}), knee
 }
 
 func (m trialMetric) isKnown(p study.Point) bool { return m.valueAt(p) != nil }
@@ -107,7 +113,8 @@ func (u *setupResult) costCurve(load float64) page.Series {
 	s := page.Series{Colour: u.colourIndex(), Run: u.colourIndex()}
 	points, knee := u.trialsByLoad(false)
 	for _, p := range points {
-		isWithinCapacity := *p.Load <= optional.Or(knee.Meets, 0) || isAtLoad(p, &load) && u.meetsSLO()
+		isWithinCapacity := *p.Load <= optional.Or(knee.Meets, 0) ||
+			(isAtLoad(p, &load) && u.meetsSLO())
 		hasMetrics := p.PerUser != nil && optional.Or(p.USDPerMillion, 0) > 0
 		if isWithinCapacity && optional.Or(p.Meets, false) && hasMetrics {
 			xy := [2]float64{*p.PerUser, *p.USDPerMillion}
@@ -116,6 +123,8 @@ func (u *setupResult) costCurve(load float64) page.Series {
 		}
 	}
 
-	s.Line = study.Pareto(s.Line, func(xy [2]float64) (speed, cost float64) { return xy[0], xy[1] })
+	s.Line = study.Pareto(s.Line, func(xy [2]float64) (speed, cost float64) {
+		return xy[0], xy[1]
+	})
 	return s
 }

@@ -29,13 +29,20 @@ func (s *Server) handleTake(w http.ResponseWriter, r *http.Request) {
 	}
 
 	query := r.URL.Query()
-	d := fileDrop{formValues: maps.Clone(formValues(r.PostForm)), server: s, typedFields: query["typed"], setupLetter: query.Get("card")}
+	d := fileDrop{
+		formValues:  maps.Clone(formValues(r.PostForm)),
+		server:      s,
+		typedFields: query["typed"],
+		setupLetter: query.Get("card"),
+	}
 	if !slices.Contains(allSetupLetters, d.setupLetter) {
 		d.setupLetter = d.freeSetup()
 	}
 
 	// A later kind completes or overrides what an earlier one has put into the fields.
-	for _, kind := range []string{logFile, benchmarkFile, logExcerpt, deploymentFile, engineLog, scriptFile, settingsFile, modelFile, fittedFile} {
+	for _, kind := range []string{
+		logFile, benchmarkFile, logExcerpt, deploymentFile, engineLog, scriptFile, settingsFile, modelFile, fittedFile,
+	} {
 		for _, id := range query["id"] {
 			if file, _ := s.uploads.get(id); file.kind == kind {
 				d.applyUpload(id, file)
@@ -43,9 +50,14 @@ func (s *Server) handleTake(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 
-	maps.DeleteFunc(d.formValues, func(name string, values []string) bool { return slices.Equal(values, r.PostForm[name]) })
+	maps.DeleteFunc(d.formValues, func(name string, values []string) bool {
+		return slices.Equal(values, r.PostForm[name])
+	})
 	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(map[string]string{"set": url.Values(d.formValues).Encode(), "remark": strings.Join(d.remarks, "\n")}) // it fails only if the browser has left
+	_ = json.NewEncoder(w).Encode(map[string]string{
+		"set":    url.Values(d.formValues).Encode(),
+		"remark": strings.Join(d.remarks, "\n"),
+	}) // it fails only if the browser has left
 }
 
 func (d *fileDrop) isMissing(id string) bool {
@@ -57,7 +69,10 @@ func (d *fileDrop) isMissing(id string) bool {
 // next card.
 func (d *fileDrop) freeSetup() string {
 	inputs := func(setupLetter string) []string {
-		return slices.Concat(d.uploadIDs(serverSlot.forSetup(setupLetter)), d.uploadIDs(settingsSlot.forSetup(setupLetter)))
+		return slices.Concat(
+			d.uploadIDs(serverSlot.forSetup(setupLetter)),
+			d.uploadIDs(settingsSlot.forSetup(setupLetter)),
+		)
 	}
 
 	for _, setupLetter := range d.setupLetters() {
@@ -174,7 +189,8 @@ func (d *fileDrop) clearExamplesFor(correction upload) {
 // clearSetup makes room for the first file of a server, unless the setup waits for it. The user's GPU and price stay.
 func (d *fileDrop) clearSetup(slot uploadSlot) {
 	setupLetter := d.setupLetter
-	hasBegun := slices.Contains(d.filledSlots, serverSlot.forSetup(setupLetter).name) || slices.Contains(d.filledSlots, settingsSlot.forSetup(setupLetter).name)
+	hasBegun := slices.Contains(d.filledSlots, serverSlot.forSetup(setupLetter).name) ||
+		slices.Contains(d.filledSlots, settingsSlot.forSetup(setupLetter).name)
 	if hasBegun || slices.ContainsFunc(d.uploadIDs(slot), d.isMissing) {
 		return
 	}
@@ -203,12 +219,15 @@ func (d *fileDrop) applyConfig(file upload) {
 	d.clearExamples(modelField)
 	d.filledSlots = append(d.filledSlots, slot.name)
 
-	hasTrace := slices.ContainsFunc(file.settings, func(setting study.Member) bool { return setting.Key == "trace.path" })
+	hasTrace := slices.ContainsFunc(file.settings, func(setting study.Member) bool {
+		return setting.Key == "trace.path"
+	})
 	if hasTrace {
 		d.set(loadKindField, byScale)
 	}
 
 	if unused := d.server.importConfig(d.formValues, d.setupLetter, file); unused != nil {
-		d.remarks = append(d.remarks, "The page writes no files, so it does not use "+strings.Join(unused, ", ")+" of "+file.name+".")
+		d.remarks = append(d.remarks,
+			"The page writes no files, so it does not use "+strings.Join(unused, ", ")+" of "+file.name+".")
 	}
 }

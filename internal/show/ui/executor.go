@@ -122,7 +122,12 @@ type executor struct {
 }
 
 func newExecutor(run Runner) *executor {
-	return &executor{run: run, childSlots: make(chan struct{}, maxChildren), timeout: maxChildTime, outputCache: newLRUCache[[]byte](maxCacheBytes, nil)}
+	return &executor{
+		run:         run,
+		childSlots:  make(chan struct{}, maxChildren),
+		timeout:     maxChildTime,
+		outputCache: newLRUCache[[]byte](maxCacheBytes, nil),
+	}
 }
 
 // runJSON decodes the JSON output of a command into v. Unless the output is cached, onEvent gets the command's events.
@@ -155,13 +160,20 @@ func (e *executor) runCommand(ctx context.Context, cmd command, onEvent func(stu
 		return nil, ctx.Err()
 	}
 
-	timeoutErr := fieldError("", "This was stopped after %g minutes. The command line has no such limit.", e.timeout.Minutes())
+	timeoutErr := fieldError("", "This was stopped after %g minutes. The command line has no such limit.",
+		e.timeout.Minutes())
 	ctx, cancel := context.WithTimeoutCause(ctx, e.timeout, timeoutErr)
 	defer cancel()
 
 	var stdout bytes.Buffer
 	stderr := stderrSplitter{command: cmd, onEvent: onEvent}
-	err := e.run(context.WithValue(ctx, readableKey{}, cmd.readablePaths()), cmd.args, strings.NewReader(cmd.launchLine), &stdout, &stderr)
+	err := e.run(
+		context.WithValue(ctx, readableKey{}, cmd.readablePaths()),
+		cmd.args,
+		strings.NewReader(cmd.launchLine),
+		&stdout,
+		&stderr,
+	)
 	text := cmd.restoreFileNames(stdout.Bytes())
 
 	// A search that finds no fleet has a nonzero exit code, but its JSON is still a result.

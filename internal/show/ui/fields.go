@@ -42,23 +42,96 @@ func plainOptions(values ...string) (options []menuOption) {
 
 var imageSizePattern = regexp.MustCompile(`^\d{1,6}(x\d{1,6})?$`)
 
-var modelField = formField{name: "model", label: "Model", example: "llama-3.1-70b", configKey: "latency.model_name", flag: "model"}
+var modelField = formField{
+	name:      "model",
+	label:     "Model",
+	example:   "llama-3.1-70b",
+	configKey: "latency.model_name",
+	flag:      "model",
+}
 
 // The fields of assumed traffic, for which a log stands in.
 var (
-	inputField  = formField{name: "input", label: "Prompt", unit: "tokens", example: "1000", required: true, configKey: "trace.input", flag: "input", help: "The mean length of a prompt, with the conversation so far"}
-	outputField = formField{name: "output", label: "Output", unit: "tokens", example: "200", required: true, configKey: "trace.output", flag: "output", help: "The mean length of an answer"}
+	inputField = formField{
+		name:      "input",
+		label:     "Prompt",
+		unit:      "tokens",
+		example:   "1000",
+		required:  true,
+		configKey: "trace.input",
+		flag:      "input",
+		help:      "The mean length of a prompt, with the conversation so far",
+	}
+	outputField = formField{
+		name:      "output",
+		label:     "Output",
+		unit:      "tokens",
+		example:   "200",
+		required:  true,
+		configKey: "trace.output",
+		flag:      "output",
+		help:      "The mean length of an answer",
+	}
 	spreadField = formField{name: "spread", label: "Lengths vary", configKey: "trace.spread", allowsAnyNumber: true,
-		options: []menuOption{{value: "", text: "by 100 %", group: "If not set"}, {value: "1.3", text: "by 130 %"}, {value: "1", text: "by 100 %"},
-			{value: "0.6", text: "by 60 %"}, {value: "0.5", text: "by 50 %"}, {value: "0", text: "not at all"}},
+		options: []menuOption{
+			{value: "", text: "by 100 %", group: "If not set"},
+			{value: "1.3", text: "by 130 %"},
+			{value: "1", text: "by 100 %"},
+			{value: "0.6", text: "by 60 %"},
+			{value: "0.5", text: "by 50 %"},
+			{value: "0", text: "not at all"},
+		},
 		help: "Their standard deviation, as a share of their mean. Real lengths vary by about 100 %; those of benchmarks are often equal, as are those of a batch unless you choose"}
-	prefixField  = formField{name: "prefix", label: "System prompt", unit: "tokens", configKey: "trace.shared_prefix", flag: "shared-prefix", help: "The part of the prompt with which all requests begin"}
-	cachedField  = formField{name: "cached", label: "Earlier turns", unit: "% of prompt", configKey: "trace.cached", flag: "cached", flagSuffix: "%", help: "The share of the prompts that repeats their own conversation. Only a replica that has served it can reuse it"}
-	pauseField   = formField{name: "pause", label: "Think time", unit: "s", example: "30", required: true, configKey: "trace.pause_s", help: "The mean time between an answer and the user’s next request"}
-	contentField = formField{name: "content", label: "Prompt content", configKey: "latency.routing", options: []menuOption{{value: "", text: "real text"}, {value: "random", text: "random tokens"}}, help: "In an MoE model, the random tokens of a benchmark choose other experts than text does"}
-	imageFields  = []formField{
-		{name: "images", label: "Images per request", configKey: "trace.images", flag: "images", help: "The images of a request, besides its prompt"},
-		{name: "size", label: "Image size", unit: "px", pattern: imageSizePattern, configKey: "trace.image_size", flag: "image-size", help: "Pixels such as 1280x720, or tokens"},
+	prefixField = formField{
+		name:      "prefix",
+		label:     "System prompt",
+		unit:      "tokens",
+		configKey: "trace.shared_prefix",
+		flag:      "shared-prefix",
+		help:      "The part of the prompt with which all requests begin",
+	}
+	cachedField = formField{
+		name:       "cached",
+		label:      "Earlier turns",
+		unit:       "% of prompt",
+		configKey:  "trace.cached",
+		flag:       "cached",
+		flagSuffix: "%",
+		help:       "The share of the prompts that repeats their own conversation. Only a replica that has served it can reuse it",
+	}
+	pauseField = formField{
+		name:      "pause",
+		label:     "Think time",
+		unit:      "s",
+		example:   "30",
+		required:  true,
+		configKey: "trace.pause_s",
+		help:      "The mean time between an answer and the user’s next request",
+	}
+	contentField = formField{
+		name:      "content",
+		label:     "Prompt content",
+		configKey: "latency.routing",
+		options:   []menuOption{{value: "", text: "real text"}, {value: "random", text: "random tokens"}},
+		help:      "In an MoE model, the random tokens of a benchmark choose other experts than text does",
+	}
+	imageFields = []formField{
+		{
+			name:      "images",
+			label:     "Images per request",
+			configKey: "trace.images",
+			flag:      "images",
+			help:      "The images of a request, besides its prompt",
+		},
+		{
+			name:      "size",
+			label:     "Image size",
+			unit:      "px",
+			pattern:   imageSizePattern,
+			configKey: "trace.image_size",
+			flag:      "image-size",
+			help:      "Pixels such as 1280x720, or tokens",
+		},
 	}
 )
 
@@ -66,17 +139,60 @@ var (
 var (
 	loadField     = formField{name: "load", label: "Your peak load", example: "4", required: true}
 	loadKindField = formField{name: "axis", label: "Counted as", example: byRate, required: true, options: []menuOption{
-		{value: byRate, text: "requests/s"}, {value: byConcurrency, text: "concurrent requests"}, {value: byUsers, text: "users or agents"},
-		{value: byScale, text: "multiples of a log"}, {value: byBatch, text: "a batch"}}}
-	burstsField = formField{name: "bursts", label: "Requests arrive", configKey: "arrival.cv", flag: "cv", allowsAnyNumber: true,
-		help:    "The gaps between requests have a coefficient of variation of 1 at random (a Poisson process), 2 in bursts, and 6 in big bursts",
-		options: []menuOption{{value: "", text: "at random"}, {value: "2", text: "in bursts"}, {value: "6", text: "in big bursts"}}}
-	scaleField  = formField{name: "scale", label: "Your peak load", unit: "× the log", example: "1", required: true, configKey: "arrival.scale"}
-	countField  = formField{name: "count", label: "Requests", example: "10000", required: true, configKey: "limits.requests", flag: "limit"}
-	copiesField = formField{name: "copies", label: "Batch", unit: "× the log", example: "1", required: true, configKey: "arrival.scale", flag: "scale"}
+		{value: byRate, text: "requests/s"},
+		{value: byConcurrency, text: "concurrent requests"},
+		{value: byUsers, text: "users or agents"},
+		{value: byScale, text: "multiples of a log"},
+		{value: byBatch, text: "a batch"},
+	}}
+	burstsField = formField{
+		name:            "bursts",
+		label:           "Requests arrive",
+		configKey:       "arrival.cv",
+		flag:            "cv",
+		allowsAnyNumber: true,
+		help:            "The gaps between requests have a coefficient of variation of 1 at random (a Poisson process), 2 in bursts, and 6 in big bursts",
+		options: []menuOption{
+			{value: "", text: "at random"},
+			{value: "2", text: "in bursts"},
+			{value: "6", text: "in big bursts"},
+		},
+	}
+	scaleField = formField{
+		name:      "scale",
+		label:     "Your peak load",
+		unit:      "× the log",
+		example:   "1",
+		required:  true,
+		configKey: "arrival.scale",
+	}
+	countField = formField{
+		name:      "count",
+		label:     "Requests",
+		example:   "10000",
+		required:  true,
+		configKey: "limits.requests",
+		flag:      "limit",
+	}
+	copiesField = formField{
+		name:      "copies",
+		label:     "Batch",
+		unit:      "× the log",
+		example:   "1",
+		required:  true,
+		configKey: "arrival.scale",
+		flag:      "scale",
+	}
 )
 
-var matchField = formField{name: "match", label: "Labels", pattern: regexp.MustCompile(`^[{ ]*\w+ *[=!].*$`), configKey: "trace.match", flag: "match", help: `The labels of one service, such as model_name="chat"`}
+var matchField = formField{
+	name:      "match",
+	label:     "Labels",
+	pattern:   regexp.MustCompile(`^[{ ]*\w+ *[=!].*$`),
+	configKey: "trace.match",
+	flag:      "match",
+	help:      `The labels of one service, such as model_name="chat"`,
+}
 
 // logFields say how the logs are read.
 var logFields = append(slices.Clip(columnFields), matchField)
@@ -84,10 +200,21 @@ var logFields = append(slices.Clip(columnFields), matchField)
 const timeColumn = "time"
 
 // columnFields name the columns of a log that its reader does not know.
-var columnFields = []formField{columnField(timeColumn, "Column of the arrival time"), columnField("input", "Column of the prompt tokens"), columnField("output", "Column of the output tokens")}
+var columnFields = []formField{
+	columnField(timeColumn, "Column of the arrival time"),
+	columnField("input", "Column of the prompt tokens"),
+	columnField("output", "Column of the output tokens"),
+}
 
 func columnField(column, label string) formField {
-	return formField{name: "column-" + column, label: label, columnRole: column, configKey: "trace.column." + column, flag: "column", options: []menuOption{{text: "by its name"}}}
+	return formField{
+		name:       "column-" + column,
+		label:      label,
+		columnRole: column,
+		configKey:  "trace.column." + column,
+		flag:       "column",
+		options:    []menuOption{{text: "by its name"}},
+	}
 }
 
 // The kinds of load. All but a batch are flags, which the curves vary.
@@ -101,38 +228,182 @@ const (
 
 // The fields of the SLO.
 var (
-	ttftField     = formField{name: "ttft", label: "First token (TTFT)", unit: "ms", example: "2000", configKey: "sla.ttft_ms", help: "Time to first token: how long a user waits for the answer to begin"}
-	tpotField     = formField{name: "tpot", label: "Per token (TPOT)", unit: "ms", example: "50", configKey: "sla.itl_ms", altConfigKey: "sla.tpot_ms", help: "Time per output token: how fast the answer then appears"}
-	deadlineField = formField{name: "deadline", label: "Deadline", unit: "h", help: "The time in which the whole batch must end"}
-	attainField   = formField{name: "attain", label: "Share that must be this fast", example: "95", required: true, configKey: "sla.attain", flag: "attain", flagSuffix: "%", options: []menuOption{
-		{value: "50", text: "half of the requests"}, {value: "90", text: "90 % of the requests"}, {value: "95", text: "95 % of the requests"}, {value: "99", text: "99 % of the requests"}}}
+	ttftField = formField{
+		name:      "ttft",
+		label:     "First token (TTFT)",
+		unit:      "ms",
+		example:   "2000",
+		configKey: "sla.ttft_ms",
+		help:      "Time to first token: how long a user waits for the answer to begin",
+	}
+	tpotField = formField{
+		name:         "tpot",
+		label:        "Per token (TPOT)",
+		unit:         "ms",
+		example:      "50",
+		configKey:    "sla.itl_ms",
+		altConfigKey: "sla.tpot_ms",
+		help:         "Time per output token: how fast the answer then appears",
+	}
+	deadlineField = formField{
+		name:  "deadline",
+		label: "Deadline",
+		unit:  "h",
+		help:  "The time in which the whole batch must end",
+	}
+	attainField = formField{
+		name:       "attain",
+		label:      "Share that must be this fast",
+		example:    "95",
+		required:   true,
+		configKey:  "sla.attain",
+		flag:       "attain",
+		flagSuffix: "%",
+		options: []menuOption{
+			{value: "50", text: "half of the requests"},
+			{value: "90", text: "90 % of the requests"},
+			{value: "95", text: "95 % of the requests"},
+			{value: "99", text: "99 % of the requests"},
+		},
+	}
 )
 
 // The fields of a setup. Their names in the form begin with its letter, as in a.gpu.
 var (
 	gpuField = formField{name: "gpu", label: "GPU", example: "h100-sxm", configKey: "latency.gpu", flag: "gpu"}
-	tpField  = formField{name: "tp", label: "Tensor parallel", example: "4", configKey: "engine.tensor_parallel_size", flag: "tp",
-		options: plainOptions("", "1", "2", "3", "4", "6", "8", "16", "32", "64"),
-		help:    "TP: the GPUs among which each layer is divided. A replica has TP × DP × PP GPUs. If you leave it empty, the setup gets the smallest layout that holds your requests"}
-	instancesField   = formField{name: "instances", label: "Replicas", example: "1", configKey: "cluster.num_instances", flag: "instances", help: "Copies of the server, each on its own GPUs"}
-	priceField       = formField{name: "price", label: "$/GPU-hour", example: "2.50", configKey: "cluster.usd_per_gpu_hour", flag: "price", help: "What you pay for one GPU; the first value is only an example"}
-	engineField      = formField{name: "engine", label: "Engine", configKey: "engine.backend", flag: "engine", options: plainOptions("")}
-	versionField     = formField{name: "version", label: "Version", configKey: "engine.rules", options: plainOptions(""), help: "The version whose rules and defaults apply. For an older one, take the oldest, and enter its GPU memory utilization"}
-	weightsField     = formField{name: "weights", label: "Weights", configKey: "latency.weights", options: plainOptions("", "bf16", "fp8", "int8", "nvfp4", "mxfp4", "int4"), help: "Quantization; AWQ and GPTQ are int4. The default is the format in which the model is published"}
-	cacheDtypeField  = formField{name: "kv", label: "KV cache", configKey: "latency.kv_cache_dtype", options: plainOptions("", "bf16", "fp8"), help: "The number format of the KV cache"}
-	dpField          = formField{name: "dp", label: "DP ranks", configKey: "engine.dp_size", help: "Data-parallel attention: a replica has DP × TP GPUs"}
-	epField          = formField{name: "ep", label: "EP ranks", configKey: "latency.expert_parallel_size", help: "Expert parallelism: the GPUs among which the experts are divided, usually DP × TP"}
-	ppField          = formField{name: "pp", label: "PP stages", configKey: "latency.pipeline_parallel_size", help: "Pipeline parallelism"}
-	contextField     = formField{name: "context", label: "Max context", configKey: "engine.max_model_len", binaryK: true, help: "max_model_len: the most tokens of a prompt and its output"}
-	seqsField        = formField{name: "seqs", label: "Max batch", configKey: "engine.max_num_seqs", help: "max_num_seqs: the most requests that run at once"}
-	tokenBudgetField = formField{name: "budget", label: "Token budget", configKey: "engine.max_num_batched_tokens", altConfigKey: "engine.sglang.chunked_prefill_size", binaryK: true, help: "max_num_batched_tokens, or SGLang’s chunked_prefill_size: the most tokens of a forward pass"}
-	memoryField      = formField{name: "memory", label: "GPU mem. util.", configKey: "engine.gpu_memory_utilization", help: "GPU memory utilization, such as 0.95: --gpu-memory-utilization, or SGLang’s --mem-fraction-static"}
-	cacheSizeField   = formField{name: "kvsize", label: "KV cache size", unit: "GiB", inGiB: true, configKey: "engine.kv_cache_memory_bytes", help: "kv_cache_memory_bytes: “Extended KV cache to”, or else “Available KV cache memory”, in the start-up log of this very setup"}
-	ropeField        = formField{name: "rope", label: "Scaled context", configKey: "latency.max_position_embeddings", binaryK: true, help: "max_position_embeddings: the model’s context if the server extends it by RoPE scaling, such as YaRN"}
-	routerField      = formField{name: "router", label: "Router", configKey: "cluster.router.mode", flag: "router", options: plainOptions(""), help: "How a request finds its replica"}
-	workloadField    = formField{name: "workload", label: "Server in the files", pattern: regexp.MustCompile(`^\w[\w./-]*$`), flag: "workload", help: "The name of a service or workload, if the files hold several"}
+	tpField  = formField{
+		name:      "tp",
+		label:     "Tensor parallel",
+		example:   "4",
+		configKey: "engine.tensor_parallel_size",
+		flag:      "tp",
+		options:   plainOptions("", "1", "2", "3", "4", "6", "8", "16", "32", "64"),
+		help:      "TP: the GPUs among which each layer is divided. A replica has TP × DP × PP GPUs. If you leave it empty, the setup gets the smallest layout that holds your requests",
+	}
+	instancesField = formField{
+		name:      "instances",
+		label:     "Replicas",
+		example:   "1",
+		configKey: "cluster.num_instances",
+		flag:      "instances",
+		help:      "Copies of the server, each on its own GPUs",
+	}
+	priceField = formField{
+		name:      "price",
+		label:     "$/GPU-hour",
+		example:   "2.50",
+		configKey: "cluster.usd_per_gpu_hour",
+		flag:      "price",
+		help:      "What you pay for one GPU; the first value is only an example",
+	}
+	engineField = formField{
+		name:      "engine",
+		label:     "Engine",
+		configKey: "engine.backend",
+		flag:      "engine",
+		options:   plainOptions(""),
+	}
+	versionField = formField{
+		name:      "version",
+		label:     "Version",
+		configKey: "engine.rules",
+		options:   plainOptions(""),
+		help:      "The version whose rules and defaults apply. For an older one, take the oldest, and enter its GPU memory utilization",
+	}
+	weightsField = formField{
+		name:      "weights",
+		label:     "Weights",
+		configKey: "latency.weights",
+		options:   plainOptions("", "bf16", "fp8", "int8", "nvfp4", "mxfp4", "int4"),
+		help:      "Quantization; AWQ and GPTQ are int4. The default is the format in which the model is published",
+	}
+	cacheDtypeField = formField{
+		name:      "kv",
+		label:     "KV cache",
+		configKey: "latency.kv_cache_dtype",
+		options:   plainOptions("", "bf16", "fp8"),
+		help:      "The number format of the KV cache",
+	}
+	dpField = formField{
+		name:      "dp",
+		label:     "DP ranks",
+		configKey: "engine.dp_size",
+		help:      "Data-parallel attention: a replica has DP × TP GPUs",
+	}
+	epField = formField{
+		name:      "ep",
+		label:     "EP ranks",
+		configKey: "latency.expert_parallel_size",
+		help:      "Expert parallelism: the GPUs among which the experts are divided, usually DP × TP",
+	}
+	ppField = formField{
+		name:      "pp",
+		label:     "PP stages",
+		configKey: "latency.pipeline_parallel_size",
+		help:      "Pipeline parallelism",
+	}
+	contextField = formField{
+		name:      "context",
+		label:     "Max context",
+		configKey: "engine.max_model_len",
+		binaryK:   true,
+		help:      "max_model_len: the most tokens of a prompt and its output",
+	}
+	seqsField = formField{
+		name:      "seqs",
+		label:     "Max batch",
+		configKey: "engine.max_num_seqs",
+		help:      "max_num_seqs: the most requests that run at once",
+	}
+	tokenBudgetField = formField{
+		name:         "budget",
+		label:        "Token budget",
+		configKey:    "engine.max_num_batched_tokens",
+		altConfigKey: "engine.sglang.chunked_prefill_size",
+		binaryK:      true,
+		help:         "max_num_batched_tokens, or SGLang’s chunked_prefill_size: the most tokens of a forward pass",
+	}
+	memoryField = formField{
+		name:      "memory",
+		label:     "GPU mem. util.",
+		configKey: "engine.gpu_memory_utilization",
+		help:      "GPU memory utilization, such as 0.95: --gpu-memory-utilization, or SGLang’s --mem-fraction-static",
+	}
+	cacheSizeField = formField{
+		name:      "kvsize",
+		label:     "KV cache size",
+		unit:      "GiB",
+		inGiB:     true,
+		configKey: "engine.kv_cache_memory_bytes",
+		help:      "kv_cache_memory_bytes: “Extended KV cache to”, or else “Available KV cache memory”, in the start-up log of this very setup",
+	}
+	ropeField = formField{
+		name:      "rope",
+		label:     "Scaled context",
+		configKey: "latency.max_position_embeddings",
+		binaryK:   true,
+		help:      "max_position_embeddings: the model’s context if the server extends it by RoPE scaling, such as YaRN",
+	}
+	routerField = formField{
+		name:      "router",
+		label:     "Router",
+		configKey: "cluster.router.mode",
+		flag:      "router",
+		options:   plainOptions(""),
+		help:      "How a request finds its replica",
+	}
+	workloadField = formField{
+		name:    "workload",
+		label:   "Server in the files",
+		pattern: regexp.MustCompile(`^\w[\w./-]*$`),
+		flag:    "workload",
+		help:    "The name of a service or workload, if the files hold several",
+	}
 
-	mainFields = []formField{tpField, instancesField, priceField, engineField, versionField, memoryField, weightsField, cacheDtypeField, contextField}
+	mainFields = []formField{
+		tpField, instancesField, priceField, engineField, versionField,
+		memoryField, weightsField, cacheDtypeField, contextField,
+	}
 	moreFields = []formField{dpField, epField, ppField, seqsField, tokenBudgetField, cacheSizeField, ropeField}
 	// layoutFields are those that the smallest layout fills.
 	layoutFields = []formField{tpField, ppField, epField}
@@ -147,7 +418,9 @@ var (
 	// lineIDField stands for the launch line in the address.
 	lineIDField = formField{name: "lineid"}
 
-	sourceFields = []formField{launchLineField, lineIDField, useFormModelField, skipFitField, serverSlot.formField, settingsSlot.formField}
+	sourceFields = []formField{
+		launchLineField, lineIDField, useFormModelField, skipFitField, serverSlot.formField, settingsSlot.formField,
+	}
 )
 
 var allSetupLetters = []string{"a", "b", "c"}

@@ -53,10 +53,16 @@ func (s *Server) handleUpload(w http.ResponseWriter, r *http.Request) {
 	defer s.uploadMu.Unlock()
 
 	id := rand.Text()
-	file := upload{name: path.Base(r.URL.Query().Get("name")), path: filepath.Join(s.tempDir, id)}
+	file := upload{
+		name: path.Base(r.URL.Query().Get("name")),
+		path: filepath.Join(s.tempDir, id),
+	}
 	text, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxUploadBytes))
 	if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge {
-		http.Error(w, fmt.Sprintf("%s is larger than %d MiB. Compress it, cut it with reprise trace slice, or use the command line.", file.name, maxUploadBytes>>20), http.StatusRequestEntityTooLarge)
+		http.Error(w, fmt.Sprintf(
+			"%s is larger than %d MiB. Compress it, cut it with reprise trace slice, or use the command line.",
+			file.name, maxUploadBytes>>20),
+			http.StatusRequestEntityTooLarge)
 		return
 	}
 

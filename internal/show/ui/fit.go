@@ -72,9 +72,15 @@ func (s *Server) offerFit(ctx context.Context, form *checkedForm, benchmarks []u
 	changes.set(fittedSlot.formField, id)
 	text := "If setup A is the server that you measured, Reprise can fit its speed to the benchmark."
 	if filled := form.completeTraffic(changes, loads); filled != nil {
-		text += " Your traffic has the benchmark’s mean lengths, so this also takes " + page.ListOf(filled) + " from the benchmark."
+		text += " Your traffic has the benchmark’s mean lengths, so this also takes " +
+			page.ListOf(filled) + " from the benchmark."
 	}
-	return banner(title, paragraph(text), setFieldsButton("Use the measured speed", url.Values(changes), h.Class("primary")), *file.fitCommand)
+	return banner(
+		title,
+		paragraph(text),
+		setFieldsButton("Use the measured speed", url.Values(changes), h.Class("primary")),
+		*file.fitCommand,
+	)
 }
 
 // completeTraffic adds to changes what a benchmark knows of the fields that the user has left open, and returns their
@@ -82,7 +88,9 @@ func (s *Server) offerFit(ctx context.Context, form *checkedForm, benchmarks []u
 func (q *checkedForm) completeTraffic(changes formValues, loads []measuredLoad) (labels []string) {
 	for _, l := range loads {
 		measured := l.trafficValues(q.loadKind())
-		isNear := func(f formField) bool { return math.Abs(toNumber(measured.get(f))/toNumber(q.get(f))-1) <= 0.1 }
+		isNear := func(f formField) bool {
+			return math.Abs(toNumber(measured.get(f))/toNumber(q.get(f))-1) <= 0.1
+		}
 		if !isNear(inputField) || !isNear(outputField) {
 			continue
 		}
@@ -101,7 +109,11 @@ func (q *checkedForm) completeTraffic(changes formValues, loads []measuredLoad) 
 
 // runFit runs a "reprise fit" command, and returns its correction as if it had been uploaded.
 func (s *Server) runFit(ctx context.Context, c command) (upload, error) {
-	file := upload{name: fittedName, path: filepath.Join(s.tempDir, rand.Text()), fitCommand: new(c.withArgs("--out=" + fittedName))}
+	file := upload{
+		name:       fittedName,
+		path:       filepath.Join(s.tempDir, rand.Text()),
+		fitCommand: new(c.withArgs("--out=" + fittedName)),
+	}
 	c.outPath = file.path
 	if _, err := s.executor.runCommand(ctx, c.withArgs("--out="+c.outPath, "--json"), nil); err != nil {
 		os.Remove(file.path)

@@ -23,16 +23,23 @@ import (
 
 // banner is a panel above the setups: an answer, what can be done with it, and its command.
 func banner(title string, content, actions g.Node, commands ...command) g.Node {
-	return h.Section(h.Class("panel banner"), h.Div(h.H2(g.Text(title)), content), h.Div(h.Class("actions"), actions),
-		g.If(commands != nil, h.Details(h.Summary(g.Text("Command line")), g.Map(commands, func(c command) g.Node { return c.render(nil) }))))
+	return h.Section(h.Class("panel banner"), h.Div(h.H2(g.Text(title)), content),
+		h.Div(h.Class("actions"), actions),
+		g.If(commands != nil, h.Details(
+			h.Summary(g.Text("Command line")),
+			g.Map(commands, func(c command) g.Node { return c.render(nil) }),
+		)))
 }
 
 func paragraph(text string) g.Node { return g.If(text != "", h.P(g.Text(text))) }
 
 // streamFleetSearch searches for the cheapest fleet, and counts the trials as they end.
 func (s *Server) streamFleetSearch(ctx context.Context, form *checkedForm, send func(domUpdates)) {
-	send(domUpdates{"fleet": banner("Searching for the cheapest fleet…", h.P(h.ID("trials"), g.Text("Waiting for the results of the setups")),
-		g.Group{h.Progress(h.Aria("label", "Searching")), button("Stop", h.ID("stop"))})})
+	send(domUpdates{
+		"fleet": banner("Searching for the cheapest fleet…",
+			h.P(h.ID("trials"), g.Text("Waiting for the results of the setups")),
+			g.Group{h.Progress(h.Aria("label", "Searching")), button("Stop", h.ID("stop"))}),
+	})
 
 	var cards []*setupResult
 	for _, setupLetter := range form.setupLetters() {
@@ -62,7 +69,9 @@ func (s *Server) streamFleetSearch(ctx context.Context, form *checkedForm, send 
 
 		outcome.searches = append(outcome.searches, search)
 		progress := searchProgress{setupLetter: search.setupLetter, priorBestSize: bestSize, priorBestCost: bestCost}
-		s.runSearch(ctx, search, func(e study.Event) { send(domUpdates{"trials": progress.applyEvent(e)}) })
+		s.runSearch(ctx, search, func(e study.Event) {
+			send(domUpdates{"trials": progress.applyEvent(e)})
+		})
 		if search.hasWinner() {
 			outcome.winners = append(outcome.winners, s.confirmWinner(ctx, search))
 		}
@@ -74,8 +83,11 @@ func (s *Server) streamFleetSearch(ctx context.Context, form *checkedForm, send 
 // missingSearchField returns an empty field without which no fleet is the cheapest, and the reason.
 func (q *checkedForm) missingSearchField(cards []*setupResult) (f formField, why string) {
 	hasSettings := func(setupLetter string) bool { return q.filesBySlot[settingsSlot.forSetup(setupLetter).name] != nil } // which may bound the whole time
-	if !q.isBatch() && q.get(ttftField) == "" && !slices.ContainsFunc(q.setupLetters(), hasSettings) {
-		return ttftField, "Without a time for the first token, a fleet meets the SLO while its requests wait for minutes."
+	if !q.isBatch() &&
+		q.get(ttftField) == "" &&
+		!slices.ContainsFunc(q.setupLetters(), hasSettings) {
+		return ttftField,
+			"Without a time for the first token, a fleet meets the SLO while its requests wait for minutes."
 	}
 	if q.isBatch() && q.get(deadlineField) == "" {
 		return deadlineField, "Any fleet ends a batch at some time, so give a deadline."
@@ -97,7 +109,8 @@ func (q *checkedForm) missingSearchField(cards []*setupResult) (f formField, why
 		}
 		isCompared := len(prices) > 1 || prices[setup.gpu(q)] != ""
 		if isCompared && q.get(priceField.forSetup(setup.letter)) == "" {
-			return priceField.forSetup(setup.letter), "Setup " + strings.ToUpper(setup.letter) + " has no price to compare."
+			return priceField.forSetup(setup.letter), "Setup " +
+				strings.ToUpper(setup.letter) + " has no price to compare."
 		}
 	}
 	return f, ""
@@ -132,7 +145,8 @@ func (o *searchOutcome) scopeText() string {
 		offers = append(offers, human.Join(" at $", strings.ToUpper(gpu), prices[gpu]))
 	}
 
-	text := "The search covers " + page.ListOf(offers) + ". It keeps each setup’s model, engine, version, number formats and limits, and chooses the layout, replicas, router and token budget."
+	text := "The search covers " + page.ListOf(offers) +
+		". It keeps each setup’s model, engine, version, number formats and limits, and chooses the layout, replicas, router and token budget."
 	for _, setup := range o.cards {
 		if o.hasDeploymentFile(setup.letter) {
 			text += " For " + strings.ToUpper(setup.letter) + ", however, it " + o.routerScope(setup) + "."
@@ -141,7 +155,9 @@ func (o *searchOutcome) scopeText() string {
 	for _, setupLetter := range o.skippedSetups {
 		text += " Setup " + setupLetter + " needed no search, because one of its GPUs costs more than this fleet."
 	}
-	if slices.ContainsFunc(o.setupLetters(), func(setupLetter string) bool { return o.get(cacheSizeField.forSetup(setupLetter)) != "" }) {
+	if slices.ContainsFunc(o.setupLetters(), func(setupLetter string) bool {
+		return o.get(cacheSizeField.forSetup(setupLetter)) != ""
+	}) {
 		text += " Your KV cache size applies only to its own layout; that of other layouts is estimated."
 	}
 	return text
@@ -151,7 +167,8 @@ func (q *checkedForm) routerScope(setup *setupResult) string {
 	if router := q.get(routerField.forSetup(setup.letter)); router != "" {
 		return "keeps the router " + router
 	}
-	return "keeps the router of the files, unless they hold a lone compose server; fill “" + routerField.label + "” to search with another"
+	return "keeps the router of the files, unless they hold a lone compose server; fill “" +
+		routerField.label + "” to search with another"
 }
 
 func fleetSizeText(f *study.Fleet) string { return sizeAndPriceText(f.GPUs, f.USDPerHour, f.Job) }
@@ -203,21 +220,37 @@ func (s *Server) renderCheapest(outcome *searchOutcome) g.Node {
 
 	best := outcome.best()
 	if best == nil {
-		return banner("No fleet was found to "+outcome.goalText(), g.Group{outcome.renderFailures(), s.renderSavings(outcome, math.Inf(1)), hint(outcome.scopeText())}, reports, commands...)
+		return banner(
+			"No fleet was found to "+outcome.goalText(),
+			g.Group{
+				outcome.renderFailures(),
+				s.renderSavings(outcome, math.Inf(1)),
+				hint(outcome.scopeText()),
+			},
+			reports,
+			commands...,
+		)
 	}
 
 	// Say so if one of the user's setups is the best fleet already, or costs as much.
 	var content, actions g.Group
-	sameCardIndex := slices.IndexFunc(outcome.cards, func(setup *setupResult) bool { return setup.meetsSLO() && isSameFleet(setup, best) })
+	sameCardIndex := slices.IndexFunc(outcome.cards, func(setup *setupResult) bool {
+		return setup.meetsSLO() && isSameFleet(setup, best)
+	})
 	if sameCardIndex >= 0 {
 		content = g.Group{paragraph("That is setup " + strings.ToUpper(outcome.cards[sameCardIndex].letter) + ".")}
-	} else if bestCard, _ := bestSetup(outcome.cards); bestCard != nil && bestCard.meetsSLO() && cmp.Or(bestCard.cost()) == cmp.Or(best.cost()) {
-		content = g.Group{paragraph("Setup " + strings.ToUpper(bestCard.letter) + " costs the same, with other settings.")}
+	} else if bestCard, _ := bestSetup(outcome.cards); bestCard != nil &&
+		bestCard.meetsSLO() &&
+		cmp.Or(bestCard.cost()) == cmp.Or(best.cost()) {
+		content = g.Group{
+			paragraph("Setup " + strings.ToUpper(bestCard.letter) + " costs the same, with other settings."),
+		}
 	}
 
 	if i := slices.IndexFunc(outcome.winners, func(w *searchWinner) bool { return w.setupResult == best }); i >= 0 {
 		w := outcome.winners[i]
-		content = append(content, paragraph(outcome.namedFields(w.search.setupLetter).rewordForPage(w.description(), advice.Advice{})),
+		content = append(content,
+			paragraph(outcome.namedFields(w.search.setupLetter).rewordForPage(w.description(), advice.Advice{})),
 			outcome.renderCautions(w.search.setupLetter, w.search.recommendation.Findings))
 		if sameCardIndex < 0 {
 			actions = g.Group{outcome.useFleetButton("Use this fleet", w.cardValues, h.Class("primary"))}
@@ -225,7 +258,11 @@ func (s *Server) renderCheapest(outcome *searchOutcome) g.Node {
 		}
 	}
 
-	content = append(content, s.renderSavings(outcome, cmp.Or(best.cost())), outcome.renderFailures(), hint(outcome.scopeText()))
+	content = append(content,
+		s.renderSavings(outcome, cmp.Or(best.cost())),
+		outcome.renderFailures(),
+		hint(outcome.scopeText()),
+	)
 	return banner("The cheapest fleet found has "+best.sizeText(), content, g.Group{actions, reports}, commands...)
 }
 
@@ -235,7 +272,10 @@ func (o *searchOutcome) renderFailures() (nodes g.Group) {
 		rec := &search.recommendation
 		subject := "A search for setup " + strings.ToUpper(search.setupLetter)
 		if search.err != nil {
-			nodes = append(nodes, paragraph(subject+" gave no answer."), o.renderCommandError(search.setupLetter, asCommandError(search.err)))
+			nodes = append(nodes,
+				paragraph(subject+" gave no answer."),
+				o.renderCommandError(search.setupLetter, asCommandError(search.err)),
+			)
 		} else if !search.hasWinner() {
 			var why g.Node = g.Map(rec.Search.Excluded, func(e study.Exclusion) g.Node {
 				return paragraph(o.namedFields(search.setupLetter).rewordForPage(e.Reason, e.Advice))
@@ -243,13 +283,21 @@ func (o *searchOutcome) renderFailures() (nodes g.Group) {
 			if closest := cmp.Or(rec.Closest, rec.Best); closest != nil {
 				why = paragraph("The closest is " + closest.System + ".")
 			}
-			nodes = append(nodes, paragraph(fmt.Sprintf("%s found no fleet of up to %d GPUs.", subject, rec.Search.MaxGPUs)), why, o.renderCautions(search.setupLetter, rec.Findings))
+			nodes = append(nodes,
+				paragraph(fmt.Sprintf("%s found no fleet of up to %d GPUs.", subject, rec.Search.MaxGPUs)),
+				why,
+				o.renderCautions(search.setupLetter, rec.Findings),
+			)
 		}
 	}
 
 	for _, w := range o.winners {
 		if !w.meetsSLO() {
-			nodes = append(nodes, paragraph("A search found "+w.search.recommendation.Best.System+", but a simulation of that setup does not confirm that it can "+o.goalText()+"."), o.renderCautions(w.search.setupLetter, w.voidFindings))
+			nodes = append(nodes,
+				paragraph("A search found "+w.search.recommendation.Best.System+
+					", but a simulation of that setup does not confirm that it can "+o.goalText()+"."),
+				o.renderCautions(w.search.setupLetter, w.voidFindings),
+			)
 		}
 		if w.cmdErr != nil {
 			nodes = append(nodes, errorParagraph(o.errorText(w.search.setupLetter, w.cmdErr)))
@@ -296,7 +344,11 @@ func (s *Server) renderSavings(outcome *searchOutcome, answerCost float64) (node
 				conditions = page.AppendNew(conditions, tunable.LeverNamed(name).Condition)
 			}
 			text := "With " + page.ListOf(titles) + ": " + fleetSizeText(f) + ", if " + page.ListOf(conditions) + ". "
-			nodes = append(nodes, h.P(h.Class("saving"), g.Text(text), outcome.useFleetButton("Try it", s.cardValues(search, f))))
+			nodes = append(nodes, h.P(
+				h.Class("saving"),
+				g.Text(text),
+				outcome.useFleetButton("Try it", s.cardValues(search, f)),
+			))
 		}
 	}
 	return nodes
@@ -308,12 +360,18 @@ func (s *Server) renderOtherRouter(outcome *searchOutcome, search *fleetSearch, 
 		return nil
 	}
 
-	cost := func(f *study.Fleet) float64 { return cmp.Or(costOf(f.GPUs, f.USDPerHour, f.Job)) }
+	cost := func(f *study.Fleet) float64 {
+		return cmp.Or(costOf(f.GPUs, f.USDPerHour, f.Job))
+	}
 	minCost := min(answerCost, cost(search.recommendation.Best))
 	for _, other := range search.recommendation.Alternatives {
 		if f := other.Fleet; other.Axis == routerField.configKey && f != nil && f.Meets && cost(f) < minCost {
 			minCost = cost(f)
-			offer = h.P(h.Class("saving"), g.Textf("With the router %s: %s. ", other.Value, fleetSizeText(f)), outcome.useFleetButton("Try it", s.cardValues(search, f)))
+			offer = h.P(
+				h.Class("saving"),
+				g.Textf("With the router %s: %s. ", other.Value, fleetSizeText(f)),
+				outcome.useFleetButton("Try it", s.cardValues(search, f)),
+			)
 		}
 	}
 	return offer

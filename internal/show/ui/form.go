@@ -21,29 +21,50 @@ type formRenderer struct {
 // holds neither the token nor an id.
 func (s *Server) renderPage(v formValues) g.Node {
 	f := formRenderer{v, &s.catalogue}
-	style := func(name string) g.Node { return h.Link(h.Rel("stylesheet"), h.Href("assets/"+name)) }
+	style := func(name string) g.Node {
+		return h.Link(h.Rel("stylesheet"), h.Href("assets/"+name))
+	}
 	return h.Doctype(h.HTML(h.Lang("en"),
-		h.Head(h.Meta(h.Charset("utf-8")), h.Meta(h.Name("viewport"), h.Content("width=device-width, initial-scale=1")),
+		h.Head(h.Meta(h.Charset("utf-8")),
+			h.Meta(h.Name("viewport"), h.Content("width=device-width, initial-scale=1")),
 			h.TitleEl(g.Text("Reprise")), h.Link(h.Rel("icon"), h.Href("assets/icon.svg")),
 			style("base.css"), style("ui.css"), h.Script(h.Type("module"), h.Src("assets/ui.js"))),
 		h.Body(h.Form(h.AutoComplete("off"), g.Attr("spellcheck", "false"),
-			h.Div(h.Class("brand"), h.B(g.Text("Reprise")), h.Span(g.Text("capacity planner")), hint("Change any value, and the answer follows.")),
+			h.Div(
+				h.Class("brand"),
+				h.B(g.Text("Reprise")),
+				h.Span(g.Text("capacity planner")),
+				hint("Change any value, and the answer follows."),
+			),
 			h.Header(
-				h.Div(h.ID("headline"), h.Role("status"), headlineText("Simulating…", "", h.NoScript(g.Text("This page needs JavaScript.")))),
+				h.Div(h.ID("headline"), h.Role("status"),
+					headlineText("Simulating…", "", h.NoScript(g.Text("This page needs JavaScript.")))),
 				button("Find the cheapest fleet", h.ID("search"), h.Class("primary"))),
-			h.Aside(f.modelSection(), f.trafficSection(), f.sloSection(), f.otherGPUsSection(), h.Div(h.ID("runs"))),
+			h.Aside(f.modelSection(), f.trafficSection(), f.sloSection(),
+				f.otherGPUsSection(), h.Div(h.ID("runs"))),
 			h.Main(
 				h.Div(h.ID("fleet")), h.Div(h.ID("explained")),
-				h.Div(h.Class("setups"), g.Map(allSetupLetters, f.setupCard), button("+ Compare another setup", h.ID("add"))),
-				h.P(h.ID("gigabytes"), h.Class("hint"), g.Text("Memory is in GB of 10⁹ bytes. Vendors count in GiB, so an “80 GB” H100 has 85 GB.")),
+				h.Div(
+					h.Class("setups"),
+					g.Map(allSetupLetters, f.setupCard),
+					button("+ Compare another setup", h.ID("add")),
+				),
+				h.P(h.ID("gigabytes"), h.Class("hint"), g.Text(
+					"Memory is in GB of 10⁹ bytes. Vendors count in GiB, so an “80 GB” H100 has 85 GB.")),
 				h.Div(h.ID("charts")), h.Div(h.ID("commands")))))))
 }
 
 func (f formRenderer) modelSection() g.Node {
 	return section("Model",
-		h.Input(h.Name(modelField.name), h.Aria("label", modelField.label), h.List("models"),
-			h.Data("example", modelField.example), h.Value(f.get(modelField)), h.Placeholder("a name or a Hugging Face id")),
-		h.DataList(h.ID("models"), g.Map(f.catalogue.modelNames(), func(name string) g.Node { return h.Option(h.Value(name)) })),
+		h.Input(h.Name(modelField.name),
+			h.Aria("label", modelField.label), h.List("models"),
+			h.Data("example", modelField.example),
+			h.Value(f.get(modelField)),
+			h.Placeholder("a name or a Hugging Face id")),
+		h.DataList(h.ID("models"),
+			g.Map(f.catalogue.modelNames(), func(name string) g.Node {
+				return h.Option(h.Value(name))
+			})),
 		h.Div(h.ID("about"), h.Class("hint")),
 		modelSlot.render(), fittedSlot.render())
 }
@@ -54,22 +75,43 @@ func (f formRenderer) trafficSection() g.Node {
 		h.Div(h.ID("columns"), f.fieldGrid(columnFields, "")),
 		h.Div(h.ID("labels"), f.control(matchField, "")),
 		f.workloadMenu(),
-		h.Div(h.ID("amount"), f.fieldGrid([]formField{loadField, scaleField, countField, copiesField, loadKindField}, "")),
-		f.fieldGrid([]formField{inputField, outputField, prefixField, cachedField, spreadField, burstsField, pauseField}, ""),
-		h.Div(h.ID("users"), h.Data("when", "concurrency log-concurrency"), h.Hidden(""), hint("Concurrent requests are a steady load, not a burst: they start one after another, and each follows as soon as another has ended.")),
-		h.Div(h.Data("when", "log-users"), h.Hidden(""), hint("Each user or agent repeats the tasks of the log, with their pauses.")),
-		h.Details(f.visibilityAttrs(imageFields[0]), h.Summary(g.Text("Images and random tokens")), f.fieldGrid(imageFields, ""), f.control(contentField, "")),
+		h.Div(h.ID("amount"),
+			f.fieldGrid([]formField{loadField, scaleField, countField, copiesField, loadKindField}, "")),
+		f.fieldGrid(
+			[]formField{inputField, outputField, prefixField, cachedField, spreadField, burstsField, pauseField},
+			"",
+		),
+		h.Div(h.ID("users"), h.Data("when", "concurrency log-concurrency"), h.Hidden(""), hint(
+			"Concurrent requests are a steady load, not a burst: they start one after another, and each follows as soon as another has ended.")),
+		h.Div(
+			h.Data("when", "log-users"),
+			h.Hidden(""),
+			hint("Each user or agent repeats the tasks of the log, with their pauses."),
+		),
+		h.Details(
+			f.visibilityAttrs(imageFields[0]),
+			h.Summary(g.Text("Images and random tokens")),
+			f.fieldGrid(imageFields, ""),
+			f.control(contentField, ""),
+		),
 		benchmarkSlot.render(),
 		h.Label(h.Class("drop"), h.Input(h.Type("file"), h.ID("pick"), h.Multiple()),
-			h.B(g.Text("Drop files")), g.Text(" logs, recordings, benchmarks, compose files, manifests or a config.json")),
+			h.B(g.Text("Drop files")),
+			g.Text(" logs, recordings, benchmarks, compose files, manifests or a config.json")),
 		h.Details(h.Summary(g.Text("Paste a benchmark or an engine’s log")),
 			hint("Paste the benchmark’s command too, above its output."),
-			h.Textarea(h.ID("paste"), h.Rows("3"), h.Aria("label", "A benchmark’s output or an engine’s log"), h.Placeholder("vllm bench serve …\n== Serving Benchmark Result =="))),
+			h.Textarea(
+				h.ID("paste"),
+				h.Rows("3"),
+				h.Aria("label", "A benchmark’s output or an engine’s log"),
+				h.Placeholder("vllm bench serve …\n== Serving Benchmark Result =="),
+			)),
 		h.P(h.ID("upload"), h.Class("problem"), h.Role("alert")))
 }
 
 func (f formRenderer) sloSection() g.Node {
-	return section("Speed target (SLO)", f.fieldGrid([]formField{ttftField, tpotField, deadlineField}, ""), f.control(attainField, ""),
+	return section("Speed target (SLO)", f.fieldGrid([]formField{ttftField, tpotField, deadlineField}, ""),
+		f.control(attainField, ""),
 		h.Div(f.visibilityAttrs(tpotField), hint("For example, 50 ms per token are 20 tokens a second.")))
 }
 
@@ -78,29 +120,58 @@ func (f formRenderer) visibilityAttrs(field formField) g.Node {
 	var kinds []string
 	for _, loadKind := range loadKindField.options {
 		for _, log := range []string{"", "log"} {
-			if containsField(formValues{loadKindField.name: {loadKind.value}, logSlot.name: {log}}.trafficFields(), field) {
+			if containsField(formValues{
+				loadKindField.name: {loadKind.value},
+				logSlot.name:       {log},
+			}.trafficFields(), field) {
 				kinds = append(kinds, human.Join("-", log, loadKind.value))
 			}
 		}
 	}
-	return g.Group{h.Data("when", strings.Join(kinds, " ")), g.If(!containsField(f.trafficFields(), field), h.Hidden(""))}
+	return g.Group{
+		h.Data("when", strings.Join(kinds, " ")),
+		g.If(!containsField(f.trafficFields(), field), h.Hidden("")),
+	}
 }
 
 func (f formRenderer) setupCard(setupLetter string) g.Node {
 	name := "Setup " + strings.ToUpper(setupLetter)
-	return h.FieldSet(h.Class("setup "+setupLetter), h.Name(setupLetter), h.Aria("label", name), g.If(!slices.Contains(f.setupLetters(), setupLetter), h.Disabled()),
+	return h.FieldSet(h.Class("setup "+setupLetter), h.Name(setupLetter), h.Aria("label", name),
+		g.If(!slices.Contains(f.setupLetters(), setupLetter), h.Disabled()),
 		h.Div(h.Class("controls"),
 			h.Div(h.Class("top"), setupChip(setupLetter), f.gpuPicker(setupLetter),
-				g.If(setupLetter != allSetupLetters[0], button("×", h.Class("remove"), h.Aria("label", "Remove "+name)))),
-			serverSlot.forSetup(setupLetter).render(), settingsSlot.forSetup(setupLetter).render(), h.Input(h.Type("hidden"), h.Name(lineIDField.forSetup(setupLetter).name)),
+				g.If(
+					setupLetter != allSetupLetters[0],
+					button("×", h.Class("remove"), h.Aria("label", "Remove "+name)),
+				)),
+			serverSlot.forSetup(setupLetter).render(), settingsSlot.forSetup(setupLetter).render(),
+			h.Input(h.Type("hidden"), h.Name(lineIDField.forSetup(setupLetter).name)),
 			f.fieldGrid(slices.Insert(slices.Clone(mainFields), 2, routerField), setupLetter),
 			h.Div(h.Class("folds"),
-				h.Details(h.Summary(g.Text("More settings")), f.fieldGrid(moreFields, setupLetter), h.Div(h.Class("lined"), f.control(workloadField, setupLetter))),
+				h.Details(
+					h.Summary(g.Text("More settings")),
+					f.fieldGrid(moreFields, setupLetter),
+					h.Div(h.Class("lined"), f.control(workloadField, setupLetter)),
+				),
 				h.Details(h.Summary(g.Text(launchLineField.label)),
-					h.Textarea(h.Name(launchLineField.forSetup(setupLetter).name), h.Rows("3"), h.Aria("label", launchLineField.label), h.Placeholder("vllm serve Qwen/Qwen3-32B -tp 2 …")))),
-			h.Div(h.Class("lined"), hint("Grey values come from the launch line or the files, or else are defaults of the version shown. A value that you enter overrides them."),
-				h.Label(h.Class("tick"), h.Input(h.Type("checkbox"), h.Name(useFormModelField.forSetup(setupLetter).name)), g.Text(useFormModelField.label))),
-			h.Label(h.Class("tick unfitted"), h.Input(h.Type("checkbox"), h.Name(skipFitField.forSetup(setupLetter).name)), g.Text(skipFitField.label))),
+					h.Textarea(
+						h.Name(launchLineField.forSetup(setupLetter).name),
+						h.Rows("3"),
+						h.Aria("label", launchLineField.label),
+						h.Placeholder("vllm serve Qwen/Qwen3-32B -tp 2 …"),
+					))),
+			h.Div(h.Class("lined"),
+				hint("Grey values come from the launch line or the files, or else are defaults of the version shown. A value that you enter overrides them."),
+				h.Label(
+					h.Class("tick"),
+					h.Input(h.Type("checkbox"), h.Name(useFormModelField.forSetup(setupLetter).name)),
+					g.Text(useFormModelField.label),
+				)),
+			h.Label(
+				h.Class("tick unfitted"),
+				h.Input(h.Type("checkbox"), h.Name(skipFitField.forSetup(setupLetter).name)),
+				g.Text(skipFitField.label),
+			)),
 		h.Div(h.ID("result-"+setupLetter), h.Class("result")))
 }
 
@@ -108,27 +179,48 @@ func (f formRenderer) setupCard(setupLetter string) g.Node {
 func (f formRenderer) gpuPicker(setupLetter string) g.Node {
 	field := gpuField.forSetup(setupLetter)
 	return g.Group{
-		h.Input(h.Name(field.name), h.Aria("label", field.label), h.Value(f.get(field)), h.Data("example", field.example)),
-		h.Select(h.Data("fills", field.name), h.Aria("label", "All GPUs"), renderOptions(slices.Concat([]menuOption{{text: "All GPUs"}}, f.catalogue.optionsFor(field)), "")),
+		h.Input(
+			h.Name(field.name),
+			h.Aria("label", field.label),
+			h.Value(f.get(field)),
+			h.Data("example", field.example),
+		),
+		h.Select(
+			h.Data("fills", field.name),
+			h.Aria("label", "All GPUs"),
+			renderOptions(slices.Concat([]menuOption{{text: "All GPUs"}}, f.catalogue.optionsFor(field)), ""),
+		),
 	}
 }
 
 func (f formRenderer) fieldGrid(fields []formField, setupLetter string) g.Node {
-	return h.Div(h.Class("fields"), g.Map(fields, func(field formField) g.Node { return f.control(field, setupLetter) }))
+	return h.Div(h.Class("fields"),
+		g.Map(fields, func(field formField) g.Node { return f.control(field, setupLetter) }))
 }
 
 // control renders a field, which belongs to a setup unless setupLetter is "".
 func (f formRenderer) control(field formField, setupLetter string) g.Node {
 	options := f.catalogue.optionsFor(field)
-	isTrafficField := setupLetter == "" && field.configKey != gpuField.configKey && field.configKey != priceField.configKey
+	isTrafficField := setupLetter == "" &&
+		field.configKey != gpuField.configKey &&
+		field.configKey != priceField.configKey
 	if setupLetter != "" {
 		field = field.forSetup(setupLetter)
 	}
 
 	value := f.get(field)
-	attrs := g.Group{h.Name(field.name), g.If(field.example != "", h.Data("example", field.example)), g.If(field.columnRole != "", h.ID(field.name))}
+	attrs := g.Group{
+		h.Name(field.name),
+		g.If(field.example != "", h.Data("example", field.example)),
+		g.If(field.columnRole != "", h.ID(field.name)),
+	}
 	placeholder := cmp.Or(map[string]string{"%": "0"}[field.flagSuffix], "none")
-	input := h.Input(attrs, h.Value(value), g.If(field.pattern == nil, g.Attr("inputmode", "decimal")), g.If(!field.required, h.Placeholder(placeholder)))
+	input := h.Input(
+		attrs,
+		h.Value(value),
+		g.If(field.pattern == nil, g.Attr("inputmode", "decimal")),
+		g.If(!field.required, h.Placeholder(placeholder)),
+	)
 	if options != nil {
 		// The script labels the empty option with the value in use. The menu offers that value too, so a group tells
 		// the two apart.
@@ -138,8 +230,13 @@ func (f formRenderer) control(field formField, setupLetter string) g.Node {
 		input = h.Select(attrs, renderOptions(options, value))
 	}
 
-	return h.Label(g.If(isTrafficField, f.visibilityAttrs(field)), g.If(field.help != "", h.Title(field.help)), h.Span(g.Text(field.label)),
-		h.Div(h.Class("unit"), input, g.If(field.unit != "", h.I(g.Text(field.unit)))))
+	return h.Label(g.If(isTrafficField, f.visibilityAttrs(field)),
+		g.If(field.help != "", h.Title(field.help)), h.Span(g.Text(field.label)),
+		h.Div(
+			h.Class("unit"),
+			input,
+			g.If(field.unit != "", h.I(g.Text(field.unit))),
+		))
 }
 
 // renderOptions renders a menu's options in their groups. An unknown value stays, so that it is rejected and not
@@ -155,7 +252,11 @@ func renderOptions(options []menuOption, value string) (nodes g.Group) {
 		if itemsByGroup[o.group] == nil {
 			groups = append(groups, o.group)
 		}
-		item := h.Option(h.Value(o.value), g.If(o.value == value, h.Selected()), g.Text(cmp.Or(o.text, "default")))
+		item := h.Option(
+			h.Value(o.value),
+			g.If(o.value == value, h.Selected()),
+			g.Text(cmp.Or(o.text, "default")),
+		)
 		itemsByGroup[o.group] = append(itemsByGroup[o.group], item)
 	}
 
@@ -172,9 +273,15 @@ func renderOptions(options []menuOption, value string) (nodes g.Group) {
 // render returns the hidden input for the slot's ids, which the script takes from the address, and a place for the
 // names of its files.
 func (s uploadSlot) render() g.Node {
-	return g.Group{h.Input(h.Type("hidden"), h.Name(s.name)), h.Div(h.Class("files"), h.ID("file-"+s.name))}
+	return g.Group{
+		h.Input(h.Type("hidden"), h.Name(s.name)),
+		h.Div(h.Class("files"), h.ID("file-"+s.name)),
+	}
 }
 
 func (s *Server) runLinks() g.Node {
-	return g.If(s.linkedRuns != nil, section("Runs", g.Map(s.linkedRuns, func(r linkedRun) g.Node { return reportLink(r.id, r.name) })))
+	return g.If(s.linkedRuns != nil,
+		section("Runs", g.Map(s.linkedRuns, func(r linkedRun) g.Node {
+			return reportLink(r.id, r.name)
+		})))
 }

@@ -35,7 +35,9 @@ func (v formValues) setupLetters() []string {
 
 // nextLetter returns the letter of a free card, or else of the last.
 func (v formValues) nextLetter() string {
-	free := lists.Filter(allSetupLetters, func(setupLetter string) bool { return !slices.Contains(v.setupLetters(), setupLetter) })
+	free := lists.Filter(allSetupLetters, func(setupLetter string) bool {
+		return !slices.Contains(v.setupLetters(), setupLetter)
+	})
 	return append(free, allSetupLetters[len(allSetupLetters)-1])[0]
 }
 
@@ -136,18 +138,29 @@ type checkedForm struct {
 
 // validateForm checks a form. Models and GPUs must be names of the catalogue, because their flags also take paths.
 func (s *Server) validateForm(ctx context.Context, v formValues) (*checkedForm, *commandError) {
-	form := &checkedForm{formValues: maps.Clone(v), filesBySlot: map[string][]upload{}, engineBySetup: map[string]string{}}
+	form := &checkedForm{
+		formValues:    maps.Clone(v),
+		filesBySlot:   map[string][]upload{},
+		engineBySetup: map[string]string{},
+	}
 	form.set(loadKindField, v.loadKind())
-	for _, step := range []func(*checkedForm) *commandError{s.resolveFiles, s.validateFields, (*checkedForm).checkTraffic, (*checkedForm).checkLoadAndSLO, s.resolveModel} {
+	for _, step := range []func(*checkedForm) *commandError{
+		s.resolveFiles,
+		s.validateFields,
+		(*checkedForm).checkTraffic,
+		(*checkedForm).checkLoadAndSLO,
+		s.resolveModel,
+	} {
 		if cmdErr := step(form); cmdErr != nil {
 			return nil, cmdErr
 		}
 	}
 
 	for _, setupLetter := range form.setupLetters() {
-		mayNameGPU := form.hasCorrection() && form.usesFit(setupLetter) || form.hasDeploymentFile(setupLetter)
+		mayNameGPU := (form.hasCorrection() && form.usesFit(setupLetter)) || form.hasDeploymentFile(setupLetter)
 		if form.get(gpuField.forSetup(setupLetter)) == "" && !mayNameGPU {
-			return nil, missingInputError(gpuField.forSetup(setupLetter).name, "Which GPU does setup %s have?", strings.ToUpper(setupLetter))
+			return nil, missingInputError(gpuField.forSetup(setupLetter).name, "Which GPU does setup %s have?",
+				strings.ToUpper(setupLetter))
 		}
 		s.resolveEngine(ctx, form, setupLetter)
 	}
@@ -162,9 +175,11 @@ func (q *checkedForm) hasCorrection() bool {
 // leavesLayoutOpen reports whether nothing says on how many GPUs a setup runs. A server that was measured, or whose KV
 // cache size is given, has a layout of its own.
 func (q *checkedForm) leavesLayoutOpen(setupLetter string) bool {
-	isExplicit := q.get(tpField.forSetup(setupLetter)) != "" || q.describesServer(setupLetter) || q.filesBySlot[settingsSlot.forSetup(setupLetter).name] != nil
+	isExplicit := q.get(tpField.forSetup(setupLetter)) != "" ||
+		q.describesServer(setupLetter) ||
+		q.filesBySlot[settingsSlot.forSetup(setupLetter).name] != nil
 	isMeasured := setupLetter == allSetupLetters[0] && (q.filesBySlot[benchmarkFile] != nil || q.needsRebuilding())
-	isTiedToLayout := q.hasCorrection() && q.usesFit(setupLetter) || q.get(cacheSizeField.forSetup(setupLetter)) != ""
+	isTiedToLayout := (q.hasCorrection() && q.usesFit(setupLetter)) || q.get(cacheSizeField.forSetup(setupLetter)) != ""
 	return !isExplicit && !isMeasured && !isTiedToLayout
 }
 
@@ -188,7 +203,7 @@ func (s *Server) validateFields(form *checkedForm) *commandError {
 			// A field that is missing must not fall back on its example if a file describes the same thing.
 			_, isSetupField := setupField(f.configKey)
 			isCorrectedModel := f.name == modelField.name && form.hasCorrection()
-			if isSetupField && hasServer || isCorrectedModel {
+			if (isSetupField && hasServer) || isCorrectedModel {
 				f.example = ""
 			}
 			if f.columnRole != "" {
@@ -251,7 +266,8 @@ func (s *Server) validateField(f formField, value string) (string, *commandError
 	default:
 		plain, ok := f.normalizeNumber(value)
 		if !ok {
-			return "", fieldError(f.name, "“%s” cannot be %q. Write a number, such as 2.5, 1,500 or 8k.", f.label, value)
+			return "", fieldError(f.name, "“%s” cannot be %q. Write a number, such as 2.5, 1,500 or 8k.",
+				f.label, value)
 		}
 		return plain, nil
 	}
@@ -266,20 +282,25 @@ func (q *checkedForm) checkTraffic() *commandError {
 			case f.columnRole != timeColumn && slices.Contains(log.missingRoles, f.columnRole):
 				return missingInputError(f.name, "Which column of %s is which? Choose them under “Traffic”.", log.name)
 			case f.columnRole == timeColumn && log.lacksTimes && q.loadKind() == byScale:
-				return missingInputError(loadKindField.name, "%s has no known arrival times. Choose their column, or count the load in another way.", log.name)
+				return missingInputError(loadKindField.name,
+					"%s has no known arrival times. Choose their column, or count the load in another way.",
+					log.name)
 			}
 		}
 	}
 
 	switch {
 	case q.loadKind() == byScale && !q.hasLog():
-		return missingInputError(loadKindField.name, "The load is counted in multiples of a log. Drop that log, or count the load in another way.")
+		return missingInputError(loadKindField.name,
+			"The load is counted in multiples of a log. Drop that log, or count the load in another way.")
 	case !q.isBatch() && q.get(ttftField) == "" && q.get(tpotField) == "":
 		return fieldError(ttftField.name, "Give a time for the first token, for each further token, or for both.")
 	case q.systemPromptPercent() > 0 && q.systemPromptPercent()+toNumber(q.get(cachedField)) >= 100:
-		return fieldError(prefixField.name, "The system prompt and the earlier turns are parts of the prompt, so together they must be shorter.")
+		return fieldError(prefixField.name,
+			"The system prompt and the earlier turns are parts of the prompt, so together they must be shorter.")
 	case toNumber(q.get(cachedField)) >= 100:
-		return fieldError(cachedField.name, "%s must be below 100 %% of the prompt, but is %s %%.", cachedField.quotedLabel(), q.get(cachedField))
+		return fieldError(cachedField.name, "%s must be below 100 %% of the prompt, but is %s %%.",
+			cachedField.quotedLabel(), q.get(cachedField))
 	}
 	return nil
 }
@@ -295,7 +316,8 @@ func (q *checkedForm) checkLoadAndSLO() *commandError {
 
 	isCount := q.loadKind() == byUsers || q.loadKind() == byConcurrency
 	if isCount && q.userLoad() != math.Trunc(q.userLoad()) {
-		return fieldError(load.name, "%s must be a whole number of %s, but is %s.", load.quotedLabel(), q.loadUnit(), q.get(load))
+		return fieldError(load.name, "%s must be a whole number of %s, but is %s.",
+			load.quotedLabel(), q.loadUnit(), q.get(load))
 	}
 	return nil
 }
@@ -307,7 +329,7 @@ func (v formValues) systemPromptPercent() float64 {
 
 func (s *Server) resolveModel(form *checkedForm) *commandError {
 	text := form.get(modelField)
-	comesFromFile := form.filesBySlot[modelFile] != nil || text == "" && form.hasCorrection()
+	comesFromFile := form.filesBySlot[modelFile] != nil || (text == "" && form.hasCorrection())
 	if comesFromFile || !slices.ContainsFunc(form.setupLetters(), form.usesFormModel) {
 		return nil
 	}
@@ -337,7 +359,10 @@ func (s *Server) resolveEngine(ctx context.Context, form *checkedForm, setupLett
 	}
 
 	var run struct{ Deployments []metrics.Deployment }
-	c := form.withFit(form.serverCommand("simulate", setupLetter, withoutFields(setupFields, tokenBudgetField)...), setupLetter)
+	c := form.withFit(
+		form.serverCommand("simulate", setupLetter, withoutFields(setupFields, tokenBudgetField)...),
+		setupLetter,
+	)
 	_ = s.executor.runJSON(ctx, c.withArgs("--input=16", "--output=1", "--limit=1", "--arrival=burst"), &run, nil) // the card will show the error
 	for _, d := range run.Deployments {
 		form.engineBySetup[setupLetter] = d.Engine

@@ -17,7 +17,14 @@ import (
 
 // formErrorUpdates answers a form that gives no command. The old results stay dimmed, unless an input is missing.
 func (s *Server) formErrorUpdates(v formValues, cmdErr *commandError) domUpdates {
-	updates := domUpdates{"headline": headlineText(cmp.Or(cmdErr.title, "Check your entry"), cmdErr.Message, invalidFieldMarker(cmdErr.field)), "about": nil}
+	updates := domUpdates{
+		"headline": headlineText(
+			cmp.Or(cmdErr.title, "Check your entry"),
+			cmdErr.Message,
+			invalidFieldMarker(cmdErr.field),
+		),
+		"about": nil,
+	}
 
 	// Only the error of a missing input has a title.
 	if cmdErr.title != "" {
@@ -30,7 +37,10 @@ func (s *Server) formErrorUpdates(v formValues, cmdErr *commandError) domUpdates
 		suggestions := g.Map(s.catalogue.modelsLike(v.get(modelField)), func(name string) g.Node {
 			return setFieldsButton(name, url.Values{modelField.name: {name}})
 		})
-		updates["about"] = g.Group{h.Div(h.Class("actions"), suggestions), hint("Choose a name from the list. For a fine-tune or any other model, drop its config.json.")}
+		updates["about"] = g.Group{
+			h.Div(h.Class("actions"), suggestions),
+			hint("Choose a name from the list. For a fine-tune or any other model, drop its config.json."),
+		}
 	}
 	return updates
 }
@@ -49,7 +59,9 @@ func bestSetup(setups []*setupResult) (best *setupResult, byPrice bool) {
 		return append(setups, nil)[0], false
 	}
 
-	byPrice = !slices.ContainsFunc(meeting, func(setup *setupResult) bool { return setup.trialAtUserLoad().USDPerHour == nil })
+	byPrice = !slices.ContainsFunc(meeting, func(setup *setupResult) bool {
+		return setup.trialAtUserLoad().USDPerHour == nil
+	})
 	cost := func(setup *setupResult) float64 {
 		usd, size := setup.cost()
 		if byPrice {
@@ -76,15 +88,22 @@ func renderHeadline(form *checkedForm, setups []*setupResult) g.Node {
 
 	if form.isContradicted(setups[0].letter) {
 		if form.usesFit(setups[0].letter) {
-			return headlineText("The fit does not reproduce your benchmark", "Speed alone does not explain its TTFT. Setup A says which settings to check.")
+			return headlineText("The fit does not reproduce your benchmark",
+				"Speed alone does not explain its TTFT. Setup A says which settings to check.")
 		}
-		return headlineText("Your benchmark contradicts the prediction for setup A", "The panel below says how. Give setup A the settings of the server that you measured, or remove the benchmark.")
+		return headlineText("Your benchmark contradicts the prediction for setup A",
+			"The panel below says how. Give setup A the settings of the server that you measured, or remove the benchmark.")
 	}
 
 	trial := setup.trialAtUserLoad()
-	fleet := fmt.Sprintf("Setup %s (%s × %s)", strings.ToUpper(setup.letter), formatExact(*trial.GPUs), strings.ToUpper(setup.gpu(form)))
+	fleet := fmt.Sprintf("Setup %s (%s × %s)",
+		strings.ToUpper(setup.letter), formatExact(*trial.GPUs), strings.ToUpper(setup.gpu(form)))
 	load := form.loadText(form.userLoad())
-	model := human.Join(" in ", form.modelDisplayName(setup.letter, setup.deployments[0].Model), form.get(weightsField.forSetup(setup.letter)))
+	model := human.Join(
+		" in ",
+		form.modelDisplayName(setup.letter, setup.deployments[0].Model),
+		form.get(weightsField.forSetup(setup.letter)),
+	)
 	basis := "Simulated for " + model + ", not measured."
 	if fitted := form.filesBySlot[fittedFile]; form.usesFit(setup.letter) && !setup.findings.Has("fit_not_applied") {
 		basis = "Simulated for " + model + " with " + fitted[0].name + ", the speed that you measured."
@@ -97,11 +116,15 @@ func renderHeadline(form *checkedForm, setups []*setupResult) g.Node {
 	case form.isBatch():
 		return headlineText("No setup here can "+form.goalText(), "Each setup says how long it takes. "+basis)
 	case len(setups) > 1:
-		return headlineText("No setup here meets the SLO at "+load, "Add GPUs or replicas, or let Reprise find the cheapest fleet that does.")
+		return headlineText("No setup here meets the SLO at "+load,
+			"Add GPUs or replicas, or let Reprise find the cheapest fleet that does.")
 	case setup.knee != nil && setup.knee.Meets != nil:
-		return headlineText(fleet+" misses the SLO at "+load, "It can take "+form.loadText(*setup.knee.Meets)+". Add replicas, or let Reprise find the cheapest fleet. "+basis)
+		return headlineText(fleet+" misses the SLO at "+load,
+			"It can take "+form.loadText(*setup.knee.Meets)+
+				". Add replicas, or let Reprise find the cheapest fleet. "+basis)
 	case setup.knee != nil && setup.knee.Fails != nil:
-		return headlineText(fleet+" misses the SLO at "+load, "It does so at every load that was tried. Allow more time, or give a replica more or faster GPUs. "+basis)
+		return headlineText(fleet+" misses the SLO at "+load,
+			"It does so at every load that was tried. Allow more time, or give a replica more or faster GPUs. "+basis)
 	default:
 		return headlineText(fleet+" misses the SLO at "+load, basis)
 	}
@@ -109,7 +132,8 @@ func renderHeadline(form *checkedForm, setups []*setupResult) g.Node {
 	title := fleet + " can serve " + load + priceText(trial.USDPerHour, trial.Job)
 	if len(setups) > 1 {
 		advantage := map[bool]string{true: "is the cheapest", false: "needs the least GPU time"}[byPrice]
-		basis += fmt.Sprintf(" Of the setups that %s, %s %s.", form.goalText(), strings.ToUpper(setup.letter), advantage)
+		basis += fmt.Sprintf(" Of the setups that %s, %s %s.",
+			form.goalText(), strings.ToUpper(setup.letter), advantage)
 	}
 	return headlineText(title, basis)
 }
@@ -144,15 +168,21 @@ func renderFailureHeadline(form *checkedForm, setups []*setupResult) g.Node {
 	case form.lacksGPU(setup.letter, cmdErr):
 		return headlineText("Which GPU does this server have?", "Its files do not say. Enter it at the top of setup A.")
 	case setup.cannotSimulateLoad():
-		return headlineText(form.loadText(form.userLoad())+" cannot be simulated", "Setup A can take "+form.loadText(*setup.knee.Meets)+". Ask about a part of the traffic.")
+		return headlineText(form.loadText(form.userLoad())+" cannot be simulated",
+			"Setup A can take "+form.loadText(*setup.knee.Meets)+". Ask about a part of the traffic.")
 	case len(setups) > 1:
 		return headlineText("None of these setups can run", "Each setup says why.")
 	case cmdErr != nil && cmdErr.Shortage != nil:
-		return headlineText(form.modelDisplayName(setup.letter, cmdErr.Shortage.Model)+" does not fit on setup A", "Each GPU lacks "+formatGB(cmdErr.Shortage.Excess)+". Use more GPUs, larger ones or smaller weights.")
+		return headlineText(form.modelDisplayName(setup.letter, cmdErr.Shortage.Model)+" does not fit on setup A",
+			"Each GPU lacks "+formatGB(cmdErr.Shortage.Excess)+". Use more GPUs, larger ones or smaller weights.")
 	case len(setup.deployments) == 1 && setup.deployments[0].ContextThatFits > 0 && setup.shorterContext() == 0:
-		return headlineText(form.modelDisplayName(setup.letter, setup.deployments[0].Model)+" fits on setup A, but your longest requests do not", "The server would not start. Use more GPUs or an fp8 KV cache.")
+		return headlineText(form.modelDisplayName(setup.letter, setup.deployments[0].Model)+
+			" fits on setup A, but your longest requests do not",
+			"The server would not start. Use more GPUs or an fp8 KV cache.")
 	case setup.shorterContext() > 0:
-		return headlineText(form.modelDisplayName(setup.letter, setup.deployments[0].Model)+" fits on setup A, but its context does not", "The server would not start. Limit the context, or use more GPUs or an fp8 KV cache.")
+		return headlineText(form.modelDisplayName(setup.letter, setup.deployments[0].Model)+
+			" fits on setup A, but its context does not",
+			"The server would not start. Limit the context, or use more GPUs or an fp8 KV cache.")
 	}
 	return headlineText("Setup A cannot run", "The reason is shown below.")
 }

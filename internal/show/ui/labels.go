@@ -28,7 +28,10 @@ var (
 
 // namedFields returns the fields of a setup. Where a launch line or a file describes it, --tp and --model may be the engine's.
 func (v formValues) namedFields(setupLetter string) fieldsByName {
-	fields := fieldsByName{"--" + v.loadKind(): v.loadField(), "--vary " + v.loadKind(): v.loadField()}
+	fields := fieldsByName{
+		"--" + v.loadKind():      v.loadField(),
+		"--vary " + v.loadKind(): v.loadField(),
+	}
 	for _, f := range append(v.fieldsOf(setupLetter), launchLineField) {
 		fields[f.configKey] = f
 		fields[f.altConfigKey] = f

@@ -13,7 +13,15 @@ var (
 	withUnitPattern      = regexp.MustCompile(`^\$?(.*?)\p{Z}*([a-zA-Z%$×]*)$`)
 
 	factorBySuffix = map[string]float64{"k": 1e3, "K": 1e3, "M": 1e6}
-	msByUnit       = map[string]float64{"ms": 1, "s": 1e3, "sec": 1e3, "m": 60e3, "min": 60e3, "h": 3600e3, "d": 86400e3}
+	msByUnit       = map[string]float64{
+		"ms":  1,
+		"s":   1e3,
+		"sec": 1e3,
+		"m":   60e3,
+		"min": 60e3,
+		"h":   3600e3,
+		"d":   86400e3,
+	}
 )
 
 // normalizeNumber returns a text such as 8k, 1,500 or 2s as a number in the field's unit. A decimal comma is rejected.

@@ -17,14 +17,21 @@ var otherGPUs = []otherGPU{otherGPUAt(1), otherGPUAt(2), otherGPUAt(3), otherGPU
 func otherGPUAt(row int) otherGPU {
 	name := fmt.Sprint("other", row)
 	return otherGPU{
-		gpu:   formField{name: name, label: "Also try", configKey: gpuField.configKey, options: []menuOption{{text: "choose…"}}},
+		gpu: formField{
+			name:      name,
+			label:     "Also try",
+			configKey: gpuField.configKey,
+			options:   []menuOption{{text: "choose…"}},
+		},
 		price: formField{name: name + "-price", label: priceField.label, configKey: priceField.configKey},
 	}
 }
 
 // filledOtherGPUs returns the rows that the user has begun to fill.
 func (v formValues) filledOtherGPUs() []otherGPU {
-	return lists.Filter(otherGPUs, func(other otherGPU) bool { return v.get(other.gpu) != "" || v.get(other.price) != "" })
+	return lists.Filter(otherGPUs, func(other otherGPU) bool {
+		return v.get(other.gpu) != "" || v.get(other.price) != ""
+	})
 }
 
 // onGPU returns the form with a setup moved to another GPU type, to which a correction with a warning about its server
@@ -33,7 +40,8 @@ func (q *checkedForm) onGPU(setupLetter, gpu string) *checkedForm {
 	moved := q.withoutSearchPools(setupLetter)
 	moved.set(gpuField.forSetup(setupLetter), gpu)
 	if q.usesFit(setupLetter) {
-		moved.set(skipFitField.forSetup(setupLetter), moved.fitScope(q.filesBySlot[fittedFile][0]).get(skipFitField.forSetup(setupLetter)))
+		moved.set(skipFitField.forSetup(setupLetter),
+			moved.fitScope(q.filesBySlot[fittedFile][0]).get(skipFitField.forSetup(setupLetter)))
 	}
 	return moved
 }
@@ -42,5 +50,7 @@ func (q *checkedForm) onGPU(setupLetter, gpu string) *checkedForm {
 func (f formRenderer) otherGPUsSection() g.Node {
 	return section("Search for the cheapest fleet",
 		hint("It tries the GPU types of your setups. Add others with what you would pay for them."),
-		h.Div(h.ID("others"), g.Map(otherGPUs, func(other otherGPU) g.Node { return f.fieldGrid([]formField{other.gpu, other.price}, "") })))
+		h.Div(h.ID("others"), g.Map(otherGPUs, func(other otherGPU) g.Node {
+			return f.fieldGrid([]formField{other.gpu, other.price}, "")
+		})))
 }

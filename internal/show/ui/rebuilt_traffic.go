@@ -25,7 +25,9 @@ type rebuiltTraffic struct {
 }
 
 func (q *checkedForm) needsRebuilding() bool {
-	return slices.ContainsFunc(q.filesBySlot[logFile], func(file upload) bool { return file.hasLabels || file.hasRequests })
+	return slices.ContainsFunc(q.filesBySlot[logFile], func(file upload) bool {
+		return file.hasLabels || file.hasRequests
+	})
 }
 
 // needsMatch reports whether the command failed only because the user must choose a service in matchField.
@@ -64,7 +66,8 @@ func (q *checkedForm) withRebuildArgs(c command) command {
 // is unchecked.
 func (s *Server) rebuildTraffic(ctx context.Context, form *checkedForm) *commandError {
 	setupLetter, fields := form.trafficSource()
-	traffic, err := s.runRebuild(ctx, form.withRebuildArgs(form.withFit(form.serverCommand("simulate", setupLetter, fields...), setupLetter)))
+	traffic, err := s.runRebuild(ctx,
+		form.withRebuildArgs(form.withFit(form.serverCommand("simulate", setupLetter, fields...), setupLetter)))
 	traffic.sourceSetup = setupLetter
 	if err != nil {
 		traffic, err = s.runRebuild(ctx, form.withRebuildArgs(command{args: []string{"simulate"}}))
@@ -89,7 +92,10 @@ func (s *Server) runRebuild(ctx context.Context, c command) (rebuiltTraffic, err
 	}
 
 	traffic.command = c.withArgs("--out=" + rebuiltFolder)
-	traffic.file = upload{name: rebuiltFolder + "/" + tasks.RebuiltFile, path: filepath.Join(s.tempDir, rand.Text())}
+	traffic.file = upload{
+		name: rebuiltFolder + "/" + tasks.RebuiltFile,
+		path: filepath.Join(s.tempDir, rand.Text()),
+	}
 	c.outPath = filepath.Join(s.tempDir, rand.Text())
 	defer os.RemoveAll(c.outPath)
 

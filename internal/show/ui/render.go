@@ -31,7 +31,12 @@ func (q *checkedForm) loadUnit() string {
 	if slices.ContainsFunc(q.filesBySlot[logFile], func(file upload) bool { return file.numCalls > file.numTasks }) {
 		things = "tasks"
 	}
-	unitByKind := map[string]string{byRate: things + "/s", byConcurrency: "concurrent " + things, byUsers: "users", byBatch: things}
+	unitByKind := map[string]string{
+		byRate:        things + "/s",
+		byConcurrency: "concurrent " + things,
+		byUsers:       "users",
+		byBatch:       things,
+	}
 	return cmp.Or(q.loadField().unit, unitByKind[q.loadKind()])
 }
 
@@ -78,7 +83,9 @@ func section(title string, content ...g.Node) g.Node {
 	return h.Section(h.H2(g.Text(title)), g.Group(content))
 }
 
-func hint(text string) g.Node { return g.If(text != "", h.P(h.Class("hint"), g.Text(text))) }
+func hint(text string) g.Node {
+	return g.If(text != "", h.P(h.Class("hint"), g.Text(text)))
+}
 
 func errorParagraph(text string) g.Node { return h.P(h.Class("problem"), g.Text(text)) }
 
@@ -92,14 +99,18 @@ func setFieldsButton(text string, v url.Values, attributes ...g.Node) g.Node {
 }
 
 // goToButton is a button that leads to a field.
-func goToButton(f formField) g.Node { return button("Go to “"+f.label+"”", h.Data("lead", f.name)) }
+func goToButton(f formField) g.Node {
+	return button("Go to “"+f.label+"”", h.Data("lead", f.name))
+}
 
 // pickFileButton is a button that asks for a file.
 func pickFileButton(text string) g.Node { return button(text, h.Data("lead", "pick")) }
 
 // invalidFieldMarker tells the script which fields to mark.
 func invalidFieldMarker(names ...string) g.Node {
-	return g.Map(names, func(name string) g.Node { return h.Span(h.Hidden(""), h.Data("faulty", name)) })
+	return g.Map(names, func(name string) g.Node {
+		return h.Span(h.Hidden(""), h.Data("faulty", name))
+	})
 }
 
 func setupChip(setupLetter string) g.Node {
@@ -115,7 +126,11 @@ const (
 
 func statusPill(style, text string) g.Node {
 	sign := map[string]string{styleGood: "✓", styleBad: "✕", styleUnknown: "?"}[style]
-	return h.Span(h.Class("pill "+style), h.Span(h.Aria("hidden", "true"), g.Text(sign+" ")), g.Text(text))
+	return h.Span(
+		h.Class("pill "+style),
+		h.Span(h.Aria("hidden", "true"), g.Text(sign+" ")),
+		g.Text(text),
+	)
 }
 
 func reportLink(id, text string) g.Node {
@@ -159,7 +174,8 @@ func (c command) render(mark g.Node) g.Node {
 		}
 		return g.Group{h.Span(g.Text(arg)), g.Text(" ")} // which keeps a flag and its value on one line
 	})
-	return h.Div(h.Class("command"), mark, h.Code(args), button("Copy", h.Class("copy")))
+	return h.Div(h.Class("command"), mark, h.Code(args),
+		button("Copy", h.Class("copy")))
 }
 
 func renderCommands(form *checkedForm, setups []*setupResult) g.Node {
@@ -167,8 +183,12 @@ func renderCommands(form *checkedForm, setups []*setupResult) g.Node {
 		g.Map(form.filesBySlot[fittedFile], func(file upload) g.Node {
 			return g.Iff(file.fitCommand != nil, func() g.Node { return file.fitCommand.render(nil) })
 		}),
-		g.Iff(form.rebuiltTraffic != nil, func() g.Node { return form.rebuiltTraffic.command.render(nil) }),
-		g.Map(setups, func(setup *setupResult) g.Node { return form.sweepCommand(setup).render(setupChip(setup.letter)) }))
+		g.Iff(form.rebuiltTraffic != nil, func() g.Node {
+			return form.rebuiltTraffic.command.render(nil)
+		}),
+		g.Map(setups, func(setup *setupResult) g.Node {
+			return form.sweepCommand(setup).render(setupChip(setup.letter))
+		}))
 }
 
 // renderModelInfo describes the model of the field, and names the setups that serve another.
@@ -198,7 +218,8 @@ func (s *Server) renderModelInfo(form *checkedForm) g.Node {
 	nodes := g.Group{hint(about)}
 	for _, setupLetter := range form.setupLetters() {
 		if !form.usesFormModel(setupLetter) {
-			nodes = append(nodes, hint("Setup "+strings.ToUpper(setupLetter)+" serves the model of its launch line or files instead."))
+			nodes = append(nodes, hint(
+				"Setup "+strings.ToUpper(setupLetter)+" serves the model of its launch line or files instead."))
 		}
 	}
 	return nodes

@@ -21,7 +21,10 @@ import (
 
 var (
 	// fixedSearchFields are the fields of a setup that the search for a fleet keeps. It chooses the others.
-	fixedSearchFields = []formField{engineField, versionField, weightsField, cacheDtypeField, contextField, ropeField, seqsField, memoryField, workloadField}
+	fixedSearchFields = []formField{
+		engineField, versionField, weightsField, cacheDtypeField, contextField,
+		ropeField, seqsField, memoryField, workloadField,
+	}
 	// fixedCacheFields are kept too if the size of the cache is given, because that holds for one layout on one GPU.
 	fixedCacheFields = []formField{tpField, dpField, epField, ppField, cacheSizeField}
 )
@@ -58,7 +61,8 @@ func (s *fleetSearch) command() command {
 // costsMoreThan reports whether a single GPU of any of its types exceeds an hourly price. An expensive GPU may still
 // end a batch for less.
 func (s *fleetSearch) costsMoreThan(usd float64) bool {
-	return !s.form.isBatch() && !slices.ContainsFunc(s.gpus, func(gpu string) bool { return toNumber(s.pricesByGPU[gpu]) <= usd })
+	return !s.form.isBatch() &&
+		!slices.ContainsFunc(s.gpus, func(gpu string) bool { return toNumber(s.pricesByGPU[gpu]) <= usd })
 }
 
 // pricesByGPU returns the GPUs of the setups and the other ones, each with the lowest price that the form gives it, or
@@ -66,7 +70,7 @@ func (s *fleetSearch) costsMoreThan(usd float64) bool {
 func (q *checkedForm) pricesByGPU(setups []*setupResult) map[string]string {
 	prices := map[string]string{}
 	offer := func(gpu, price string) {
-		if prices[gpu] == "" || price != "" && toNumber(price) < toNumber(prices[gpu]) {
+		if prices[gpu] == "" || (price != "" && toNumber(price) < toNumber(prices[gpu])) {
 			prices[gpu] = price
 		}
 	}
@@ -114,9 +118,18 @@ func (q *checkedForm) planSearches(setups []*setupResult) (searches []*fleetSear
 
 			// Searches that differ only in their GPU are merged into one.
 			base := searchForm.recommendCommand(setupLetter, fixedFields).withArgs(args...)
-			i := slices.IndexFunc(searches, func(other *fleetSearch) bool { return other.baseCommand.cacheKey() == base.cacheKey() })
+			i := slices.IndexFunc(searches, func(other *fleetSearch) bool {
+				return other.baseCommand.cacheKey() == base.cacheKey()
+			})
 			if i < 0 {
-				searches = append(searches, &fleetSearch{form: searchForm, setupLetter: setupLetter, fixedFields: fixedFields, baseCommand: base, gpus: []string{gpu}, pricesByGPU: q.pricesByGPU(setups)})
+				searches = append(searches, &fleetSearch{
+					form:        searchForm,
+					setupLetter: setupLetter,
+					fixedFields: fixedFields,
+					baseCommand: base,
+					gpus:        []string{gpu},
+					pricesByGPU: q.pricesByGPU(setups),
+				})
 			} else if !slices.Contains(searches[i].gpus, gpu) {
 				searches[i].gpus = append(searches[i].gpus, gpu)
 			}
@@ -130,7 +143,10 @@ func (q *checkedForm) planSearches(setups []*setupResult) (searches []*fleetSear
 			tp := strconv.Itoa(setup.deployments[0].TensorParallel)
 			baseForm.set(tpField.forSetup(setupLetter), tp)
 			add(baseForm, setup.gpu(q), slices.Concat(fixedSearchFields, fixedCacheFields))
-			otherTPs := lists.Filter([]string{"1", "2", "4", "8"}, func(other string) bool { return other != tp })
+			otherTPs := lists.Filter(
+				[]string{"1", "2", "4", "8"},
+				func(other string) bool { return other != tp },
+			)
 			add(baseForm, setup.gpu(q), fixedSearchFields, "--vary=tp="+strings.Join(otherTPs, ","))
 		}
 
@@ -235,5 +251,6 @@ func isSameFleet(a, b *setupResult) bool {
 		return d
 	}
 	isSamePool := func(x, y metrics.Deployment) bool { return normalize(x) == normalize(y) }
-	return cmp.Or(a.cost()) == cmp.Or(b.cost()) && slices.EqualFunc(a.deployments, b.deployments, isSamePool)
+	return cmp.Or(a.cost()) == cmp.Or(b.cost()) &&
+		slices.EqualFunc(a.deployments, b.deployments, isSamePool)
 }

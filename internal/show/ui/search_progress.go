@@ -37,5 +37,8 @@ func (p *searchProgress) applyEvent(e study.Event) g.Node {
 	case p.confirmedFleet == nil:
 		return g.Text(trials + "; the cheapest so far has " + fleetSizeText(f) + ", but is not yet confirmed")
 	}
-	return g.Group{h.Strong(g.Text("The confirmed answer has " + fleetSizeText(f))), g.Text(": " + f.System + ". The comparisons go on, with " + trials + " so far.")}
+	return g.Group{
+		h.Strong(g.Text("The confirmed answer has " + fleetSizeText(f))),
+		g.Text(": " + f.System + ". The comparisons go on, with " + trials + " so far."),
+	}
 }

@@ -166,9 +166,11 @@ func (s *Server) guard(next http.Handler) http.Handler {
 		hasToken := subtle.ConstantTimeCompare([]byte(r.Header.Get("X-Token")), []byte(s.token)) == 1
 		switch {
 		case r.Host != s.host:
-			http.Error(w, "Open the address that reprise ui printed, which begins with http://"+s.host+".", http.StatusMisdirectedRequest)
+			http.Error(w, "Open the address that reprise ui printed, which begins with http://"+s.host+".",
+				http.StatusMisdirectedRequest)
 		case r.Method != http.MethodGet && !hasToken:
-			http.Error(w, "Open the whole address that reprise ui printed, with the part after the #.", http.StatusUnauthorized)
+			http.Error(w, "Open the whole address that reprise ui printed, with the part after the #.",
+				http.StatusUnauthorized)
 		default:
 			next.ServeHTTP(w, r)
 		}

@@ -22,7 +22,8 @@ var dottedKey = regexp.MustCompile(`^[\w-]+(\.[\w-]+)*$`)
 // command that the page starts validates them.
 func readSettings(name string, text []byte) (study.Object, error) {
 	if len(text) > maxFormBytes {
-		return nil, usererr.New("%s is larger than the %d KiB that a configuration may have here", name, maxFormBytes>>10).
+		return nil, usererr.New("%s is larger than the %d KiB that a configuration may have here",
+			name, maxFormBytes>>10).
 			Remedy("Shorten it, or use the command line.")
 	}
 
@@ -35,7 +36,8 @@ func readSettings(name string, text []byte) (study.Object, error) {
 	settings := flattenKeys("", sections)
 	for _, setting := range settings {
 		if !dottedKey.MatchString(setting.Key) {
-			return nil, usererr.New("%q is not a key of the configuration", setting.Key).At(name).Remedy("Correct or remove it.")
+			return nil, usererr.New("%q is not a key of the configuration", setting.Key).At(name).
+				Remedy("Correct or remove it.")
 		}
 		if setting.Value == nil {
 			return nil, usererr.New("the page cannot pass on the value of %s", setting.Key).At(name).
@@ -122,7 +124,9 @@ func (s *Server) importConfig(form formValues, setupLetter string, file upload) 
 	s.applySettings(form, setupLetter, file)
 
 	// The key trace.cached includes the system prompt, but the form has a separate field for that.
-	setsCached := slices.ContainsFunc(remaining, func(setting study.Member) bool { return setting.Key == cachedField.configKey })
+	setsCached := slices.ContainsFunc(remaining, func(setting study.Member) bool {
+		return setting.Key == cachedField.configKey
+	})
 	if setsCached && form.systemPromptPercent() > 0 {
 		historyPercent := toNumber(form.get(cachedField)) - form.systemPromptPercent()
 		form.set(cachedField, formatDecimal(max(0, historyPercent)))

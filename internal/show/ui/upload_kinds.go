@@ -75,7 +75,8 @@ func detectConfigKind(text []byte) string {
 	switch {
 	case gjson.GetBytes(text, "schema").Str == fit.CardSchema:
 		return fittedFile
-	case hasKey("model_type", "architectures", "num_hidden_layers") || !json.Valid(text) && looseModelPattern.Match(text):
+	case hasKey("model_type", "architectures", "num_hidden_layers") ||
+		(!json.Valid(text) && looseModelPattern.Match(text)):
 		return modelFile
 	case hasKey("apiVersion", "services") || deploymentKey.Match(text):
 		return deploymentFile
@@ -158,7 +159,8 @@ func (s *Server) identifyByProgram(ctx context.Context, file *upload, text []byt
 	case err != nil && asCommandError(err).needsMatch():
 		file.kind = logFile
 		file.hasLabels = true
-	case err == nil || s.executor.runJSON(ctx, c.withArgs("explain", file.path), &struct{}{}, nil) == nil:
+	case err == nil ||
+		s.executor.runJSON(ctx, c.withArgs("explain", file.path), &struct{}{}, nil) == nil:
 		file.kind = benchmarkFile
 	case isLaunchScript(text):
 		file.kind = scriptFile
@@ -181,7 +183,9 @@ func hasStartupLines(path string) bool {
 }
 
 func isLaunchScript(text []byte) bool {
-	_, err := fleetcmd.ParseFleet(string(text), func(string) ([]byte, error) { return []byte("{}"), nil })
+	_, err := fleetcmd.ParseFleet(string(text), func(string) ([]byte, error) {
+		return []byte("{}"), nil
+	})
 	return err == nil
 }
 

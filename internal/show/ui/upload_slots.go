@@ -23,14 +23,35 @@ type uploadSlot struct {
 }
 
 var (
-	logSlot       = uploadSlot{formField: formField{name: logFile, label: "Log"}, kinds: []string{logFile, engineLog, logExcerpt}}
-	benchmarkSlot = uploadSlot{formField: formField{name: benchmarkFile, label: "Measured"}, kinds: []string{benchmarkFile, logExcerpt}}
-	fittedSlot    = uploadSlot{formField: formField{name: fittedFile, label: "Measured speed"}, kinds: []string{fittedFile}, holdsOneFile: true}
-	modelSlot     = uploadSlot{formField: formField{name: modelFile, label: "Model"}, kinds: []string{modelFile}, holdsOneFile: true}
+	logSlot = uploadSlot{
+		formField: formField{name: logFile, label: "Log"},
+		kinds:     []string{logFile, engineLog, logExcerpt},
+	}
+	benchmarkSlot = uploadSlot{
+		formField: formField{name: benchmarkFile, label: "Measured"},
+		kinds:     []string{benchmarkFile, logExcerpt},
+	}
+	fittedSlot = uploadSlot{
+		formField:    formField{name: fittedFile, label: "Measured speed"},
+		kinds:        []string{fittedFile},
+		holdsOneFile: true,
+	}
+	modelSlot = uploadSlot{
+		formField:    formField{name: modelFile, label: "Model"},
+		kinds:        []string{modelFile},
+		holdsOneFile: true,
+	}
 
 	// Each setup has these.
-	serverSlot   = uploadSlot{formField: formField{name: "files", label: "Server"}, kinds: []string{deploymentFile, engineLog, scriptFile}}
-	settingsSlot = uploadSlot{formField: formField{name: "settings", label: "Settings"}, kinds: []string{settingsFile, fleetSettings}, holdsOneFile: true}
+	serverSlot = uploadSlot{
+		formField: formField{name: "files", label: "Server"},
+		kinds:     []string{deploymentFile, engineLog, scriptFile},
+	}
+	settingsSlot = uploadSlot{
+		formField:    formField{name: "settings", label: "Settings"},
+		kinds:        []string{settingsFile, fleetSettings},
+		holdsOneFile: true,
+	}
 )
 
 func (s uploadSlot) forSetup(letter string) uploadSlot {
@@ -68,7 +89,9 @@ func (s *Server) resolveFiles(form *checkedForm) *commandError {
 		for _, id := range form.uploadIDs(slot) {
 			file, ok := s.uploads.get(id)
 			if !ok || !slices.Contains(slot.kinds, file.kind) {
-				return missingInputError("", "This link needs a file that is not here (“%s”). Please drop it again, or remove it.", slot.label)
+				return missingInputError("",
+					"This link needs a file that is not here (“%s”). Please drop it again, or remove it.",
+					slot.label)
 			}
 			form.filesBySlot[slot.name] = append(form.filesBySlot[slot.name], file)
 		}
@@ -81,10 +104,15 @@ func (s *Server) resolveFiles(form *checkedForm) *commandError {
 
 	for _, setupLetter := range form.setupLetters() {
 		if form.lacksLaunchLine(setupLetter) {
-			return missingInputError(launchLineField.forSetup(setupLetter).name, "This link needs the launch line of setup %s, which is not here. Paste it again, or remove it.", strings.ToUpper(setupLetter))
+			return missingInputError(launchLineField.forSetup(setupLetter).name,
+				"This link needs the launch line of setup %s, which is not here. Paste it again, or remove it.",
+				strings.ToUpper(setupLetter))
 		}
-		if files := form.filesBySlot[serverSlot.forSetup(setupLetter).name]; files != nil && form.launchLine(setupLetter) != "" {
-			return fieldError(launchLineField.forSetup(setupLetter).name, "%s and a launch line both describe setup %s. Remove one.", files[0].name, strings.ToUpper(setupLetter))
+		if files := form.filesBySlot[serverSlot.forSetup(setupLetter).name]; files != nil &&
+			form.launchLine(setupLetter) != "" {
+			return fieldError(launchLineField.forSetup(setupLetter).name,
+				"%s and a launch line both describe setup %s. Remove one.",
+				files[0].name, strings.ToUpper(setupLetter))
 		}
 	}
 	return nil
@@ -115,19 +143,28 @@ func (s *Server) uploadUpdates(v formValues) domUpdates {
 		var chips g.Group
 		for _, id := range v.uploadIDs(slot) {
 			file, _ := s.uploads.get(id)
-			columns = append(columns, lists.Filter(file.columns, func(name string) bool { return !slices.Contains(columns, name) })...)
-			chips = append(chips, fileChip(slot.label, file.name, v.removalChanges(slot, id)), g.If(file.hasLabels, h.Span(h.Hidden(""), h.Class("labelled"))))
+			columns = append(columns,
+				lists.Filter(file.columns, func(name string) bool { return !slices.Contains(columns, name) })...)
+			chips = append(chips,
+				fileChip(slot.label, file.name, v.removalChanges(slot, id)),
+				g.If(file.hasLabels, h.Span(h.Hidden(""), h.Class("labelled"))),
+			)
 		}
 		updates["file-"+slot.name] = chips
 	}
 
 	// A launch line that the address names but the form lacks is shown like a missing file.
 	for _, setupLetter := range lists.Filter(v.setupLetters(), v.lacksLaunchLine) {
-		updates["file-"+serverSlot.forSetup(setupLetter).name] = fileChip(launchLineField.label, "", url.Values{lineIDField.forSetup(setupLetter).name: {""}})
+		updates["file-"+serverSlot.forSetup(setupLetter).name] = fileChip(launchLineField.label, "", url.Values{
+			lineIDField.forSetup(setupLetter).name: {""},
+		})
 	}
 
 	for _, f := range columnFields {
-		updates[f.name] = renderOptions(slices.Concat(f.options, plainOptions(columns...)), v.get(f))
+		updates[f.name] = renderOptions(
+			slices.Concat(f.options, plainOptions(columns...)),
+			v.get(f),
+		)
 	}
 	return updates
 }
@@ -157,7 +194,12 @@ func (v formValues) removalChanges(slot uploadSlot, id string) url.Values {
 
 // fileChip shows an input, whose name is "" if it is missing.
 func fileChip(label, name string, remove url.Values) g.Node {
-	return h.Div(h.Class("file"), h.Span(g.Text(label)), h.B(g.If(name == "", h.Class(styleBad)), h.Title(name), g.Text(cmp.Or(name, "missing"))),
+	return h.Div(h.Class("file"), h.Span(g.Text(label)),
+		h.B(
+			g.If(name == "", h.Class(styleBad)),
+			h.Title(name),
+			g.Text(cmp.Or(name, "missing")),
+		),
 		setFieldsButton("×", remove, h.Aria("label", "Remove "+cmp.Or(name, label))))
 }
 

@@ -25,17 +25,38 @@ var namedWorkloads = []namedWorkload{
 		source: "From 19,366 chat requests in Azure’s trace of 2023, which does not record shared prefixes."},
 	{name: "Code completion", input: "2048", output: "28", spread: "1", load: "1", ttftMs: "2000",
 		source: "From 8,819 code requests in Azure’s trace of 2023, which does not record shared prefixes."},
-	{name: "Long chat with history", input: "12035", output: "343", spread: "1.3", cachedPercent: "37", load: "0.3", ttftMs: "10000",
-		source: "From 12,031 requests in Mooncake’s conversation trace."},
-	{name: "Coding agent", input: "51407", output: "537", spread: "0.6", cachedPercent: "90", pauseSeconds: "7", load: "4", ttftMs: "5000",
-		source: "From 13 sessions in Weka’s traces. It counts agents at work, without their long breaks."},
+	{
+		name:          "Long chat with history",
+		input:         "12035",
+		output:        "343",
+		spread:        "1.3",
+		cachedPercent: "37",
+		load:          "0.3",
+		ttftMs:        "10000",
+		source:        "From 12,031 requests in Mooncake’s conversation trace.",
+	},
+	{
+		name:          "Coding agent",
+		input:         "51407",
+		output:        "537",
+		spread:        "0.6",
+		cachedPercent: "90",
+		pauseSeconds:  "7",
+		load:          "4",
+		ttftMs:        "5000",
+		source:        "From 13 sessions in Weka’s traces. It counts agents at work, without their long breaks.",
+	},
 }
 
 // fieldValues returns the values that give the form this workload.
 func (w namedWorkload) fieldValues() url.Values {
 	return url.Values{
-		inputField.name: {w.input}, outputField.name: {w.output}, spreadField.name: {w.spread},
-		prefixField.name: {""}, cachedField.name: {w.cachedPercent}, pauseField.name: {cmp.Or(w.pauseSeconds, pauseField.example)},
+		inputField.name:  {w.input},
+		outputField.name: {w.output},
+		spreadField.name: {w.spread},
+		prefixField.name: {""},
+		cachedField.name: {w.cachedPercent},
+		pauseField.name:  {cmp.Or(w.pauseSeconds, pauseField.example)},
 	}
 }
 
@@ -45,18 +66,28 @@ func (w namedWorkload) exampleValues() url.Values {
 	if w.pauseSeconds != "" {
 		loadKind = byUsers
 	}
-	return url.Values{loadKindField.name: {loadKind}, loadField.name: {w.load}, ttftField.name: {w.ttftMs}}
+	return url.Values{
+		loadKindField.name: {loadKind},
+		loadField.name:     {w.load},
+		ttftField.name:     {w.ttftMs},
+	}
 }
 
 // workloadMenu renders the menu of namedWorkloads. It is no field: the script chooses the entry that the fields match,
 // and shows its source.
 func (f formRenderer) workloadMenu() g.Node {
 	options := g.Map(namedWorkloads, func(w namedWorkload) g.Node {
-		return h.Option(h.Value(w.fieldValues().Encode()), h.Data("examples", w.exampleValues().Encode()),
+		return h.Option(h.Value(w.fieldValues().Encode()),
+			h.Data("examples", w.exampleValues().Encode()),
 			h.Data("source", w.source), g.Text(w.name))
 	})
-	custom := h.Option(h.Value(""), h.Data("source", "Choose a workload like yours, or enter your own lengths."), g.Text("Custom lengths"))
+	custom := h.Option(
+		h.Value(""),
+		h.Data("source", "Choose a workload like yours, or enter your own lengths."),
+		g.Text("Custom lengths"),
+	)
 	return h.Div(f.visibilityAttrs(inputField),
-		h.Label(h.Span(g.Text("Workload")), h.Select(h.ID("workload"), h.Aria("describedby", "source"), custom, options)),
+		h.Label(h.Span(g.Text("Workload")),
+			h.Select(h.ID("workload"), h.Aria("describedby", "source"), custom, options)),
 		h.P(h.ID("source"), h.Class("hint")))
 }

@@ -51,7 +51,7 @@ func Says(t testing.TB, what, got any, want string) {
 	}
 
 	lacks := func(part string) bool { return !strings.Contains(text, part) }
-	if slices.ContainsFunc(strings.Split(want, "*"), lacks) || want == "" && text != "" {
+	if slices.ContainsFunc(strings.Split(want, "*"), lacks) || (want == "" && text != "") {
 		t.Errorf("%+v: %q, want %q", what, text, want)
 	}
 }

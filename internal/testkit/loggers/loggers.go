@@ -40,7 +40,10 @@ type Request struct {
 // All returns the recorded scenarios, or newly generated ones in the folder that REPRISE_LOGGERS names.
 func All(t testing.TB) (scenarios []Scenario) {
 	t.Helper()
-	root := cmp.Or(externaldata.Folder("REPRISE_LOGGERS"), filepath.Join(externaldata.ModuleRoot(), "testdata", "loggers"))
+	root := cmp.Or(
+		externaldata.Folder("REPRISE_LOGGERS"),
+		filepath.Join(externaldata.ModuleRoot(), "testdata", "loggers"),
+	)
 	for _, engine := range []string{"vllm", "sglang"} {
 		text, err := os.ReadFile(filepath.Join(root, engine, "scenarios.json"))
 		if os.IsNotExist(err) {

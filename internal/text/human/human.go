@@ -175,7 +175,10 @@ func InClass(name string) string {
 
 // Join joins the parts that are not empty.
 func Join(separator string, parts ...string) string {
-	return strings.Join(slices.DeleteFunc(slices.Clone(parts), func(part string) bool { return part == "" }), separator)
+	return strings.Join(
+		slices.DeleteFunc(slices.Clone(parts), func(part string) bool { return part == "" }),
+		separator,
+	)
 }
 
 // CannotKeepUp is the reason that every command gives for an overloaded fleet.

@@ -33,5 +33,5 @@ func EscapeControls(message string) string {
 // isControl reports whether r moves the cursor, starts an escape sequence or
 // reorders the text around it.
 func isControl(r rune) bool {
-	return unicode.IsControl(r) || r > unicode.MaxLatin1 && unicode.Is(unicode.Bidi_Control, r)
+	return unicode.IsControl(r) || (r > unicode.MaxLatin1 && unicode.Is(unicode.Bidi_Control, r))
 }

@@ -38,7 +38,10 @@ func Wrap(s string, width int) (lines []string) {
 }
 
 func isUnit(word string) bool {
-	return slices.Contains([]string{"%", "ms", "s", "min", "h", "M", "MB", "GB", "US$", "tok/s", "req/s"}, strings.TrimRight(word, ",;.:)"))
+	return slices.Contains(
+		[]string{"%", "ms", "s", "min", "h", "M", "MB", "GB", "US$", "tok/s", "req/s"},
+		strings.TrimRight(word, ",;.:)"),
+	)
 }
 
 func isStatistic(word string) bool {

@@ -28,7 +28,8 @@ func CheckRange[N int | float64](p *setting.Problems, field string, value N, low
 	if value >= N(low) && value <= N(high) {
 		return
 	}
-	p.Check(false, field, value, "from "+human.Count(float64(low))+" to "+human.Count(float64(high)))
+	p.Check(false, field, value,
+		"from "+human.Count(float64(low))+" to "+human.Count(float64(high)))
 }
 
 // CheckFraction records a problem unless ok. The limits continue "must be a fraction". A value that looks like a

@@ -17,10 +17,24 @@ var (
 )
 
 // timeUnitByEnding maps the last word of a key or a flag to its unit.
-var timeUnitByEnding = map[string]time.Duration{"us": time.Microsecond, "ms": time.Millisecond, "s": time.Second, "seconds": time.Second}
+var timeUnitByEnding = map[string]time.Duration{
+	"us":      time.Microsecond,
+	"ms":      time.Millisecond,
+	"s":       time.Second,
+	"seconds": time.Second,
+}
 
 // secondsByRateUnit holds the period of each unit of a rate.
-var secondsByRateUnit = map[string]float64{"/s": 1, "/sec": 1, "req/s": 1, "rps": 1, "qps": 1, "/min": 60, "rpm": 60, "/h": 3600}
+var secondsByRateUnit = map[string]float64{
+	"/s":    1,
+	"/sec":  1,
+	"req/s": 1,
+	"rps":   1,
+	"qps":   1,
+	"/min":  60,
+	"rpm":   60,
+	"/h":    3600,
+}
 
 // Add adds a remedy to an error message, with the plain number that was probably meant. A unit is converted only if
 // name, which is that of the key or the flag, tells what to convert it to.
@@ -42,15 +56,18 @@ func Add(message *usererr.Error, name, value string) *usererr.Error {
 
 	switch {
 	case strings.EqualFold(suffix, "k") && !strings.Contains(digits, "."):
-		return message.Remedy("Write %s, or %s if %s stands for 1,024.", format(parse(digits+"e3")), format(parse(digits)*1024), suffix)
+		return message.Remedy("Write %s, or %s if %s stands for 1,024.",
+			format(parse(digits+"e3")), format(parse(digits)*1024), suffix)
 	case strings.EqualFold(suffix, "k"):
 		return message.Remedy("Write %s.", format(parse(digits+"e3")))
 	case suffix == "M":
 		return message.Remedy("Write %s.", format(parse(digits+"e6")))
 	case ending == "rate" && secondsByRateUnit[suffix] > 0:
-		return message.Remedy("Write the number per second without a unit: %.6g", parse(digits)/secondsByRateUnit[suffix])
+		return message.Remedy("Write the number per second without a unit: %.6g",
+			parse(digits)/secondsByRateUnit[suffix])
 	case timeUnitByEnding[ending] > 0 && durationErr == nil:
-		return message.Remedy("Write the time in %s without a unit: %s", ending, format(float64(duration)/float64(timeUnitByEnding[ending])))
+		return message.Remedy("Write the time in %s without a unit: %s",
+			ending, format(float64(duration)/float64(timeUnitByEnding[ending])))
 	}
 	return message
 }

@@ -9,7 +9,8 @@ import (
 // Labelled lays out the rows of a run's summary, each with a label and a text. A row without a text is left out.
 func Labelled(rows [][2]string, width int) (lines []string) {
 	for _, row := range rows {
-		lines = append(lines, human.HangingIndent(fmt.Sprintf("%-12s  ", row[0]), human.EscapeControls(row[1]), width)...)
+		lines = append(lines,
+			human.HangingIndent(fmt.Sprintf("%-12s  ", row[0]), human.EscapeControls(row[1]), width)...)
 	}
 	return lines
 }

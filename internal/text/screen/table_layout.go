@@ -44,7 +44,13 @@ func newTableLayout(t *Table, width int) *tableLayout {
 		return row
 	}
 
-	layout := &tableLayout{width: width, gap: max(t.Gap, minGap), colour: t.Colour, isNumbered: t.Numbered, abbreviations: t.Short}
+	layout := &tableLayout{
+		width:         width,
+		gap:           max(t.Gap, minGap),
+		colour:        t.Colour,
+		isNumbered:    t.Numbered,
+		abbreviations: t.Short,
+	}
 	if t.Head != nil {
 		layout.headerRows = [][]Cell{printable(t.Head)}
 	}
@@ -79,7 +85,10 @@ func (l *tableLayout) isProse(column int) bool {
 		return false
 	}
 	isShort := columnWidth(l.headerRows, column) > 0 && columnWidth(l.allRows(), column) <= minRemarkWidth
-	return !isShort && slices.ContainsFunc(l.allRows(), func(row []Cell) bool { return column < len(row) && row[column].Style != "" })
+	return !isShort &&
+		slices.ContainsFunc(l.allRows(), func(row []Cell) bool {
+			return column < len(row) && row[column].Style != ""
+		})
 }
 
 // totalWidth returns the width of the whole table, if a last column of words gets at most maxProseWidth.
@@ -105,7 +114,14 @@ func (l *tableLayout) shrinkToFit() {
 	}
 	breakNames := func() { l.breakNames(l.totalWidth(l.gap, maxProseWidth) - l.width) }
 
-	for _, step := range []func(){func() { l.gap = minGap }, l.wrapHeader, l.abbreviateNames, shortenRemarks, l.squeezeGap, breakNames} {
+	for _, step := range []func(){
+		func() { l.gap = minGap },
+		l.wrapHeader,
+		l.abbreviateNames,
+		shortenRemarks,
+		l.squeezeGap,
+		breakNames,
+	} {
 		if l.totalWidth(l.gap, maxProseWidth) <= l.width {
 			return
 		}
@@ -194,7 +210,9 @@ func (l *tableLayout) splitColumns() [][]int {
 	}
 
 	// The smallest width that needs no further part spreads the columns most evenly.
-	return l.packColumns(sort.Search(l.width, func(width int) bool { return len(l.packColumns(width)) <= len(fewest) }))
+	return l.packColumns(sort.Search(l.width, func(width int) bool {
+		return len(l.packColumns(width)) <= len(fewest)
+	}))
 }
 
 // nameColumns returns the columns that name the rows, and their width: the first, and as many of the
@@ -255,7 +273,8 @@ func (l *tableLayout) renderColumns(columns []int) (lines []string) {
 			case endsInProse && k == len(columns)-1:
 				line, below = l.addProse(line, row[i])
 			default:
-				line += l.pad(row[i], widths[k], i == 0 && !l.isNumbered) + strings.Repeat(" ", l.gap)
+				line += l.pad(row[i], widths[k], i == 0 && !l.isNumbered) +
+					strings.Repeat(" ", l.gap)
 			}
 		}
 
@@ -277,7 +296,10 @@ func (l *tableLayout) addProse(line string, c Cell) (string, []string) {
 
 	// Wrap the text within its column if there is room for every word, and otherwise put it below the row.
 	room := l.width - indent
-	fitsBeside := room >= minProseWidth && !slices.ContainsFunc(human.Wrap(c.Text, room), func(part string) bool { return TextWidth(part) > room })
+	fitsBeside := room >= minProseWidth &&
+		!slices.ContainsFunc(human.Wrap(c.Text, room), func(part string) bool {
+			return TextWidth(part) > room
+		})
 	if !fitsBeside {
 		indent = 2
 	}

@@ -32,7 +32,8 @@ func (w Writer) Write(text []byte) (int, error) {
 	for i, line := range lines {
 		if w.Width > 0 && TextWidth(line) > w.Width {
 			indent := line[:len(line)-len(strings.TrimLeft(line, " "))]
-			lines[i] = indent + strings.Join(human.Wrap(line, w.Width-len(indent)-2), "\n  "+indent)
+			lines[i] = indent +
+				strings.Join(human.Wrap(line, w.Width-len(indent)-2), "\n  "+indent)
 		}
 	}
 

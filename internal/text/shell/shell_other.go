@@ -16,4 +16,6 @@ func Command(ctx context.Context, line string) *exec.Cmd {
 func Run(cmd *exec.Cmd) error { return cmd.Run() }
 
 // Start starts cmd. stop must be called once it has ended.
-func Start(cmd *exec.Cmd) (stop func(), err error) { return func() {}, cmd.Start() }
+func Start(cmd *exec.Cmd) (stop func(), err error) {
+	return func() {}, cmd.Start()
+}

@@ -12,7 +12,10 @@ import (
 func Nearest(word string, names []string) []string {
 	sorted := slices.Clone(names)
 	slices.SortFunc(sorted, func(a, b string) int {
-		return cmp.Or(cmp.Compare(prefixDistance(word, a), prefixDistance(word, b)), cmp.Compare(a, b))
+		return cmp.Or(
+			cmp.Compare(prefixDistance(word, a), prefixDistance(word, b)),
+			cmp.Compare(a, b),
+		)
 	})
 	return sorted
 }

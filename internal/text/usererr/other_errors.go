@@ -19,7 +19,11 @@ func Of(err error) *Error {
 	if worded, ok := errors.AsType[wordedError](err); ok && worded.Message() != nil {
 		message := worded.Message()
 		if prefix, isLast := strings.CutSuffix(err.Error(), message.Error()); isLast {
-			return &Error{statement: lazyPhrase{"%s%s", []any{prefix, message}}, flagAtFault: message.flagAtFault, cause: err}
+			return &Error{
+				statement:   lazyPhrase{"%s%s", []any{prefix, message}},
+				flagAtFault: message.flagAtFault,
+				cause:       err,
+			}
 		}
 	}
 	return &Error{statement: literalPhrase(err.Error()), cause: err}

@@ -75,8 +75,10 @@ func (t *Traffic) drawOnce(numCalls int, seed uint64, prefix string) (*callSampl
 	s := &callSample{Traffic: t, calls: make([]sampledCall, numCalls)}
 	for i := range s.calls {
 		s.calls[i] = sampledCall{
-			followUpDraw: float32(followUpRand.Float64()), relativeAdded: float32(length.Draw(inputRand)), relativeOutput: float32(length.Draw(outputRand)),
-			pauseMs: float32(1000 * t.PauseS * pauseRand.Exponential()),
+			followUpDraw:   float32(followUpRand.Float64()),
+			relativeAdded:  float32(length.Draw(inputRand)),
+			relativeOutput: float32(length.Draw(outputRand)),
+			pauseMs:        float32(1000 * t.PauseS * pauseRand.Exponential()),
 		}
 	}
 
@@ -146,7 +148,8 @@ func (s *callSample) fitPrompts() error {
 	}
 
 	hasMean := s.Spread == 0 || math.Abs(wantedMean-mean) <= meanTolerance*s.Input
-	hasCachedFraction := math.Abs(wantedRepeated-repeated)*(wantedMean+float64(s.ImageTokens)) <= cachedTolerance*s.Prompt()
+	hasCachedFraction := math.Abs(wantedRepeated-repeated)*(wantedMean+float64(s.ImageTokens)) <=
+		cachedTolerance*s.Prompt()
 	switch {
 	case hasMean && hasCachedFraction:
 		return nil
@@ -167,7 +170,8 @@ func (t *Traffic) addsFewTokens() bool {
 func (s *callSample) unreachableMeanError(key string, mean float64) error {
 	maxPrompt, maxOutput := s.maxLengths()
 	spread := usererr.Sibling("spread")
-	message := usererr.New("%s cannot have a mean of %.7g tokens with a %s of %v", usererr.This, mean, spread, s.Spread).
+	message := usererr.New("%s cannot have a mean of %.7g tokens with a %s of %v",
+		usererr.This, mean, spread, s.Spread).
 		Because("prompts end at %d tokens and outputs at %d", maxPrompt, maxOutput).
 		Remedy("Let the lengths vary less, as with %s, or allow a longer context.", spread.To(0))
 	return invalid.Setting(key, mean, message)
@@ -214,5 +218,6 @@ func (s *callSample) formConversations(successorProbability, scale float64) (mea
 		}
 	}
 
-	return float64(totalTokens) / float64(len(s.calls)), float64(repeatedTokens) / float64(totalTokens+s.ImageTokens*len(s.calls))
+	return float64(totalTokens) / float64(len(s.calls)),
+		float64(repeatedTokens) / float64(totalTokens+s.ImageTokens*len(s.calls))
 }

@@ -79,7 +79,7 @@ func (d *DrawCache) getOrAdd(draw cachedDraw) any {
 	d.entries = append(d.entries, draw)
 
 	isTooLarge := func() bool { return d.MostBytes > 0 && d.bytesLocked() > d.MostBytes }
-	for len(d.entries) > maxCachedDraws || len(d.entries) > 1 && isTooLarge() {
+	for len(d.entries) > maxCachedDraws || (len(d.entries) > 1 && isTooLarge()) {
 		d.entries = slices.Delete(d.entries, 0, 1)
 	}
 	return draw.value
@@ -94,7 +94,9 @@ func memoize[T any](d *DrawCache, key drawKey, bytes float64, draw func() (T, er
 func (t *Traffic) cachedSample(numCalls int, seed uint64) (*callSample, error) {
 	const callBytes = 28
 	key := sampleKey(*t, numCalls, seed)
-	s, err := memoize(t.Draws, key, callBytes*float64(numCalls), func() (*callSample, error) { return key.traffic.drawUntilFit(numCalls, seed) })
+	s, err := memoize(t.Draws, key, callBytes*float64(numCalls), func() (*callSample, error) {
+		return key.traffic.drawUntilFit(numCalls, seed)
+	})
 	return &callSample{Traffic: t, calls: s.calls, numConversations: s.numConversations}, err
 }
 

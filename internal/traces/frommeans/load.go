@@ -94,7 +94,9 @@ func CheckLoad(a *workload.Settings, limits workload.Limits) error {
 	case process == nil && a.Mode != workload.ModeConcurrency:
 		noLoad := usererr.Missing("load").
 			Remedy("Add the requests per second, the users or the parallel requests: %s, %s or %s.",
-				usererr.This.To(2), usererr.Sibling("users").To(50), usererr.Sibling("concurrency").To(16))
+				usererr.This.To(2),
+				usererr.Sibling("users").To(50),
+				usererr.Sibling("concurrency").To(16))
 		problems.Add(invalid.Setting("rate", "not set", noLoad))
 	}
 	return invalid.InSection("arrival", problems.Err())
@@ -153,13 +155,18 @@ func (t *Traffic) Load(a *workload.Settings, w *metrics.Window, seed uint64, kee
 		// Slots send more than their fleet can serve in a usual time, so their calls take longer.
 		const slowdown = 4
 		const rampFactor = 2 // the slots open in the first half of the warm-up
-		profile.DurationS = new(fillWindow(w, max(slowdown*t.meanTurns()*turnS, rampFactor*t.meanTurns()*t.TurnS), windowS))
+		profile.DurationS = new(fillWindow(
+			w, max(slowdown*t.meanTurns()*turnS, rampFactor*t.meanTurns()*t.TurnS), windowS))
 	}
 	a.Profile = &profile
 	t.isStaggered = t.RampMs(a, w) > 0
 
 	const maxLoopCalls = 50_000 // they stay in memory
-	loopTrace, err := t.closedLoopTrace(t.sampleSize(min(2*slots*t.meanTurns(), maxLoopCalls)), seed, a.Users != nil)
+	loopTrace, err := t.closedLoopTrace(
+		t.sampleSize(min(2*slots*t.meanTurns(), maxLoopCalls)),
+		seed,
+		a.Users != nil,
+	)
 	return loopTrace, invalid.InSection("trace", err)
 }
 
@@ -186,7 +193,9 @@ func fillWindow(w *metrics.Window, conversationS, windowS float64) (endS float64
 }
 
 // loadAtRate is [Traffic.Load] for a rate in calls per second.
-func (t *Traffic) loadAtRate(rate float64, a *workload.Settings, w *metrics.Window, seed uint64, keepAllTurns bool) (trace.Trace, error) {
+func (t *Traffic) loadAtRate(
+	rate float64, a *workload.Settings, w *metrics.Window, seed uint64, keepAllTurns bool,
+) (trace.Trace, error) {
 	timing := callTiming{hasPauses: !withoutPauses(a), untilMs: math.Inf(1)}
 	endS := t.fillWindowAtRate(w, a, rate)
 	if message := checkRunSize(rate, endS); message != nil {
@@ -226,7 +235,8 @@ func (t *Traffic) loadAtRate(rate float64, a *workload.Settings, w *metrics.Wind
 
 // fillWindowAtRate is [fillWindow] for a rate in calls per second.
 func (t *Traffic) fillWindowAtRate(w *metrics.Window, a *workload.Settings, rate float64) (endS float64) {
-	return fillWindow(w, t.warmUpConversationS(a, rate), math.Ceil(max(t.minWindowS(a, rate), minCalls/rate)))
+	return fillWindow(w, t.warmUpConversationS(a, rate),
+		math.Ceil(max(t.minWindowS(a, rate), minCalls/rate)))
 }
 
 // warmUpConversationS returns the time of a conversation from which the warm-up at a rate follows. That warm-up takes at
@@ -272,7 +282,9 @@ func (s *callSample) truncate(numCalls int) {
 
 // drawStartTimes draws the arrivals of the conversations. It stretches those of the warm-up and those of the
 // window, so that each has the requested mean rate of calls even with bursts.
-func (s *callSample) drawStartTimes(settings *arrival.ProcessSettings, warmUpS, endS float64, seed uint64) ([]float64, error) {
+func (s *callSample) drawStartTimes(
+	settings *arrival.ProcessSettings, warmUpS, endS float64, seed uint64,
+) ([]float64, error) {
 	process, err := arrival.NewProcess(*settings)
 	if err != nil {
 		return nil, err
@@ -341,7 +353,9 @@ func (t *Traffic) Describe(requested *workload.Settings, summary *metrics.Summar
 
 	summary.Findings.Join(t.Finding(requested, summary.FirstReuse))
 	if t.Spread == DefaultSpread && missesSLOInTail(summary) && !summary.Findings.Of(metrics.Caution).Has("images") {
-		summary.Findings.Add("long_prompts", "The assumed prompts have up to %s tokens, and the longest may cause these misses. %s", human.Count(float64(t.promptRange[1])), SpreadAdvice)
+		summary.Findings.Add("long_prompts",
+			"The assumed prompts have up to %s tokens, and the longest may cause these misses. %s",
+			human.Count(float64(t.promptRange[1])), SpreadAdvice)
 	}
 }
 
@@ -355,16 +369,22 @@ func ExplainShortfall(s *metrics.Summary) {
 	}
 
 	var slowFindings metrics.Findings
-	slowFindings.Add("load_not_reached", "Requests take longer than the warm-up on this fleet, so the load had built up to only %.0f %% when it was measured: %s.", 100*load.Level,
+	slowFindings.Add("load_not_reached",
+		"Requests take longer than the warm-up on this fleet, so the load had built up to only %.0f %% when it was measured: %s.",
+		100*load.Level,
 		advice.On("metrics.warm_up.seconds", "raise metrics.warm_up.seconds"))
 
 	// Either cause replaces the driver's, which blames the trace.
-	s.Findings = slices.DeleteFunc(s.Findings, func(f metrics.Finding) bool { return f.Code == slowFindings[0].Code })
+	s.Findings = slices.DeleteFunc(s.Findings, func(f metrics.Finding) bool {
+		return f.Code == slowFindings[0].Code
+	})
 
 	mostlyWaits := 2*s.Latencies.TTFT.Mean > s.Latencies.E2E.Mean
 	if mostlyWaits && s.Strain() != metrics.KeptUp {
 		load.Reached = true
-		s.SetSaturated("queueing delayed the later turns of the conversations, so requests arrived far below the requested rate", s.Saturation.Growth)
+		s.SetSaturated(
+			"queueing delayed the later turns of the conversations, so requests arrived far below the requested rate",
+			s.Saturation.Growth)
 		return
 	}
 	s.Findings.Join(slowFindings...)
@@ -376,7 +396,9 @@ var SpreadAdvice = advice.On("trace.spread", "If your lengths vary less, say so,
 // missesSLOInTail reports whether a run that keeps up with its load misses its target, with a TTFT that is in time
 // for most requests and late for some.
 func missesSLOInTail(s *metrics.Summary) bool {
-	if s.Goodput == nil || s.Goodput.SLA.TTFTMs == nil || *cmp.Or(s.Saturation.State, new(false)) {
+	if s.Goodput == nil ||
+		s.Goodput.SLA.TTFTMs == nil ||
+		*cmp.Or(s.Saturation.State, new(false)) {
 		return false
 	}
 	target := &s.Goodput.SLA

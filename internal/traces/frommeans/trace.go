@@ -59,7 +59,8 @@ func (t *callTiming) sentCalls(n int, calls []sampledCall) []sampledCall {
 
 // toTrace returns the sample as a trace. It builds each task when a pass reaches it.
 func (s *callSample) toTrace(timing callTiming) trace.Trace {
-	digest := sha256.Sum256(fmt.Append(nil, s.Input, s.Output, s.Cached, s.Spread, s.PauseS, s.SystemPrompt))
+	digest := sha256.Sum256(fmt.Append(
+		nil, s.Input, s.Output, s.Cached, s.Spread, s.PauseS, s.SystemPrompt))
 	if s.Images > 0 {
 		digest = sha256.Sum256(fmt.Append(digest[:], s.Images, s.ImageTokens))
 	}
@@ -93,7 +94,11 @@ func (s *callSample) toTrace(timing callTiming) trace.Trace {
 	}
 
 	derived.Open = func() (trace.Source, error) {
-		src := &sampleSource{callSample: s, timing: &timing, nextBlockID: uint64(s.SystemPrompt/s.blockSize()) + 1}
+		src := &sampleSource{
+			callSample:  s,
+			timing:      &timing,
+			nextBlockID: uint64(s.SystemPrompt/s.blockSize()) + 1,
+		}
 		src.next, src.stop = iter.Pull2(s.conversations(&timing))
 		return src, nil
 	}
@@ -124,15 +129,24 @@ func (s *sampleSource) Next() (*trace.Task, error) {
 		return nil, io.EOF
 	}
 
-	task := &trace.Task{ID: "t" + strconv.Itoa(n), ReleaseMs: math.NaN(), Nodes: make([]trace.Node, 0, len(calls)+1)}
+	task := &trace.Task{
+		ID:        "t" + strconv.Itoa(n),
+		ReleaseMs: math.NaN(),
+		Nodes:     make([]trace.Node, 0, len(calls)+1),
+	}
 	if s.timing.startsMs != nil {
 		task.ReleaseMs = s.timing.startsMs[n]
 	}
 
 	for turn, c := range calls {
 		node := trace.Node{
-			ID: task.ID + "/" + strconv.Itoa(turn), Session: task.ID, Kind: trace.LLM, Turn: int32(turn),
-			InputTokens: c.inputTokens, OutputTokens: c.outputTokens, Extends: int32(turn - 1),
+			ID:           task.ID + "/" + strconv.Itoa(turn),
+			Session:      task.ID,
+			Kind:         trace.LLM,
+			Turn:         int32(turn),
+			InputTokens:  c.inputTokens,
+			OutputTokens: c.outputTokens,
+			Extends:      int32(turn - 1),
 		}
 		if s.Images > 0 {
 			node.Details = &trace.Details{Images: int32(s.Images), ImageTokens: int32(s.ImageTokens)}
@@ -142,16 +156,27 @@ func (s *sampleSource) Next() (*trace.Task, error) {
 			node.Input = s.firstPrompt(int(c.inputTokens))
 		} else {
 			node.Keep = c.prevPromptTokens
-			node.Input = task.Nodes[turn-1].Input.Extend(int(c.prevPromptTokens), s.newTokens(int(c.inputTokens-c.prevPromptTokens), 0))
-			node.After = []trace.Edge{{From: int32(turn - 1), Trigger: trace.Completion, DelayMs: s.pauseMs(calls[turn-1])}}
+			node.Input = task.Nodes[turn-1].Input.Extend(
+				int(c.prevPromptTokens),
+				s.newTokens(int(c.inputTokens-c.prevPromptTokens), 0),
+			)
+			node.After = []trace.Edge{{
+				From:    int32(turn - 1),
+				Trigger: trace.Completion,
+				DelayMs: s.pauseMs(calls[turn-1]),
+			}}
 		}
 		task.Nodes = append(task.Nodes, node)
 	}
 
 	if last := len(calls) - 1; s.timing.hasFinalPause {
 		task.Nodes = append(task.Nodes, trace.Node{
-			ID: task.ID + "/pause", Session: task.ID, Kind: trace.Think, DurationMs: s.pauseMs(calls[last]), Extends: -1,
-			After: []trace.Edge{{From: int32(last), Trigger: trace.Completion}},
+			ID:         task.ID + "/pause",
+			Session:    task.ID,
+			Kind:       trace.Think,
+			DurationMs: s.pauseMs(calls[last]),
+			Extends:    -1,
+			After:      []trace.Edge{{From: int32(last), Trigger: trace.Completion}},
 		})
 	}
 	return task, nil

@@ -84,8 +84,18 @@ func (t *Traffic) Validate() error {
 	problems.Check(t.Input >= 1 && t.Input <= maxTokens, "input", t.Input, tokens)
 	problems.Check(t.Output >= 1 && t.Output <= maxTokens, "output", t.Output, tokens)
 	problems.Add(t.checkCachedFraction())
-	problems.Check(t.Spread >= 0 && t.Spread <= maxSpread, "spread", t.Spread, fmt.Sprintf("a coefficient of variation from 0 to %d", maxSpread))
-	problems.Check(t.PauseS >= 0 && t.PauseS <= maxPauseS, "pause_s", t.PauseS, fmt.Sprintf("from 0 to %d seconds", maxPauseS))
+	problems.Check(
+		t.Spread >= 0 && t.Spread <= maxSpread,
+		"spread",
+		t.Spread,
+		fmt.Sprintf("a coefficient of variation from 0 to %d", maxSpread),
+	)
+	problems.Check(
+		t.PauseS >= 0 && t.PauseS <= maxPauseS,
+		"pause_s",
+		t.PauseS,
+		fmt.Sprintf("from 0 to %d seconds", maxPauseS),
+	)
 	if problems.Err() != nil {
 		return problems.Err()
 	}
@@ -121,7 +131,8 @@ func (t *Traffic) checkLengthsAgree() error {
 
 	switch {
 	case t.Images > 0 && t.Prompt()+t.Output > float64(context):
-		tooLong := usererr.New("the %d tokens of %s, with the input and the output, exceed the context length of %d tokens",
+		tooLong := usererr.New(
+			"the %d tokens of %s, with the input and the output, exceed the context length of %d tokens",
 			t.ImageTokens, usererr.This.To(t.Images), context).
 			Remedy("Use fewer images, or a smaller %s.", usererr.Sibling("image_size"))
 		return invalid.Setting("images", t.Images, tooLong)
@@ -143,7 +154,10 @@ func (t *Traffic) checkLengthsAgree() error {
 	case t.Context > 0 && t.Input+t.Output > float64(t.Context):
 		tooLong := usererr.New("%s and %s add up to %s tokens (%s + %s), but the context length is %s",
 			usererr.This, usererr.Sibling("output"),
-			human.Count(t.Input+t.Output), human.Count(t.Input), human.Count(t.Output), human.Count(float64(t.Context))).
+			human.Count(t.Input+t.Output),
+			human.Count(t.Input),
+			human.Count(t.Output),
+			human.Count(float64(t.Context))).
 			Remedy("Shorten them, or choose a model with a longer context. If you have lowered %s, raise it.",
 				usererr.Key("engine.max_model_len"))
 		return invalid.Setting("input", t.Input, tooLong)
@@ -205,7 +219,8 @@ func (t *Traffic) Finding(a *workload.Settings, reused float64) metrics.Finding 
 		lengths = fmt.Sprintf("Lengths vary by %.6g times their mean", t.Spread)
 	}
 	if t.Spread > 0 {
-		lengths += fmt.Sprintf(", with prompts of %s to %s tokens", human.Count(float64(t.promptRange[0])), human.Count(float64(t.promptRange[1])))
+		lengths += fmt.Sprintf(", with prompts of %s to %s tokens",
+			human.Count(float64(t.promptRange[0])), human.Count(float64(t.promptRange[1])))
 	}
 
 	pause := fmt.Sprintf(" of %s s before", human.Short(t.PauseS))
@@ -240,7 +255,8 @@ func (t *Traffic) Finding(a *workload.Settings, reused float64) metrics.Finding 
 		sources = append(sources, fmt.Sprintf("%.0f %% of the tokens are a system prompt", 100*system))
 	}
 	if t.repeatedFraction() > 0 {
-		sources = append(sources, fmt.Sprintf("%.0f %% of the tokens repeat a conversation's turn%s", 100*(t.Cached-system), pause))
+		sources = append(sources, fmt.Sprintf("%.0f %% of the tokens repeat a conversation's turn%s",
+			100*(t.Cached-system), pause))
 	}
 
 	sharing := "No prompts share tokens."

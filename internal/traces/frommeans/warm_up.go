@@ -65,9 +65,11 @@ func (t *Traffic) CheckWarmUp(requested *workload.Settings, summary *metrics.Sum
 	}
 
 	load.Reached = false
-	summary.Findings.Add("not_steady", "The warm-up of %s is shorter than the %s that these conversations need to reach their length, so an overloaded fleet may seem to meet the SLO: %s.",
+	summary.Findings.Add("not_steady",
+		"The warm-up of %s is shorter than the %s that these conversations need to reach their length, so an overloaded fleet may seem to meet the SLO: %s.",
 		human.Duration(1000*warmUpS), human.Duration(1000*neededS),
-		advice.On("metrics.warm_up.seconds", "allow that warm-up with --window-after %.0fs, in a run that lasts longer", neededS))
+		advice.On("metrics.warm_up.seconds", "allow that warm-up with --window-after %.0fs, in a run that lasts longer",
+			neededS))
 }
 
 // tokenFractionInWindow estimates the fraction of a steady load's prompt tokens that a window carries. Turn k, from 0,

@@ -42,7 +42,10 @@ func (r rateCurve) weightsDuring(s Span) []float64 {
 func rateBySecond(servers []Server, counts [][]int, period Span) rateCurve {
 	const rounds, minWeight = 10, 1e-9
 	flatCurve := func() rateCurve {
-		return rateCurve{period.FromMs, slices.Repeat([]float64{minWeight}, int(period.Ms()/1000)+1)}
+		return rateCurve{
+			period.FromMs,
+			slices.Repeat([]float64{minWeight}, int(period.Ms()/1000)+1),
+		}
 	}
 
 	// Each round spreads every step's arrivals over its seconds, in proportion to the current estimate.

@@ -53,7 +53,9 @@ func (t *Traffic) measureTimes(servers []Server, originMs int64, outputTokens fl
 	for m := range minutes {
 		from := max(0, m-1)
 		to := min(m+2, minutes)
-		t.WaitsMs = append(t.WaitsMs, math.Round(lists.Sum(waitedMs[from:to])/max(1, lists.Sum(numArrivals[from:to]))))
+		t.WaitsMs = append(t.WaitsMs,
+			math.Round(lists.Sum(waitedMs[from:to])/max(1, lists.Sum(numArrivals[from:to]))),
+		)
 	}
 }
 
@@ -67,7 +69,13 @@ const maxPrefixesPerServer = 16
 // cache. It takes the first guess that does not overload the observed servers and, if there is one, keeps their hits.
 func (t *Traffic) Check(simulate Simulator) error {
 	// A guess is a number of shared prefixes, and 0 stands for conversations.
-	guesses := slices.Compact([]int{0, maxPrefixesPerServer * t.Servers, maxPrefixesPerServer / 4 * t.Servers, t.Servers, 1})
+	guesses := slices.Compact([]int{
+		0,
+		maxPrefixesPerServer * t.Servers,
+		maxPrefixesPerServer / 4 * t.Servers,
+		t.Servers,
+		1,
+	})
 	verdict := Refuted
 	if t.HitRate() < lowHitRate {
 		guesses = guesses[:1]
@@ -85,7 +93,7 @@ func (t *Traffic) Check(simulate Simulator) error {
 		}
 
 		fits := !overloaded && t.keepsHits(hitRate)
-		if fits || !overloaded && verdict != Holds {
+		if fits || (!overloaded && verdict != Holds) {
 			chosen = prefixes
 			verdict = Holds
 		}
@@ -104,7 +112,7 @@ func (t *Traffic) Check(simulate Simulator) error {
 func (t *Traffic) keepsHits(simulated float64) bool {
 	const maxLost = 0.1 // of the prompts' tokens
 	lost := t.HitRate() - simulated
-	return lost <= maxLost || t.Prefixes == 0 && lost <= simulated
+	return lost <= maxLost || (t.Prefixes == 0 && lost <= simulated)
 }
 
 // simulateGuess simulates a guess. It overloads the servers if many requests wait for long at times when the real ones

@@ -69,17 +69,21 @@ func Read(r io.Reader) (*Traffic, error) {
 	var lastMs int64
 	for i := range header.Rows {
 		var row []int64
-		if err := decoder.Decode(&row); err != nil || !isValidRow(row, lastMs) || i == 0 && row[0] != 0 {
-			return nil, usererr.New("line %d must hold request %d of %d as [ms, prompt, output, hits], in order of time from 0",
+		if err := decoder.Decode(&row); err != nil || !isValidRow(row, lastMs) || (i == 0 && row[0] != 0) {
+			return nil, usererr.New(
+				"line %d must hold request %d of %d as [ms, prompt, output, hits], in order of time from 0",
 				i+2, i+1, header.Rows).
 				Remedy(restoreFile)
 		}
 		lastMs = row[0]
-		t.requests = append(t.requests, request{row[0], int32(row[1]), int32(row[2]), int32(row[3])})
+		t.requests = append(t.requests,
+			request{row[0], int32(row[1]), int32(row[2]), int32(row[3])},
+		)
 	}
 
 	if _, err := decoder.Token(); err != io.EOF {
-		return nil, usererr.New("line %d follows the last of the file's %d requests", header.Rows+2, header.Rows).Remedy(restoreFile)
+		return nil, usererr.New("line %d follows the last of the file's %d requests", header.Rows+2, header.Rows).
+			Remedy(restoreFile)
 	}
 	return t, nil
 }
@@ -94,5 +98,6 @@ func (h *fileHeader) isValid() bool {
 
 func isValidRow(row []int64, lastMs int64) bool {
 	return len(row) == 4 && inRange(row[0], lastMs, maxSpanMs) &&
-		inRange(row[1], 1, maxTokens) && inRange(row[2], 1, maxTokens) && inRange(row[3], 0, row[1])
+		inRange(row[1], 1, maxTokens) && inRange(row[2], 1, maxTokens) &&
+		inRange(row[3], 0, row[1])
 }

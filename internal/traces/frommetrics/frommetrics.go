@@ -104,7 +104,11 @@ func Rebuild(servers []Server, context int, gateway ...Step) (*Traffic, error) {
 		return nil, errNoArrival
 	}
 
-	t := &Traffic{StepMs: UsualStepMs(servers), Queried: totals.Queried > 0, requests: make([]request, 0, numArrivals)}
+	t := &Traffic{
+		StepMs:   UsualStepMs(servers),
+		Queried:  totals.Queried > 0,
+		requests: make([]request, 0, numArrivals),
+	}
 	t.Servers, t.Ranks = peakFleetSize(servers)
 
 	// Draw each server's lengths and arrival times. A server that has finished no request gets the fleet's mean
@@ -115,12 +119,17 @@ func Rebuild(servers []Server, context int, gateway ...Step) (*Traffic, error) {
 		maxContext := min(cmp.Or(context, maxTokens), cmp.Or(servers[i].Context, maxTokens))
 		finished := finishedRequests(servers[i].fittedSteps(), maxContext, random)
 		if len(finished) == 0 {
-			finished = []request{{inputTokens: totals.Prompts.mean(totals.Finished), outputTokens: totals.Outputs.mean(totals.Finished)}}
+			finished = []request{{
+				inputTokens:  totals.Prompts.mean(totals.Finished),
+				outputTokens: totals.Outputs.mean(totals.Finished),
+			}}
 		}
 		t.addRequests(rate.drawArrivals(servers[i].Steps, counts[i], random), finished, random)
 	}
 
-	slices.SortStableFunc(t.requests, func(a, b request) int { return cmp.Compare(a.arrivalMs, b.arrivalMs) })
+	slices.SortStableFunc(t.requests, func(a, b request) int {
+		return cmp.Compare(a.arrivalMs, b.arrivalMs)
+	})
 	if err := t.moveArrivalsToGateway(gateway, random); err != nil {
 		return nil, err
 	}
@@ -191,12 +200,17 @@ func peakFleetSize(fleet []Server) (maxServers, maxRanks int) {
 	var changes []change
 	for _, s := range fleet {
 		for _, span := range s.Seen {
-			changes = append(changes, change{span.FromMs, 1, s.Ranks}, change{span.ToMs, -1, -s.Ranks})
+			changes = append(changes,
+				change{span.FromMs, 1, s.Ranks},
+				change{span.ToMs, -1, -s.Ranks},
+			)
 		}
 	}
 
 	// At equal times, servers stop before others start.
-	slices.SortFunc(changes, func(a, b change) int { return cmp.Or(cmp.Compare(a.atMs, b.atMs), a.servers-b.servers) })
+	slices.SortFunc(changes, func(a, b change) int {
+		return cmp.Or(cmp.Compare(a.atMs, b.atMs), a.servers-b.servers)
+	})
 
 	var servers, ranks int
 	for _, c := range changes {

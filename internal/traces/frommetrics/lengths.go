@@ -32,7 +32,11 @@ func (l *Lengths) Extend(requests, more int, sum float64) {
 	for _, b := range l.Buckets {
 		numSeen += b.Count
 		if n := (numSeen*more+requests/2)/max(1, requests) - numAdded; n > 0 {
-			l.Buckets = append(l.Buckets, Bucket{Above: math.Floor(b.Above * min(1, ratio)), UpTo: math.Ceil(b.UpTo * max(1, ratio)), Count: n})
+			l.Buckets = append(l.Buckets, Bucket{
+				Above: math.Floor(b.Above * min(1, ratio)),
+				UpTo:  math.Ceil(b.UpTo * max(1, ratio)),
+				Count: n,
+			})
 			numAdded += n
 		}
 	}
@@ -52,8 +56,18 @@ func finishedRequests(steps []Step, context int, random *arrival.Rand) (requests
 
 		s.Prompts.Sum = promptsLeft
 		s.Outputs.Sum = outputsLeft
-		outputs := s.Outputs.sample(s.Finished, context, func(int) int { return context - int(s.Prompts.mean(s.Finished)) }, random)
-		prompts := s.Prompts.sample(s.Finished, context, func(i int) int { return context - int(outputs[i]) }, random)
+		outputs := s.Outputs.sample(
+			s.Finished,
+			context,
+			func(int) int { return context - int(s.Prompts.mean(s.Finished)) },
+			random,
+		)
+		prompts := s.Prompts.sample(
+			s.Finished,
+			context,
+			func(i int) int { return context - int(outputs[i]) },
+			random,
+		)
 		outputs = fitOutputs(prompts, outputs, context)
 
 		for i := range prompts {
@@ -156,7 +170,8 @@ func (server Server) fittedSteps() []Step {
 	var sums, rooms []float64
 	for _, s := range steps {
 		sums = append(sums, s.Prompts.Sum)
-		rooms = append(rooms, max(float64(s.Finished), float64(s.Finished*server.Context)-s.Outputs.Sum))
+		rooms = append(rooms,
+			max(float64(s.Finished), float64(s.Finished*server.Context)-s.Outputs.Sum))
 	}
 
 	spillExcess(sums, rooms)

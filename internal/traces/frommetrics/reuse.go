@@ -31,7 +31,9 @@ type pausedConversations []latestTurn
 const maxPauseMs = 300_000
 
 func (p pausedConversations) searchByLength(input int32) int {
-	i, _ := slices.BinarySearchFunc(p, input, func(t latestTurn, input int32) int { return cmp.Compare(t.inputTokens, input) })
+	i, _ := slices.BinarySearchFunc(p, input, func(t latestTurn, input int32) int {
+		return cmp.Compare(t.inputTokens, input)
+	})
 	return i
 }
 
@@ -40,7 +42,9 @@ func (p *pausedConversations) takeNearest(r request) (latestTurn, bool) {
 	for len(*p) > 0 {
 		turns := *p
 		i := turns.searchByLength(r.inputTokens)
-		shorterIsNearer := i == len(turns) || i > 0 && int64(r.inputTokens)*int64(r.inputTokens) < int64(turns[i-1].inputTokens)*int64(turns[i].inputTokens)
+		shorterIsNearer := i == len(turns) ||
+			(i > 0 &&
+				int64(r.inputTokens)*int64(r.inputTokens) < int64(turns[i-1].inputTokens)*int64(turns[i].inputTokens))
 		if shorterIsNearer {
 			i = turns.searchByLength(turns[i-1].inputTokens)
 		}
@@ -71,7 +75,11 @@ func (t *Traffic) conversationLinks(blockSize int32) []prefixLink {
 			idle = slices.DeleteFunc(idle, func(old latestTurn) bool { return r.arrivalMs-old.endMs >= maxPauseMs })
 		}
 
-		running.Push(latestTurn{int32(i), r.inputTokens, r.arrivalMs + int64(t.TokenMs*float64(r.outputTokens))})
+		running.Push(latestTurn{
+			int32(i),
+			r.inputTokens,
+			r.arrivalMs + int64(t.TokenMs*float64(r.outputTokens)),
+		})
 
 		// The requests so far are owed the hit tokens that no link has supplied yet.
 		owed += int64(r.hitTokens)
@@ -79,7 +87,10 @@ func (t *Traffic) conversationLinks(blockSize int32) []prefixLink {
 			continue
 		}
 		if earlier, ok := idle.takeNearest(r); ok {
-			links[i] = prefixLink{sourceIndex: earlier.requestIndex, numBlocks: min(earlier.inputTokens, r.inputTokens-1) / blockSize}
+			links[i] = prefixLink{
+				sourceIndex: earlier.requestIndex,
+				numBlocks:   min(earlier.inputTokens, r.inputTokens-1) / blockSize,
+			}
 			links[earlier.requestIndex].isContinued = links[i].numBlocks > 0
 			owed -= int64(links[i].numBlocks * blockSize)
 		}
@@ -94,7 +105,10 @@ func (t *Traffic) sharedPrefixLinks(blockSize int32) []prefixLink {
 	var owed int64
 	for i, r := range t.requests {
 		owed += int64(r.hitTokens)
-		links[i] = prefixLink{sourceIndex: int32(random.Below(uint64(t.Prefixes))), numBlocks: int32(min(owed, int64(r.inputTokens-1))) / blockSize}
+		links[i] = prefixLink{
+			sourceIndex: int32(random.Below(uint64(t.Prefixes))),
+			numBlocks:   int32(min(owed, int64(r.inputTokens-1))) / blockSize,
+		}
 		owed -= int64(links[i].numBlocks * blockSize)
 	}
 	return links

@@ -30,7 +30,10 @@ func (t *Traffic) Trace(name string) *Trace {
 	result := t.buildTrace()
 	sum := sha256.New()
 	_ = t.Write(sum) // writing to a hash cannot fail
-	result.Counts.Files = []trace.File{{Path: name, Digest: fmt.Sprintf("sha256:%x", sum.Sum(nil))}}
+	result.Counts.Files = []trace.File{{
+		Path:   name,
+		Digest: fmt.Sprintf("sha256:%x", sum.Sum(nil)),
+	}}
 	result.describe()
 	return result
 }
@@ -50,7 +53,13 @@ func (t *Traffic) buildTrace() *Trace {
 	result := &Trace{Traffic: *t}
 	result.Open = result.openSource
 	result.Head = trace.Header{Format: Format}
-	result.Counts = trace.Report{Rows: n, Tasks: n, Calls: n, Independent: true, LastMs: float64(t.requests[n-1].arrivalMs)}
+	result.Counts = trace.Report{
+		Rows:        n,
+		Tasks:       n,
+		Calls:       n,
+		Independent: true,
+		LastMs:      float64(t.requests[n-1].arrivalMs),
+	}
 	for _, r := range t.requests {
 		result.Counts.InputTokens += int64(r.inputTokens)
 		result.Counts.OutputTokens += int64(r.outputTokens)
@@ -64,7 +73,13 @@ func (t *Traffic) buildTrace() *Trace {
 	for blockSize < 512 && int64(blockSize)*128 < result.Counts.InputTokens/int64(n) {
 		blockSize *= 2
 	}
-	result.Head = trace.Header{Format: Format, Depth: trace.Blocks, BlockSize: int(blockSize), IDs: trace.IDsGlobal, IDsCover: trace.CoverStarted}
+	result.Head = trace.Header{
+		Format:    Format,
+		Depth:     trace.Blocks,
+		BlockSize: int(blockSize),
+		IDs:       trace.IDsGlobal,
+		IDsCover:  trace.CoverStarted,
+	}
 
 	if t.Prefixes > 0 {
 		result.links = t.sharedPrefixLinks(blockSize)
@@ -75,7 +90,11 @@ func (t *Traffic) buildTrace() *Trace {
 }
 
 func (t *Trace) openSource() (trace.Source, error) {
-	blocks := blockIDAllocator{Trace: t, nextID: uint64(t.Prefixes * t.prefixBlocks()), idsByRequest: map[int32][]uint64{}}
+	blocks := blockIDAllocator{
+		Trace:        t,
+		nextID:       uint64(t.Prefixes * t.prefixBlocks()),
+		idsByRequest: map[int32][]uint64{},
+	}
 	i := 0
 	return tasks.Func(func() (*trace.Task, error) {
 		if i == len(t.requests) {
@@ -83,12 +102,23 @@ func (t *Trace) openSource() (trace.Source, error) {
 		}
 
 		r := t.requests[i]
-		call := trace.Node{ID: "r" + strconv.Itoa(i), Kind: trace.LLM, NoPriority: true, InputTokens: r.inputTokens, OutputTokens: r.outputTokens, Extends: -1}
+		call := trace.Node{
+			ID:           "r" + strconv.Itoa(i),
+			Kind:         trace.LLM,
+			NoPriority:   true,
+			InputTokens:  r.inputTokens,
+			OutputTokens: r.outputTokens,
+			Extends:      -1,
+		}
 		if t.links != nil {
 			call.Input = token.Blocks(blocks.assignIDs(i), t.Head.BlockSize, int(r.inputTokens), 0)
 		}
 		i++
-		return &trace.Task{ID: call.ID, ReleaseMs: float64(r.arrivalMs), Nodes: []trace.Node{call}}, nil
+		return &trace.Task{
+			ID:        call.ID,
+			ReleaseMs: float64(r.arrivalMs),
+			Nodes:     []trace.Node{call},
+		}, nil
 	}), nil
 }
 
@@ -132,8 +162,12 @@ func (b *blockIDAllocator) assignIDs(request int) []uint64 {
 func (t *Trace) describe() {
 	report := &t.Counts
 	report.Filled = true
-	report.Summary = fmt.Sprintf("rebuilt from the %s of %s, in steps of %s", t.Source, human.Plural(t.Servers, "server"), human.Bound(float64(t.StepMs)))
-	report.Assumptions = []trace.Assumption{{Name: tasks.WholeSteps, Opposite: t.sensitivityCase((*Traffic).compressArrivals)}}
+	report.Summary = fmt.Sprintf("rebuilt from the %s of %s, in steps of %s",
+		t.Source, human.Plural(t.Servers, "server"), human.Bound(float64(t.StepMs)))
+	report.Assumptions = []trace.Assumption{{
+		Name:     tasks.WholeSteps,
+		Opposite: t.sensitivityCase((*Traffic).compressArrivals),
+	}}
 
 	switch {
 	case t.links == nil:
@@ -151,13 +185,18 @@ func (t *Trace) describe() {
 		report.Summary += "; today's router is taken to be " + t.Router
 	}
 	if t.links != nil && t.IgnoresPrefixes {
-		report.Assumptions = append(report.Assumptions, trace.Assumption{Name: tasks.TodaysHits, Opposite: t.sensitivityCase((*Traffic).maximizeHits)})
+		report.Assumptions = append(report.Assumptions, trace.Assumption{
+			Name:     tasks.TodaysHits,
+			Opposite: t.sensitivityCase((*Traffic).maximizeHits),
+		})
 	}
 
 	report.AddNote(trace.Note{Text: report.Summary, Minor: true})
 	report.Notes = append(report.Notes, t.Notes...)
 	if t.HitRate() >= lowHitRate && lists.Sum(t.WaitsMs) > longWaitMs*float64(len(t.WaitsMs)) {
-		report.AddNote(trace.Note{Text: "the servers were overloaded, which lowered their prefix cache hit rate, and the rebuilt traffic keeps that low rate, so a fleet may be far too large; reprise record shows which prefixes the prompts really share"})
+		report.AddNote(trace.Note{
+			Text: "the servers were overloaded, which lowered their prefix cache hit rate, and the rebuilt traffic keeps that low rate, so a fleet may be far too large; reprise record shows which prefixes the prompts really share",
+		})
 	}
 	t.describeVerdict()
 }
@@ -171,15 +210,21 @@ func (t *Trace) describeVerdict() {
 	switch {
 	case t.Verdict == Refuted:
 		report.AddNote(trace.Note{Code: tasks.Refuted, Text: fmt.Sprintf(
-			"The rebuilt traffic overloads %s, whether its %s come from multi-turn chats or from shared prefixes, so it cannot size a fleet: take a trace with reprise record, or describe your current servers if they differ from these.", overload, hits)})
+			"The rebuilt traffic overloads %s, whether its %s come from multi-turn chats or from shared prefixes, so it cannot size a fleet: take a trace with reprise record, or describe your current servers if they differ from these.",
+			overload, hits)})
 	case t.Verdict == Slower:
-		report.AddNote(trace.Note{Text: "the rebuilt traffic overloads " + overload + "; if these are today's servers, reprise fit corrects their speed"})
+		report.AddNote(trace.Note{
+			Text: "the rebuilt traffic overloads " + overload +
+				"; if these are today's servers, reprise fit corrects their speed",
+		})
 	case t.Verdict == Stated || t.HitRate() < lowHitRate:
 	case t.Prefixes > 0:
-		note := fmt.Sprintf("on %s, multi-turn chats would queue or miss the cache more than the real requests did, so the %s are assumed to come from shared prefixes, which need less cache and cannot show which router is better; %s, %s", t.Fleet, hits, remedy, keepConversations)
+		note := fmt.Sprintf("on %s, multi-turn chats would queue or miss the cache more than the real requests did, so the %s are assumed to come from shared prefixes, which need less cache and cannot show which router is better; %s, %s",
+			t.Fleet, hits, remedy, keepConversations)
 		report.AddNote(trace.Note{Text: note, Advice: keepConversations})
 	default:
-		note := fmt.Sprintf("the servers had %s, and the assumed conversations repeat %s of the prompt tokens; %s", hits, human.Percent(t.repeatedFraction()), remedy)
+		note := fmt.Sprintf("the servers had %s, and the assumed conversations repeat %s of the prompt tokens; %s",
+			hits, human.Percent(t.repeatedFraction()), remedy)
 		report.AddNote(trace.Note{Text: note})
 		report.Assumptions = append(report.Assumptions, trace.Assumption{
 			Name: tasks.AssumedConversations, Note: note,
@@ -220,4 +265,5 @@ func (t *Traffic) compressArrivals() {
 
 var withoutPolicy = advice.On("", "and no --policy")
 
-var keepConversations = advice.On("trace.sharing", "and --sharing sessions keeps the multi-turn chats if your current servers differ from these")
+var keepConversations = advice.On("trace.sharing",
+	"and --sharing sessions keeps the multi-turn chats if your current servers differ from these")

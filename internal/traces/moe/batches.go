@@ -34,7 +34,8 @@ func (r *Recording) Batches(ranks int) (batches []Batch, err error) {
 	for i, shares := range []*latency.RoutingProfile{r.Shares(), r.Curve(work.Recorded), r.Curve(work.Uniform)} {
 		shares, err = r.Probabilities(shares)
 		if err == nil {
-			sampler.placements[i], err = r.Place(r.Arrange(&latency.Experts{}, ranks, shares), ranks, shares)
+			sampler.placements[i], err = r.Place(
+				r.Arrange(&latency.Experts{}, ranks, shares), ranks, shares)
 		}
 		if err != nil {
 			return nil, err

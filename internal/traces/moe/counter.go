@@ -26,7 +26,11 @@ type cachedTable struct {
 
 // Counter returns an empty counter.
 func (r *Recording) Counter() *Counter {
-	return &Counter{Routed: latency.Routed{Counts: make([]int32, r.Layers*r.Experts)}, recording: r, tables: map[*recordedCall]*cachedTable{}}
+	return &Counter{
+		Routed:    latency.Routed{Counts: make([]int32, r.Layers*r.Experts)},
+		recording: r,
+		tables:    map[*recordedCall]*cachedTable{},
+	}
 }
 
 // Reset starts the next pass.
@@ -35,7 +39,9 @@ func (c *Counter) Reset() {
 	clear(c.Counts)
 	c.pass++
 	if c.pass%minCachedPasses == 0 {
-		maps.DeleteFunc(c.tables, func(_ *recordedCall, t *cachedTable) bool { return t.lastUsedPass < c.pass-minCachedPasses })
+		maps.DeleteFunc(c.tables, func(_ *recordedCall, t *cachedTable) bool {
+			return t.lastUsedPass < c.pass-minCachedPasses
+		})
 	}
 }
 

@@ -66,7 +66,14 @@ func (r *Recording) addTask(t *trace.Task) error {
 			continue
 		}
 
-		c := &recordedCall{Node: trace.Node{ID: n.ID, InputTokens: n.InputTokens, OutputTokens: n.OutputTokens, Keep: n.Keep}}
+		c := &recordedCall{
+			Node: trace.Node{
+				ID:           n.ID,
+				InputTokens:  n.InputTokens,
+				OutputTokens: n.OutputTokens,
+				Keep:         n.Keep,
+			},
+		}
 		if n.Extends >= 0 {
 			c.extends = r.callsByID[t.Nodes[n.Extends].ID]
 		}
@@ -94,10 +101,14 @@ func (r *Recording) addCall(c *recordedCall) error {
 
 	if r.numStoredLayers == 0 {
 		r.numStoredLayers, r.TopK = table.Layers, table.TopK
-		r.counts = [2][][]float64{make([][]float64, r.numStoredLayers), make([][]float64, r.numStoredLayers)}
+		r.counts = [2][][]float64{
+			make([][]float64, r.numStoredLayers),
+			make([][]float64, r.numStoredLayers),
+		}
 	}
 	if r.numStoredLayers*r.TopK == 0 {
-		return usererr.New("the expert ids of call %s are empty: they have %d layers, top %d", c.ID, table.Layers, table.TopK).
+		return usererr.New("the expert ids of call %s are empty: they have %d layers, top %d",
+			c.ID, table.Layers, table.TopK).
 			Remedy("Record them again from a server with a mixture-of-experts model.")
 	}
 	if table.Layers != r.numStoredLayers || table.TopK != r.TopK {

@@ -65,7 +65,8 @@ func (r *Routes) checkCoverage(t trace.Trace) error {
 	})
 
 	if err == nil && numMissing > 0 {
-		return usererr.New("the recording has no experts for the tokens of %s (first: %s)", human.Plural(numMissing, "call"), firstMissingID).
+		return usererr.New("the recording has no experts for the tokens of %s (first: %s)",
+			human.Plural(numMissing, "call"), firstMissingID).
 			Remedy("Record a whole replay of this trace with --tokens exact, and use that recording.")
 	}
 	return err
@@ -121,7 +122,11 @@ func (s *routedSink) Write(t *trace.Task) error {
 		}
 
 		n.Details = cmp.Or(n.Details, &trace.Details{})
-		n.Details.Experts = &trace.Experts{Key: n.ID, From: int32(from), Holes: newRows.Holes(int32(from))}
+		n.Details.Experts = &trace.Experts{
+			Key:   n.ID,
+			From:  int32(from),
+			Holes: newRows.Holes(int32(from)),
+		}
 	}
 	return s.Sink.Write(t)
 }

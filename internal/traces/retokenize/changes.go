@@ -37,14 +37,21 @@ func (a *TaskStats) notes() (notes []string) {
 
 	add(c.toolsAsText, "the chat template does not write tool definitions: they are written as <tools> text")
 	add(c.reasoningAsText, "the chat template does not write reasoning: it is written as <think> text")
-	add(c.systemAsUser, "the chat template does not write later system messages in their place: they are written as user messages")
+	add(c.systemAsUser,
+		"the chat template does not write later system messages in their place: they are written as user messages")
 	add(c.systemMoved, "the chat template refuses later system messages: they are moved to the front, as a server does")
-	add(c.fillerTokens > 0, "%.0f %% of the output tokens are made-up words, in place of reasoning that the server hid", percent(c.fillerTokens, a.TargetOutput))
-	add(a.Rewritten > 0, "%d of %d later calls lose the end of their earlier context (%.1f %% of all prompt tokens): the template or the agent rewrites it",
+	add(c.fillerTokens > 0, "%.0f %% of the output tokens are made-up words, in place of reasoning that the server hid",
+		percent(c.fillerTokens, a.TargetOutput))
+	add(a.Rewritten > 0,
+		"%d of %d later calls lose the end of their earlier context (%.1f %% of all prompt tokens): the template or the agent rewrites it",
 		a.Rewritten, a.Later, percent(c.rewrittenTokens, a.TargetInput))
 
 	lostInput, lostOutput := percent(c.lostInput, a.SourceInput), percent(c.lostOutput, a.SourceOutput)
-	add(lostInput >= 100*notableLoss, "prompts lose %.0f %% of their recorded tokens, not counting those that grow: this tokenizer needs fewer, or the server added text, as for its own tools", lostInput)
-	add(lostOutput >= 100*notableLoss, "outputs lose %.0f %% of their recorded tokens, not counting those that grow: this tokenizer needs fewer, or the trace lacks their text, as for hidden reasoning without a count", lostOutput)
+	add(lostInput >= 100*notableLoss,
+		"prompts lose %.0f %% of their recorded tokens, not counting those that grow: this tokenizer needs fewer, or the server added text, as for its own tools",
+		lostInput)
+	add(lostOutput >= 100*notableLoss,
+		"outputs lose %.0f %% of their recorded tokens, not counting those that grow: this tokenizer needs fewer, or the trace lacks their text, as for hidden reasoning without a count",
+		lostOutput)
 	return notes
 }

@@ -73,7 +73,12 @@ func readConversation(n *trace.Node, earlier map[string]*conversation, systemFir
 			c.chatTools = previous.chatTools
 		}
 	}
-	c.chat = slices.Concat(system, previous.chat[numPreviousSystem:], []json.RawMessage{previous.Reply}, c.chat[numSystem:])
+	c.chat = slices.Concat(
+		system,
+		previous.chat[numPreviousSystem:],
+		[]json.RawMessage{previous.Reply},
+		c.chat[numSystem:],
+	)
 	return c, nil
 }
 
@@ -93,7 +98,8 @@ func (c *conversation) extend(parent *conversation) error {
 	case parent == nil:
 		return usererr.Invalid("messages.extends", c.Extends, "an earlier call of the task with text")
 	case c.Keep < 0 || c.Keep > len(parent.Messages):
-		return usererr.Invalid("messages.keep", c.Keep, fmt.Sprintf("from 0 to %d, the number of messages in call %s", len(parent.Messages), c.Extends))
+		return usererr.Invalid("messages.keep", c.Keep, fmt.Sprintf("from 0 to %d, the number of messages in call %s",
+			len(parent.Messages), c.Extends))
 	}
 
 	c.Messages = slices.Concat(parent.Messages[:c.Keep], c.Messages)
@@ -126,13 +132,23 @@ func (c *conversation) translate(systemFirst bool) (err error) {
 	var chat *translate.Chat
 	if c.API == "messages" {
 		var request translate.Messages
-		err = json.Unmarshal(fmt.Appendf(nil, `{"system":%s,"messages":%s,"tools":%s}`, systemField, withoutRedactedThinking(jsonArray(messages)), jsonArray(convertTools(c.Tools, withSchema))), &request)
+		err = json.Unmarshal(
+			fmt.Appendf(nil, `{"system":%s,"messages":%s,"tools":%s}`,
+				systemField,
+				withoutRedactedThinking(jsonArray(messages)),
+				jsonArray(convertTools(c.Tools, withSchema))),
+			&request,
+		)
 		if err == nil {
 			chat, err = request.Chat(systemFirst)
 		}
 	} else {
 		var request translate.Responses
-		err = json.Unmarshal(fmt.Appendf(nil, `{"instructions":%s,"input":%s,"tools":%s}`, systemField, jsonArray(inputItems(messages)), jsonArray(convertTools(c.Tools, withoutGrammar))), &request)
+		err = json.Unmarshal(
+			fmt.Appendf(nil, `{"instructions":%s,"input":%s,"tools":%s}`,
+				systemField, jsonArray(inputItems(messages)), jsonArray(convertTools(c.Tools, withoutGrammar))),
+			&request,
+		)
 		if err == nil {
 			chat, err = request.Chat()
 		}
@@ -193,7 +209,11 @@ func withoutGrammar(tool json.RawMessage) json.RawMessage {
 	if grammar == "" {
 		return tool
 	}
-	return withField(withField(tool, "format", nil), "description", gjson.GetBytes(tool, "description").Str+"\n"+grammar)
+	return withField(
+		withField(tool, "format", nil),
+		"description",
+		gjson.GetBytes(tool, "description").Str+"\n"+grammar,
+	)
 }
 
 // withField returns an object with a member set. Anything but an object stays as it is.

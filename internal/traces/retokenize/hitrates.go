@@ -36,15 +36,18 @@ func hitRateNote(source trace.Trace) string {
 	switch rates, err := hitRatesOf(source, maxTokens); {
 	case err != nil: // the run itself will meet the error
 	case isEstimated && isFarLower(*reportedRate, rates.fromPrefixes):
-		return fmt.Sprintf("the recording's estimated prefixes give a hit rate of %.1f %%, but its server reported only %.1f %%, "+
-			"so the load may be heavier than assumed; --tokenizer finds what the texts share", 100*rates.fromPrefixes, 100**reportedRate)
+		return fmt.Sprintf(
+			"the recording's estimated prefixes give a hit rate of %.1f %%, but its server reported only %.1f %%, "+
+				"so the load may be heavier than assumed; --tokenizer finds what the texts share",
+			100*rates.fromPrefixes, 100**reportedRate)
 	case isHashed && isFarLower(rates.fromPrefixes, rates.minReported):
 		prefixes := "the trace's prefixes"
 		if rates.numTasks < source.Report().Tasks {
 			prefixes = "the prefixes of the first " + human.Plural(rates.numTasks, "task")
 		}
-		return fmt.Sprintf("%s give a hit rate of only %.1f %%, but the server reported %.1f %%, so the load may be lighter "+
-			"than assumed; the trace lacks generated tokens, and what was cached before it began",
+		return fmt.Sprintf(
+			"%s give a hit rate of only %.1f %%, but the server reported %.1f %%, so the load may be lighter "+
+				"than assumed; the trace lacks generated tokens, and what was cached before it began",
 			prefixes, 100*rates.fromPrefixes, 100*rates.minReported)
 	}
 	return ""

@@ -58,11 +58,17 @@ func (c *taskConverter) renderOutput(id string, conv *conversation) (string, err
 		sizes[i] = len(ids)
 	}
 
-	missingTokens := max(0, min(int(conv.Hidden), cmp.Or(c.Context, maxHiddenTokens), maxHiddenTokens)-(sizes[1]-sizes[0]))
+	missingTokens := max(0, min(int(conv.Hidden), cmp.Or(c.Context, maxHiddenTokens), maxHiddenTokens)-
+		(sizes[1]-sizes[0]))
 	fullReasoning := start + c.fillerText(token.Identity(c.task.ID+" "+id), missingTokens)
 	c.stats.changes.fillerTokens += int64(missingTokens)
 	conv.Reply = withField(conv.Reply, "reasoning", fullReasoning)
-	conv.filledReasoning = &filledReasoning{conv.filledReasoning, countAnswers(conv.chat), answerKey(conv.Reply), fullReasoning}
+	conv.filledReasoning = &filledReasoning{
+		conv.filledReasoning,
+		countAnswers(conv.chat),
+		answerKey(conv.Reply),
+		fullReasoning,
+	}
 	return c.renderReply(conv.Reply, conv.chatTools)
 }
 

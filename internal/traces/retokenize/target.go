@@ -44,7 +44,8 @@ func Open(dir, template string, day time.Time) (*Target, error) {
 			return nil, err
 		}
 		if len(source) == 0 {
-			return nil, usererr.New("the template %s is empty", template).Remedy("Name a file that holds a Jinja chat template.")
+			return nil, usererr.New("the template %s is empty", template).
+				Remedy("Name a file that holds a Jinja chat template.")
 		}
 	}
 
@@ -60,10 +61,17 @@ func Open(dir, template string, day time.Time) (*Target, error) {
 		return nil, err
 	}
 
-	context := cmp.Or(readContextLength(dir, "config.json", "max_position_embeddings", "text_config.max_position_embeddings", "n_positions"),
+	context := cmp.Or(readContextLength(
+		dir, "config.json", "max_position_embeddings", "text_config.max_position_embeddings", "n_positions"),
 		readContextLength(dir, "tokenizer_config.json", "model_max_length"))
 	transcript := model.Transcript(day)
-	return &Target{Context: context, model: model, transcript: transcript, templateGaps: probeTemplate(transcript), endOfTurn: endOfTurn(transcript)}, nil
+	return &Target{
+		Context:      context,
+		model:        model,
+		transcript:   transcript,
+		templateGaps: probeTemplate(transcript),
+		endOfTurn:    endOfTurn(transcript),
+	}, nil
 }
 
 func endOfTurn(t *tokenize.Transcript) string {

@@ -84,7 +84,13 @@ func (t *Target) Task(source *trace.Task) (*trace.Task, TaskStats) {
 		stats.SourceOutput += int64(n.OutputTokens)
 		if reason, err := c.convertCall(int32(i)); err != nil {
 			message := usererr.Of(err)
-			stats.Refused = append(stats.Refused, RejectedCall{Call: n.ID, Line: n.Line, Reason: reason, Detail: message.OneLine(), message: message})
+			stats.Refused = append(stats.Refused, RejectedCall{
+				Call:    n.ID,
+				Line:    n.Line,
+				Reason:  reason,
+				Detail:  message.OneLine(),
+				message: message,
+			})
 		}
 	}
 
@@ -98,7 +104,9 @@ func (t *Target) Task(source *trace.Task) (*trace.Task, TaskStats) {
 func (c *taskConverter) rescaleEdges(n *trace.Node, source *trace.Task) {
 	for k, e := range n.After {
 		if e.Trigger == trace.Output {
-			oldTokens, newTokens := int64(max(e.AtOutput, source.Nodes[e.From].OutputTokens, 1)), int64(c.task.Nodes[e.From].OutputTokens)
+			oldTokens, newTokens :=
+				int64(max(e.AtOutput, source.Nodes[e.From].OutputTokens, 1)),
+				int64(c.task.Nodes[e.From].OutputTokens)
 			n.After[k].AtOutput = int32(max(1, (int64(e.AtOutput)*newTokens+oldTokens-1)/oldTokens))
 		}
 	}
@@ -116,7 +124,8 @@ func (c *taskConverter) convertCall(i int32) (reason string, err error) {
 	recordedInput, recordedOutput := n.InputTokens, n.OutputTokens
 	if err := cmp.Or(c.setInput(n, conv), c.setOutput(n, conv)); errors.Is(err, tokenize.ErrNoTemplate) {
 		return ReasonTemplate, usererr.New("the model has no chat template").
-			Advise("", "Put its chat_template.jinja into its folder, or run reprise trace retokenize with --template FILE.")
+			Advise("",
+				"Put its chat_template.jinja into its folder, or run reprise trace retokenize with --template FILE.")
 	} else if err != nil {
 		return ReasonTemplate, usererr.New("the chat template cannot render the call (%w)", err)
 	}
@@ -279,7 +288,8 @@ func dropSourceDetails(d *trace.Details, outputTokens int32) {
 		switch key.Str {
 		case "", "logit_bias", "stop_token_ids", "allowed_token_ids":
 		case "max_tokens", "max_completion_tokens", "max_output_tokens":
-			fields = append(fields, fmt.Sprintf("%s:%d", key.Raw, max(v.Int(), int64(outputTokens))))
+			fields = append(fields, fmt.Sprintf("%s:%d",
+				key.Raw, max(v.Int(), int64(outputTokens))))
 		default:
 			fields = append(fields, key.Raw+":"+v.Raw)
 		}

@@ -30,13 +30,17 @@ const (
 // probeTemplate finds a template's gaps by trying it.
 func probeTemplate(t *tokenize.Transcript) (g templateGaps) {
 	const user = `{"role":"user","content":"question"}`
-	text, err := t.Prompt([]byte("["+user+"]"), []byte(`[{"function":{"name":"probe","description":"","parameters":{"type":"object","properties":{}}}}]`))
+	text, err := t.Prompt([]byte("["+user+"]"),
+		[]byte(`[{"function":{"name":"probe","description":"","parameters":{"type":"object","properties":{}}}}]`))
 	g.dropsTools = err != nil || !strings.Contains(text, "probe")
 	text, err = t.Output([]byte(`{"role":"assistant","reasoning":"probe","content":"answer"}`), nil)
 	g.dropsReasoning = err != nil || !strings.Contains(text, "probe")
 
 	handlingOf := func(role string) messageHandling {
-		text, err := t.Prompt([]byte(`[{"role":"system","content":"t"},`+user+`,{"role":"`+role+`","content":"probe"},`+user+"]"), nil)
+		text, err := t.Prompt(
+			[]byte(`[{"role":"system","content":"t"},`+user+`,{"role":"`+role+`","content":"probe"},`+user+"]"),
+			nil,
+		)
 		switch offset := strings.Index(text, "probe"); {
 		case err != nil:
 			return rejectedByTemplate
@@ -81,7 +85,9 @@ func (c *taskConverter) arrangePrompt(conv *conversation) (chat []json.RawMessag
 	}
 
 	chat = c.placeInstructions(chat)
-	if c.templateGaps.laterSystem == rejectedByTemplate && conv.API == "messages" && slices.ContainsFunc(conv.Messages, isInstruction) {
+	if c.templateGaps.laterSystem == rejectedByTemplate &&
+		conv.API == "messages" &&
+		slices.ContainsFunc(conv.Messages, isInstruction) {
 		c.stats.changes.systemMoved = true
 	}
 

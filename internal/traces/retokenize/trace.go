@@ -54,7 +54,9 @@ func Trace(source trace.Trace, target *Target) (*Result, error) {
 	r.report.InputTokens = r.Total.TargetInput
 	r.report.OutputTokens = r.Total.TargetOutput
 	outdated := SharingNote(source)
-	r.report.Notes = slices.DeleteFunc(slices.Concat(r.report.Notes, r.notes()), func(note string) bool { return note == outdated })
+	r.report.Notes = slices.DeleteFunc(slices.Concat(r.report.Notes, r.notes()), func(note string) bool {
+		return note == outdated
+	})
 	return r, nil
 }
 
@@ -136,7 +138,8 @@ func (r *Result) rejectedCallsError() error {
 				numOthers++
 			}
 			if rejected.Reason == ReasonContext || numOthers <= maxShown {
-				statement := usererr.New("call %s: %s", human.Printable(rejected.Call), human.Printable(rejected.message.Statement()))
+				statement := usererr.New("call %s: %s",
+					human.Printable(rejected.Call), human.Printable(rejected.message.Statement()))
 				statements = append(statements, statement.At(fmt.Sprint(locationPrefix, rejected.Line)))
 				remedies = lists.AppendMissing(remedies, rejected.message.Remedies()...)
 			}
@@ -162,7 +165,8 @@ func (r *Result) rejectedCallsError() error {
 
 func (r *Result) notes() (notes []string) {
 	if r.LeftOut > 0 {
-		notes = append(notes, fmt.Sprintf("%d of %d tasks left out: they have refused calls", r.LeftOut, len(r.Accounts)))
+		notes = append(notes, fmt.Sprintf("%d of %d tasks left out: they have refused calls",
+			r.LeftOut, len(r.Accounts)))
 	}
 	if r.Total.hasToolCalls && r.target.transcript.CallsAsText() {
 		notes = append(notes, "the chat template does not write tool calls: they are written as <tool_call> text")

@@ -97,13 +97,20 @@ func (c *client) addWindow(h *table.Header, record []byte) (fault *trace.Fault) 
 	if cellsErr == nil && len(cells) == 0 {
 		return nil
 	} else if cellsErr != nil {
-		return &trace.Fault{Value: string(record), Want: "start, rate, CV, distribution, shape and scale, with commas between them"}
+		return &trace.Fault{
+			Value: string(record),
+			Want:  "start, rate, CV, distribution, shape and scale, with commas between them",
+		}
 	}
 
 	parseNumber := func(i int, field string, low, high float64) float64 {
 		v, err := strconv.ParseFloat(h.Plain(cells[i]), 64)
 		if fault == nil && (err != nil || !(v >= low && v <= high)) {
-			fault = &trace.Fault{Field: field, Value: cells[i], Want: fmt.Sprintf("a number from %g to %g", low, high)}
+			fault = &trace.Fault{
+				Field: field,
+				Value: cells[i],
+				Want:  fmt.Sprintf("a number from %g to %g", low, high),
+			}
 		}
 		return v
 	}
@@ -113,7 +120,11 @@ func (c *client) addWindow(h *table.Header, record []byte) (fault *trace.Fault) 
 	if n := len(c.windows); n > 0 {
 		earliestS = c.windows[n-1].startS + windowSeconds
 	}
-	w := rateWindow{startS: parseNumber(0, "start", earliestS, 1e11), rate: parseNumber(1, "rate", 0, maxRate), shape: 1}
+	w := rateWindow{
+		startS: parseNumber(0, "start", earliestS, 1e11),
+		rate:   parseNumber(1, "rate", 0, maxRate),
+		shape:  1,
+	}
 	switch kind := strings.ToLower(cells[3]); {
 	case kind == "" || w.rate == 0: // too few requests for a fit: Poisson
 	case kind == "gamma" || kind == "weibull":

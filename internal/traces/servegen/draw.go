@@ -27,12 +27,15 @@ func New(paths []string, seed uint64) (trace.Trace, error) {
 		}
 
 		numWindows, numRequests := len(c.windows), 0
-		c.windows = slices.DeleteFunc(c.windows, func(w rateWindow) bool { return w.numRequests() == 0 || c.lengths == nil })
+		c.windows = slices.DeleteFunc(c.windows, func(w rateWindow) bool {
+			return w.numRequests() == 0 || c.lengths == nil
+		})
 		for _, w := range c.windows {
 			numRequests += w.numRequests()
 		}
 
-		note := fmt.Sprintf("%s: %d requests in %d windows of %d s, %d of them quiet", path, numRequests, numWindows, windowSeconds, numWindows-len(c.windows))
+		note := fmt.Sprintf("%s: %d requests in %d windows of %d s, %d of them quiet",
+			path, numRequests, numWindows, windowSeconds, numWindows-len(c.windows))
 		if c.hasAudioOrVideo {
 			note += "; prompts have their text and images only, no audio or video"
 		}
@@ -48,7 +51,10 @@ func New(paths []string, seed uint64) (trace.Trace, error) {
 	}
 
 	fmt.Fprint(hash, seed)
-	derived.Head = trace.Header{Format: "servegen", Source: trace.Origin{Format: "servegen", Digest: fmt.Sprintf("sha256:%x", hash.Sum(nil))}}
+	derived.Head = trace.Header{
+		Format: "servegen",
+		Source: trace.Origin{Format: "servegen", Digest: fmt.Sprintf("sha256:%x", hash.Sum(nil))},
+	}
 	derived.Open = func() (trace.Source, error) {
 		var sources []trace.Source
 		for i, c := range clients {
@@ -78,8 +84,12 @@ func (c *client) source(name string, random *arrival.Rand) trace.Source {
 		}
 
 		count++
-		n := trace.Node{ID: fmt.Sprintf("%s:%d", name, count), Extends: -1,
-			InputTokens: arrival.Tokens(lengths[0].input.Draw(random)), OutputTokens: arrival.Tokens(lengths[0].output.Draw(random))}
+		n := trace.Node{
+			ID:           fmt.Sprintf("%s:%d", name, count),
+			Extends:      -1,
+			InputTokens:  arrival.Tokens(lengths[0].input.Draw(random)),
+			OutputTokens: arrival.Tokens(lengths[0].output.Draw(random)),
+		}
 		lengths[0].addImages(&n, random)
 		t := &trace.Task{ID: n.ID, ReleaseMs: arrivalsMs[0], Nodes: []trace.Node{n}}
 		arrivalsMs = arrivalsMs[1:]

@@ -105,7 +105,8 @@ func (b *Blocks) appendMissing(hashes []uint64, s *token.Seq) []uint64 {
 
 	// Append the last, partial block if the trace has an id for it.
 	if l := s.Leaf(); l.BlockSize == b.Size && l.Length%b.Size > 0 && (s.Len()-l.Length)%b.Size == 0 {
-		hashes = token.Blocks(l.BlockIDs[len(l.BlockIDs)-1:], b.Size, b.Size, l.Scope).Words(hashes, b.Size)
+		hashes = token.Blocks(l.BlockIDs[len(l.BlockIDs)-1:], b.Size, b.Size, l.Scope).
+			Words(hashes, b.Size)
 	}
 	return hashes
 }

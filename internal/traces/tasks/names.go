@@ -51,5 +51,7 @@ const StampedAtEnd = "stamped_at_end"
 
 // HasNote reports whether the reader of a trace made the note with a code.
 func HasNote(t trace.Trace, code string) bool {
-	return slices.ContainsFunc(t.Report().AllNotes(), func(n trace.Note) bool { return n.Code == code })
+	return slices.ContainsFunc(t.Report().AllNotes(), func(n trace.Note) bool {
+		return n.Code == code
+	})
 }

@@ -33,7 +33,9 @@ func ScheduleAt(t *trace.Task, delays bool, tpotMs float64) []Interval {
 			from := intervals[e.From]
 			ms := from.EndMs
 			if e.Trigger != trace.Completion { // a dispatch is output position 0
-				ms = from.StartMs + (from.EndMs-from.StartMs)*float64(e.AtOutput)/float64(max(1, t.Nodes[e.From].OutputTokens))
+				ms = from.StartMs +
+					(from.EndMs-from.StartMs)*float64(e.AtOutput)/
+						float64(max(1, t.Nodes[e.From].OutputTokens))
 			}
 			if delays {
 				ms += e.DelayMs

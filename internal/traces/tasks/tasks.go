@@ -40,7 +40,12 @@ func ClearMeasurements(t *trace.Task) {
 		return
 	}
 	if r := Recorded(&t.Nodes[0]); r != nil {
-		*r = trace.Recorded{StartMs: r.StartMs, FirstTokenMs: math.NaN(), EndMs: math.NaN(), IDs: r.IDs}
+		*r = trace.Recorded{
+			StartMs:      r.StartMs,
+			FirstTokenMs: math.NaN(),
+			EndMs:        math.NaN(),
+			IDs:          r.IDs,
+		}
 	}
 }
 

@@ -65,7 +65,10 @@ type taskBundle struct {
 // depend on the order in which they come.
 func balanceBundles(bundles []*taskBundle) {
 	slices.SortStableFunc(bundles, func(a, b *taskBundle) int {
-		return cmp.Or(cmp.Compare(b.deviation.dot(b.deviation), a.deviation.dot(a.deviation)), slices.Compare(a.deviation[:], b.deviation[:]))
+		return cmp.Or(
+			cmp.Compare(b.deviation.dot(b.deviation), a.deviation.dot(a.deviation)),
+			slices.Compare(a.deviation[:], b.deviation[:]),
+		)
 	})
 	balanceHalves(bundles, make([]*taskBundle, len(bundles)))
 }

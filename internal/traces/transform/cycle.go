@@ -65,7 +65,9 @@ func NewCycle(t trace.Trace) (*Cycle, error) {
 			c.entries = append(c.entries, cycleEntry{call, position % len(demands), position / len(demands)})
 		}
 	}
-	slices.SortStableFunc(c.entries, func(a, b cycleEntry) int { return cmp.Compare(a.position, b.position) })
+	slices.SortStableFunc(c.entries, func(a, b cycleEntry) int {
+		return cmp.Compare(a.position, b.position)
+	})
 
 	c.prefixSums = make([]demandVector, len(demands))
 	for i, entry := range c.entries[:len(demands)-1] {
@@ -99,7 +101,8 @@ func (c *Cycle) findReuse() []promptReuse {
 		}
 	}
 
-	for left := int(math.Ceil(coveredFraction * float64(totalHits))); left > 0; left -= hitsByDistance[c.reuseDistance] {
+	for left := int(math.Ceil(coveredFraction *
+		float64(totalHits))); left > 0; left -= hitsByDistance[c.reuseDistance] {
 		c.reuseDistance++
 	}
 	return reuses
@@ -215,7 +218,8 @@ func (c *Cycle) inFlightCalls(slots, first, numCalls int) (inFlight []inFlightCa
 	for i := range numCalls {
 		call, tokens := outputAt(i)
 		tokensSoFar += tokens
-		for len(inFlight) < slots && float64(len(inFlight))+fraction(math.Phi) <= tokensSoFar/totalTokens*float64(slots) {
+		for len(inFlight) < slots &&
+			float64(len(inFlight))+fraction(math.Phi) <= tokensSoFar/totalTokens*float64(slots) {
 			inFlight = append(inFlight, inFlightCall{call, int32(fraction(math.Sqrt2) * tokens)})
 		}
 	}

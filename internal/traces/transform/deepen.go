@@ -100,7 +100,9 @@ func (d deepener) mapPosition(node, position int32) int32 {
 		node = d.before.Nodes[node].Extends
 	}
 	old := &d.before.Nodes[node]
-	return d.after.Nodes[node].Keep + (min(position, old.InputTokens)-old.Keep)*d.factor + max(0, position-old.InputTokens)
+	return d.after.Nodes[node].Keep +
+		(min(position, old.InputTokens)-old.Keep)*d.factor +
+		max(0, position-old.InputTokens)
 }
 
 // splitIDs replaces each id by factor ids. Where the product would overflow, they are hashes.

@@ -44,7 +44,11 @@ func ShowsConversations(t trace.Trace) (bool, error) {
 			return false, err
 		}
 		n := &task.Nodes[0]
-		calls = append(calls, timedCall{task.ReleaseMs, int(n.InputTokens), int(n.InputTokens) + int(n.OutputTokens)})
+		calls = append(calls, timedCall{
+			task.ReleaseMs,
+			int(n.InputTokens),
+			int(n.InputTokens) + int(n.OutputTokens),
+		})
 	}
 
 	reversed := slices.Clone(calls)

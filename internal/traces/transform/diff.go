@@ -41,14 +41,23 @@ func Diff(a, b trace.Trace) (*Difference, error) {
 		return nil, err
 	}
 
-	d := &Difference{Header: headerChanges(a.Header(), b.Header()), OnlyA: []string{}, OnlyB: []string{}, Changed: []Change{}}
+	d := &Difference{
+		Header:  headerChanges(a.Header(), b.Header()),
+		OnlyA:   []string{},
+		OnlyB:   []string{},
+		Changed: []Change{},
+	}
 	unmatched := make(map[string]*trace.Task, len(tasksOfA))
 	for _, t := range tasksOfA {
 		unmatched[t.ID] = t
 	}
 
-	hasLocalIDs := func(t trace.Trace) bool { return cmp.Or(t.Header().IDs, trace.IDsGlobal) != trace.IDsGlobal }
-	printerA, printerB := newPrinter(a.Header(), hasLocalIDs(a) || hasLocalIDs(b)), newPrinter(b.Header(), hasLocalIDs(a) || hasLocalIDs(b))
+	hasLocalIDs := func(t trace.Trace) bool {
+		return cmp.Or(t.Header().IDs, trace.IDsGlobal) != trace.IDsGlobal
+	}
+	printerA, printerB :=
+		newPrinter(a.Header(), hasLocalIDs(a) || hasLocalIDs(b)),
+		newPrinter(b.Header(), hasLocalIDs(a) || hasLocalIDs(b))
 	err = trace.Each(b, func(t *trace.Task) error {
 		other := unmatched[t.ID]
 		if other == nil {
@@ -82,7 +91,11 @@ func (d *Difference) compareTask(task string, a, b []string) {
 		node := cmp.Or(x.Get("id").Str, y.Get("id").Str)
 		changes := diffJSON("", x, y)
 		if x.Exists() != y.Exists() {
-			changes = []Change{{Field: "nodes", A: strconv.Itoa(len(a) - 1), B: strconv.Itoa(len(b) - 1)}}
+			changes = []Change{{
+				Field: "nodes",
+				A:     strconv.Itoa(len(a) - 1),
+				B:     strconv.Itoa(len(b) - 1),
+			}}
 		}
 		if len(changes) > 0 {
 			changes[0].Task, changes[0].Node = task, node
@@ -104,7 +117,8 @@ func diffJSON(path string, a, b gjson.Result) (changes []Change) {
 
 		// A key of both objects comes up twice. Deleting it makes the second comparison find nothing.
 		for _, key := range append(a.Get("@keys").Array(), b.Get("@keys").Array()...) {
-			changes = append(changes, diffJSON(strings.TrimPrefix(path+"."+key.Str, "."), x[key.Str], y[key.Str])...)
+			changes = append(changes, diffJSON(strings.TrimPrefix(path+"."+key.Str, "."),
+				x[key.Str], y[key.Str])...)
 			delete(x, key.Str)
 			delete(y, key.Str)
 		}

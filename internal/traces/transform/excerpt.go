@@ -37,7 +37,8 @@ func NewExcerpt(t trace.Trace, every int, minuteMs float64) (*Excerpt, error) {
 	tokensByMinute := make([]float64, int((report.LastMs-report.FirstMs)/minuteMs)+1)
 	err := trace.Each(t, func(task *trace.Task) error {
 		for i := range task.Nodes {
-			tokensByMinute[minuteOf(task)] += float64(task.Nodes[i].InputTokens) + float64(task.Nodes[i].OutputTokens)
+			tokensByMinute[minuteOf(task)] += float64(task.Nodes[i].InputTokens) +
+				float64(task.Nodes[i].OutputTokens)
 		}
 		return nil
 	})
@@ -76,7 +77,11 @@ func NewExcerpt(t trace.Trace, every int, minuteMs float64) (*Excerpt, error) {
 
 	slices.SortStableFunc(sample, tasks.ByRelease)
 	calmFraction := 1 - float64(len(bursts))/float64(report.Tasks)
-	return &Excerpt{Sample: partOf(t, sample, calmFraction), Peak: partOf(t, peak, calmFraction*peakFraction), Bursts: partOf(t, bursts, 1-calmFraction)}, err
+	return &Excerpt{
+		Sample: partOf(t, sample, calmFraction),
+		Peak:   partOf(t, peak, calmFraction*peakFraction),
+		Bursts: partOf(t, bursts, 1-calmFraction),
+	}, err
 }
 
 // JobExcerpt returns the excerpt of a batch job, which is a sample of one task of every so many.

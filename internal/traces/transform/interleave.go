@@ -16,7 +16,8 @@ func (p *Pool) Interleave(factor float64, seed uint64, keepsDrift bool) (*Scaled
 	conversations := p.groupConversations()
 	blockMs := math.Inf(1)
 	if blocks := min(maxDriftBlocks, len(conversations)/minConversations); keepsDrift && blocks > 1 {
-		blockMs = (p.tasks[len(p.tasks)-1].ReleaseMs - p.tasks[0].ReleaseMs) / float64(blocks)
+		blockMs = (p.tasks[len(p.tasks)-1].ReleaseMs - p.tasks[0].ReleaseMs) /
+			float64(blocks)
 	}
 
 	s, err := p.scale(conversations, factor, seed, blockMs)

@@ -66,7 +66,8 @@ func (m *mixedTrace) noteNames(i int, t *trace.Task) {
 		id := token.Identity(name)
 		owner, seen := m.ownerByName[id]
 		m.ownerByName[id] = i
-		if seen && owner != i || slices.ContainsFunc(m.namePrefixes, func(p string) bool { return strings.HasPrefix(name, p) }) {
+		if (seen && owner != i) ||
+			slices.ContainsFunc(m.namePrefixes, func(p string) bool { return strings.HasPrefix(name, p) }) {
 			m.ownerByName[id] = -1
 		}
 	}
@@ -77,7 +78,13 @@ func (m *mixedTrace) mergeHeaders(labels []string) error {
 	first := m.traces[0].Header()
 	merged := &m.Head
 	hash := sha256.New()
-	*merged = trace.Header{Format: trace.Native, Model: first.Model, Tokenizer: first.Tokenizer, Template: first.Template, TextOnly: first.TextOnly}
+	*merged = trace.Header{
+		Format:    trace.Native,
+		Model:     first.Model,
+		Tokenizer: first.Tokenizer,
+		Template:  first.Template,
+		TextOnly:  first.TextOnly,
+	}
 	numWithBlocks := 0
 	var firstWithBlocks *trace.Header
 	for i, t := range m.traces {
@@ -87,7 +94,8 @@ func (m *mixedTrace) mergeHeaders(labels []string) error {
 				Remedy("Tokenize the other first, with reprise trace retokenize.")
 		}
 		if other.Tokenizer != first.Tokenizer && other.Depth == trace.Tokens && first.Depth == trace.Tokens {
-			m.Counts.Notes = append(m.Counts.Notes, "the traces name different tokenizers: use trace retokenize before a live replay")
+			m.Counts.Notes = append(m.Counts.Notes,
+				"the traces name different tokenizers: use trace retokenize before a live replay")
 		}
 
 		fmt.Fprintln(hash, other.Source.Digest)
@@ -107,7 +115,8 @@ func (m *mixedTrace) mergeHeaders(labels []string) error {
 		// Block ids are comparable between traces only if they are global and stand for the same kind of block.
 		firstWithBlocks, numWithBlocks = cmp.Or(firstWithBlocks, &other), numWithBlocks+1
 		hasLocalIDs := cmp.Or(other.IDs, trace.IDsGlobal) != trace.IDsGlobal
-		hasOtherBlocks := other.BlockSize != firstWithBlocks.BlockSize || other.Tokenizer != firstWithBlocks.Tokenizer ||
+		hasOtherBlocks := other.BlockSize != firstWithBlocks.BlockSize ||
+			other.Tokenizer != firstWithBlocks.Tokenizer ||
 			(other.IDsCover == trace.CoverFull) != (firstWithBlocks.IDsCover == trace.CoverFull)
 		m.Apart = m.Apart || hasLocalIDs || hasOtherBlocks
 		for size := other.BlockSize; size > 0; { // Euclid's algorithm
@@ -119,9 +128,12 @@ func (m *mixedTrace) mergeHeaders(labels []string) error {
 	merged.Source = (trace.Origin{Format: "mix", Digest: fmt.Sprintf("sha256:%x", hash.Sum(nil))})
 	if m.Apart && firstWithBlocks != nil {
 		merged.IDs, merged.IDsCover = trace.IDsFile, trace.CoverStarted
-		m.Counts.Notes = append(m.Counts.Notes, fmt.Sprintf("the traces share no blocks with each other; the mix has blocks of %d tokens", merged.BlockSize))
+		m.Counts.Notes = append(m.Counts.Notes, fmt.Sprintf(
+			"the traces share no blocks with each other; the mix has blocks of %d tokens",
+			merged.BlockSize))
 	} else if numWithBlocks > 1 {
-		m.Counts.Notes = append(m.Counts.Notes, "equal block ids of the traces count as equal content; --ids file keeps them apart")
+		m.Counts.Notes = append(m.Counts.Notes,
+			"equal block ids of the traces count as equal content; --ids file keeps them apart")
 	}
 	return nil
 }
@@ -168,7 +180,9 @@ func (m *mixedTrace) reblock(i int, n *trace.Node) {
 	l := pieces[0]
 	size := m.Head.BlockSize
 	newTokens := int(n.InputTokens - n.Keep)
-	ids, scope := make([]uint64, (newTokens+size-1)/size), tasks.BlockID(uint64(i), l.Scope)
+	ids, scope :=
+		make([]uint64, (newTokens+size-1)/size),
+		tasks.BlockID(uint64(i), l.Scope)
 	for k := range ids {
 		id := token.Identity(n.ID) // identifies a tail without ids
 		if offset := k * size; offset < l.Length {
@@ -177,9 +191,16 @@ func (m *mixedTrace) reblock(i int, n *trace.Node) {
 		ids[k] = tasks.BlockID(scope+uint64(k*size%l.BlockSize), id)
 	}
 
-	n.Input = n.Input.Extend(int(n.Keep), token.Blocks(ids, size, newTokens, token.Identity("mix")))
+	n.Input = n.Input.Extend(
+		int(n.Keep),
+		token.Blocks(ids, size, newTokens, token.Identity("mix")),
+	)
 	if n.Output != nil && n.Output.Leaf().BlockIDs != nil {
-		n.Output = trace.BlockOutput(tasks.BlockID(scope, n.Output.Leaf().BlockIDs[0]), n.Output.Len(), token.Identity("mix"))
+		n.Output = trace.BlockOutput(
+			tasks.BlockID(scope, n.Output.Leaf().BlockIDs[0]),
+			n.Output.Len(),
+			token.Identity("mix"),
+		)
 	}
 }
 
@@ -190,7 +211,8 @@ func (m *mixedTrace) open() (trace.Source, error) {
 		if err != nil {
 			return nil, errors.Join(err, tasks.Merge(sources).Close())
 		}
-		sources = append(sources, tasks.Map(src, func(task *trace.Task) bool { m.adaptTask(i, task); return true }))
+		sources = append(sources,
+			tasks.Map(src, func(task *trace.Task) bool { m.adaptTask(i, task); return true }))
 	}
 	return tasks.Merge(sources), nil
 }

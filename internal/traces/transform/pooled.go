@@ -75,7 +75,10 @@ func LoadForRounds(t trace.Trace, compare func(a, b *trace.Task) int) (*Pool, er
 			slices.SortStableFunc(p.tasks, compare)
 		}
 		if _, ok := t.(*pooledTrace); ok {
-			p.cachedRounds = make([]atomic.Pointer[trace.Task], p.Len()*int(KeptRoundsBytes/max(1, p.CopyBytes())))
+			p.cachedRounds = make(
+				[]atomic.Pointer[trace.Task],
+				p.Len()*int(KeptRoundsBytes/max(1, p.CopyBytes())),
+			)
 		}
 		return p, nil
 	})

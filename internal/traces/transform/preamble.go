@@ -197,7 +197,10 @@ func (p *Pool) comparePreambles() {
 
 	// Sorting brings the preambles with the longest common beginnings next to each other.
 	slices.SortFunc(distinct, func(a, b *preamble) int {
-		return cmp.Or(strings.Compare(a.system, b.system), strings.Compare(a.tools, b.tools))
+		return cmp.Or(
+			strings.Compare(a.system, b.system),
+			strings.Compare(a.tools, b.tools),
+		)
 	})
 	hasOneUser := p.hasOneUser()
 	for i, pre := range distinct {
@@ -206,7 +209,10 @@ func (p *Pool) comparePreambles() {
 			pre.commonBytes = max(commonWithOthers(distinct, i, -1), commonWithOthers(distinct, i, +1))
 		}
 		system := pre.system[:min(pre.commonBytes, len(pre.system))]
-		pre.commonID = tasks.BlockID(token.Identity(system), token.Identity(pre.tools[:pre.commonBytes-len(system)]))
+		pre.commonID = tasks.BlockID(
+			token.Identity(system),
+			token.Identity(pre.tools[:pre.commonBytes-len(system)]),
+		)
 	}
 }
 
@@ -259,7 +265,10 @@ func (p *Pool) GivePreamblesContent() {
 			if pre == nil || pre.totalTokens() == 0 || n.Keep > 0 || !isSynthetic(n.Input) {
 				continue
 			}
-			n.Input = pre.content().Extend(pre.totalTokens(), trace.PrivatePrompt(n.ID, int(n.InputTokens)-pre.totalTokens()))
+			n.Input = pre.content().Extend(
+				pre.totalTokens(),
+				trace.PrivatePrompt(n.ID, int(n.InputTokens)-pre.totalTokens()),
+			)
 			changed = true
 		}
 		if changed { // later prompts must begin with the new ones
@@ -270,7 +279,9 @@ func (p *Pool) GivePreamblesContent() {
 
 // content returns a block for the part that copies keep, and one for the rest.
 func (p *preamble) content() *token.Seq {
-	block := func(id uint64, tokens int) *token.Seq { return token.Blocks([]uint64{id}, tokens, tokens, 0) }
+	block := func(id uint64, tokens int) *token.Seq {
+		return token.Blocks([]uint64{id}, tokens, tokens, 0)
+	}
 	common, rest := p.commonTokens(), p.totalTokens()-p.commonTokens()
 	fullID := tasks.BlockID(token.Identity(p.system), token.Identity(p.tools))
 	if common == 0 || rest == 0 {

@@ -19,10 +19,15 @@ import (
 // ids too, since they depend on the tokens.
 func Redact(t trace.Trace, salt string) (trace.Source, error) {
 	if t.Header().TextOnly {
-		return nil, usererr.New("the trace has text but no tokens, so nothing would be left to replay").Remedy(tokenizerRemedy)
+		return nil, usererr.New("the trace has text but no tokens, so nothing would be left to replay").
+			Remedy(tokenizerRemedy)
 	}
 
-	c := idCipher{key: token.Identity(salt), mapping: map[uint32]uint32{}, isTaken: map[uint32]bool{}}
+	c := idCipher{
+		key:     token.Identity(salt),
+		mapping: map[uint32]uint32{},
+		isTaken: map[uint32]bool{},
+	}
 	if salt != "" {
 		err := trace.Each(t, func(task *trace.Task) error {
 			c.maxID = slices.Max(append(vocabulary(task), c.maxID))
@@ -64,7 +69,8 @@ func numericSettings(sampling json.RawMessage, keepIDs bool, cacheSalts *tasks.S
 	for key, v := range gjson.ParseBytes(sampling).ForEach {
 		if key.Str == tasks.SaltField && v.Str != "" {
 			fields = append(fields, key.Raw+":"+cacheSalts.JSON(v.Str))
-		} else if key.Type == gjson.String && (v.Type == gjson.Number || v.IsBool() || keepIDs && onlyIDs.MatchString(v.Raw)) {
+		} else if key.Type == gjson.String &&
+			(v.Type == gjson.Number || v.IsBool() || (keepIDs && onlyIDs.MatchString(v.Raw))) {
 			fields = append(fields, key.Raw+":"+v.Raw)
 		}
 	}
@@ -84,7 +90,9 @@ type idCipher struct {
 }
 
 func (c *idCipher) mapLeaf(_, _ int, l token.Leaf) token.Leaf {
-	l.BlockIDs = mapIDs(l.BlockIDs, func(_ int, id uint64) uint64 { return tasks.BlockID(c.key, id) })
+	l.BlockIDs = mapIDs(l.BlockIDs, func(_ int, id uint64) uint64 {
+		return tasks.BlockID(c.key, id)
+	})
 	l.Tokens = mapIDs(l.Tokens, func(_ int, id uint32) uint32 {
 		newID, ok := c.mapping[id]
 		for h := uint64(id); !ok; {

@@ -23,7 +23,9 @@ type timeline struct {
 
 // numUntimed counts the tasks without a time, which come first.
 func (p *Pool) numUntimed() int {
-	return sort.Search(len(p.tasks), func(i int) bool { return !math.IsNaN(p.tasks[i].ReleaseMs) })
+	return sort.Search(len(p.tasks), func(i int) bool {
+		return !math.IsNaN(p.tasks[i].ReleaseMs)
+	})
 }
 
 // newTimeline makes blocks of about blockMs. With 0 each repetition of the trace has 20, or fewer so that a block
@@ -43,7 +45,12 @@ func (p *Pool) newTimeline(conversations []conversation, blockMs float64) timeli
 	}
 	numBlocks = max(numBlocks, 1)
 
-	result := timeline{0, timed[0].ReleaseMs, spanMs / float64(numBlocks), make([][]int, numBlocks)}
+	result := timeline{
+		0,
+		timed[0].ReleaseMs,
+		spanMs / float64(numBlocks),
+		make([][]int, numBlocks),
+	}
 	for i, c := range conversations {
 		if c[0] < untimed {
 			result.numUnplaced++
@@ -59,7 +66,9 @@ func (p *Pool) newTimeline(conversations []conversation, blockMs float64) timeli
 // and thin out the load: the start then wraps around within the time that leaves room for them.
 func (l *timeline) shiftWithinSpan(p *Pool, c conversation, shiftMs float64) float64 {
 	startMs, lastMs := p.spanOf(c)
-	roomMs, atMs := float64(float64(len(l.blocks))*l.blockMs)-(lastMs-startMs), startMs+shiftMs-l.firstMs
+	roomMs, atMs :=
+		float64(float64(len(l.blocks))*l.blockMs)-(lastMs-startMs),
+		startMs+shiftMs-l.firstMs
 	if len(c) == 1 || !(atMs > roomMs && roomMs > 0) {
 		return shiftMs
 	}
@@ -106,7 +115,8 @@ func (p *Pool) Resample(seed uint64, blockMs float64) (trace.Source, Resampled) 
 	times, random := p.newTimeline(conversations, 0), arrival.NewRand(seed, "resample")
 	isLocal := times.followsCurve()
 	if isLocal && blockMs == 0 {
-		blockMs = times.blockMs * float64(len(times.blocks)) / float64(min(localBlocks, len(p.tasks)/10))
+		blockMs = times.blockMs * float64(len(times.blocks)) /
+			float64(min(localBlocks, len(p.tasks)/10))
 	}
 	if blockMs > 0 {
 		times = p.newTimeline(conversations, blockMs)
@@ -116,7 +126,12 @@ func (p *Pool) Resample(seed uint64, blockMs float64) (trace.Source, Resampled) 
 	var planned []plannedCopy
 	addCopy := func(i int, shiftMs float64) {
 		numCopies[i]++
-		planned = p.appendCopies(planned, conversations[i], numCopies[i], times.shiftWithinSpan(p, conversations[i], shiftMs))
+		planned = p.appendCopies(
+			planned,
+			conversations[i],
+			numCopies[i],
+			times.shiftWithinSpan(p, conversations[i], shiftMs),
+		)
 	}
 
 	for range times.numUnplaced {

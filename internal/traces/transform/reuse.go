@@ -57,7 +57,9 @@ type CopiedReuse struct {
 // CompareCopies measures the reuse of a trace and of one round of its copies. byConversation says that single
 // calls are copied with their conversations, as [Pool.Scale] does it.
 func CompareCopies(t trace.Trace, byConversation bool) (CopiedReuse, error) {
-	return Memoize(t, fmt.Sprint("reuse ", byConversation), func() (CopiedReuse, error) { return compareCopies(t, byConversation) })
+	return Memoize(t, fmt.Sprint("reuse ", byConversation), func() (CopiedReuse, error) {
+		return compareCopies(t, byConversation)
+	})
 }
 
 func compareCopies(t trace.Trace, byConversation bool) (c CopiedReuse, err error) {

@@ -18,8 +18,15 @@ import (
 // with the context that it extends. content receives the pieces that a call adds, prompt first and
 // then output, with their position in the call's context. Synthetic tokens are derived again from the
 // call's new name, except for sharedStreams, which reach content as they are.
-func rewriteTask(t *trace.Task, name func(string) string, sharedStreams map[uint64]bool, content func(node, position int, l token.Leaf) token.Leaf) {
-	hasContent := func(l token.Leaf) bool { return l.Tokens != nil || l.BlockIDs != nil || sharedStreams[l.Stream] }
+func rewriteTask(
+	t *trace.Task,
+	name func(string) string,
+	sharedStreams map[uint64]bool,
+	content func(node, position int, l token.Leaf) token.Leaf,
+) {
+	hasContent := func(l token.Leaf) bool {
+		return l.Tokens != nil || l.BlockIDs != nil || sharedStreams[l.Stream]
+	}
 
 	t.ID = name(t.ID)
 	for i := range t.Nodes {
@@ -57,14 +64,16 @@ func renameNode(n *trace.Node, name func(string) string) {
 	if d == nil || d.Messages == nil {
 		return
 	}
-	references := append(gjson.GetBytes(d.Messages, "messages.#.output_of").Array(), gjson.GetBytes(d.Messages, "extends"))
+	references := append(gjson.GetBytes(d.Messages, "messages.#.output_of").Array(),
+		gjson.GetBytes(d.Messages, "extends"))
 
 	// Replace from the back, so that the offsets of the other references stay valid.
 	slices.SortFunc(references, func(a, b gjson.Result) int { return b.Index - a.Index })
 	for _, r := range references {
 		if r.Str != "" && r.Index > 0 && name(r.Str) != r.Str {
 			quoted, _ := json.Marshal(name(r.Str)) // a string always marshals
-			d.Messages = slices.Concat(d.Messages[:r.Index], quoted, d.Messages[r.Index+len(r.Raw):])
+			d.Messages = slices.Concat(d.Messages[:r.Index],
+				quoted, d.Messages[r.Index+len(r.Raw):])
 		}
 	}
 }
@@ -73,7 +82,7 @@ func renameNode(n *trace.Node, name func(string) string) {
 func namesIn(t *trace.Task) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		for i := range t.Nodes {
-			if n := &t.Nodes[i]; !yield(n.ID) || n.Session != "" && !yield(n.Session) {
+			if n := &t.Nodes[i]; !yield(n.ID) || (n.Session != "" && !yield(n.Session)) {
 				return
 			}
 		}

@@ -27,7 +27,10 @@ func Sample(t trace.Trace, size int) (trace.Trace, error) {
 	p.GivePreamblesContent()
 	var sampled []*trace.Task
 	for _, b := range mostTypicalBundles(taskBundles(p.tasks), size) {
-		sampled = append(sampled, p.copyTask(b.taskIndexes[0], p.copyMark, 1), p.copyTask(b.taskIndexes[0], p.copyMark, 2))
+		sampled = append(sampled,
+			p.copyTask(b.taskIndexes[0], p.copyMark, 1),
+			p.copyTask(b.taskIndexes[0], p.copyMark, 2),
+		)
 	}
 	slices.SortStableFunc(sampled, tasks.ByRelease)
 	return trace.Of(t.Header(), sampled...), nil
@@ -40,7 +43,8 @@ func taskBundles(allTasks []*trace.Task) (bundles []*taskBundle) {
 		first := len(calls)
 		for i := range task.Nodes {
 			if n := &task.Nodes[i]; n.Kind == trace.LLM {
-				calls = append(calls, demandOf(float64(n.InputTokens), float64(n.InputTokens-n.Keep), float64(n.OutputTokens)))
+				calls = append(calls,
+					demandOf(float64(n.InputTokens), float64(n.InputTokens-n.Keep), float64(n.OutputTokens)))
 			}
 		}
 		if first < len(calls) {
@@ -102,7 +106,8 @@ func mostTypicalBundles(bundles []*taskBundle, size int) []*taskBundle {
 	}
 	for i := range min(size, maxExchanged) {
 		for k := size; k < len(bundles); k++ {
-			if newSum := sum.plusScaled(-1, bundles[i].deviation).plusScaled(1, bundles[k].deviation); newSum.dot(newSum) < sum.dot(sum) {
+			if newSum := sum.plusScaled(-1, bundles[i].deviation).plusScaled(1, bundles[k].deviation); newSum.dot(newSum) <
+				sum.dot(sum) {
 				sum = newSum
 				bundles[i], bundles[k] = bundles[k], bundles[i]
 			}

@@ -40,7 +40,9 @@ type FactorError struct {
 	Want   string
 }
 
-func (e *FactorError) Error() string { return usererr.Invalid("the factor", e.Factor, e.Want).Error() }
+func (e *FactorError) Error() string {
+	return usererr.Invalid("the factor", e.Factor, e.Want).Error()
+}
 
 // Scale repeats each conversation factor times. A fraction repeats that part of the conversations,
 // and of their tokens. blockMs is the longest steady period; 0 chooses one.
@@ -53,7 +55,11 @@ func (p *Pool) Scale(factor float64, seed uint64, blockMs float64) (*Scaled, err
 
 func (p *Pool) checkFactor(factor float64) error {
 	if maxFactor := maxTasks / float64(max(1, len(p.tasks))); !(factor > 0 && factor <= maxFactor) {
-		return &FactorError{factor, fmt.Sprintf("above 0 and at most %.6g, which gives the limit of %s tasks", maxFactor, human.Count(maxTasks))}
+		return &FactorError{
+			factor,
+			fmt.Sprintf("above 0 and at most %.6g, which gives the limit of %s tasks",
+				maxFactor, human.Count(maxTasks)),
+		}
 	}
 	return nil
 }
@@ -61,8 +67,14 @@ func (p *Pool) checkFactor(factor float64) error {
 func (p *Pool) scale(conversations []conversation, factor float64, seed uint64, blockMs float64) (*Scaled, error) {
 	l := p.newTimeline(conversations, blockMs)
 	s := &Scaled{
-		pool: p, factor: factor, seed: seed, conversations: conversations, sizeRanks: p.ranksByRepetition(conversations, seed), numUnplaced: l.numUnplaced,
-		periods: l.steadyPeriods(p, conversations), endMs: l.edgeMs(len(l.blocks)),
+		pool:          p,
+		factor:        factor,
+		seed:          seed,
+		conversations: conversations,
+		sizeRanks:     p.ranksByRepetition(conversations, seed),
+		numUnplaced:   l.numUnplaced,
+		periods:       l.steadyPeriods(p, conversations),
+		endMs:         l.edgeMs(len(l.blocks)),
 	}
 
 	// A factor below 1 must keep at least one conversation.
@@ -72,7 +84,10 @@ func (p *Pool) scale(conversations []conversation, factor float64, seed uint64, 
 			return s, nil
 		}
 	}
-	return nil, &FactorError{factor, fmt.Sprintf("large enough to keep one of the %d conversations with this seed", len(conversations))}
+	return nil, &FactorError{
+		factor,
+		fmt.Sprintf("large enough to keep one of the %d conversations with this seed", len(conversations)),
+	}
 }
 
 // ranksByTokens numbers the conversations by their tokens, largest first.
@@ -87,7 +102,9 @@ func (p *Pool) ranksByTokens(conversations []conversation) []int {
 		}
 	}
 
-	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(tokens[b], tokens[a]) })
+	slices.SortStableFunc(order, func(a, b int) int {
+		return cmp.Compare(tokens[b], tokens[a])
+	})
 	rank := make([]int, len(conversations))
 	for r, i := range order {
 		rank[i] = r
@@ -133,7 +150,10 @@ func (s *Scaled) rotation(k, period int) float64 {
 		_, fraction := math.Modf(float64(goldenFraction * float64(k)))
 		return fraction
 	}
-	return arrival.NewRand(uint64(token.Chain(token.Key(s.seed), uint64(k)))+uint64(period), "scale.turn").Float64()
+	return arrival.NewRand(
+		uint64(token.Chain(token.Key(s.seed), uint64(k)))+uint64(period),
+		"scale.turn",
+	).Float64()
 }
 
 // hasCopy reports whether copy k of a conversation exists; the original is 0. The multiples of the golden
@@ -183,7 +203,8 @@ func (s *Scaled) shiftMs(period *steadyPeriod, c conversation, rotation float64)
 	if !(lengthMs > 0) {
 		return 0
 	}
-	return arrival.Micros(period.fromMs + math.Mod(startMs-period.fromMs+float64(rotation*lengthMs), lengthMs) - startMs)
+	return arrival.Micros(period.fromMs +
+		math.Mod(startMs-period.fromMs+float64(rotation*lengthMs), lengthMs) - startMs)
 }
 
 // atTurn returns the cursor at another task of its conversation.
@@ -218,7 +239,8 @@ func (s *Scaled) inReleaseOrder() func() (copyCursor, bool) {
 	return func() (copyCursor, bool) {
 		// Queue the copies of every period that may start before the head of the queue.
 		const roundingMs = 0.01
-		for nextPeriod < len(s.periods) && (len(queue) == 0 || queue[0].releaseMs >= s.periods[nextPeriod].fromMs-roundingMs) {
+		for nextPeriod < len(s.periods) &&
+			(len(queue) == 0 || queue[0].releaseMs >= s.periods[nextPeriod].fromMs-roundingMs) {
 			s.visitCopies(nextPeriod, queue.Push)
 			nextPeriod++
 		}
@@ -239,7 +261,11 @@ func (s *Scaled) inReleaseOrder() func() (copyCursor, bool) {
 
 // Before orders by release. Untimed tasks come first.
 func (c copyCursor) Before(b copyCursor) bool {
-	return cmp.Or(cmp.Compare(c.releaseMs, b.releaseMs), cmp.Compare(c.copyIndex, b.copyIndex), cmp.Compare(c.task, b.task)) < 0
+	return cmp.Or(
+		cmp.Compare(c.releaseMs, b.releaseMs),
+		cmp.Compare(c.copyIndex, b.copyIndex),
+		cmp.Compare(c.task, b.task),
+	) < 0
 }
 
 // Report returns the report of the original trace with the totals of this one. It makes no copy.

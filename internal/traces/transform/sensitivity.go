@@ -25,7 +25,8 @@ func MoveLengths(t trace.Trace, standardErrors float64, context int) (trace.Trac
 			m.Add(float64(length(&task.Nodes[0])))
 		}
 		const grain = 1e6 // so that the last bits of Exp, which differ between machines, do not count
-		return math.Round(grain*math.Exp(standardErrors*m.Std()/max(1, m.Mean)/math.Sqrt(float64(len(allTasks)-1)))) / grain
+		return math.Round(grain*math.Exp(standardErrors*m.Std()/max(1, m.Mean)/
+			math.Sqrt(float64(len(allTasks)-1)))) / grain
 	}
 	promptFactor := factorOf(func(n *trace.Node) int32 { return n.InputTokens })
 	answerFactor := factorOf(func(n *trace.Node) int32 { return n.OutputTokens })
@@ -57,13 +58,17 @@ func AssumeConversations(t trace.Trace) trace.Trace {
 	head.Depth = trace.Blocks
 	head.BlockSize = continuedBlockSize
 	head.IDs = trace.IDsGlobal
-	return &tasks.Derived{Head: head, Counts: *t.Report(), Open: func() (trace.Source, error) {
-		source, err := t.Tasks()
-		if err != nil {
-			return nil, err
-		}
-		return tasks.Map(source, new(promptLinker).fillPrompt), nil
-	}}
+	return &tasks.Derived{
+		Head:   head,
+		Counts: *t.Report(),
+		Open: func() (trace.Source, error) {
+			source, err := t.Tasks()
+			if err != nil {
+				return nil, err
+			}
+			return tasks.Map(source, new(promptLinker).fillPrompt), nil
+		},
+	}
 }
 
 // promptLinker holds the prompts that no other has continued.
@@ -80,13 +85,20 @@ type sentPrompt struct {
 
 // numShorter counts the candidates below a length.
 func (l *promptLinker) numShorter(tokens int) int {
-	return sort.Search(len(l.candidates), func(i int) bool { return l.candidates[i].Len() >= tokens })
+	return sort.Search(len(l.candidates), func(i int) bool {
+		return l.candidates[i].Len() >= tokens
+	})
 }
 
 // takePredecessor removes and returns the prompt that a new one continues, or nil.
 func (l *promptLinker) takePredecessor(tokens int, atMs float64) *token.Seq {
-	for ; len(l.tooRecent) > 0 && l.tooRecent[0].atMs < atMs-minTurnMs; l.tooRecent = l.tooRecent[1:] {
-		l.candidates = slices.Insert(l.candidates, l.numShorter(l.tooRecent[0].Len()+1), l.tooRecent[0])
+	for ; len(l.tooRecent) > 0 &&
+		l.tooRecent[0].atMs < atMs-minTurnMs; l.tooRecent = l.tooRecent[1:] {
+		l.candidates = slices.Insert(
+			l.candidates,
+			l.numShorter(l.tooRecent[0].Len()+1),
+			l.tooRecent[0],
+		)
 	}
 
 	for i := l.numShorter(tokens) - 1; i >= 0; i-- {

@@ -31,7 +31,12 @@ func (l *timeline) steadyPeriods(p *Pool, conversations []conversation) (periods
 
 	for b, block := range l.blocks {
 		if len(block) > 0 {
-			periods = steadyPeriod{l.edgeMs(b), l.edgeMs(b + 1), block[0], block[0] + len(block)}.divide(startsMs, periods)
+			periods = steadyPeriod{
+				l.edgeMs(b),
+				l.edgeMs(b + 1),
+				block[0],
+				block[0] + len(block),
+			}.divide(startsMs, periods)
 		}
 	}
 	return periods

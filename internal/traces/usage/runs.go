@@ -21,7 +21,11 @@ func Runs(iterations gjson.Result) (runs []Run) {
 		var r Report
 		r.Add(entry)
 		if t := r.Tokens(); t.Prompt > 0 && t.Output > 0 {
-			runs = append(runs, Run{t, entry.Get("model").Str, entry.Get("type").Str == "compaction"})
+			runs = append(runs, Run{
+				t,
+				entry.Get("model").Str,
+				entry.Get("type").Str == "compaction",
+			})
 		}
 	}
 

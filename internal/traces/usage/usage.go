@@ -36,7 +36,8 @@ func (r *Report) Add(object gjson.Result) {
 			v := object.Get(p.paths[kind])
 			isCount := v.Type == gjson.Number && v.Num >= 0 && v.Num <= math.MaxInt32
 			// The first provider's field that is present counts, unless it is 0 and a later one is not.
-			if isCount && (part.reportedBy[kind] == nil || part.counts[kind] == 0 && v.Num > 0) {
+			if isCount && (part.reportedBy[kind] == nil ||
+				(part.counts[kind] == 0 && v.Num > 0)) {
 				part.counts[kind], part.reportedBy[kind] = int64(v.Num), p
 			}
 		}
@@ -44,7 +45,7 @@ func (r *Report) Add(object gjson.Result) {
 
 	allCached := part.counts[cacheReadCount]+part.counts[cacheWriteCount] > 0 // an input count of 0 is then real
 	for count, p := range part.reportedBy {
-		acceptsZero := r.reportedBy[count] == nil || count == inputCount && allCached
+		acceptsZero := r.reportedBy[count] == nil || (count == inputCount && allCached)
 		if p != nil && (part.counts[count] > 0 || acceptsZero) {
 			r.counts[count], r.reportedBy[count] = part.counts[count], p
 		}
@@ -70,7 +71,7 @@ func FieldAt(path string) Field {
 // Set records a count that a log holds in a column of its own. Of several columns for one count,
 // the first that is not 0 is used.
 func (r *Report) Set(f Field, n int32) {
-	if r.reportedBy[f.kind] == nil || r.counts[f.kind] == 0 && n > 0 {
+	if r.reportedBy[f.kind] == nil || (r.counts[f.kind] == 0 && n > 0) {
 		r.counts[f.kind], r.reportedBy[f.kind] = int64(n), f.provider
 	}
 }
@@ -84,7 +85,8 @@ func (r *Report) Tokens() Tokens {
 
 	// An input count that should include the cached tokens evidently does not if it is smaller than they are, or if
 	// they, and not the reasoning tokens, are what the total has left over.
-	inputLacksCache := cachedTokens > counts[inputCount] || restOfTotal() == cachedTokens && restOfTotal() != counts[reasoningCount]
+	inputLacksCache := cachedTokens > counts[inputCount] ||
+		(restOfTotal() == cachedTokens && restOfTotal() != counts[reasoningCount])
 	corrected := !isCacheApart && r.reportedBy[inputCount] != nil && cachedTokens > 0 && inputLacksCache
 	if isCacheApart || corrected {
 		counts[inputCount] += cachedTokens
@@ -92,7 +94,10 @@ func (r *Report) Tokens() Tokens {
 
 	// Likewise, add the reasoning tokens to an output count that lacks them.
 	switch p := r.reportedBy[reasoningCount]; {
-	case p != nil && (p.excludesReasoning || counts[reasoningCount] > counts[outputCount] || restOfTotal() == counts[reasoningCount]):
+	case p != nil &&
+		(p.excludesReasoning ||
+			counts[reasoningCount] > counts[outputCount] ||
+			restOfTotal() == counts[reasoningCount]):
 		counts[outputCount] += counts[reasoningCount]
 	case p == nil && r.reportedBy[inputCount] == &providers[0] && restOfTotal() > 0: // Gemini's reasoning shows in the total only
 		counts[outputCount] += restOfTotal()
@@ -119,5 +124,8 @@ func (r *Report) Reasoning() int32 {
 // excludedFromInput reports whether the provider excludes a cache count from the input count.
 func (r *Report) excludedFromInput(kind int) bool {
 	cacheProvider, inputProvider := r.reportedBy[kind], r.reportedBy[inputCount]
-	return cacheProvider != nil && inputProvider != nil && cacheProvider.excludesCache && cacheProvider.paths[inputCount] == inputProvider.paths[inputCount]
+	return cacheProvider != nil &&
+		inputProvider != nil &&
+		cacheProvider.excludesCache &&
+		cacheProvider.paths[inputCount] == inputProvider.paths[inputCount]
 }

@@ -71,8 +71,13 @@ func (f *Forcer) probeBudget(ctx context.Context) error {
 
 	// The bias makes the model begin the start tag. A server that supports budgets then dictates the end tag.
 	f.Trial = slices.Concat(start, rest)
-	request := map[string]any{"prompt": slices.Concat(rest, start), "n_predict": len(f.Trial), "return_tokens": true,
-		"ignore_eos": true, "logit_bias": map[uint32]int{start[0]: baseBias}}
+	request := map[string]any{
+		"prompt":        slices.Concat(rest, start),
+		"n_predict":     len(f.Trial),
+		"return_tokens": true,
+		"ignore_eos":    true,
+		"logit_bias":    map[uint32]int{start[0]: baseBias},
+	}
 	maps.Copy(request, budgetMembers(startTag, endTag))
 	var answer struct {
 		Tokens   []uint32

@@ -98,7 +98,9 @@ func (c *Cassette) FirstUnplayed() string {
 	if len(unplayed) == 0 {
 		return ""
 	}
-	return slices.MinFunc(unplayed, func(a, b *recordedCall) int { return cmp.Compare(a.response.StartMs, b.response.StartMs) }).name
+	return slices.MinFunc(unplayed, func(a, b *recordedCall) int {
+		return cmp.Compare(a.response.StartMs, b.response.StartMs)
+	}).name
 }
 
 // Models returns the distinct model names, sorted.
@@ -139,7 +141,9 @@ func (c *Cassette) Take(parsed *wire.Request, session string, tolerant bool, now
 	defer c.mu.Unlock()
 
 	// Try the calls with the same content, then those that differ only in dates, then any at the same position.
-	samplingDiffers := func(call *recordedCall) bool { return call.samplingVersion > 0 && call.samplingDigest != keys.sampling }
+	samplingDiffers := func(call *recordedCall) bool {
+		return call.samplingVersion > 0 && call.samplingDigest != keys.sampling
+	}
 	sameContent := slices.DeleteFunc(slices.Clone(c.byContent[keys.content]), samplingDiffers)
 	similarCalls := sameContent
 	call, differences := closestUnplayed(similarCalls, &incoming, keys.toolIDs, session)
@@ -159,17 +163,23 @@ func (c *Cassette) Take(parsed *wire.Request, session string, tolerant bool, now
 	// If the conversation is unknown, only the session can decide between several similar calls.
 	sameSession := call != nil && session != "" && call.session == session
 	if conversationUnknown && !sameSession && len(similarCalls) > 1 {
-		return nil, fmt.Errorf("the recording does not say which of %d conversations on the server such a request continues: record it again", len(similarCalls))
+		return nil, fmt.Errorf("the recording does not say which of %d conversations on the server such a request continues: record it again",
+			len(similarCalls))
 	}
 
 	switch {
 	case call != nil && (tolerant || len(differences) == 0): // a match; the other cases explain why there is none
 	case len(sameContent) > 0:
-		return nil, fmt.Errorf("the recording has this request %s (call %s), and every response has been played", human.Plural(len(sameContent), "time"), sameContent[0].name)
+		return nil, fmt.Errorf("the recording has this request %s (call %s), and every response has been played",
+			human.Plural(len(sameContent), "time"), sameContent[0].name)
 	case call != nil:
-		return nil, fmt.Errorf("%w; --tolerant accepts that", mismatchError(call, dates.remainingDifferences(differences)))
+		return nil, fmt.Errorf(
+			"%w; --tolerant accepts that",
+			mismatchError(call, dates.remainingDifferences(differences)),
+		)
 	case tolerant && len(c.byPosition[keys.position]) > 0:
-		return nil, fmt.Errorf("the request is at the position of call %s, and every response there has been played", c.byPosition[keys.position][0].name)
+		return nil, fmt.Errorf("the request is at the position of call %s, and every response there has been played",
+			c.byPosition[keys.position][0].name)
 	default:
 		return nil, c.noMatchError(&incoming, dates)
 	}
@@ -210,7 +220,10 @@ func (c *Cassette) dropUnrecordedRest(r *request) {
 func rankUnplayed(calls []*recordedCall, toolIDsDigest uint64, session string) []*recordedCall {
 	calls = slices.DeleteFunc(slices.Clone(calls), (*recordedCall).isPlayed)
 	slices.SortStableFunc(calls, func(a, b *recordedCall) int {
-		return cmp.Or(mismatchRank(a.toolIDsDigest != toolIDsDigest)-mismatchRank(b.toolIDsDigest != toolIDsDigest), mismatchRank(a.session != session)-mismatchRank(b.session != session))
+		return cmp.Or(
+			mismatchRank(a.toolIDsDigest != toolIDsDigest)-mismatchRank(b.toolIDsDigest != toolIDsDigest),
+			mismatchRank(a.session != session)-mismatchRank(b.session != session),
+		)
 	})
 	return calls
 }
@@ -225,7 +238,9 @@ func mismatchRank(differs bool) int {
 
 // closestUnplayed returns the unplayed call that is most like a request: one with its tool call ids, then one with
 // the fewest differences, then one of its session, then the first.
-func closestUnplayed(calls []*recordedCall, incoming *request, toolIDsDigest uint64, session string) (best *recordedCall, differences []requestDiff) {
+func closestUnplayed(
+	calls []*recordedCall, incoming *request, toolIDsDigest uint64, session string,
+) (best *recordedCall, differences []requestDiff) {
 	const maxCompared = 64
 	var bestScore []int
 	calls = rankUnplayed(calls, toolIDsDigest, session)
@@ -235,7 +250,8 @@ func closestUnplayed(calls []*recordedCall, incoming *request, toolIDsDigest uin
 		for _, diff := range diffs {
 			diffBytes += diff.differingBytes()
 		}
-		if score := []int{mismatchRank(call.toolIDsDigest != toolIDsDigest), diffBytes}; best == nil || slices.Compare(score, bestScore) < 0 {
+		if score := []int{mismatchRank(call.toolIDsDigest != toolIDsDigest), diffBytes}; best == nil ||
+			slices.Compare(score, bestScore) < 0 {
 			best = call
 			differences = diffs
 			bestScore = score
@@ -263,7 +279,8 @@ func (c *Cassette) completeTolerantMatch(match *Match, call *recordedCall, diffe
 	var used []nameAlias
 	match.Tape, used = applyAliases(match.Tape, findAliases(differences))
 	for _, a := range used {
-		match.Differences = append(match.Differences, fmt.Sprintf("call %s is answered with %s in place of %s", call.name, a.newName, a.oldName))
+		match.Differences = append(match.Differences, fmt.Sprintf("call %s is answered with %s in place of %s",
+			call.name, a.newName, a.oldName))
 	}
 
 	for _, other := range c.calls {
@@ -296,7 +313,9 @@ func (c *Cassette) noMatchError(incoming *request, dates dateMatcher) error {
 	}
 
 	if closestDiffs == nil {
-		return fmt.Errorf("the recording has this request with another date (call %s), and every response has been played", closest.name)
+		return fmt.Errorf(
+			"the recording has this request with another date (call %s), and every response has been played",
+			closest.name)
 	}
 	return mismatchError(closest, closestDiffs)
 }
@@ -311,5 +330,6 @@ func mismatchError(closest *recordedCall, diffs []requestDiff) error {
 	if len(diffs) > maxShown {
 		lines = append(lines, fmt.Sprintf("%d more", len(diffs)-maxShown))
 	}
-	return fmt.Errorf("the request is not in the recording; it differs from call %s in %s", closest.name, strings.Join(lines, "; "))
+	return fmt.Errorf("the request is not in the recording; it differs from call %s in %s",
+		closest.name, strings.Join(lines, "; "))
 }

@@ -34,7 +34,15 @@ var dateLayouts = func() (layouts []string) {
 }()
 
 var (
-	ordinalSuffixes = map[int]string{1: "st", 2: "nd", 3: "rd", 21: "st", 22: "nd", 23: "rd", 31: "st"}
+	ordinalSuffixes = map[int]string{
+		1:  "st",
+		2:  "nd",
+		3:  "rd",
+		21: "st",
+		22: "nd",
+		23: "rd",
+		31: "st",
+	}
 	// dateContinuation matches the rest of a number or a word, or a year. A date that such text follows is only part of
 	// a date.
 	dateContinuation = regexp.MustCompile(`^([\da-z]|\.?,? \d{4})`)
@@ -42,7 +50,8 @@ var (
 
 // formatDate formats a day in one of the dateLayouts.
 func formatDate(day time.Time, layout string) string {
-	return strings.Replace(day.Format(layout), "#", cmp.Or(ordinalSuffixes[day.Day()], "th"), 1)
+	return strings.Replace(day.Format(layout), "#",
+		cmp.Or(ordinalSuffixes[day.Day()], "th"), 1)
 }
 
 // daysAround returns the day of a time in UTC and its neighbours, which cover all time zones.
@@ -82,7 +91,8 @@ func (dates recordedDates) dateAt(text string, offset int) (date string, start i
 	const maxDateLen = len("Wednesday, the 22nd of September, 2027")
 	for from := max(0, offset-maxDateLen); from <= offset; from++ {
 		inNumber := from > 0 && '0' <= text[from-1] && text[from-1] <= '9'
-		for to := max(offset, from+len(date)+1); !inNumber && to <= min(len(text), from+maxDateLen); to++ {
+		for to := max(offset, from+len(date)+1); !inNumber &&
+			to <= min(len(text), from+maxDateLen); to++ {
 			if dates[text[from:to]] != nil && !dateContinuation.MatchString(text[to:]) {
 				date, start = text[from:to], from
 			}
@@ -103,7 +113,8 @@ type dateMatcher struct {
 func (m dateMatcher) afterCurrentDate(text string, layouts []string) (rest string, found bool) {
 	for _, layout := range layouts {
 		for _, day := range daysAround(m.now) {
-			if rest, found := strings.CutPrefix(text, formatDate(day, layout)); found && !dateContinuation.MatchString(rest) {
+			if rest, found := strings.CutPrefix(text, formatDate(day, layout)); found &&
+				!dateContinuation.MatchString(rest) {
 				return rest, true
 			}
 		}
@@ -137,7 +148,8 @@ func (m dateMatcher) withoutDateChanges(d requestDiff) (_ requestDiff, differs b
 	case got == nil || recorded == nil || got.Role != recorded.Role || got.Role == wire.Tool:
 		return d, true
 	case got.Role == wire.Assistant:
-		return d, got.Rest != recorded.Rest || m.backdate(got.Said(), recorded.Said()) != recorded.Said()
+		return d, got.Rest != recorded.Rest ||
+			m.backdate(got.Said(), recorded.Said()) != recorded.Said()
 	}
 
 	texts, recordedTexts := got.texts(), recorded.texts()

@@ -25,12 +25,14 @@ func (r *request) differences(recorded *request) (diffs []requestDiff) {
 	names := maps.Clone(r.fields)
 	maps.Copy(names, recorded.fields)
 	for _, name := range slices.Sorted(maps.Keys(names)) {
-		if got, want := r.fields[name], recorded.fields[name]; got.digest != want.digest && !wire.OmitsParam(name, recorded.samplingVersion) {
+		if got, want := r.fields[name], recorded.fields[name]; got.digest != want.digest &&
+			!wire.OmitsParam(name, recorded.samplingVersion) {
 			diffs = append(diffs, requestDiff{label: name, gotText: got.text, recordedText: want.text})
 		}
 	}
 
-	return slices.Concat(diffs, conversationDifferences("system message", positionParts(r.system), positionParts(recorded.system)),
+	return slices.Concat(diffs,
+		conversationDifferences("system message", positionParts(r.system), positionParts(recorded.system)),
 		conversationDifferences("message", positionParts(r.messages), positionParts(recorded.messages)))
 }
 
@@ -39,8 +41,8 @@ func (r *request) differences(recorded *request) (diffs []requestDiff) {
 func conversationDifferences(name string, got, recorded []positionedPart) (diffs []requestDiff) {
 	for len(got)+len(recorded) > 0 {
 		var gotPart, recordedPart positionedPart
-		isExtra := len(recorded) == 0 || len(got) > 0 && got[0].before(recorded[0])
-		isMissing := len(got) == 0 || len(recorded) > 0 && recorded[0].before(got[0])
+		isExtra := len(recorded) == 0 || (len(got) > 0 && got[0].before(recorded[0]))
+		isMissing := len(got) == 0 || (len(recorded) > 0 && recorded[0].before(got[0]))
 		if !isMissing {
 			gotPart, got = got[0], got[1:]
 		}
@@ -49,7 +51,12 @@ func conversationDifferences(name string, got, recorded []positionedPart) (diffs
 		}
 
 		if isExtra || isMissing || !gotPart.equals(recordedPart) {
-			diffs = append(diffs, requestDiff{fmt.Sprint(name, " ", cmp.Or(gotPart.messageNumber, recordedPart.messageNumber)), gotPart.json(), recordedPart.json(), [2]*messagePart{gotPart.messagePart, recordedPart.messagePart}})
+			diffs = append(diffs, requestDiff{
+				fmt.Sprint(name, " ", cmp.Or(gotPart.messageNumber, recordedPart.messageNumber)),
+				gotPart.json(),
+				recordedPart.json(),
+				[2]*messagePart{gotPart.messagePart, recordedPart.messagePart},
+			})
 		}
 	}
 	return diffs
@@ -77,7 +84,8 @@ func (p positionedPart) json() string {
 
 // commonPrefixLen returns the length of the common prefix in bytes.
 func (d requestDiff) commonPrefixLen() (n int) {
-	for n < min(len(d.gotText), len(d.recordedText)) && d.gotText[n] == d.recordedText[n] {
+	for n < min(len(d.gotText), len(d.recordedText)) &&
+		d.gotText[n] == d.recordedText[n] {
 		n++
 	}
 	return n
@@ -103,13 +111,16 @@ func (d requestDiff) messageTexts() (got, recorded string) {
 	if d.parts[0] == nil || d.parts[1] == nil {
 		return "", ""
 	}
-	return strings.Join(d.parts[0].texts(), "\n"), strings.Join(d.parts[1].texts(), "\n")
+	return strings.Join(d.parts[0].texts(), "\n"),
+		strings.Join(d.parts[1].texts(), "\n")
 }
 
 // hasStructuredMessage reports whether either message is more than a role and a string.
 func (d requestDiff) hasStructuredMessage() bool {
 	return slices.ContainsFunc(d.parts[:], func(p *messagePart) bool {
-		return p.Role == wire.Tool || gjson.Get(p.Raw, "id").Exists() || gjson.Get(p.Raw, "content").Type != gjson.String
+		return p.Role == wire.Tool ||
+			gjson.Get(p.Raw, "id").Exists() ||
+			gjson.Get(p.Raw, "content").Type != gjson.String
 	})
 }
 

@@ -180,7 +180,9 @@ func (r *callLogRow) conversation(bySeq map[int64]*callLogRow) []message {
 	return r.messages
 }
 
-func firstMessages(list []message, n int) []message { return list[:min(max(n, 0), len(list))] }
+func firstMessages(list []message, n int) []message {
+	return list[:min(max(n, 0), len(list))]
+}
 
 // FromTrace loads the calls of a trace that have their text.
 func FromTrace(t trace.Trace) (*Cassette, error) {
@@ -196,7 +198,9 @@ func FromTrace(t trace.Trace) (*Cassette, error) {
 		return nil
 	})
 
-	slices.SortStableFunc(calls, func(a, b *recordedCall) int { return cmp.Compare(a.response.StartMs, b.response.StartMs) })
+	slices.SortStableFunc(calls, func(a, b *recordedCall) int {
+		return cmp.Compare(a.response.StartMs, b.response.StartMs)
+	})
 	started, _ := time.Parse(time.DateOnly, t.Header().Date) // zero if unknown
 	c := &Cassette{FromTrace: true, dates: datesOf(started, calls)}
 	for _, call := range calls {
@@ -221,12 +225,28 @@ func callFromNode(node *trace.Node, model string, requestsByNode map[string]requ
 	if list := text.Get("tools"); list.Exists() {
 		req.fields["tools"] = toolsValue(list.Raw)
 	}
-	req.messages = slices.Concat(firstMessages(base.messages, int(text.Get("keep").Int())), parseMessages(api, text.Get("messages")))
+	req.messages = slices.Concat(
+		firstMessages(base.messages, int(text.Get("keep").Int())),
+		parseMessages(api, text.Get("messages")),
+	)
 
-	entry := &journal.Call{API: api, Model: model, Response: node.ID, Stream: req.fields["stream"].text == "true", Finish: details.Finish,
-		Input: node.InputTokens, Output: node.OutputTokens, Talk: &journal.ChatHistory{Reply: json.RawMessage(text.Get("reply").Raw)}}
+	entry := &journal.Call{
+		API:      api,
+		Model:    model,
+		Response: node.ID,
+		Stream:   req.fields["stream"].text == "true",
+		Finish:   details.Finish,
+		Input:    node.InputTokens,
+		Output:   node.OutputTokens,
+		Talk:     &journal.ChatHistory{Reply: json.RawMessage(text.Get("reply").Raw)},
+	}
 	if r := details.Recorded; r != nil && r.EndMs >= r.StartMs {
 		entry.StartMs, entry.EndMs = r.StartMs, r.EndMs
 	}
-	return &recordedCall{name: node.ID, session: node.Session, request: req, response: Answer{200, entry.StartMs, entry.EndMs, rebuildTape(entry)}}
+	return &recordedCall{
+		name:     node.ID,
+		session:  node.Session,
+		request:  req,
+		response: Answer{200, entry.StartMs, entry.EndMs, rebuildTape(entry)},
+	}
 }

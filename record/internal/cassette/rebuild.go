@@ -44,7 +44,10 @@ func rebuildTape(c *journal.Call) *journal.Tape {
 		return text
 	}
 	if !c.Stream {
-		return &journal.Tape{Type: "application/json", Pieces: []journal.Piece{{Ms: c.EndMs, Text: string(encode(body))}}}
+		return &journal.Tape{
+			Type:   "application/json",
+			Pieces: []journal.Piece{{Ms: c.EndMs, Text: string(encode(body))}},
+		}
 	}
 
 	tape, name := &journal.Tape{Type: "text/event-stream"}, ""
@@ -71,9 +74,19 @@ func withMembers(o, changes jsonObject) jsonObject {
 // stream.
 func buildCompletion(c *journal.Call, reply gjson.Result) (body jsonObject, events []jsonObject) {
 	choice := jsonObject{"index": 0, "finish_reason": cmp.Or(c.Finish, "stop")}
-	body = jsonObject{"id": c.Response, "object": "text_completion", "created": 0, "model": c.Model, "choices": []jsonObject{choice}}
+	body = jsonObject{
+		"id":      c.Response,
+		"object":  "text_completion",
+		"created": 0,
+		"model":   c.Model,
+		"choices": []jsonObject{choice},
+	}
 	if c.Input >= 0 {
-		body["usage"] = jsonObject{"prompt_tokens": c.Input, "completion_tokens": c.Output, "total_tokens": c.Input + c.Output}
+		body["usage"] = jsonObject{
+			"prompt_tokens":     c.Input,
+			"completion_tokens": c.Output,
+			"total_tokens":      c.Input + c.Output,
+		}
 	}
 
 	message, _ := reply.Value().(jsonObject)
@@ -97,43 +110,77 @@ func buildCompletion(c *journal.Call, reply gjson.Result) (body jsonObject, even
 // buildAnthropicMessage is like buildCompletion for Anthropic's messages API.
 func buildAnthropicMessage(c *journal.Call, reply gjson.Result) (body jsonObject, events []jsonObject) {
 	usage, blocks := jsonObject{"input_tokens": c.Input, "output_tokens": c.Output}, []jsonObject{}
-	empty := jsonObject{"id": c.Response, "type": "message", "role": "assistant", "model": c.Model, "content": blocks, "usage": usage}
+	empty := jsonObject{
+		"id":      c.Response,
+		"type":    "message",
+		"role":    "assistant",
+		"model":   c.Model,
+		"content": blocks,
+		"usage":   usage,
+	}
 	events = []jsonObject{{"type": "message_start", "message": empty}}
 
 	addBlock := func(start, content, delta jsonObject) {
 		i := len(blocks)
 		blocks = append(blocks, withMembers(start, content))
 		events = append(events, jsonObject{"type": "content_block_start", "index": i, "content_block": start},
-			jsonObject{"type": "content_block_delta", "index": i, "delta": delta}, jsonObject{"type": "content_block_stop", "index": i})
+			jsonObject{"type": "content_block_delta", "index": i, "delta": delta},
+			jsonObject{"type": "content_block_stop", "index": i})
 	}
 
 	if text := reply.Get("content").Str; text != "" {
-		addBlock(jsonObject{"type": "text", "text": ""}, jsonObject{"text": text}, jsonObject{"type": "text_delta", "text": text})
+		addBlock(
+			jsonObject{"type": "text", "text": ""},
+			jsonObject{"text": text},
+			jsonObject{"type": "text_delta", "text": text},
+		)
 	}
 	for _, t := range reply.Get("tool_calls").Array() {
 		args := cmp.Or(t.Get("function.arguments").Str, "{}")
-		addBlock(jsonObject{"type": "tool_use", "id": t.Get("id").Str, "name": t.Get("function.name").Str, "input": jsonObject{}},
+		addBlock(jsonObject{
+			"type":  "tool_use",
+			"id":    t.Get("id").Str,
+			"name":  t.Get("function.name").Str,
+			"input": jsonObject{},
+		},
 			jsonObject{"input": chathistory.JSON(args)}, jsonObject{"type": "input_json_delta", "partial_json": args})
 	}
 
-	events = append(events, jsonObject{"type": "message_delta", "delta": jsonObject{"stop_reason": c.Finish}, "usage": usage}, jsonObject{"type": "message_stop"})
+	events = append(events,
+		jsonObject{"type": "message_delta", "delta": jsonObject{"stop_reason": c.Finish}, "usage": usage},
+		jsonObject{"type": "message_stop"},
+	)
 	return withMembers(empty, jsonObject{"content": blocks, "stop_reason": c.Finish}), events
 }
 
 // buildResponsesReply is like buildCompletion for OpenAI's Responses API.
 func buildResponsesReply(c *journal.Call, reply gjson.Result) (body jsonObject, events []jsonObject) {
 	items := []jsonObject{}
-	empty := jsonObject{"id": c.Response, "object": "response", "created_at": 0, "model": c.Model, "status": "in_progress", "output": items}
+	empty := jsonObject{
+		"id":         c.Response,
+		"object":     "response",
+		"created_at": 0,
+		"model":      c.Model,
+		"status":     "in_progress",
+		"output":     items,
+	}
 	send := func(kind string, e jsonObject) {
 		events = append(events, withMembers(e, jsonObject{"type": "response." + kind, "sequence_number": len(events)}))
 	}
 
 	send("created", jsonObject{"response": empty})
 	if text := reply.Get("content").Str; text != "" {
-		item := jsonObject{"type": "message", "id": "msg_0", "role": "assistant", "status": "completed", "content": []jsonObject{}}
+		item := jsonObject{
+			"type":    "message",
+			"id":      "msg_0",
+			"role":    "assistant",
+			"status":  "completed",
+			"content": []jsonObject{},
+		}
 		part := jsonObject{"type": "output_text", "text": "", "annotations": []jsonObject{}}
 		location := jsonObject{"item_id": "msg_0", "output_index": 0, "content_index": 0}
-		items = append(items, withMembers(item, jsonObject{"content": []jsonObject{withMembers(part, jsonObject{"text": text})}}))
+		items = append(items,
+			withMembers(item, jsonObject{"content": []jsonObject{withMembers(part, jsonObject{"text": text})}}))
 		send("output_item.added", jsonObject{"output_index": 0, "item": item})
 		send("content_part.added", withMembers(location, jsonObject{"part": part}))
 		send("output_text.delta", withMembers(location, jsonObject{"delta": text, "logprobs": []jsonObject{}}))

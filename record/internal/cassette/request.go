@@ -41,7 +41,15 @@ type request struct {
 
 // newRequest returns a request without messages or tools.
 func newRequest(api, model, prompt string, sampling []byte, other map[string]string) request {
-	r := request{fields: map[string]fieldValue{"api": newFieldValue(api), "model": newFieldValue(model), "prompt": newFieldValue(prompt), "stream": newFieldValue("false"), "tools": {}}}
+	r := request{
+		fields: map[string]fieldValue{
+			"api":    newFieldValue(api),
+			"model":  newFieldValue(model),
+			"prompt": newFieldValue(prompt),
+			"stream": newFieldValue("false"),
+			"tools":  {},
+		},
+	}
 	for name, v := range gjson.ParseBytes(sampling).ForEach {
 		r.fields[name.Str] = newFieldValue(wire.CanonicalJSON(v.Raw))
 	}
@@ -167,7 +175,9 @@ type matchKeys struct {
 }
 
 // positionFields are the fields that even a tolerant match compares.
-var positionFields = []string{"api", "model", "stream", "prompt", "token_ids", "previous_response_id", "conversation", "thread", previousField}
+var positionFields = []string{
+	"api", "model", "stream", "prompt", "token_ids", "previous_response_id", "conversation", "thread", previousField,
+}
 
 // matchKeys hashes a request. For its position, the task is the last user message before the model's first answer.
 func (r *request) matchKeys() matchKeys {
@@ -201,5 +211,10 @@ func (r *request) matchKeys() matchKeys {
 			task = p.stableDigest
 		}
 	}
-	return matchKeys{xxh3.Hash(content), xxh3.Hash(sampling), xxh3.Hash(add(position, task)), xxh3.Hash(ids)}
+	return matchKeys{
+		xxh3.Hash(content),
+		xxh3.Hash(sampling),
+		xxh3.Hash(add(position, task)),
+		xxh3.Hash(ids),
+	}
 }

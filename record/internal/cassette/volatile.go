@@ -92,13 +92,20 @@ func findAliases(differences []requestDiff) (aliases []nameAlias) {
 		}
 	}
 
-	slices.SortStableFunc(aliases, func(a, b nameAlias) int { return len(b.oldName) - len(a.oldName) })
+	slices.SortStableFunc(aliases, func(a, b nameAlias) int {
+		return len(b.oldName) - len(a.oldName)
+	})
 	return aliases
 }
 
 // deltaPaths are the places at which the APIs stream a text or a tool call's arguments in pieces.
 var deltaPaths = []string{
-	"delta.partial_json", "delta.text", "delta", "choices.0.delta.tool_calls.0.function.arguments", "choices.0.delta.content", "choices.0.text",
+	"delta.partial_json",
+	"delta.text",
+	"delta",
+	"choices.0.delta.tool_calls.0.function.arguments",
+	"choices.0.delta.content",
+	"choices.0.text",
 }
 
 // responsePiece is a part of a response. For a stream event with a delta, text is the delta, still escaped, and head
@@ -167,7 +174,9 @@ func (r *aliasReplacer) replace(fragments []*string) {
 	}
 
 	text := joined.String()
-	present := slices.DeleteFunc(slices.Clone(r.aliases), func(a nameAlias) bool { return !strings.Contains(text, a.oldName) })
+	present := slices.DeleteFunc(slices.Clone(r.aliases), func(a nameAlias) bool {
+		return !strings.Contains(text, a.oldName)
+	})
 	if len(present) == 0 {
 		return
 	}
@@ -200,7 +209,7 @@ func hasNameAt(text string, offset int, name string) bool {
 			return false
 		}
 		c, lower := text[i], text[i]|0x20
-		return '0' <= c && c <= '9' || 'a' <= lower && lower <= 'z'
+		return ('0' <= c && c <= '9') || ('a' <= lower && lower <= 'z')
 	}
 
 	if !strings.HasPrefix(text[offset:], name) {

@@ -37,8 +37,12 @@ type messagePrefix struct {
 // New returns an empty HistoryIndex. If redacted is set, its entries contain no text.
 func New(redacted bool) *HistoryIndex {
 	return &HistoryIndex{
-		redacted: redacted, prefixByDigest: map[uint64]messagePrefix{}, forms: wire.Forms{}, storedTexts: map[uint64]bool{},
-		outputs: newOutputIndex(), results: newOutputIndex(),
+		redacted:       redacted,
+		prefixByDigest: map[uint64]messagePrefix{},
+		forms:          wire.Forms{},
+		storedTexts:    map[uint64]bool{},
+		outputs:        newOutputIndex(),
+		results:        newOutputIndex(),
 	}
 }
 
@@ -52,9 +56,17 @@ func (h *HistoryIndex) Entry(request *wire.Request, reply *wire.Reply) *journal.
 	h.storedItems.Add(request, reply)
 	prefix := h.longestKnownPrefix(request.Chain)
 	history := &journal.ChatHistory{
-		System: journal.SharedJSON{Digest: request.SystemDigest()}, Offered: journal.SharedJSON{Digest: request.ToolsDigest()},
-		Chain: request.Chain, Roles: request.Roles(), Next: request.After(reply), Answers: request.Answers(),
-		Base: prefix.seq, Keep: prefix.numMessages, Said: request.Said(maxComparedAnswers), Answer: request.Answer(reply), Copied: isCopiedFromPrompt(request, reply),
+		System:  journal.SharedJSON{Digest: request.SystemDigest()},
+		Offered: journal.SharedJSON{Digest: request.ToolsDigest()},
+		Chain:   request.Chain,
+		Roles:   request.Roles(),
+		Next:    request.After(reply),
+		Answers: request.Answers(),
+		Base:    prefix.seq,
+		Keep:    prefix.numMessages,
+		Said:    request.Said(maxComparedAnswers),
+		Answer:  request.Answer(reply),
+		Copied:  isCopiedFromPrompt(request, reply),
 	}
 
 	history.Asked = request.PromptDigest()
@@ -68,7 +80,8 @@ func (h *HistoryIndex) Entry(request *wire.Request, reply *wire.Reply) *journal.
 	h.addQuotesAndPrompts(request, history)
 	// A request that repeats no known answer may follow a compaction, so look for a summary that a model wrote.
 	if !strings.ContainsRune(history.Roles[:prefix.numMessages], wire.Assistant) {
-		history.Quotes = append(history.Quotes, h.outputs.findSummaries(request, !h.storedTexts[history.System.Digest])...)
+		history.Quotes = append(history.Quotes,
+			h.outputs.findSummaries(request, !h.storedTexts[history.System.Digest])...)
 	}
 
 	for i := range prefix.numMessages {
@@ -114,12 +127,20 @@ func (h *HistoryIndex) addQuotesAndPrompts(request *wire.Request, history *journ
 		for _, input := range request.Messages[i].Heard() {
 			fullyQuoted := h.outputs.quotedCalls(input)
 			for _, seq := range fullyQuoted {
-				history.Quotes = append(history.Quotes, journal.Quote{Of: seq, Result: input.Result, Again: i < history.Keep})
+				history.Quotes = append(history.Quotes, journal.Quote{
+					Of:     seq,
+					Result: input.Result,
+					Again:  i < history.Keep,
+				})
 			}
 
 			for _, seq := range h.results.quotedCalls(input) {
 				if !slices.Contains(fullyQuoted, seq) {
-					history.Parts = append(history.Parts, journal.Quote{Of: seq, Result: input.Result, Again: i < history.Keep})
+					history.Parts = append(history.Parts, journal.Quote{
+						Of:     seq,
+						Result: input.Result,
+						Again:  i < history.Keep,
+					})
 				}
 			}
 
@@ -151,7 +172,10 @@ func (h *HistoryIndex) Learn(seq int64, history *journal.ChatHistory, reply *wir
 		h.prefixByDigest[history.Chain[i]] = messagePrefix{seq, i + 1}
 	}
 
-	h.outputs.add(outputText{seq, wire.VisibleText(reply.Text()), len(reply.Tools) == 0}, history.Copied)
+	h.outputs.add(
+		outputText{seq, wire.VisibleText(reply.Text()), len(reply.Tools) == 0},
+		history.Copied,
+	)
 	h.results.add(outputText{seq, history.Result, true}, false)
 }
 

@@ -63,7 +63,9 @@ func (s *outputIndex) add(output outputText, isCopied bool) {
 	text = strings.TrimSpace(normalizeText(text))
 	if len(text) >= minPhraseLen {
 		s.recentOutputs = slices.DeleteFunc(s.recentOutputs, func(old outputText) bool { return old.text == text })
-		s.recentOutputs = append(s.recentOutputs[max(0, len(s.recentOutputs)+1-maxSubstrings):], outputText{output.seq, text, output.isFinal})
+		s.recentOutputs = append(s.recentOutputs[max(0, len(s.recentOutputs)+1-maxSubstrings):], outputText{
+			output.seq, text, output.isFinal,
+		})
 	}
 }
 
@@ -73,7 +75,8 @@ func (s *outputIndex) quotedCalls(input wire.InputText) []int64 {
 	if seq, known := s.seqByDigest[xxh3.HashString(wire.VisibleText(input.Text))]; known {
 		return []int64{seq}
 	}
-	if input.Result != "" && !slices.ContainsFunc(s.recentOutputs, func(output outputText) bool { return output.isFinal }) {
+	if input.Result != "" &&
+		!slices.ContainsFunc(s.recentOutputs, func(output outputText) bool { return output.isFinal }) {
 		return nil
 	}
 	return s.findSubstrings(input.Text)
@@ -108,13 +111,23 @@ func isCopiedFromPrompt(request *wire.Request, reply *wire.Reply) bool {
 	if len(text) < minPhraseLen || len(request.Messages) == 0 {
 		return false
 	}
-	return containsText(slices.Concat(request.System, request.Messages[:1], request.Messages[max(1, len(request.Messages)-1):]), text)
+	return containsText(
+		slices.Concat(
+			request.System,
+			request.Messages[:1],
+			request.Messages[max(1, len(request.Messages)-1):],
+		),
+		text,
+	)
 }
 
 // containsText reports whether a text stands in one of the messages, other than in a tool's result.
 func containsText(messages []wire.Message, text string) bool {
 	return slices.ContainsFunc(messages, func(m wire.Message) bool {
-		return m.Role != wire.Tool && slices.ContainsFunc(m.Heard(), func(h wire.InputText) bool { return strings.Contains(h.Text, text) })
+		return m.Role != wire.Tool &&
+			slices.ContainsFunc(m.Heard(), func(h wire.InputText) bool {
+				return strings.Contains(h.Text, text)
+			})
 	})
 }
 
@@ -163,7 +176,8 @@ func headHash(text string) uint16 {
 // hasOutputAt reports whether text has output at an offset. A short output must match at word boundaries.
 func hasOutputAt(text string, offset int, output string) bool {
 	inWord := func(r rune, _ int) bool { // some scripts have no spaces between words
-		return unicode.In(r, unicode.Letter, unicode.Digit) && !unicode.In(r, unicode.Han, unicode.Hiragana, unicode.Katakana, unicode.Thai)
+		return unicode.In(r, unicode.Letter, unicode.Digit) &&
+			!unicode.In(r, unicode.Han, unicode.Hiragana, unicode.Katakana, unicode.Thai)
 	}
 
 	rest, found := strings.CutPrefix(text[offset:], output)

@@ -11,8 +11,9 @@ import (
 
 // resultPattern match the ways in which a response sets its result apart: as a string in code or JSON, such as the
 // argument of smolagents' final_answer(), after a label such as CrewAI's "Final Answer:", or in a tag.
-var resultPattern = regexp.MustCompile(`(?is)[(=:]\s*(?:"""(.+?)"""|'''(.+?)'''|"((?:[^"\\]|\\.)+)"|'((?:[^'\\]|\\.)+)')` +
-	`|\b(?:answer|result)\**:\**\s*(.+)|<\w*(?:answer|result)>(.+?)</`)
+var resultPattern = regexp.MustCompile(
+	`(?is)[(=:]\s*(?:"""(.+?)"""|'''(.+?)'''|"((?:[^"\\]|\\.)+)"|'((?:[^'\\]|\\.)+)')` +
+		`|\b(?:answer|result)\**:\**\s*(.+)|<\w*(?:answer|result)>(.+?)</`)
 
 // extractResult returns the part of a response that a framework may pass on in place of the whole, or "". That is the
 // longest argument of the response's only tool call, or else the last match of resultPattern in its text. A part is
@@ -25,12 +26,16 @@ func extractResult(request *wire.Request, reply *wire.Reply) string {
 		candidates = append(candidates, cmp.Or(m[1:]...))
 	}
 	if len(reply.Tools) == 1 {
-		candidates = append(candidates, slices.MaxFunc(append(reply.Tools[0].Words(), ""), func(x, y string) int { return len(x) - len(y) }))
+		candidates = append(candidates,
+			slices.MaxFunc(append(reply.Tools[0].Words(), ""), func(x, y string) int {
+				return len(x) - len(y)
+			}))
 	}
 
 	for _, part := range slices.Backward(candidates) {
 		part = strings.TrimSpace(part)
-		if len(part) >= minPhraseLen && !containsText(slices.Concat(request.System, request.Messages[:min(1, len(request.Messages))]), part) {
+		if len(part) >= minPhraseLen &&
+			!containsText(slices.Concat(request.System, request.Messages[:min(1, len(request.Messages))]), part) {
 			return part
 		}
 	}

@@ -15,7 +15,10 @@ func (x *callIndex) matchConversation(node *pendingNode, accept func(*pendingNod
 	lastAssistant := strings.LastIndexByte(talk.Roles, 'a')
 
 	// The prefix match is certain if it reaches up to and including the request's last assistant message.
-	if byPrefix != nil && lastAssistant >= 0 && lastAssistant < len(talk.Chain) && byPrefix.call.Talk.Next == talk.Chain[lastAssistant] {
+	if byPrefix != nil &&
+		lastAssistant >= 0 &&
+		lastAssistant < len(talk.Chain) &&
+		byPrefix.call.Talk.Next == talk.Chain[lastAssistant] {
 		return byPrefix, evidence
 	}
 
@@ -60,7 +63,8 @@ func (x *callIndex) findAuthor(answers []uint64, accept func(*pendingNode) bool)
 // historyMatchScore returns the length of the common suffix. Equal lists get one more, so that they win over a mere
 // suffix.
 func historyMatchScore(a, b []uint64) (n int) {
-	for n < min(len(a), len(b)) && a[len(a)-1-n] == b[len(b)-1-n] {
+	for n < min(len(a), len(b)) &&
+		a[len(a)-1-n] == b[len(b)-1-n] {
 		n++
 	}
 	if n == len(a) && n == len(b) {
@@ -88,8 +92,10 @@ func (b *builder) noteUncertain() {
 		"the wait before %s may include the calls of another agent, which no server can then shorten (first: %s): marks give the true times")
 	b.addNoteOnNodes(lists.Filter(b.traceCalls, func(node *pendingNode) bool { return node.isWaitAssumed }), "call",
 		"a replay makes %s wait for a side call between two turns (first: %s): the recording cannot show whether the agent did")
-	b.addNoteOnNodes(orphans, "call", "%s with assistant messages but no known predecessor (first: %s): each starts a new task at a fixed time")
-	b.addNoteOnNodes(ambiguous, "call", "%s with an uncertain predecessor (first: %s): several calls gave the same outputs")
+	b.addNoteOnNodes(orphans, "call",
+		"%s with assistant messages but no known predecessor (first: %s): each starts a new task at a fixed time")
+	b.addNoteOnNodes(ambiguous, "call",
+		"%s with an uncertain predecessor (first: %s): several calls gave the same outputs")
 	if len(orphans)+len(ambiguous) > 0 {
 		b.addNote(`to settle the order, send the header X-Reprise-Session: OpenAI(default_headers={"X-Reprise-Session": name})`)
 	}

@@ -40,7 +40,11 @@ func (n *pendingNode) inheritPreamble() {
 		return
 	}
 	current, prev := preambleOf(n), preambleOf(n.continuedCall)
-	n.inheritedPreamble = &preamble{current.model, cmp.Or(current.system, prev.system), cmp.Or(current.tools, prev.tools)}
+	n.inheritedPreamble = &preamble{
+		current.model,
+		cmp.Or(current.system, prev.system),
+		cmp.Or(current.tools, prev.tools),
+	}
 }
 
 // blockPrompt describes a prompt by block ids, which show what the prompt shares with others although the recording has
@@ -73,7 +77,7 @@ func (p *blockPrompt) prefixRuns(tokens int32) []blockRun {
 // extendRuns appends a run that ends at the last whole block within tokens, unless the runs already reach that far.
 func extendRuns(runs []blockRun, tokens int32, scope uint64) []blockRun {
 	end := tokens / blockSize
-	if end <= 0 || len(runs) > 0 && end <= runs[len(runs)-1].endBlock {
+	if end <= 0 || (len(runs) > 0 && end <= runs[len(runs)-1].endBlock) {
 		return runs
 	}
 	return append(runs, blockRun{end, scope})
@@ -116,7 +120,9 @@ func (b *builder) sharePrefixes() {
 	}
 
 	matcher := prefixMatcher{indexByTree: map[*sessionTree]prefixIndex{}, preambleTokens: map[preamble]int32{}}
-	matcher.usesBlockIDs = !slices.ContainsFunc(b.traceCalls, func(node *pendingNode) bool { return node.promptState == hasIDs })
+	matcher.usesBlockIDs = !slices.ContainsFunc(b.traceCalls, func(node *pendingNode) bool {
+		return node.promptState == hasIDs
+	})
 	for _, node := range b.traceCalls {
 		// A request that continues a conversation on the server has only the new part of its prompt.
 		isWhole := node.call.Talk != nil && node.call.Who.Previous == "" && node.matchedBy != Response
@@ -153,7 +159,8 @@ func (m *prefixMatcher) add(node *pendingNode, reader *journalReader) {
 	switch cached := min(node.call.Cached, node.inputTokens); {
 	case match.earlierCall == nil:
 	case isKnownPreamble && (match.numMessages > 0 || !reader.hitsUnrecordedHistory(node)): // the hit came from the recording: a lower bound
-		match.numTokens = max(match.numTokens, min(cached, match.earlierCall.inputTokens+match.earlierCall.outputTokens))
+		match.numTokens = max(match.numTokens,
+			min(cached, match.earlierCall.inputTokens+match.earlierCall.outputTokens))
 	case !isKnownPreamble && cached >= blockSize && (cached < preambleLen || node.call.Talk.Bytes == 0): // a hit within a new preamble
 		match.numTokens = min(cached, match.earlierCall.inputTokens)
 	}
@@ -164,7 +171,11 @@ func (m *prefixMatcher) add(node *pendingNode, reader *journalReader) {
 		m.applyMatch(node, match)
 	case node.keepTokens < blockSize && (node.keepTokens == 0 || key != preambleOf(node.extendedCall)):
 		// This is the first prompt with its preamble, whose block ids later prompts will share.
-		m.assignBlockIDs(node, extendRuns(m.ensurePrefixBlocks(match.earlierCall, match.numTokens), preambleLen, reader.preambleScope(node)))
+		m.assignBlockIDs(node, extendRuns(
+			m.ensurePrefixBlocks(match.earlierCall, match.numTokens),
+			preambleLen,
+			reader.preambleScope(node),
+		))
 	}
 }
 
@@ -180,7 +191,8 @@ func (m *prefixMatcher) applyMatch(node *pendingNode, match prefixMatch) {
 		tokens := min(match.numTokens, match.earlierCall.inputTokens)
 		// Block ids beyond freeTokens cost the other conversation some reuse of its outputs. Stop there unless this
 		// prompt gains more than that cost and one block.
-		if freeTokens, lostTokens := match.earlierCall.blockIDCost(tokens); tokens-max(freeTokens, node.keepTokens) <= lostTokens+blockSize {
+		if freeTokens, lostTokens := match.earlierCall.blockIDCost(tokens); tokens-max(freeTokens, node.keepTokens) <=
+			lostTokens+blockSize {
 			tokens = freeTokens
 		}
 		if tokens > node.keepTokens || node.keepTokens == 0 {
@@ -205,7 +217,8 @@ func (n *pendingNode) keptPromptTokens() int32 {
 func (n *pendingNode) blockIDCost(tokens int32) (freeTokens, lostTokens int32) {
 	for freeTokens = tokens; n.keptPromptTokens() > 0; n = n.extendedCall {
 		if n.keptPromptTokens() < freeTokens {
-			lostTokens = min(maxBlockPromptTokens, lostTokens+min(maxBlockPromptTokens, n.keepTokens-n.keptPromptTokens()))
+			lostTokens = min(maxBlockPromptTokens,
+				lostTokens+min(maxBlockPromptTokens, n.keepTokens-n.keptPromptTokens()))
 		}
 		freeTokens = min(freeTokens, n.keptPromptTokens())
 	}
@@ -237,7 +250,10 @@ func (m *prefixMatcher) assignBlockIDs(node *pendingNode, shared []blockRun) {
 			requestDigest ^= chain[len(chain)-1]
 		}
 	}
-	node.blockPrompt = &blockPrompt{numTokens: node.inputTokens, runs: extendRuns(shared, node.inputTokens, tasks.BlockID(requestDigest, uint64(node.call.Seq)))}
+	node.blockPrompt = &blockPrompt{
+		numTokens: node.inputTokens,
+		runs:      extendRuns(shared, node.inputTokens, tasks.BlockID(requestDigest, uint64(node.call.Seq))),
+	}
 }
 
 // preambleScope returns the scope for the blocks of a call's preamble. It hashes the text, so that other recordings get

@@ -22,9 +22,13 @@ type callIndex struct {
 
 func newCallIndex() callIndex {
 	return callIndex{
-		byResponseID: map[string]*pendingNode{}, byToolCallID: map[string]*pendingNode{}, byHistoryWithReply: map[uint64][]*pendingNode{},
-		byHistory: map[uint64][]*pendingNode{}, byConversationID: map[string]*pendingNode{},
-		byAnswer: map[uint64][]*pendingNode{}, reusedToolIDs: map[string]bool{},
+		byResponseID:       map[string]*pendingNode{},
+		byToolCallID:       map[string]*pendingNode{},
+		byHistoryWithReply: map[uint64][]*pendingNode{},
+		byHistory:          map[uint64][]*pendingNode{},
+		byConversationID:   map[string]*pendingNode{},
+		byAnswer:           map[uint64][]*pendingNode{},
+		reusedToolIDs:      map[string]bool{},
 	}
 }
 
@@ -85,7 +89,9 @@ func (x *callIndex) findPredecessor(node *pendingNode, within func(*pendingNode)
 
 		// The tool call's id is strong evidence only if it is unique, and no assistant message follows its result.
 		// Otherwise the id counts only if the messages give no match.
-		if accept(asker) && !x.reusedToolIDs[talk.Answers[len(talk.Answers)-1]] && !answersAfterLastResult(talk.Roles) {
+		if accept(asker) &&
+			!x.reusedToolIDs[talk.Answers[len(talk.Answers)-1]] &&
+			!answersAfterLastResult(talk.Roles) {
 			return asker, ToolIDs
 		}
 		if o, evidence := x.matchConversation(node, accept); o != nil {
@@ -109,7 +115,8 @@ func answersAfterLastResult(roles string) bool {
 // call's response. An agent sends such a request when it rejects a response. The loop goes back over the trailing user
 // messages.
 func (x *callIndex) matchDroppedResponse(t *journal.ChatHistory, accept func(*pendingNode) bool) *pendingNode {
-	for i := min(len(t.Chain), len(t.Roles)) - 1; i > 0 && t.Roles[i] == 'u' && t.Roles[i-1] != 'a'; i-- {
+	for i := min(len(t.Chain), len(t.Roles)) - 1; i > 0 &&
+		t.Roles[i] == 'u' && t.Roles[i-1] != 'a'; i-- {
 		if o := x.bestCandidate(x.byHistory[t.Chain[i-1]], accept); o != nil {
 			return o
 		}
@@ -120,7 +127,9 @@ func (x *callIndex) matchDroppedResponse(t *journal.ChatHistory, accept func(*pe
 // matchMessagePrefix returns the call whose conversation is the longest prefix of chain. The evidence is
 // RepeatedMessages if the call's response follows there too, and RepeatedPrompt if another assistant message stands in
 // its place.
-func (x *callIndex) matchMessagePrefix(chain []uint64, roles string, accept func(*pendingNode) bool) (*pendingNode, string) {
+func (x *callIndex) matchMessagePrefix(
+	chain []uint64, roles string, accept func(*pendingNode) bool,
+) (*pendingNode, string) {
 	for i := len(chain) - 1; i >= 0; i-- {
 		if o := x.bestCandidate(x.byHistoryWithReply[chain[i]], accept); o != nil {
 			return o, RepeatedMessages
@@ -156,7 +165,11 @@ func (x *callIndex) bestCandidate(candidates []*pendingNode, accept func(*pendin
 func (x *callIndex) matchTokenPrefix(node *pendingNode, accept func(*pendingNode) bool) (*pendingNode, string) {
 	ancestor, commonTokens := node.extendedCall, node.keepTokens
 	for ancestor != nil {
-		if ancestor.tree != nil && accept(ancestor) && commonTokens >= ancestor.inputTokens && node.inputTokens > ancestor.inputTokens && ancestor.inputTokens > 0 {
+		if ancestor.tree != nil &&
+			accept(ancestor) &&
+			commonTokens >= ancestor.inputTokens &&
+			node.inputTokens > ancestor.inputTokens &&
+			ancestor.inputTokens > 0 {
 			return ancestor, Prefix
 		}
 		commonTokens = min(commonTokens, ancestor.keepTokens)

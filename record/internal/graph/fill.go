@@ -34,16 +34,21 @@ func (t *taskOrder) fillWait(node, prev *pendingNode, causes, runs []*pendingNod
 
 	// A cause needs no edge if a run waits for it, and the previous call needs none if anything else leads to it.
 	awaited := slices.DeleteFunc(slices.Concat(others, runs), func(o *pendingNode) bool {
-		return slices.ContainsFunc(runs, func(run *pendingNode) bool { return run.startMs >= o.endMs && run.waitsFor(o) })
+		return slices.ContainsFunc(runs, func(run *pendingNode) bool {
+			return run.startMs >= o.endMs && run.waitsFor(o)
+		})
 	})
 	visited := map[*pendingNode]bool{}
-	if prev != nil && !slices.ContainsFunc(awaited, func(o *pendingNode) bool { return o.dependsOn(prev, visited) }) {
+	if prev != nil &&
+		!slices.ContainsFunc(awaited, func(o *pendingNode) bool { return o.dependsOn(prev, visited) }) {
 		awaited = append(awaited, prev)
 	}
 	node.addEdges(true, awaited...)
 
 	// An unawaited call that ended inside the fixed time may be hidden in that time. noteUncertain warns of this.
-	if slices.ContainsFunc(t.looseEnds, func(o *pendingNode) bool { return o.isUnawaited && o.endMs > readyMs && !o.returnsToAsker() }) {
+	if slices.ContainsFunc(t.looseEnds, func(o *pendingNode) bool {
+		return o.isUnawaited && o.endMs > readyMs && !o.returnsToAsker()
+	}) {
 		node.mayHideCall = true
 	}
 }
@@ -98,7 +103,8 @@ func (b *builder) toolsWithoutSubAgent(node, prev *pendingNode, others []*pendin
 	}
 
 	return lists.Filter(node.newResults, func(i int) bool {
-		return b.runByToolCall[toolCallKey{prev, i}] == nil && !slices.Contains(explainedIDs, prev.call.Talk.Tools[i].ID)
+		return b.runByToolCall[toolCallKey{prev, i}] == nil &&
+			!slices.Contains(explainedIDs, prev.call.Talk.Tools[i].ID)
 	})
 }
 
@@ -134,14 +140,18 @@ func (b *builder) likeliestTool(nested, resultCall *pendingNode) int {
 // follow the same causes share the run.
 func (b *builder) inferToolRun(asker *pendingNode, i int, next *pendingNode, causes []*pendingNode) *pendingNode {
 	key := toolCallKey{asker, i}
-	if run := b.runByToolCall[key]; run != nil && !slices.ContainsFunc(causes, func(o *pendingNode) bool { return !run.waitsFor(o) }) {
+	if run := b.runByToolCall[key]; run != nil &&
+		!slices.ContainsFunc(causes, func(o *pendingNode) bool { return !run.waitsFor(o) }) {
 		return run
 	}
 
 	resultCall := cmp.Or(asker.resultCall, next)
 	b.runByToolCall[key] = &pendingNode{
-		kind: trace.Tool, id: fmt.Sprintf("%s/t%d", asker.id, i), name: asker.call.Talk.Tools[i].Name,
-		session: resultCall.session, inferredTool: &toolUse{asker: asker, resultCall: resultCall, index: i},
+		kind:         trace.Tool,
+		id:           fmt.Sprintf("%s/t%d", asker.id, i),
+		name:         asker.call.Talk.Tools[i].Name,
+		session:      resultCall.session,
+		inferredTool: &toolUse{asker: asker, resultCall: resultCall, index: i},
 	}
 	b.addBetween(causes, b.runByToolCall[key], next)
 	return b.runByToolCall[key]
@@ -151,7 +161,8 @@ func (b *builder) inferToolRun(asker *pendingNode, i int, next *pendingNode, cau
 func (b *builder) pauseBefore(node, prev *pendingNode, causes []*pendingNode) []*pendingNode {
 	isNotice := slices.ContainsFunc(causes, func(o *pendingNode) bool { return o != prev && o.isDelegated })
 	last := lastToEnd(causes)
-	isReaction := len(causes) > 1 && (node.startMs-last.endMs < quickReactionMs || last.endsWait(prev.endMs, node.startMs))
+	isReaction := len(causes) > 1 &&
+		(node.startMs-last.endMs < quickReactionMs || last.endsWait(prev.endMs, node.startMs))
 	if isNotice || isReaction || node.hasNewPrompt {
 		return nil
 	}
@@ -187,13 +198,20 @@ func (b *builder) addInferred(node *pendingNode, causes ...*pendingNode) {
 
 // mayHaveMade reports whether the call other lies inside a marked tool run, and is not known to belong to another tool.
 func (n *pendingNode) mayHaveMade(other *pendingNode) bool {
-	isOfOtherTool := other.toolID != "" && other.toolID != n.mark.Tool && toolIndex(other.asker, n.mark.Tool) >= 0
-	return other.startMs >= n.startMs && other.endMs <= n.endMs && other.placementOrder > n.placementOrder && !isOfOtherTool
+	isOfOtherTool := other.toolID != "" &&
+		other.toolID != n.mark.Tool &&
+		toolIndex(other.asker, n.mark.Tool) >= 0
+	return other.startMs >= n.startMs &&
+		other.endMs <= n.endMs &&
+		other.placementOrder > n.placementOrder &&
+		!isOfOtherTool
 }
 
 // trimMarkedRun ends a marked tool run where its sub-agent begins, if the run ended just after that sub-agent.
 func trimMarkedRun(run *pendingNode, causes []*pendingNode) {
-	nestedCalls := lists.Filter(causes, func(o *pendingNode) bool { return run.mayHaveMade(o) && o.endsWait(run.startMs, run.endMs) })
+	nestedCalls := lists.Filter(causes, func(o *pendingNode) bool {
+		return run.mayHaveMade(o) && o.endsWait(run.startMs, run.endMs)
+	})
 	if len(nestedCalls) == 0 {
 		return
 	}

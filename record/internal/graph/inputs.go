@@ -90,7 +90,10 @@ func (b *builder) readNextCall(node, prev *pendingNode) {
 
 	// The first call with a tool's result has waited for that tool, whatever other branches did meanwhile.
 	latest := node.conversation.latestCall
-	node.goesBack = latest != prev && prev.resultCall != node && latest.startMs >= prev.endMs && latest.endMs <= node.startMs
+	node.goesBack = latest != prev &&
+		prev.resultCall != node &&
+		latest.startMs >= prev.endMs &&
+		latest.endMs <= node.startMs
 	if node.goesBack {
 		node.inputs = append(node.inputs, latest)
 	}
@@ -142,8 +145,11 @@ func (b *builder) quoteAuthor(node *pendingNode, quote journal.Quote) *pendingNo
 
 	prev := node.continuedCall
 	answer := b.callsBySeq[quote.Of].responseKey()
-	quotesItself := b.findQuotedCall(quote, func(o *pendingNode) bool { return o.conversation == node.conversation }) != nil
-	isExplained := quotesItself || slices.ContainsFunc(node.inputs, func(o *pendingNode) bool { return o.responseKey() == answer })
+	quotesItself := b.findQuotedCall(quote, func(o *pendingNode) bool {
+		return o.conversation == node.conversation
+	}) != nil
+	isExplained := quotesItself ||
+		slices.ContainsFunc(node.inputs, func(o *pendingNode) bool { return o.responseKey() == answer })
 
 	// Another task needs more evidence than equal text, which unrelated users get too. Either it began while the
 	// conversation waited, or a message passes on all of a recent answer that nobody else gave.
@@ -185,8 +191,11 @@ func (n *pendingNode) addQuotedInput(author *pendingNode, toolID string) {
 	for !first.opensConversation() && first.continuedCall.startMs >= prev.endMs {
 		first = first.continuedCall
 	}
-	beganInWait := first.startMs >= prev.endMs && first.placementOrder > prev.placementOrder && len(first.newResults) == 0
-	isUnexplained := len(first.inputs) == 0 || (len(n.newResults) > 0 && lastToEnd(first.inputs).endMs <= prev.endMs)
+	beganInWait := first.startMs >= prev.endMs &&
+		first.placementOrder > prev.placementOrder &&
+		len(first.newResults) == 0
+	isUnexplained := len(first.inputs) == 0 ||
+		(len(n.newResults) > 0 && lastToEnd(first.inputs).endMs <= prev.endMs)
 	if beganInWait && isUnexplained && first.asker == nil {
 		first.subAgentLaunch = subAgentLaunch{asker: prev, toolID: toolID, isSummary: toolID == ""}
 	}

@@ -33,7 +33,11 @@ func (n *pendingNode) responseKey() responseKey {
 
 // newLookaheadIndex indexes calls, which are sorted by start time.
 func newLookaheadIndex(calls []*pendingNode, bySeq map[int64]*pendingNode) lookaheadIndex {
-	index := lookaheadIndex{resultCallsByToolID: map[string][]*pendingNode{}, quotersByResponse: map[responseKey][]*pendingNode{}, promptDigests: map[uint64]bool{}}
+	index := lookaheadIndex{
+		resultCallsByToolID: map[string][]*pendingNode{},
+		quotersByResponse:   map[responseKey][]*pendingNode{},
+		promptDigests:       map[uint64]bool{},
+	}
 	for _, node := range calls {
 		t := node.call.Talk
 		if t == nil {

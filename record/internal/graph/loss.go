@@ -21,11 +21,13 @@ func (b *builder) countLoss(node *pendingNode) {
 		r.Unsettled++
 	case reason == leftOutNoLengths && b.finishedLookups && b.hasResponse(c): // no lookup gave its lengths, but a player can serve it
 		r.PlayOnly++
-	case reason == journal.Damaged, reason == leftOutBatched, reason == leftOutNoLengths, reason == leftOutCancelled && b.unsettledLookups[c.Seq]:
+	case reason == journal.Damaged, reason == leftOutBatched, reason == leftOutNoLengths,
+		reason == leftOutCancelled && b.unsettledLookups[c.Seq]:
 		r.Dropped[reason]++
 	case c.Status == 0 || c.Status >= http.StatusBadRequest: // there was no answer
 		return
-	case c.Reason == journal.TooLarge, c.Reason == journal.Unreadable, c.Reason == journal.Fault, c.Reason == journal.Unsupported:
+	case c.Reason == journal.TooLarge, c.Reason == journal.Unreadable,
+		c.Reason == journal.Fault, c.Reason == journal.Unsupported:
 		r.Dropped[c.Reason]++
 	default:
 		return
@@ -75,10 +77,13 @@ func (r *Recording) Incomplete() (reasons []string) {
 		reasons = append(reasons, fmt.Sprintf("%s lost: %s", human.Plural(r.Dropped[reason], "answered call"), reason))
 	}
 	if r.PlayOnly > 0 {
-		reasons = append(reasons, human.Plural(r.PlayOnly, "call")+" without token counts can be played (reprise record play), but not simulated or replayed")
+		reasons = append(reasons,
+			human.Plural(r.PlayOnly, "call")+
+				" without token counts can be played (reprise record play), but not simulated or replayed")
 	}
 	if r.Unsettled > 0 {
-		reasons = append(reasons, fmt.Sprintf("the token ids of %s were not looked up", human.Plural(r.Unsettled, "call")))
+		reasons = append(reasons, fmt.Sprintf("the token ids of %s were not looked up",
+			human.Plural(r.Unsettled, "call")))
 	}
 
 	if r.Running {

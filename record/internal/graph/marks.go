@@ -49,7 +49,16 @@ func (b *builder) readMarks() {
 
 func (b *builder) startToolRun(m *journal.Mark) {
 	session := cmp.Or(m.Session, m.Task)
-	node := &pendingNode{kind: trace.Tool, id: m.Tool, name: m.Name, session: session, startMs: m.Ms, endMs: m.Ms, mark: m, isUnawaited: true}
+	node := &pendingNode{
+		kind:        trace.Tool,
+		id:          m.Tool,
+		name:        m.Name,
+		session:     session,
+		startMs:     m.Ms,
+		endMs:       m.Ms,
+		mark:        m,
+		isUnawaited: true,
+	}
 	b.registerNames(node, m.Tool)
 	node.ordinal, b.markedToolRuns = len(b.markedToolRuns), append(b.markedToolRuns, node)
 }
@@ -150,8 +159,12 @@ func (b *builder) lastEndedInSession(node *pendingNode, session string) (last *p
 // placeTools places the remaining tool runs that had started by a time. A run that depends on a
 // call starting at the same time is placed after that call.
 func (b *builder) placeTools(timeMs float64) {
-	numDue := sort.Search(len(b.unplacedRuns), func(i int) bool { return b.unplacedRuns[i].startMs > timeMs })
-	due := slices.SortedFunc(slices.Values(b.unplacedRuns[:numDue]), func(a, b *pendingNode) int { return a.ordinal - b.ordinal })
+	numDue := sort.Search(len(b.unplacedRuns), func(i int) bool {
+		return b.unplacedRuns[i].startMs > timeMs
+	})
+	due := slices.SortedFunc(slices.Values(b.unplacedRuns[:numDue]), func(a, b *pendingNode) int {
+		return a.ordinal - b.ordinal
+	})
 	for _, node := range due {
 		if !b.awaitsUnplacedCall(node) {
 			b.placeTool(node)
@@ -175,7 +188,9 @@ func (b *builder) awaitsUnplacedCall(node *pendingNode) bool {
 }
 
 // externalNames returns the client's name for a call and the server's response id.
-func (n *pendingNode) externalNames() []string { return []string{n.call.Who.Call, n.call.Response} }
+func (n *pendingNode) externalNames() []string {
+	return []string{n.call.Who.Call, n.call.Response}
+}
 
 // placeTool finds a tool run's session tree and dependencies.
 func (b *builder) placeTool(node *pendingNode) {

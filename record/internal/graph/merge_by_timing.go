@@ -44,7 +44,8 @@ func (b *builder) mergeTasksByTiming() {
 		slices.Reverse(contacts)
 	}
 
-	b.addNoteOnNodes(lists.Filter(firstCalls, func(node *pendingNode) bool { return node.isMergedByTiming }), "conversation",
+	b.addNoteOnNodes(lists.Filter(firstCalls, func(node *pendingNode) bool { return node.isMergedByTiming }),
+		"conversation",
 		"%s joined the task of another agent by timing alone (first: %s): if they are separate jobs, give each a name")
 }
 
@@ -58,7 +59,9 @@ func (t callTimeline) contactsOf(first *pendingNode) (contacts []timingContact) 
 		previous := t.byEnd[n-1]
 		isTimed := previous.endMs-previous.startMs >= overheadMs
 		startGapMs = first.startMs - previous.endMs
-		if previous.tree.isUnnamed && isTimed && startGapMs < t.maxContactGapMs(previous, previous.startMs, previous.endMs) {
+		if previous.tree.isUnnamed &&
+			isTimed &&
+			startGapMs < t.maxContactGapMs(previous, previous.startMs, previous.endMs) {
 			contacts = append(contacts, timingContact{first, previous})
 		}
 	}
@@ -100,7 +103,8 @@ func (t callTimeline) withBranches(contacts []timingContact) []timingContact {
 			continue
 		}
 		waitStartMs := next.continuedCall.endMs
-		for _, branch := range startingNear(t.byStart, c.firstCall.startMs, t.maxContactGapMs(c.firstCall, waitStartMs, next.startMs)) {
+		for _, branch := range startingNear(
+			t.byStart, c.firstCall.startMs, t.maxContactGapMs(c.firstCall, waitStartMs, next.startMs)) {
 			isFree := branch.opensUnnamedTask() && !hasContact[branch]
 			if isFree && branch.startMs >= waitStartMs && lastToEnd(branch.tree.calls).endMs <= next.startMs {
 				hasContact[branch] = true

@@ -20,7 +20,9 @@ type Task struct {
 func (b *builder) groupIntoTasks() {
 	r, nodesByTree := b.recording, map[*sessionTree][]*pendingNode{}
 	var trees []*sessionTree
-	slices.SortStableFunc(b.nodes, func(a, b *pendingNode) int { return cmp.Or(cmp.Compare(a.startMs, b.startMs), byPlacement(a, b)) })
+	slices.SortStableFunc(b.nodes, func(a, b *pendingNode) int {
+		return cmp.Or(cmp.Compare(a.startMs, b.startMs), byPlacement(a, b))
+	})
 	for _, node := range b.nodes {
 		if nodesByTree[node.tree] == nil {
 			trees = append(trees, node.tree)
@@ -72,7 +74,11 @@ func (r *Recording) Tasks(yield func(*Task) bool) {
 func (r *Recording) newTask(nodes []*pendingNode) *Task {
 	releaseMs := nodes[0].startMs
 	task := &Task{
-		Task:         trace.Task{ID: nodes[0].tree.taskID, ReleaseMs: roundToMicros(releaseMs - r.originMs), Nodes: make([]trace.Node, len(nodes))},
+		Task: trace.Task{
+			ID:        nodes[0].tree.taskID,
+			ReleaseMs: roundToMicros(releaseMs - r.originMs),
+			Nodes:     make([]trace.Node, len(nodes)),
+		},
 		pendingNodes: nodes,
 		reader:       r.reader,
 	}
@@ -80,11 +86,21 @@ func (r *Recording) newTask(nodes []*pendingNode) *Task {
 	turnsBySession := map[string]int32{}
 	for i, pending := range nodes {
 		node := &task.Nodes[i]
-		*node = trace.Node{ID: pending.id, Session: pending.session, Name: pending.name, Kind: pending.kind, Extends: -1}
+		*node = trace.Node{
+			ID:      pending.id,
+			Session: pending.session,
+			Name:    pending.name,
+			Kind:    pending.kind,
+			Extends: -1,
+		}
 
 		for _, edge := range pending.edges {
 			node.After = append(node.After, trace.Edge{
-				From: edge.from.indexInTask, Trigger: edge.trigger, AtOutput: edge.atOutput, DelayMs: edge.delayMs, Inferred: edge.isInferred,
+				From:     edge.from.indexInTask,
+				Trigger:  edge.trigger,
+				AtOutput: edge.atOutput,
+				DelayMs:  edge.delayMs,
+				Inferred: edge.isInferred,
 			})
 		}
 		if len(pending.edges) == 0 {
@@ -92,8 +108,12 @@ func (r *Recording) newTask(nodes []*pendingNode) *Task {
 		}
 
 		node.Details = &trace.Details{
-			Attempt:  pending.attempt,
-			Recorded: &trace.Recorded{StartMs: roundToMicros(pending.startMs - r.originMs), FirstTokenMs: math.NaN(), EndMs: roundToMicros(pending.endMs - r.originMs)},
+			Attempt: pending.attempt,
+			Recorded: &trace.Recorded{
+				StartMs:      roundToMicros(pending.startMs - r.originMs),
+				FirstTokenMs: math.NaN(),
+				EndMs:        roundToMicros(pending.endMs - r.originMs),
+			},
 		}
 		if pending.kind != trace.LLM {
 			node.DurationMs = roundToMicros(pending.endMs - pending.startMs)

@@ -181,7 +181,7 @@ func (n *pendingNode) sourceCall() *pendingNode {
 func (n *pendingNode) dependsOn(other *pendingNode, seen map[*pendingNode]bool) bool {
 	for _, edge := range n.edges {
 		mayLeadThere := edge.from.startMs >= other.startMs && !seen[edge.from] // a node cannot wait for one that starts later
-		if edge.from == other || mayLeadThere && edge.from.dependsOn(other, seen) {
+		if edge.from == other || (mayLeadThere && edge.from.dependsOn(other, seen)) {
 			return true
 		}
 	}

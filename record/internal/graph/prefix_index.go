@@ -28,7 +28,9 @@ type prefixIndex map[uint64]*pendingNode
 
 // insert adds a prompt, whose keys keysOf gives. It returns the earlier prompt that shares most leading keys, or nil,
 // the number of those keys, and whether the earlier prompt has further keys after them.
-func (x prefixIndex) insert(node *pendingNode, keysOf func(*pendingNode) []uint64) (earlier *pendingNode, numCommon int, earlierHasMore bool) {
+func (x prefixIndex) insert(
+	node *pendingNode, keysOf func(*pendingNode) []uint64,
+) (earlier *pendingNode, numCommon int, earlierHasMore bool) {
 	keys := keysOf(node)
 	numIndexed := len(keys)
 	for numIndexed > 0 && x[keys[numIndexed-1]] == nil {

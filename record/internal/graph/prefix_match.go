@@ -44,7 +44,8 @@ func (m *prefixMatcher) addAndMatch(node *pendingNode, reader *journalReader) (b
 		}
 
 		match := m.estimateMatch(node, earlier, numEqualParts, reader)
-		gainsPreamble := best.earlierCall == nil || numEqualParts >= preambleParts && preambleOf(best.earlierCall) != preambleOf(node)
+		gainsPreamble := best.earlierCall == nil ||
+			(numEqualParts >= preambleParts && preambleOf(best.earlierCall) != preambleOf(node))
 		if match.earlierCall != nil && (gainsPreamble || match.numTokens > best.numTokens+blockSize) {
 			best = match
 		}
@@ -54,7 +55,9 @@ func (m *prefixMatcher) addAndMatch(node *pendingNode, reader *journalReader) (b
 
 // estimateMatch estimates the common prefix of a new prompt and an earlier one. It returns no match if the new call
 // already keeps about as much of its own previous turn, since that count is exact.
-func (m *prefixMatcher) estimateMatch(node, earlier *pendingNode, numEqualParts int, reader *journalReader) prefixMatch {
+func (m *prefixMatcher) estimateMatch(
+	node, earlier *pendingNode, numEqualParts int, reader *journalReader,
+) prefixMatch {
 	match := prefixMatch{earlierCall: earlier, numMessages: max(0, numEqualParts-preambleParts)}
 	var partialTokens int32                                                        // common tokens in the first part that differs
 	if match.numMessages > 0 && match.numMessages == len(prefixDigests(earlier)) { // the new prompt starts with all of the earlier one
@@ -70,7 +73,7 @@ func (m *prefixMatcher) estimateMatch(node, earlier *pendingNode, numEqualParts 
 
 	if node.keepTokens > 0 && node.repeatsExtended { // the request repeats all of the previous turn, node.extendedCall
 		extraMessages := match.numMessages - node.extendedCall.call.Talk.Len() - 1 // messages beyond the extended call's request and response
-		if extraMessages < 0 || extraMessages == 0 && partialTokens <= blockSize {
+		if extraMessages < 0 || (extraMessages == 0 && partialTokens <= blockSize) {
 			return prefixMatch{}
 		}
 	}
@@ -82,7 +85,8 @@ func (m *prefixMatcher) estimateMatch(node, earlier *pendingNode, numEqualParts 
 // for the estimate. The conversation then began before the recording.
 func (r *journalReader) hitsUnrecordedHistory(node *pendingNode) bool {
 	headTokens := node.tokensIn(node.call.Talk.Preamble + r.messageEndOffset(node, 0))
-	return strings.Contains(node.call.Talk.Joined().Roles, "a") && node.call.Cached > headTokens+headTokens/10
+	return strings.Contains(node.call.Talk.Joined().Roles, "a") &&
+		node.call.Cached > headTokens+headTokens/10
 }
 
 // tokensIn estimates the tokens in the first bytes of a call's conversation, assuming equal tokens per byte throughout.

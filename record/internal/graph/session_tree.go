@@ -26,7 +26,11 @@ type sessionForest struct {
 }
 
 func newSessionForest() sessionForest {
-	return sessionForest{bySession: map[string]*sessionTree{}, byTask: map[string]*sessionTree{}, parentBySession: map[string]string{}}
+	return sessionForest{
+		bySession:       map[string]*sessionTree{},
+		byTask:          map[string]*sessionTree{},
+		parentBySession: map[string]string{},
+	}
 }
 
 // treeForSession returns a session's tree. A new session joins the named task, or else its parent's task, or
@@ -155,7 +159,9 @@ func (f *sessionForest) merge(into, other *sessionTree) {
 
 // sameAgent reports whether two calls have the same system prompt.
 func sameAgent(a, b *pendingNode) bool {
-	return a.call.Talk != nil && b.call.Talk != nil && a.call.Talk.System.Digest == b.call.Talk.System.Digest
+	return a.call.Talk != nil &&
+		b.call.Talk != nil &&
+		a.call.Talk.System.Digest == b.call.Talk.System.Digest
 }
 
 // callIdentity returns a call's identity: what its request states, completed by the invocation mark with which the

@@ -31,7 +31,7 @@ func (r *Recording) taskSplitWarning(fromSpans bool) string {
 				numSingleCall++
 			}
 			// This task was still running when the next one began, or an earlier task was when this one began.
-			if !last.answeredBy(nextTaskStartMs) || latest != nil && !latest.answeredBy(first.startMs) {
+			if !last.answeredBy(nextTaskStartMs) || (latest != nil && !latest.answeredBy(first.startMs)) {
 				numOverlapping++
 			}
 			if latest != nil && isHandover(latest, first) {

@@ -45,16 +45,27 @@ func (r *journalReader) marshalConversation(node *pendingNode, call *journal.Cal
 		return nil, nil
 	}
 
-	conv := conversationJSON{API: call.API, Prompt: talk.Prompt, Reply: talk.Reply, Hidden: call.Hidden, Conversation: call.Who.Conversation}
+	conv := conversationJSON{
+		API:          call.API,
+		Prompt:       talk.Prompt,
+		Reply:        talk.Reply,
+		Hidden:       call.Hidden,
+		Conversation: call.Who.Conversation,
+	}
 	conv.SamplingVersion = call.SamplingVersion
 
 	prev := node.precedingCall()
 	if prev != nil && prev.call.Talk != nil {
-		conv.Keep = lists.CommonPrefixLen(node.call.Talk.Joined().Chain, prev.call.Talk.Joined().Chain)
+		conv.Keep = lists.CommonPrefixLen(
+			node.call.Talk.Joined().Chain,
+			prev.call.Talk.Joined().Chain,
+		)
 	}
 	if conv.Keep > 0 {
 		conv.Extends = prev.id
-		conv.System, conv.Tools = r.sharedTextIfChanged(talk.System, prev.call.Talk.System), r.sharedTextIfChanged(talk.Offered, prev.call.Talk.Offered)
+		conv.System, conv.Tools =
+			r.sharedTextIfChanged(talk.System, prev.call.Talk.System),
+			r.sharedTextIfChanged(talk.Offered, prev.call.Talk.Offered)
 	} else {
 		conv.System, conv.Tools = r.sharedText(talk.System.Digest), r.sharedText(talk.Offered.Digest)
 	}
@@ -85,7 +96,10 @@ func (r *journalReader) sharedTextIfChanged(current, prev journal.SharedJSON) js
 // loadMessages returns the messages of a call from index first on. The journal omits a call's first Keep messages, so
 // they are fetched from the call Base, and so on. Missing messages are null. call is node.call with its text loaded.
 func (r *journalReader) loadMessages(node *pendingNode, call *journal.Call, first int) []json.RawMessage {
-	messages := slices.Repeat([]json.RawMessage{json.RawMessage("null")}, max(first, len(node.call.Talk.Joined().Chain)))
+	messages := slices.Repeat(
+		[]json.RawMessage{json.RawMessage("null")},
+		max(first, len(node.call.Talk.Joined().Chain)),
+	)
 	end := len(messages)
 	for range len(r.callsBySeq) { // bounded, in case a damaged journal has a cycle
 		from := min(max(0, call.Talk.Keep), end)
@@ -106,7 +120,8 @@ func findToolResult(messages []json.RawMessage, id string) json.RawMessage {
 	for _, m := range slices.Backward(messages) {
 		v := gjson.ParseBytes(m)
 		switch {
-		case v.Get("tool_call_id").Str == id, v.Get("role").Str == "function" && v.Get("name").Str == id:
+		case v.Get("tool_call_id").Str == id,
+			v.Get("role").Str == "function" && v.Get("name").Str == id:
 			return chathistory.JSON(v.Get("content").Raw)
 		case wire.CallID(v).Str == id && v.Get("output").Exists():
 			return chathistory.JSON(v.Get("output").Raw)

@@ -174,7 +174,7 @@ func estimateKeepTokens(node, prev *pendingNode) int32 {
 func lacksReasoning(node, prev *pendingNode) bool {
 	talk, prevTalk := node.call.Talk, prev.call.Talk
 	hasTalks := talk != nil && prevTalk != nil
-	reasoned := prev.call.Hidden > 0 || hasTalks && prevTalk.Reasoned
+	reasoned := prev.call.Hidden > 0 || (hasTalks && prevTalk.Reasoned)
 	isTooShort := node.inputTokens < prev.inputTokens+prev.outputTokens
 	isStripped := hasTalks && talk.Stripped && node.matchedBy != Response && node.call.Cached <= prev.inputTokens
 	return reasoned && (isTooShort || isStripped)
@@ -200,6 +200,8 @@ func repeatsRequest(node, prev *pendingNode) bool {
 // commonPrefixTokens returns the length of the common prefix of a call's prompt and prev's context.
 func (b *builder) commonPrefixTokens(node, prev *pendingNode) int32 {
 	end := min(node.inputTokens, prev.contextTokens())
-	b.inputBuf, b.outputBuf = node.readContext(b.inputBuf, 0, end), prev.readContext(b.outputBuf, 0, end)
+	b.inputBuf, b.outputBuf =
+		node.readContext(b.inputBuf, 0, end),
+		prev.readContext(b.outputBuf, 0, end)
 	return int32(lists.CommonPrefixLen(b.inputBuf, b.outputBuf))
 }

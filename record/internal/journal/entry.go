@@ -333,7 +333,8 @@ func UnpackIDs(b []byte) []uint32 {
 	ids := make([]uint32, len(b)/4)
 	for i := range ids {
 		p := b[4*i:]
-		ids[i] = uint32(p[0]) | uint32(p[1])<<8 | uint32(p[2])<<16 | uint32(p[3])<<24
+		ids[i] = uint32(p[0]) | uint32(p[1])<<8 |
+			uint32(p[2])<<16 | uint32(p[3])<<24
 	}
 	return ids
 }

@@ -20,7 +20,11 @@ func (e *Entry) withoutBaseMessages() *Entry {
 // linkToBase connects a conversation that was cut to its base. If the base is missing or too short, as after damage to
 // the journal, only the new messages remain.
 func (t *ChatHistory) linkToBase(base *ChatHistory) {
-	if base == nil || t.Keep < 0 || t.Keep > base.Len() || t.Answered < 0 || t.Answered > base.numToolResults() {
+	if base == nil ||
+		t.Keep < 0 ||
+		t.Keep > base.Len() ||
+		t.Answered < 0 ||
+		t.Answered > base.numToolResults() {
 		t.Base = 0
 		t.Keep = 0
 		t.Answered = 0
@@ -68,7 +72,9 @@ func (t *ChatHistory) Joined() *ChatHistory {
 	messagesEnd, answersEnd := len(roles), len(joined.Answers)
 	// Fill the lists from their ends: each conversation has its own last part, and its base has what comes before.
 	for part := t; part != nil && messagesEnd+answersEnd > 0; part = part.base {
-		messagesStart, answersStart := min(part.Len()-len(part.Roles), messagesEnd), min(part.numToolResults()-len(part.Answers), answersEnd)
+		messagesStart, answersStart :=
+			min(part.Len()-len(part.Roles), messagesEnd),
+			min(part.numToolResults()-len(part.Answers), answersEnd)
 		copy(joined.Chain[messagesStart:messagesEnd], part.Chain)
 		copy(roles[messagesStart:messagesEnd], part.Roles)
 		copy(joined.Answers[answersStart:answersEnd], part.Answers)

@@ -116,14 +116,19 @@ func (l *Loader) Mark(m *Mark) *Mark {
 
 // Lengths returns the numbers of ids in Own and in Output.
 func (i *IDs) Lengths() (own, output int32) {
-	return i.ownRange.numTokens + int32(len(i.Own)/4), i.outputRange.numTokens + int32(len(i.Output)/4)
+	return i.ownRange.numTokens + int32(len(i.Own)/4),
+		i.outputRange.numTokens + int32(len(i.Output)/4)
 }
 
 // Own fills dst with a prompt's own ids, those after the Keep tokens of its base, from a position on. They must exist.
-func (l *Loader) Own(dst []uint32, i *IDs, from int) { l.unpack(dst, i.Own, i.ownRange, from) }
+func (l *Loader) Own(dst []uint32, i *IDs, from int) {
+	l.unpack(dst, i.Own, i.ownRange, from)
+}
 
 // Output is like [Loader.Own] for the output.
-func (l *Loader) Output(dst []uint32, i *IDs, from int) { l.unpack(dst, i.Output, i.outputRange, from) }
+func (l *Loader) Output(dst []uint32, i *IDs, from int) {
+	l.unpack(dst, i.Output, i.outputRange, from)
+}
 
 // unpack fills dst with token ids from position from on. The ids are in the range inFile, or, if that is empty, in the
 // slice ids. Only the part of the base64 text that covers the wanted ids is read.
@@ -134,7 +139,10 @@ func (l *Loader) unpack(dst []uint32, ids []byte, inFile idRange, from int) {
 
 	if inFile.size > 0 {
 		const groupIDs, groupChars = 3, 16 // three ids take 16 characters of base64
-		start, end := from/groupIDs*groupChars, min((from+len(dst)+groupIDs-1)/groupIDs*groupChars, int(inFile.size))
+		start, end := from/groupIDs*groupChars, min(
+			(from+len(dst)+groupIDs-1)/groupIDs*groupChars,
+			int(inFile.size),
+		)
 		text, _ := l.read(inFile.offset+int64(start), int32(end-start))
 		var err error
 		l.idBuf, err = base64.StdEncoding.AppendDecode(l.idBuf[:0], text)

@@ -39,7 +39,8 @@ func isWellFormed(line []byte, verified bool) bool {
 	if verified && !bytes.Contains(line, shortestMask) {
 		return bytes.HasSuffix(line, []byte(`"}`)) // the checksum does not cover its own end
 	}
-	return json.Unmarshal(line, new(Entry)) == nil && (verified || len(gjson.ParseBytes(line).Map()) == 1)
+	return json.Unmarshal(line, new(Entry)) == nil &&
+		(verified || len(gjson.ParseBytes(line).Map()) == 1)
 }
 
 // decode parses a line, except for its bulk. ok is false unless the entry has exactly one member.
@@ -119,7 +120,11 @@ func locateIDs(ids jsonSlice, lineOffset int64) idRange {
 
 	text := quoted[1 : len(quoted)-1]
 	size := base64.RawStdEncoding.DecodedLen(len(bytes.TrimRight(text, "=")))
-	return idRange{offset: lineOffset + int64(ids.offset+len(`"`)), size: int32(len(text)), numTokens: int32(size / 4)}
+	return idRange{
+		offset:    lineOffset + int64(ids.offset+len(`"`)),
+		size:      int32(len(text)),
+		numTokens: int32(size / 4),
+	}
 }
 
 // dropText drops a conversation's text. A system prompt or tool list becomes empty but not nil, which still shows that

@@ -68,7 +68,11 @@ func (j *Journal) Close() error {
 // onLine receives the offset of each line.
 func Read(r io.ReaderAt, onLine func(offset int64)) (*Journal, error) {
 	sum := xxh3.New() // SHA-256 would take longer than all the rest
-	builder := indexBuilder{Journal: &Journal{file: r}, callsBySeq: map[int64]*Call{}, hasIDsLine: map[int64]bool{}}
+	builder := indexBuilder{
+		Journal:    &Journal{file: r},
+		callsBySeq: map[int64]*Call{},
+		hasIDsLine: map[int64]bool{},
+	}
 	var err error
 	input := io.TeeReader(io.NewSectionReader(r, 0, math.MaxInt64), sum)
 	builder.Damage, err = linelog.Scan(input, func(line []byte, offset int64, verified bool) bool {
@@ -81,10 +85,13 @@ func Read(r io.ReaderAt, onLine func(offset int64)) (*Journal, error) {
 	case err != nil:
 		return nil, err
 	case builder.Start.Schema == Schema && builder.Start.Version != Version:
-		return nil, usererr.New("line 1: the journal has version %d, but this release reads version %d", builder.Start.Version, Version).
+		return nil, usererr.New("line 1: the journal has version %d, but this release reads version %d",
+			builder.Start.Version, Version).
 			Remedy("Finish it with the release of Reprise that recorded it.")
 	case builder.Start.Schema != Schema && !builder.sawChecksum:
-		return nil, usererr.New("the file is not a recorder's journal, whose line 1 begins with {\"start\":{\"schema\":%q", Schema).
+		return nil, usererr.New(
+			"the file is not a recorder's journal, whose line 1 begins with {\"start\":{\"schema\":%q",
+			Schema).
 			Remedy("Name the FILE.journal that reprise record left beside its --out FILE.")
 	}
 

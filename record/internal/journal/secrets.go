@@ -51,9 +51,13 @@ func jsonSpellings(text string) (spellings [][]byte) {
 	encoded := strings.Trim(strings.TrimSpace(plain.String()), `"`)
 
 	for _, spelling := range []string{
-		encoded, strings.ReplaceAll(encoded, "/", `\/`), strings.NewReplacer("<", `\u003c`, ">", `\u003e`, "&", `\u0026`).Replace(encoded),
+		encoded,
+		strings.ReplaceAll(encoded, "/", `\/`),
+		strings.NewReplacer("<", `\u003c`, ">", `\u003e`, "&", `\u0026`).Replace(encoded),
 	} {
-		if b := []byte(spelling); !slices.ContainsFunc(spellings, func(other []byte) bool { return bytes.Equal(other, b) }) {
+		if b := []byte(spelling); !slices.ContainsFunc(spellings, func(other []byte) bool {
+			return bytes.Equal(other, b)
+		}) {
 			spellings = append(spellings, b)
 		}
 	}

@@ -50,7 +50,8 @@ func Create(path string, start *Start) (*Writer, error) {
 // Reopen continues the journal j at path, whose recorder has ended, to add lines of ids.
 func Reopen(path string, j *Journal) (*Writer, error) {
 	if j.Running {
-		return nil, usererr.New("%s is being written by a recorder", path).Remedy("Stop that recorder with Ctrl-C, which writes its trace.")
+		return nil, usererr.New("%s is being written by a recorder", path).
+			Remedy("Stop that recorder with Ctrl-C, which writes its trace.")
 	}
 
 	blobs, err := os.Open(BlobPath(path))
@@ -149,7 +150,14 @@ func (w *Writer) encode(e *Entry) (line, spare []byte, err error) {
 	}
 
 	if c := e.Call; c != nil && (c.IDs != nil || c.Talk != nil) {
-		spare, err = secrets.encodeLine(&Entry{Spare: &Spare{Of: c.Seq, IDs: c.IDs, Talk: c.Talk.requestOnly(), Experts: c.Experts}})
+		spare, err = secrets.encodeLine(&Entry{
+			Spare: &Spare{
+				Of:      c.Seq,
+				IDs:     c.IDs,
+				Talk:    c.Talk.requestOnly(),
+				Experts: c.Experts,
+			},
+		})
 	} else if e.IDs != nil {
 		spare, err = secrets.encodeLine(&Entry{Spare: &Spare{Of: e.IDs.Seq, IDs: e.IDs}})
 	}
@@ -223,5 +231,6 @@ func (w *Writer) Close() (err error) {
 	if w.lost.Entries > 0 {
 		err = w.writeLost()
 	}
-	return errors.Join(err, w.lines.Sync(), w.lines.Close(), w.blobs.Sync(), w.blobs.Close())
+	return errors.Join(err, w.lines.Sync(), w.lines.Close(),
+		w.blobs.Sync(), w.blobs.Close())
 }

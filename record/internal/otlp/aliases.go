@@ -9,13 +9,18 @@ import (
 // attributeAliases are other names for attributes of the GenAI conventions: those of older versions,
 // OpenLLMetry, Sentry, OpenInference (llm.*, tool.*), vLLM (gen_ai.latency.*, in seconds) and the Vercel AI SDK (ai.*).
 var attributeAliases = map[string][]string{
-	"gen_ai.usage.input_tokens":  {"gen_ai.usage.prompt_tokens", "llm.usage.prompt_tokens", "llm.token_count.prompt", "ai.usage.inputTokens", "ai.usage.promptTokens"},
-	"gen_ai.usage.output_tokens": {"gen_ai.usage.completion_tokens", "llm.usage.completion_tokens", "llm.token_count.completion", "ai.usage.outputTokens", "ai.usage.completionTokens"},
-	"gen_ai.usage.total_tokens":  {"llm.usage.total_tokens", "llm.token_count.total", "ai.usage.totalTokens"},
-	"gen_ai.usage.cache_read.input_tokens": {"gen_ai.usage.cache_read_input_tokens", "gen_ai.usage.input_tokens.cached", "gen_ai.usage.cached_tokens",
+	"gen_ai.usage.input_tokens": {"gen_ai.usage.prompt_tokens", "llm.usage.prompt_tokens",
+		"llm.token_count.prompt", "ai.usage.inputTokens", "ai.usage.promptTokens"},
+	"gen_ai.usage.output_tokens": {"gen_ai.usage.completion_tokens", "llm.usage.completion_tokens",
+		"llm.token_count.completion", "ai.usage.outputTokens", "ai.usage.completionTokens"},
+	"gen_ai.usage.total_tokens": {"llm.usage.total_tokens", "llm.token_count.total", "ai.usage.totalTokens"},
+	"gen_ai.usage.cache_read.input_tokens": {"gen_ai.usage.cache_read_input_tokens",
+		"gen_ai.usage.input_tokens.cached", "gen_ai.usage.cached_tokens",
 		"llm.token_count.prompt_details.cache_read", "ai.usage.cachedInputTokens"},
-	"gen_ai.usage.cache_write.input_tokens": {"gen_ai.usage.cache_creation.input_tokens", "gen_ai.usage.cache_creation_input_tokens",
-		"gen_ai.usage.cache_write_input_tokens", "gen_ai.usage.input_tokens.cache_write", "llm.token_count.prompt_details.cache_write"},
+	"gen_ai.usage.cache_write.input_tokens": {"gen_ai.usage.cache_creation.input_tokens",
+		"gen_ai.usage.cache_creation_input_tokens",
+		"gen_ai.usage.cache_write_input_tokens", "gen_ai.usage.input_tokens.cache_write",
+		"llm.token_count.prompt_details.cache_write"},
 	"gen_ai.usage.reasoning.output_tokens": {"gen_ai.usage.reasoning_tokens", "gen_ai.usage.output_tokens.reasoning",
 		"llm.token_count.completion_details.reasoning", "ai.usage.reasoningTokens"},
 	"gen_ai.response.time_to_first_chunk": {"gen_ai.latency.time_to_first_token"},
@@ -39,8 +44,13 @@ func (s *Span) normalize() {
 		s.setDefault(name, s.stringAttr(aliases...))
 	}
 
-	kind := strings.ToLower(s.stringAttr("openinference.span.kind", "llm.request.type", "ai.operationId", "traceloop.span.kind"))
-	describesRequest := s.stringAttr("gen_ai.request.model", "gen_ai.latency.time_to_first_token", "gen_ai.latency.e2e") != ""
+	kind := strings.ToLower(s.stringAttr(
+		"openinference.span.kind", "llm.request.type", "ai.operationId", "traceloop.span.kind"))
+	describesRequest := s.stringAttr(
+		"gen_ai.request.model",
+		"gen_ai.latency.time_to_first_token",
+		"gen_ai.latency.e2e",
+	) != ""
 	if kind == "" && describesRequest && s.stringAttr("gen_ai.usage.output_tokens") != "" {
 		kind = "llm" // conventions before 1.27 have no operation name, and vLLM's llm_request spans no model either
 	}
@@ -59,8 +69,10 @@ func (s *Span) normalize() {
 		s.setDefault("gen_ai.tool.call.result", s.stringAttr("output.value", "traceloop.entity.output"))
 	}
 
-	s.setDefault("gen_ai.input.messages", cmp.Or(s.flattenedMessages("llm.input_messages.%d.message."), s.flattenedMessages("gen_ai.prompt.%d.")))
-	s.setDefault("gen_ai.output.messages", cmp.Or(s.flattenedMessages("llm.output_messages.%d.message."), s.flattenedMessages("gen_ai.completion.%d.")))
+	s.setDefault("gen_ai.input.messages",
+		cmp.Or(s.flattenedMessages("llm.input_messages.%d.message."), s.flattenedMessages("gen_ai.prompt.%d.")))
+	s.setDefault("gen_ai.output.messages",
+		cmp.Or(s.flattenedMessages("llm.output_messages.%d.message."), s.flattenedMessages("gen_ai.completion.%d.")))
 }
 
 // onlyFillsTemplate reports whether a span has a prompt template, and says nothing else about a model's call.
@@ -102,12 +114,22 @@ func (s *Span) flattenedMessages(pattern string) string {
 			if name == "" {
 				break
 			}
-			calls = append(calls, jsonObject{"id": s.stringAttr(callPrefix+"tool_call.id", callPrefix+"id"), "type": "function",
-				"function": jsonObject{"name": name, "arguments": s.stringAttr(callPrefix+"tool_call.function.arguments", callPrefix+"arguments")}})
+			calls = append(calls, jsonObject{
+				"id":   s.stringAttr(callPrefix+"tool_call.id", callPrefix+"id"),
+				"type": "function",
+				"function": jsonObject{
+					"name":      name,
+					"arguments": s.stringAttr(callPrefix+"tool_call.function.arguments", callPrefix+"arguments"),
+				},
+			})
 		}
 
-		messages = append(messages, jsonObject{"role": s.stringAttr(prefix + "role"), "content": s.stringAttr(prefix+"content", prefix+"contents.0.message_content.text"),
-			"tool_call_id": s.stringAttr(prefix + "tool_call_id"), "tool_calls": calls})
+		messages = append(messages, jsonObject{
+			"role":         s.stringAttr(prefix + "role"),
+			"content":      s.stringAttr(prefix+"content", prefix+"contents.0.message_content.text"),
+			"tool_call_id": s.stringAttr(prefix + "tool_call_id"),
+			"tool_calls":   calls,
+		})
 	}
 
 	if messages == nil {

@@ -21,7 +21,11 @@ type spanEvent struct {
 
 // eventFromLog converts a log record. Older records have their name in the spanEvent.name attribute.
 func eventFromLog(r plog.LogRecord) spanEvent {
-	e := spanEvent{name: r.EventName(), timeNs: uint64(cmp.Or(r.Timestamp(), r.ObservedTimestamp())), attributes: r.Attributes()}
+	e := spanEvent{
+		name:       r.EventName(),
+		timeNs:     uint64(cmp.Or(r.Timestamp(), r.ObservedTimestamp())),
+		attributes: r.Attributes(),
+	}
 	if name, ok := e.attributes.Get("event.name"); ok && e.name == "" {
 		e.name = name.AsString()
 	}

@@ -52,7 +52,9 @@ func (t *Telemetry) readInferencePerf(list []byte) error {
 
 func (p *inferencePerfSpan) toSpan() (Span, error) {
 	s := Span{Trace: p.Trace, ID: p.ID, Parent: p.Parent, attributes: pcommon.NewMap()}
-	s.Failed = string(p.Status.Code) == "2" || string(p.Status.Code) == `"ERROR"` || string(p.Status.Code) == `"STATUS_CODE_ERROR"`
+	s.Failed = string(p.Status.Code) == "2" ||
+		string(p.Status.Code) == `"ERROR"` ||
+		string(p.Status.Code) == `"STATUS_CODE_ERROR"`
 
 	var err error
 	s.StartNs, err = parseDateNs("start_time", p.Start)
@@ -76,7 +78,10 @@ func (p *inferencePerfSpan) toSpan() (Span, error) {
 
 // parseDateNs converts an ISO 8601 date to Unix ns. The default time zone is UTC.
 func parseDateNs(field, date string) (uint64, error) {
-	for _, layout := range []string{time.RFC3339Nano, "2006-01-02T15:04:05.999999999", "2006-01-02 15:04:05.999999999", "2006-01-02 15:04:05.999999999Z07:00"} {
+	for _, layout := range []string{
+		time.RFC3339Nano, "2006-01-02T15:04:05.999999999",
+		"2006-01-02 15:04:05.999999999", "2006-01-02 15:04:05.999999999Z07:00",
+	} {
 		if parsed, err := time.Parse(layout, date); err == nil && parsed.Year() >= 1970 && parsed.Year() < 2262 {
 			return uint64(parsed.UnixNano()), nil
 		}

@@ -27,10 +27,19 @@ func Journal(t *Telemetry, redacted bool) *journal.Journal {
 		return j
 	}
 
-	builder := journalBuilder{spanForest: newSpanForest(allSpans), originNs: spans[0].StartNs, redacted: redacted, journal: j,
-		responseByToolCall: map[string]string{}, histories: chathistory.New(redacted), spawnedSessions: map[string]bool{}, subagentTools: map[*Span]bool{}}
+	builder := journalBuilder{
+		spanForest:         newSpanForest(allSpans),
+		originNs:           spans[0].StartNs,
+		redacted:           redacted,
+		journal:            j,
+		responseByToolCall: map[string]string{},
+		histories:          chathistory.New(redacted),
+		spawnedSessions:    map[string]bool{},
+		subagentTools:      map[*Span]bool{},
+	}
 	j.FromSpans = true
-	j.Start.Started = time.Unix(0, int64(min(builder.originNs, math.MaxInt64))).UTC().Format(time.RFC3339Nano)
+	j.Start.Started = time.Unix(0, int64(min(builder.originNs, math.MaxInt64))).
+		UTC().Format(time.RFC3339Nano)
 	endMs := builder.relativeMs(spans[len(spans)-1].EndNs)
 
 	spans, j.Notes = builder.repair(spans)
@@ -53,7 +62,9 @@ func Journal(t *Telemetry, redacted bool) *journal.Journal {
 			builder.addToolRun(s)
 		}
 	}
-	j.Entries = append(j.Entries, journal.Entry{End: &journal.End{Ms: endMs, Unrecorded: numUnrelated}})
+	j.Entries = append(j.Entries, journal.Entry{
+		End: &journal.End{Ms: endMs, Unrecorded: numUnrelated},
+	})
 	return j
 }
 
@@ -116,10 +127,19 @@ func (b *journalBuilder) addSpawn(identity spanIdentity) {
 		return
 	}
 	b.spawnedSessions[identity.session] = true
-	b.add(journal.Entry{Mark: &journal.Mark{Kind: journal.Spawn, Ms: b.relativeMs(identity.subagent.StartNs), Session: identity.session, Parent: identity.parentSession}})
+	b.add(journal.Entry{
+		Mark: &journal.Mark{
+			Kind:    journal.Spawn,
+			Ms:      b.relativeMs(identity.subagent.StartNs),
+			Session: identity.session,
+			Parent:  identity.parentSession,
+		},
+	})
 }
 
-func (b *journalBuilder) add(e journal.Entry) { b.journal.Entries = append(b.journal.Entries, e) }
+func (b *journalBuilder) add(e journal.Entry) {
+	b.journal.Entries = append(b.journal.Entries, e)
+}
 
 // addCall writes an inference.
 func (b *journalBuilder) addCall(s *Span) {
@@ -129,11 +149,27 @@ func (b *journalBuilder) addCall(s *Span) {
 
 	request, reply := s.request(digestSalt), s.reply(b.relativeMs(s.EndNs))
 	call := &journal.Call{
-		Seq: b.seq, API: string(wire.Chat), Model: cmp.Or(request.Model, reply.Model), Stream: request.Stream,
-		Who:     journal.Identity{Task: identity.task, Session: identity.session, Parent: identity.parentSession, From: identity.sourceAttribute},
-		StartMs: b.relativeMs(s.StartNs), EndMs: b.relativeMs(s.EndNs), Outcome: journal.Done, Response: cmp.Or(reply.ID, s.ID), Finish: reply.Finish,
-		Input: reply.PromptTokens, Output: reply.OutputTokens, Cached: reply.Cached,
-		Sampling: request.Sampling, Corrected: reply.Corrected, EndUnknown: s.endUnknown,
+		Seq:    b.seq,
+		API:    string(wire.Chat),
+		Model:  cmp.Or(request.Model, reply.Model),
+		Stream: request.Stream,
+		Who: journal.Identity{
+			Task:    identity.task,
+			Session: identity.session,
+			Parent:  identity.parentSession,
+			From:    identity.sourceAttribute,
+		},
+		StartMs:    b.relativeMs(s.StartNs),
+		EndMs:      b.relativeMs(s.EndNs),
+		Outcome:    journal.Done,
+		Response:   cmp.Or(reply.ID, s.ID),
+		Finish:     reply.Finish,
+		Input:      reply.PromptTokens,
+		Output:     reply.OutputTokens,
+		Cached:     reply.Cached,
+		Sampling:   request.Sampling,
+		Corrected:  reply.Corrected,
+		EndUnknown: s.endUnknown,
 	}
 	call.Images = int32(len(request.Images))
 	if request.Choices != 1 {
@@ -175,13 +211,22 @@ func (b *journalBuilder) addToolRun(s *Span) {
 	b.addSpawn(identity)
 
 	id := cmp.Or(s.stringAttr("gen_ai.tool.call.id"), s.ID)
-	start := &journal.Mark{Kind: journal.ToolStart, Ms: b.relativeMs(s.StartNs), Tool: id, Name: s.stringAttr("gen_ai.tool.name"), Task: identity.task, Session: identity.session}
+	start := &journal.Mark{
+		Kind:    journal.ToolStart,
+		Ms:      b.relativeMs(s.StartNs),
+		Tool:    id,
+		Name:    s.stringAttr("gen_ai.tool.name"),
+		Task:    identity.task,
+		Session: identity.session,
+	}
 	if responseID := b.responseByToolCall[identity.task+"\n"+id]; responseID != "" {
 		start.After = []string{responseID}
 	}
 	end := &journal.Mark{Kind: journal.ToolEnd, Ms: b.relativeMs(s.EndNs), Tool: id}
 	if !b.redacted {
-		start.Args, end.Result = chathistory.JSON(s.stringAttr("gen_ai.tool.call.arguments")), chathistory.JSON(s.stringAttr("gen_ai.tool.call.result"))
+		start.Args, end.Result =
+			chathistory.JSON(s.stringAttr("gen_ai.tool.call.arguments")),
+			chathistory.JSON(s.stringAttr("gen_ai.tool.call.result"))
 	}
 
 	b.add(journal.Entry{Mark: start})

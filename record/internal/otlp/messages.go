@@ -21,10 +21,16 @@ func (s *Span) request(salt uint64) *wire.Request {
 	}
 
 	for field, name := range map[string]string{
-		"max_tokens": "gen_ai.request.max_tokens", "temperature": "gen_ai.request.temperature", "top_p": "gen_ai.request.top_p",
-		"top_k": "gen_ai.request.top_k", "seed": "gen_ai.request.seed", "n": "gen_ai.request.choice.count",
-		"frequency_penalty": "gen_ai.request.frequency_penalty", "presence_penalty": "gen_ai.request.presence_penalty",
-		"stop": "gen_ai.request.stop_sequences", "stream": "gen_ai.request.stream",
+		"max_tokens":        "gen_ai.request.max_tokens",
+		"temperature":       "gen_ai.request.temperature",
+		"top_p":             "gen_ai.request.top_p",
+		"top_k":             "gen_ai.request.top_k",
+		"seed":              "gen_ai.request.seed",
+		"n":                 "gen_ai.request.choice.count",
+		"frequency_penalty": "gen_ai.request.frequency_penalty",
+		"presence_penalty":  "gen_ai.request.presence_penalty",
+		"stop":              "gen_ai.request.stop_sequences",
+		"stream":            "gen_ai.request.stream",
 	} {
 		if v, ok := s.attributes.Get(name); ok {
 			body[field] = v.AsRaw()
@@ -47,8 +53,13 @@ func (s *Span) reply(ms float64) *wire.Reply {
 		return nil
 	}
 	usage := jsonObject{ // the conventions count as OpenAI's Responses API does
-		"input_tokens": count("input_tokens"), "output_tokens": count("output_tokens"), "total_tokens": count("total_tokens"),
-		"input_tokens_details":  jsonObject{"cached_tokens": count("cache_read.input_tokens"), "cache_write_tokens": count("cache_write.input_tokens")},
+		"input_tokens":  count("input_tokens"),
+		"output_tokens": count("output_tokens"),
+		"total_tokens":  count("total_tokens"),
+		"input_tokens_details": jsonObject{
+			"cached_tokens":      count("cache_read.input_tokens"),
+			"cache_write_tokens": count("cache_write.input_tokens"),
+		},
 		"output_tokens_details": jsonObject{"reasoning_tokens": count("reasoning.output_tokens")},
 	}
 
@@ -134,7 +145,11 @@ func toChatMessages(text string) (list []jsonObject) {
 				if !result.Exists() {
 					result = p.Get("response")
 				}
-				list = append(list, jsonObject{"role": "tool", "tool_call_id": p.Get("id").String(), "content": result.String()})
+				list = append(list, jsonObject{
+					"role":         "tool",
+					"tool_call_id": p.Get("id").String(),
+					"content":      result.String(),
+				})
 			case "reasoning":
 				message["reasoning"] = p.Get("content").String()
 			}

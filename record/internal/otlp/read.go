@@ -78,7 +78,8 @@ func (t *Telemetry) readJSON(text []byte) error {
 		if err := decoder.Decode(&value); err == io.EOF {
 			return nil
 		} else if err != nil {
-			return usererr.New("JSON value %d, after byte %d, cannot be read, because %w", n, decoder.InputOffset(), jsonfield.Explain(err))
+			return usererr.New("JSON value %d, after byte %d, cannot be read, because %w",
+				n, decoder.InputOffset(), jsonfield.Explain(err))
 		}
 		if err := t.readValue(value); err != nil {
 			return fmt.Errorf("JSON value %d: %w", n, err)
@@ -132,7 +133,8 @@ func malformedValueError(key string, err error) error {
 
 // notOTLPError is the error for telemetry in another format.
 func notOTLPError(format string, args ...any) *usererr.Error {
-	return usererr.New(format, args...).Remedy("Use the output of an OTLP file exporter, such as the OpenTelemetry Collector's.")
+	return usererr.New(format, args...).
+		Remedy("Use the output of an OTLP file exporter, such as the OpenTelemetry Collector's.")
 }
 
 // readFramed parses messages that each follow their length, in four big-endian bytes.

@@ -19,7 +19,8 @@ func (f spanForest) repair(spans []*Span) (kept []*Span, notes []string) {
 		notes = append(notes, human.Plural(n, "nested or doubled span")+" left out: each call and tool run counts once")
 	}
 	if n := f.fillMissingEnds(kept); n > 0 {
-		notes = append(notes, human.Plural(n, "span")+" without an end: taken to last until the next span of the session starts")
+		notes = append(notes,
+			human.Plural(n, "span")+" without an end: taken to last until the next span of the session starts")
 	}
 	return kept, notes
 }
@@ -68,12 +69,14 @@ func (f spanForest) nestedDuplicates(spans []*Span) map[*Span]bool {
 func (s *Span) overlaps(other *Span) bool {
 	startsInTime := other.endUnknown || s.StartNs < other.EndNs
 	endsInTime := s.endUnknown || other.StartNs < s.EndNs
-	return s.service != other.service || startsInTime && endsInTime
+	return s.service != other.service || (startsInTime && endsInTime)
 }
 
 // enclosingCall returns the enclosing inference span, unless a tool run or agent lies between.
 func (f spanForest) enclosingCall(s *Span) *Span {
-	for stepsLeft, ancestor := len(f), f.parent(s); ancestor != nil && stepsLeft > 0 && !ancestor.isTool() && !ancestor.isAgent(); stepsLeft, ancestor = stepsLeft-1, f.parent(ancestor) {
+	for stepsLeft, ancestor := len(f), f.parent(s); ancestor != nil &&
+		stepsLeft > 0 && !ancestor.isTool() &&
+		!ancestor.isAgent(); stepsLeft, ancestor = stepsLeft-1, f.parent(ancestor) {
 		if ancestor.isCall() {
 			return ancestor
 		}
@@ -88,7 +91,12 @@ func overlappingDuplicates(spans []*Span) map[*Span]bool {
 	for _, s := range spans {
 		id := s.stringAttr("gen_ai.response.id", "gen_ai.tool.call.id")
 		idKey := [4]string{s.Trace, s.operation(), id}
-		countsKey := [4]string{s.Trace, s.Parent, s.stringAttr("gen_ai.usage.input_tokens"), s.stringAttr("gen_ai.usage.output_tokens")}
+		countsKey := [4]string{
+			s.Trace,
+			s.Parent,
+			s.stringAttr("gen_ai.usage.input_tokens"),
+			s.stringAttr("gen_ai.usage.output_tokens"),
+		}
 		original := seen[idKey]
 		if other := seen[countsKey]; original == nil && other != nil && other.scope != s.scope && s.isCall() {
 			original = other

@@ -28,7 +28,11 @@ func spanOf(s ptrace.Span) Span {
 	attributes := s.Attributes()
 	var events []spanEvent
 	for _, e := range s.Events().All() {
-		events = append(events, spanEvent{name: e.Name(), timeNs: uint64(e.Timestamp()), attributes: e.Attributes()})
+		events = append(events, spanEvent{
+			name:       e.Name(),
+			timeNs:     uint64(e.Timestamp()),
+			attributes: e.Attributes(),
+		})
 		if strings.HasSuffix(e.Name(), ".message") {
 			continue // its attributes describe the message, not the span
 		}
@@ -40,9 +44,14 @@ func spanOf(s ptrace.Span) Span {
 	}
 
 	return Span{
-		Trace: s.TraceID().String(), ID: s.SpanID().String(), Parent: s.ParentSpanID().String(),
-		StartNs: uint64(s.StartTimestamp()), EndNs: max(uint64(s.EndTimestamp()), uint64(s.StartTimestamp())),
-		Failed: s.Status().Code() == ptrace.StatusCodeError, attributes: attributes, events: events,
+		Trace:      s.TraceID().String(),
+		ID:         s.SpanID().String(),
+		Parent:     s.ParentSpanID().String(),
+		StartNs:    uint64(s.StartTimestamp()),
+		EndNs:      max(uint64(s.EndTimestamp()), uint64(s.StartTimestamp())),
+		Failed:     s.Status().Code() == ptrace.StatusCodeError,
+		attributes: attributes,
+		events:     events,
 		endUnknown: s.EndTimestamp() < s.StartTimestamp(),
 	}
 }
@@ -52,7 +61,9 @@ func (t *Telemetry) attachLogs() {
 	for i := range t.Spans {
 		s := &t.Spans[i]
 		s.events = append(s.events, t.logsBySpan[s.Trace+s.ID]...)
-		slices.SortStableFunc(s.events, func(a, b spanEvent) int { return cmp.Compare(a.timeNs, b.timeNs) })
+		slices.SortStableFunc(s.events, func(a, b spanEvent) int {
+			return cmp.Compare(a.timeNs, b.timeNs)
+		})
 
 		for _, e := range s.events {
 			if e.name == "gen_ai.client.inference.operation.details" {

@@ -13,7 +13,11 @@ var anthropicParser = apiParser{
 	pathSuffix: "/v1/messages",
 	parseRequest: func(body jsonObject, r *Request) {
 		if system := body.get("system"); system.Exists() && system.Type != gjson.Null {
-			r.addMessage(Message{Role: System, Raw: system.Raw, digest: inputDigest(System, withoutBilling(system), r.salt)})
+			r.addMessage(Message{
+				Role:   System,
+				Raw:    system.Raw,
+				digest: inputDigest(System, withoutBilling(system), r.salt),
+			})
 		}
 		body.get("messages").ForEach(func(_, m gjson.Result) bool {
 			r.addMessage(parseAnthropicMessage(m, r.salt))

@@ -35,7 +35,10 @@ func (s *assistantTurn) addToRest(v gjson.Result) {
 // addPartsToRest adds the parts of a content that are neither text, reasoning nor a tool call of the client.
 func (s *assistantTurn) addPartsToRest(content gjson.Result) {
 	for _, p := range content.Array() {
-		isKnown := slices.Contains([]string{"thinking", "redacted_thinking", "reasoning", "tool_use"}, p.Get("type").Str)
+		isKnown := slices.Contains(
+			[]string{"thinking", "redacted_thinking", "reasoning", "tool_use"},
+			p.Get("type").Str,
+		)
 		if p.IsObject() && !isKnown && !isPresent(firstPresent(p, "text", "refusal")) {
 			s.addToRest(p)
 		}
@@ -43,7 +46,9 @@ func (s *assistantTurn) addPartsToRest(content gjson.Result) {
 }
 
 func (s *assistantTurn) addToolCall(id, args gjson.Result) {
-	s.callIDs, s.callArgs = append(s.callIDs, id.Str), append(s.callArgs, args.String())
+	s.callIDs, s.callArgs =
+		append(s.callIDs, id.Str),
+		append(s.callArgs, args.String())
 }
 
 func (a *Reply) assistantTurn() assistantTurn {
@@ -58,7 +63,13 @@ func (a *Reply) assistantTurn() assistantTurn {
 
 // toMessage returns the turn as a Message whose JSON is raw.
 func (s assistantTurn) toMessage(raw string, salt uint64) Message {
-	m := Message{Role: Assistant, Raw: raw, assistant: s, digest: s.digest(salt), formDigest: s.restDigest}
+	m := Message{
+		Role:       Assistant,
+		Raw:        raw,
+		assistant:  s,
+		digest:     s.digest(salt),
+		formDigest: s.restDigest,
+	}
 	for _, args := range s.callArgs {
 		m.formDigest = xxh3.HashStringSeed(args, m.formDigest)
 	}
@@ -112,7 +123,9 @@ func (a *Reply) Reasoned() bool { return a.reasoning.Len() > 0 || a.Hidden() > 0
 var (
 	// reasoningFields hold reasoning in a chat message: vLLM's and DeepSeek's text, OpenRouter's and
 	// LiteLLM's blocks, and Gemini's signature.
-	reasoningFields = []string{"reasoning", "reasoning_content", "reasoning_details.0", "thinking_blocks.0", "tool_calls.0.extra_content"}
+	reasoningFields = []string{
+		"reasoning", "reasoning_content", "reasoning_details.0", "thinking_blocks.0", "tool_calls.0.extra_content",
+	}
 	// reasoningKinds are the types of the blocks and items that hold reasoning.
 	reasoningKinds = []string{"thinking", "redacted_thinking", "reasoning"}
 )

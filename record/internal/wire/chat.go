@@ -20,7 +20,13 @@ var chatParser = apiParser{
 	parseEvent:    func(data jsonObject, reply *Reply) { parseChatChunk(data, "delta", reply) },
 }
 
-var chatRoles = map[string]byte{"system": System, "developer": System, "assistant": Assistant, "tool": Tool, "function": Tool}
+var chatRoles = map[string]byte{
+	"system":    System,
+	"developer": System,
+	"assistant": Assistant,
+	"tool":      Tool,
+	"function":  Tool,
+}
 
 // parseChatMessage reads a message of a conversation.
 func parseChatMessage(v gjson.Result, salt uint64) Message {
@@ -97,7 +103,12 @@ func parseChatChunk(body jsonObject, member string, reply *Reply) {
 		if i := c.Get("index"); i.Exists() {
 			toolIndex = i.Int()
 		}
-		reply.addToolFragment(toolIndex, c.Get("id"), firstPresent(c, "function.name", "custom.name"), firstPresent(c, "function.arguments", "custom.input"))
+		reply.addToolFragment(
+			toolIndex,
+			c.Get("id"),
+			firstPresent(c, "function.name", "custom.name"),
+			firstPresent(c, "function.arguments", "custom.input"),
+		)
 		toolIndex++
 	}
 

@@ -35,14 +35,20 @@ func functionCall(id, name, args string) chatCall {
 // asChat converts a request to chat messages, tools and template arguments. ok is false if part
 // of it has no such form, such as a stored response. systemFirst moves system messages to the
 // front.
-func asChat(api API, root jsonObject, body []byte, systemFirst bool) (messages []json.RawMessage, converted *translate.Chat, ok bool) {
+func asChat(
+	api API, root jsonObject, body []byte, systemFirst bool,
+) (messages []json.RawMessage, converted *translate.Chat, ok bool) {
 	var err error
 	switch api {
 	case Chat:
 		for _, m := range root.get("messages").Array() {
 			messages = append(messages, rawJSON(m))
 		}
-		arguments := translate.Arguments(rawJSON(root.get("chat_template_kwargs")), root.get("reasoning_effort").Str, rawJSON(root.get("documents")))
+		arguments := translate.Arguments(
+			rawJSON(root.get("chat_template_kwargs")),
+			root.get("reasoning_effort").Str,
+			rawJSON(root.get("documents")),
+		)
 		return messages, &translate.Chat{Arguments: arguments}, true
 	case Messages:
 		var q translate.Messages
@@ -52,7 +58,9 @@ func asChat(api API, root jsonObject, body []byte, systemFirst bool) (messages [
 		converted, err = q.Chat(systemFirst)
 	case Responses:
 		var q translate.Responses
-		if json.Unmarshal(body, &q) != nil || root.get("previous_response_id").Str != "" || isPresent(root.get("conversation")) {
+		if json.Unmarshal(body, &q) != nil ||
+			root.get("previous_response_id").Str != "" ||
+			isPresent(root.get("conversation")) {
 			return nil, nil, false
 		}
 		converted, err = q.Chat()

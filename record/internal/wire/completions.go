@@ -63,7 +63,12 @@ func (a *Reply) parseFirstChoice(body jsonObject) jsonObject {
 		a.choiceMembers = append(a.choiceMembers, jsonObject(nil).read(forwarded)...)
 	}
 
-	a.addUsage(body.get("usageMetadata"), body.get("x_groq").Get("usage"), a.choiceMembers.get("usage"), body.get("usage"))
+	a.addUsage(
+		body.get("usageMetadata"),
+		body.get("x_groq").Get("usage"),
+		a.choiceMembers.get("usage"),
+		body.get("usage"),
+	)
 	return a.choiceMembers
 }
 
@@ -72,7 +77,10 @@ func (a *Reply) parseChoiceIDs(choice jsonObject) {
 	a.setPromptIDs(choice.get("prompt_token_ids"))
 	a.addOutputIDs(choice.get("token_ids"))
 	if npy := choice.get("routed_experts").Str; npy != "" {
-		a.Experts = append(a.Experts, experts.Chunk{NPY: strings.Clone(npy), Outputs: len(a.OutputIDs)})
+		a.Experts = append(a.Experts, experts.Chunk{
+			NPY:     strings.Clone(npy),
+			Outputs: len(a.OutputIDs),
+		})
 		a.extraBytes += len(npy)
 	}
 }

@@ -77,7 +77,8 @@ func (r *Request) ImageBytes(reply *Reply) int {
 	_, textBytes, _ := r.Sizes(0)
 	totalImageBytes := bytesPerToken*float64(reply.PromptTokens) - float64(textBytes)
 	if reply.ImageTokens > 0 && reply.ImageTokens < reply.PromptTokens {
-		totalImageBytes = float64(textBytes) * float64(reply.ImageTokens) / float64(reply.PromptTokens-reply.ImageTokens)
+		totalImageBytes = float64(textBytes) * float64(reply.ImageTokens) /
+			float64(reply.PromptTokens-reply.ImageTokens)
 	}
 	return int(min(max(0, totalImageBytes/float64(len(r.Images))), maxImageBytes))
 }
@@ -89,7 +90,8 @@ func WithImageFillers(message string, imageBytes int) (text []byte) {
 	for _, image := range imagesIn(message) {
 		before, after, _ := strings.Cut(message, image.Raw)
 		name := fmt.Appendf(nil, "%016x", imageDigest(image, 0))
-		text = append(append(text, before...), bytes.Repeat(name, 1+min(max(0, imageBytes), maxImageBytes)/len(name))...)
+		text = append(append(text, before...),
+			bytes.Repeat(name, 1+min(max(0, imageBytes), maxImageBytes)/len(name))...)
 		message = after
 	}
 	return append(text, message...)

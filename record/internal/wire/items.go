@@ -42,7 +42,9 @@ func authorOf(item gjson.Result) itemAuthor {
 	case strings.HasSuffix(kind, "_output"):
 		return toolResult
 	case strings.HasSuffix(kind, "_call"):
-		if item.Get("call_id").Str == "" || item.Get("execution").Str == "server" || strings.HasPrefix(item.Get("environment.type").Str, "container") {
+		if item.Get("call_id").Str == "" ||
+			item.Get("execution").Str == "server" ||
+			strings.HasPrefix(item.Get("environment.type").Str, "container") {
 			return serverCall
 		}
 		return clientCall
@@ -55,7 +57,8 @@ func authorOf(item gjson.Result) itemAuthor {
 // isReference reports whether an item stands for one that the server has stored. Its type is optional.
 func isReference(item gjson.Result) bool {
 	kind := item.Get("type").Str
-	return kind == "item_reference" || kind == "" && !item.Get("role").Exists() && item.Get("id").Exists()
+	return kind == "item_reference" ||
+		(kind == "" && !item.Get("role").Exists() && item.Get("id").Exists())
 }
 
 // CallID returns the id that links a Responses API tool call to its result.
@@ -103,7 +106,9 @@ func (r *Request) parseInputItems(input gjson.Result) {
 			turn.assistant.addToRest(item)
 		}
 
-		turn.rawItems, turn.hasModelOutput = append(turn.rawItems, item.Raw), turn.hasModelOutput || author != housekeeping
+		turn.rawItems, turn.hasModelOutput =
+			append(turn.rawItems, item.Raw),
+			turn.hasModelOutput || author != housekeeping
 		return true
 	})
 	r.flushTurn(&turn)
@@ -111,7 +116,9 @@ func (r *Request) parseInputItems(input gjson.Result) {
 
 // ranOnServer reports whether a tool result is part of the server's response.
 func (t *turnBuilder) ranOnServer(result gjson.Result, id string) bool {
-	return slices.Contains(t.serverCallIDs, id) || result.Get("execution").Str == "server" || result.Get("type").Str == "program_output"
+	return slices.Contains(t.serverCallIDs, id) ||
+		result.Get("execution").Str == "server" ||
+		result.Get("type").Str == "program_output"
 }
 
 // flushTurn adds a turn to the conversation and empties it.

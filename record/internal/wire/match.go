@@ -11,14 +11,15 @@ import (
 )
 
 // otherFields affect the response but are neither messages nor sampling parameters. Playback compares their digests.
-var otherFields = []string{"prompt", "token_ids", "previous_response_id", "conversation", "thread", "chat_template", "chat_template_kwargs",
+var otherFields = []string{"prompt", "token_ids", "previous_response_id",
+	"conversation", "thread", "chat_template", "chat_template_kwargs",
 	"documents", "functions", "function_call", "output_config", "verbosity", "stream_options", "return_token_ids"}
 
 // otherFieldDigests returns the digests of a request's otherFields, or nil.
 func otherFieldDigests(root jsonObject, r *Request) (digests map[string]string) {
 	for _, name := range otherFields {
 		v := root.get(name)
-		if !isPresent(v) || name == "prompt" && r.Prompt != "" {
+		if !isPresent(v) || (name == "prompt" && r.Prompt != "") {
 			continue
 		}
 		if digests == nil {
@@ -63,7 +64,11 @@ func Parts(api API, raw string) (parts []Part) {
 		r.parseInputItems(v)
 	case !v.IsObject():
 		// A value that is not an object is taken for a system prompt: a string or a list of blocks.
-		r.addMessage(Message{Role: System, Raw: withoutBilling(v).Raw, digest: inputDigest(System, withoutBilling(v), 0)})
+		r.addMessage(Message{
+			Role:   System,
+			Raw:    withoutBilling(v).Raw,
+			digest: inputDigest(System, withoutBilling(v), 0),
+		})
 	case api == Messages:
 		r.Messages = splitResults(v)
 	default:
@@ -102,7 +107,8 @@ func splitResults(v gjson.Result) (messages []Message) {
 	}
 
 	if otherBlocks != nil {
-		messages = append(messages, parseAnthropicMessage(gjson.Parse(`{"content":[`+strings.Join(otherBlocks, ",")+`],"role":"user"}`), 0))
+		messages = append(messages,
+			parseAnthropicMessage(gjson.Parse(`{"content":[`+strings.Join(otherBlocks, ",")+`],"role":"user"}`), 0))
 	}
 	return messages
 }

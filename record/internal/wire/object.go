@@ -33,7 +33,10 @@ func (o jsonObject) read(v gjson.Result) jsonObject {
 // validation would cost more than the parsing.
 func (o jsonObject) parse(text []byte) (members jsonObject, ok bool) {
 	text = bytes.TrimSpace(text)
-	if len(text) < 2 || text[0] != '{' || text[len(text)-1] != '}' || !jsondepth.OK(text) {
+	if len(text) < 2 ||
+		text[0] != '{' ||
+		text[len(text)-1] != '}' ||
+		!jsondepth.OK(text) {
 		return nil, false
 	}
 	return o.read(gjson.ParseBytes(text)), true

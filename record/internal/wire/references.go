@@ -49,7 +49,10 @@ func (s *StoredItems) Add(r *Request, reply *Reply) {
 		s.contentByID[chainDigest(conversation, item.id, 0)] = item.content
 		content += item.content
 	}
-	s.responseByContent[chainDigest(conversation, content, 0)] = storedResponse{reply.assistantTurn().digest(r.salt), r.Answer(reply)}
+	s.responseByContent[chainDigest(conversation, content, 0)] = storedResponse{
+		reply.assistantTurn().digest(r.salt),
+		r.Answer(reply),
+	}
 }
 
 // resolve gives a message the digests of the response to a conversation, if its references complete that response.

@@ -68,7 +68,13 @@ type ToolCall struct {
 
 // NewReply returns an empty Reply.
 func NewReply(api API) *Reply {
-	return &Reply{PromptTokens: -1, OutputTokens: -1, Cached: -1, parser: parsersByAPI[api], toolByStreamIndex: map[int64]int{}}
+	return &Reply{
+		PromptTokens:      -1,
+		OutputTokens:      -1,
+		Cached:            -1,
+		parser:            parsersByAPI[api],
+		toolByStreamIndex: map[int64]int{},
+	}
 }
 
 // Text returns the generated text.
@@ -149,7 +155,7 @@ func (a *Reply) parseChunk(ms float64, read func()) {
 
 	numNewIDs := len(a.OutputIDs) - numIDsBefore
 	idsTellTime := !a.Ended && (!a.chunkHasAllIDs || a.ChunkMs == nil)
-	if a.chunkHasContent || numNewIDs > 0 && idsTellTime {
+	if a.chunkHasContent || (numNewIDs > 0 && idsTellTime) {
 		a.ChunkMs = append(a.ChunkMs, ms)
 		a.ChunkIDs = append(a.ChunkIDs, int32(numNewIDs))
 	}
@@ -213,7 +219,8 @@ func setString(dst *string, v gjson.Result) {
 
 // Size estimates the Reply's memory in bytes.
 func (a *Reply) Size() int {
-	return a.extraBytes + a.text.Len() + a.reasoning.Len() + 4*(len(a.PromptIDs)+len(a.OutputIDs)) + 12*len(a.ChunkMs) + 128*len(a.Tools)
+	return a.extraBytes + a.text.Len() + a.reasoning.Len() +
+		4*(len(a.PromptIDs)+len(a.OutputIDs)) + 12*len(a.ChunkMs) + 128*len(a.Tools)
 }
 
 // addUsage parses usage objects.

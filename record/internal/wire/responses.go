@@ -51,7 +51,8 @@ func (a *Reply) parseResponseFields(body jsonObject) {
 	setString(&a.Finish, body.get("incomplete_details").Get("reason"))
 
 	// vLLM has the ids here, if the client asks with enable_response_messages.
-	if in, out := body.get("input_messages").Get("0.tokens"), body.get("output_messages").Get("0.tokens"); in.IsArray() && out.IsArray() {
+	if in, out := body.get("input_messages").Get("0.tokens"), body.get("output_messages").Get("0.tokens"); in.IsArray() &&
+		out.IsArray() {
 		a.setPromptIDs(in)
 		a.addOutputIDs(out)
 	}

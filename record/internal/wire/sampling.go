@@ -34,15 +34,21 @@ func KeepsForms(version int) bool { return version >= 2 }
 var engineFields = setOf(
 	// llama.cpp, tools/server
 	"grammar", "grammar_lazy", "grammar_triggers", "preserved_tokens", "json_schema", "repeat_penalty", "repeat_last_n",
-	"typical_p", "top_n_sigma", "min_keep", "samplers", "mirostat", "mirostat_tau", "mirostat_eta", "xtc_probability", "xtc_threshold",
+	"typical_p", "top_n_sigma", "min_keep", "samplers", "mirostat",
+	"mirostat_tau", "mirostat_eta", "xtc_probability", "xtc_threshold",
 	"dry_multiplier", "dry_base", "dry_allowed_length", "dry_penalty_last_n", "dry_sequence_breakers", "dynatemp_range",
-	"dynatemp_exponent", "adaptive_target", "adaptive_decay", "n_predict", "n_indent", "n_keep", "n_discard", "n_cmpl", "n_probs",
-	"post_sampling_probs", "t_max_predict_ms", "lora", "reasoning_format", "thinking_budget_tokens", "reasoning_budget_tokens",
+	"dynatemp_exponent", "adaptive_target", "adaptive_decay", "n_predict",
+	"n_indent", "n_keep", "n_discard", "n_cmpl", "n_probs",
+	"post_sampling_probs", "t_max_predict_ms", "lora", "reasoning_format",
+	"thinking_budget_tokens", "reasoning_budget_tokens",
 	// SGLang, srt/entrypoints/openai/protocol.py
-	"regex", "ebnf", "stop_regex", "no_stop_trim", "lora_path", "custom_logit_processor", "custom_params", "separate_reasoning", "stream_reasoning",
+	"regex", "ebnf", "stop_regex", "no_stop_trim", "lora_path", "custom_logit_processor",
+	"custom_params", "separate_reasoning", "stream_reasoning",
 	// vLLM, entrypoints/openai
-	"add_generation_prompt", "continue_final_message", "add_special_tokens", "include_stop_str_in_output", "include_reasoning",
-	"spaces_between_special_tokens", "mm_processor_kwargs", "thinking_token_budget", "repetition_detection", "use_beam_search",
+	"add_generation_prompt", "continue_final_message", "add_special_tokens",
+	"include_stop_str_in_output", "include_reasoning",
+	"spaces_between_special_tokens", "mm_processor_kwargs",
+	"thinking_token_budget", "repetition_detection", "use_beam_search",
 )
 
 // OmitsParam reports whether recordings of a [SamplingVersion] lack a parameter that is kept today.

@@ -34,7 +34,11 @@ func WithToolResult(request []byte) []byte {
 		return nil
 	}
 
-	result := marshal(map[string]string{"role": "tool", "content": "a", "tool_call_id": messages.Get("@reverse.0.tool_calls.0.id").Str})
+	result := marshal(map[string]string{
+		"role":         "tool",
+		"content":      "a",
+		"tool_call_id": messages.Get("@reverse.0.tool_calls.0.id").Str,
+	})
 	end := messages.Index + len(messages.Raw) - len("]")
 	return slices.Concat(request[:end], []byte(","), result, request[end:])
 }
@@ -47,7 +51,9 @@ func TokenizeText(model, text string) []byte {
 // TokenizeAnswer returns the /tokenize request for a minimal conversation whose response is text.
 func TokenizeAnswer(model, text string) []byte {
 	return marshal(map[string]any{
-		"model": model, "messages": []chatTurn{{Role: "user", Content: "a"}, {Role: "assistant", Content: text}}, "add_generation_prompt": false,
+		"model":                 model,
+		"messages":              []chatTurn{{Role: "user", Content: "a"}, {Role: "assistant", Content: text}},
+		"add_generation_prompt": false,
 	})
 }
 
@@ -123,7 +129,10 @@ func withBothReasoningFields(m json.RawMessage) json.RawMessage {
 
 // withMember adds a member to a non-empty object.
 func withMember(m json.RawMessage, name string, v gjson.Result) json.RawMessage {
-	return slices.Concat([]byte(`{"`+name+`":`+v.Raw+","), bytes.TrimLeft(m, " \t\r\n{"))
+	return slices.Concat(
+		[]byte(`{"`+name+`":`+v.Raw+","),
+		bytes.TrimLeft(m, " \t\r\n{"),
+	)
 }
 
 // rawJSON returns a copy of v's JSON.

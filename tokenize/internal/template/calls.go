@@ -47,7 +47,9 @@ func isMethod(f *jinja.Callable) bool {
 
 // callMethod calls args[0], a member of the object args[1].
 func (b *renderBudget) callMethod(args []jinja.Value, kw kwargs) (jinja.Value, error) {
-	if !args[0].IsCallable() || !isMethod(args[0].AsCallable()) || strings.HasPrefix(args[0].AsCallable().Name, "str.") != args[1].IsString() {
+	if !args[0].IsCallable() ||
+		!isMethod(args[0].AsCallable()) ||
+		strings.HasPrefix(args[0].AsCallable().Name, "str.") != args[1].IsString() {
 		return b.call(slices.Delete(args, 1, 2), kw)
 	}
 
@@ -58,7 +60,8 @@ func (b *renderBudget) callMethod(args []jinja.Value, kw kwargs) (jinja.Value, e
 		case name == "format":
 			return b.format(args[1].AsString(), args[2:], kw), nil
 		case name == "split" && len(args) > 3 && toInt(args[3]) >= 0: // the engine ignores maxsplit
-			return jinja.FromGoValue(strings.SplitN(args[1].AsString(), b.toText(args[2]), toInt(args[3])+1)), nil
+			return jinja.FromGoValue(strings.SplitN(args[1].AsString(),
+				b.toText(args[2]), toInt(args[3])+1)), nil
 		}
 		return f.Fn(args[2:], kw)
 	})
@@ -87,7 +90,9 @@ func (b *renderBudget) applyFilter(args []jinja.Value, kw kwargs) (jinja.Value, 
 }
 
 // runBuiltin runs a filter or a method on args[0], if its result will fit.
-func (b *renderBudget) runBuiltin(name string, args []jinja.Value, kw kwargs, run func() (jinja.Value, error)) (jinja.Value, error) {
+func (b *renderBudget) runBuiltin(
+	name string, args []jinja.Value, kw kwargs, run func() (jinja.Value, error),
+) (jinja.Value, error) {
 	b.chargeRead(jinja.NewList(args[1:]))
 	if len(kw) > 0 {
 		for _, key := range slices.Sorted(maps.Keys(kw)) {
@@ -136,9 +141,13 @@ func (b *renderBudget) estimateGrowth(name string, size deepSize, args []jinja.V
 			panic("indent takes a number of spaces, not a string")
 		}
 		args[0] = jinja.NewString(text(0))
-		return checkedProduct(1+strings.Count(text(0), "\n"), objectBytes+checkedProduct(max(toInt(argumentAt(args, 1)), toInt(kw["width"])), 1))
+		return checkedProduct(
+			1+strings.Count(text(0), "\n"),
+			objectBytes+checkedProduct(max(toInt(argumentAt(args, 1)), toInt(kw["width"])), 1),
+		)
 	case "tojson":
-		return checkedProduct(size.items, checkedProduct(size.depth, toInt(kw["indent"]))+len(b.toText(kw["separators"])))
+		return checkedProduct(size.items,
+			checkedProduct(size.depth, toInt(kw["indent"]))+len(b.toText(kw["separators"])))
 	case "split", "wordcount":
 		if argumentAt(args, 1).IsString() {
 			return checkedProduct(strings.Count(text(0), text(1)), objectBytes)

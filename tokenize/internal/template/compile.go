@@ -17,7 +17,8 @@ const stringPattern = `'(?:\\.|[^'\\])*'|"(?:\\.|[^"\\])*"`
 
 // tagPattern matches raw blocks, comments, expressions and statements. A string may contain "}}".
 var tagPattern = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`(?s)\{%[-+]?\s*raw\s*-?%\}.*?endraw\s*-?%\}|\{#.*?#\}|\{\{(?:` + stringPattern + `|[^'"])*?\}\}|\{%(?:` + stringPattern + `|[^'"])*?%\}`)
+	return regexp.MustCompile(`(?s)\{%[-+]?\s*raw\s*-?%\}.*?endraw\s*-?%\}|\{#.*?#\}|\{\{(?:` +
+		stringPattern + `|[^'"])*?\}\}|\{%(?:` + stringPattern + `|[^'"])*?%\}`)
 })
 
 // tag is a tag of the source and the text that follows it.
@@ -47,13 +48,15 @@ func Compile(source string) (t *Template, err error) {
 		body, lines := t.body, strings.Count(t.body, "\n")
 		if t.isStatement() {
 			// After each statement, an empty "if" charges a step and the literal text up to the next statement.
-			body = fmt.Sprintf(" %s%sif reprise_step(%d)%[2]sendif ", r.statement(body), nextStatement, textBytesAfter(tags[i:]))
+			body = fmt.Sprintf(" %s%sif reprise_step(%d)%[2]sendif ",
+				r.statement(body), nextStatement, textBytesAfter(tags[i:]))
 		} else if t.open[1] == '{' {
 			body = " " + r.outputTag(body) + " "
 		}
 
 		// Preserve line numbers for the engine's errors.
-		b.WriteString(t.open + body + strings.Repeat("\n", max(0, lines-strings.Count(body, "\n"))) + t.end + t.text)
+		b.WriteString(t.open + body +
+			strings.Repeat("\n", max(0, lines-strings.Count(body, "\n"))) + t.end + t.text)
 		line += lines + strings.Count(t.text, "\n")
 	}
 
@@ -75,7 +78,11 @@ func scanTags(source string) (head string, tags []*tag) {
 			bodyEnd--
 		}
 
-		t := &tag{open: source[m[0]:bodyStart], body: strings.Trim(source[bodyStart:bodyEnd], "+"), end: source[bodyEnd:m[1]]}
+		t := &tag{
+			open: source[m[0]:bodyStart],
+			body: strings.Trim(source[bodyStart:bodyEnd], "+"),
+			end:  source[bodyEnd:m[1]],
+		}
 		*text = source[prevEnd:m[0]]
 		if *text == "" && prevEnd > 0 {
 			*text, t.open = " ", t.open[:2]+"-"

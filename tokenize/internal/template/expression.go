@@ -47,7 +47,9 @@ func (r *rewriter) next() string {
 	return token
 }
 
-func (r *rewriter) accept(token string) bool { return r.peek(0) == token && r.next() == token }
+func (r *rewriter) accept(token string) bool {
+	return r.peek(0) == token && r.next() == token
+}
 
 func (r *rewriter) expect(token string) string {
 	if !r.accept(token) {
@@ -119,7 +121,14 @@ func (r *rewriter) expression() string {
 }
 
 // precedenceLevels lists the binary operators by increasing precedence. "not" starts "not in".
-var precedenceLevels = [][]string{{"or", "and"}, {"==", "!=", "<", ">", "<=", ">=", "in", "not", "is"}, {"~"}, {"+", "-"}, {"*", "/", "//", "%"}, {"**"}}
+var precedenceLevels = [][]string{
+	{"or", "and"},
+	{"==", "!=", "<", ">", "<=", ">=", "in", "not", "is"},
+	{"~"},
+	{"+", "-"},
+	{"*", "/", "//", "%"},
+	{"**"},
+}
 
 func (r *rewriter) binary(level int) string {
 	switch {
@@ -190,7 +199,8 @@ func (r *rewriter) test(operand string) string {
 
 	name := r.next()
 	if r.accept("(") {
-		return inspectCode(operand) + is + name + "(" + r.list(")", func() string { return inspectCode(r.expression()) }) + ")"
+		return inspectCode(operand) + is + name + "(" +
+			r.list(")", func() string { return inspectCode(r.expression()) }) + ")"
 	}
 	if name == "upper" || name == "lower" {
 		operand = inspectCode(operand)
@@ -277,7 +287,10 @@ func (r *rewriter) atom() string {
 	case r.accept("["):
 		return budgetCall("made", "["+r.list("]", r.expression)+"]")
 	case r.accept("{"):
-		return budgetCall("made", "{"+r.list("}", func() string { return inspectCode(r.expression()) + r.expect(":") + r.expression() })+"}")
+		return budgetCall("made", "{"+
+			r.list("}", func() string {
+				return inspectCode(r.expression()) + r.expect(":") + r.expression()
+			})+"}")
 	case r.accept("("):
 		// Parentheses either group one expression or make a tuple, which becomes a list.
 		if r.accept(")") {
@@ -301,10 +314,12 @@ func (r *rewriter) atom() string {
 }
 
 func isWordRune(c rune) bool {
-	return c == '_' || c <= unicode.MaxASCII && unicode.In(c, unicode.Letter, unicode.Digit)
+	return c == '_' || (c <= unicode.MaxASCII && unicode.In(c, unicode.Letter, unicode.Digit))
 }
 
-func isString(token string) bool { return len(token) > 1 && (token[0] == '"' || token[0] == '\'') }
+func isString(token string) bool {
+	return len(token) > 1 && (token[0] == '"' || token[0] == '\'')
+}
 
 // unquote reads a string with Python's escapes, of which the engine knows only a few.
 func unquote(token string) string {

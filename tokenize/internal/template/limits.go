@@ -37,7 +37,12 @@ type renderBudget struct {
 }
 
 func newRenderBudget() *renderBudget {
-	return &renderBudget{depthLeft: maxDepth, stepsLeft: maxSteps, bytesLeft: maxMemory, buildersByLen: map[int]*strings.Builder{}}
+	return &renderBudget{
+		depthLeft:     maxDepth,
+		stepsLeft:     maxSteps,
+		bytesLeft:     maxMemory,
+		buildersByLen: map[int]*strings.Builder{},
+	}
 }
 
 func (b *renderBudget) chargeSteps(n int) {

@@ -167,7 +167,8 @@ func sliceOf[T any](items []T, bounds []jinja.Value) (part []T) {
 		}
 	}
 
-	for i := ends[0]; step > 0 && i < ends[1] || step < 0 && i > ends[1]; i += step {
+	for i := ends[0]; (step > 0 && i < ends[1]) ||
+		(step < 0 && i > ends[1]); i += step {
 		part = append(part, items[i])
 	}
 	return part
@@ -181,7 +182,9 @@ func pythonRange(args []jinja.Value, _ kwargs) (jinja.Value, error) {
 	if len(args) == 2 {
 		args = []jinja.Value{args[0], args[1], jinja.NewInt(1)}
 	}
-	if len(args) != 3 || slices.ContainsFunc(args, func(v jinja.Value) bool { return !v.IsInt() }) || args[2].AsInt() == 0 {
+	if len(args) != 3 ||
+		slices.ContainsFunc(args, func(v jinja.Value) bool { return !v.IsInt() }) ||
+		args[2].AsInt() == 0 {
 		panic("range takes one to three integers, and a step other than 0")
 	}
 
@@ -189,7 +192,7 @@ func pythonRange(args []jinja.Value, _ kwargs) (jinja.Value, error) {
 	start := args[0].AsInt()
 	stop := args[1].AsInt()
 	step := args[2].AsInt()
-	for i := start; step > 0 && i < stop || step < 0 && i > stop; i += step {
+	for i := start; (step > 0 && i < stop) || (step < 0 && i > stop); i += step {
 		items = append(items, jinja.NewInt(i))
 		if len(items) > maxRange {
 			panic(fmt.Sprintf("a range has more than %d items", maxRange))

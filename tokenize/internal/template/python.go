@@ -22,7 +22,14 @@ type notation struct {
 }
 
 // pythonRepr is the notation of Python's repr.
-var pythonRepr = notation{noneText: "None", trueText: "True", falseText: "False", quote: pythonQuote, comma: ", ", colon: ": "}
+var pythonRepr = notation{
+	noneText:  "None",
+	trueText:  "True",
+	falseText: "False",
+	quote:     pythonQuote,
+	comma:     ", ",
+	colon:     ": ",
+}
 
 // Text formats a value like Python's str.
 func Text(v jinja.Value) string {

@@ -35,7 +35,8 @@ type Message struct {
 // roleBySpeaker maps the speakers of the chat API and of ShareGPT to roles.
 var roleBySpeaker = map[string]string{
 	"system": "system", "developer": "developer", User: User, "human": User,
-	Assistant: Assistant, "gpt": Assistant, "chatgpt": Assistant, "bing": Assistant, "bard": Assistant, "model": Assistant, "function_call": Assistant,
+	Assistant: Assistant, "gpt": Assistant, "chatgpt": Assistant, "bing": Assistant,
+	"bard": Assistant, "model": Assistant, "function_call": Assistant,
 	Tool: Tool, "function": Tool, "observation": Tool, "ipython": Tool,
 }
 
@@ -43,8 +44,11 @@ var roleBySpeaker = map[string]string{
 func Read(v jsonrow.Value) *Message {
 	role, content := v.Get("role", "from"), v.Opt("content", "value")
 	m := &Message{
-		Role: roleBySpeaker[strings.ToLower(strings.TrimSpace(role.Text()))], Content: bytes.Clone(content.Raw()), Name: v.Opt("name").Text(),
-		Reasoning: cmp.Or(v.Opt("reasoning_content").Text(), v.Opt("reasoning").Text()), ToolCallID: v.Opt("tool_call_id").Text(),
+		Role:       roleBySpeaker[strings.ToLower(strings.TrimSpace(role.Text()))],
+		Content:    bytes.Clone(content.Raw()),
+		Name:       v.Opt("name").Text(),
+		Reasoning:  cmp.Or(v.Opt("reasoning_content").Text(), v.Opt("reasoning").Text()),
+		ToolCallID: v.Opt("tool_call_id").Text(),
 	}
 	if m.Role == "" {
 		role.Fail("system, user, assistant or tool")
@@ -103,7 +107,9 @@ func (m *Message) ToolCall(id string) (name string, args json.RawMessage) {
 		return "", nil
 	}
 
-	function := calls[max(0, slices.IndexFunc(calls, func(c gjson.Result) bool { return c.Get("id").Str == id }))].Get("function")
+	function := calls[max(0, slices.IndexFunc(calls, func(c gjson.Result) bool {
+		return c.Get("id").Str == id
+	}))].Get("function")
 
 	// The chat API encodes the arguments as JSON inside a string. Any other value is kept as it is.
 	switch a := function.Get("arguments"); {

@@ -39,7 +39,8 @@ type Thread struct {
 func (t *Thread) Add(p *readerkit.Pass, n *trace.Node, prompt []*Message, tools json.RawMessage, reply *Message) {
 	c := Call{API: "chat", Tools: tools, Reply: reply}
 	for c.Keep < min(len(prompt), len(t.prevPrompt)) &&
-		(prompt[c.Keep] == t.prevPrompt[c.Keep] || reflect.DeepEqual(prompt[c.Keep], t.prevPrompt[c.Keep])) {
+		(prompt[c.Keep] == t.prevPrompt[c.Keep] ||
+			reflect.DeepEqual(prompt[c.Keep], t.prevPrompt[c.Keep])) {
 		c.Keep++
 	}
 	c.Messages = prompt[c.Keep:]

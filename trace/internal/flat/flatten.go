@@ -90,7 +90,9 @@ func (w *Writer) setTimeAndPause(turn *Turn, c *sessionChain, gapMs float64) {
 	}
 
 	// A chain can only express a wait for the end of the previous turn. Other dependencies become a fixed pause.
-	if len(n.After) != 1 || n.After[0].From != c.lastNode || n.After[0].Trigger != trace.Completion {
+	if len(n.After) != 1 ||
+		n.After[0].From != c.lastNode ||
+		n.After[0].Trigger != trace.Completion {
 		w.Lose(true, "after")
 		turn.PauseMs = max(0, jsonrow.Micros(gapMs))
 		return
@@ -140,7 +142,12 @@ func (w *Writer) countLostDetails(turn *Turn) {
 	w.Lose(d.Args != nil, "args")
 	w.Lose(d.Result != nil, "result")
 	r := d.Recorded
-	w.Lose(r != nil && (r.StartMs != turn.TimeMs || !math.IsNaN(r.FirstTokenMs) || !math.IsNaN(r.EndMs)), "recorded")
+	w.Lose(
+		r != nil && (r.StartMs != turn.TimeMs ||
+			!math.IsNaN(r.FirstTokenMs) ||
+			!math.IsNaN(r.EndMs)),
+		"recorded",
+	)
 }
 
 // Lose counts a field as left out, if lost is true.

@@ -56,7 +56,8 @@ func (w *Writer) Put(line *jsonrow.Line, n *trace.Node) error {
 func CheckIDs(t *trace.Task, blockSize int) error {
 	for i := range t.Nodes {
 		if n := &t.Nodes[i]; blockSize > 0 && n.Input.Len()/blockSize > tasks.MaxBlockIDs {
-			return usererr.New("node %s has %d tokens, which at block size %d exceed the limit of %s block ids in a prompt",
+			return usererr.New(
+				"node %s has %d tokens, which at block size %d exceed the limit of %s block ids in a prompt",
 				n.ID, n.Input.Len(), blockSize, human.Count(tasks.MaxBlockIDs)).
 				Remedy("Write the trace in the native format.")
 		}

@@ -49,7 +49,11 @@ func (f *Fault) Wording() *usererr.Error {
 
 	switch f.kind {
 	case badItem:
-		return usererr.Invalid(usererr.Words("an item of %s", usererr.This), usererr.Words("%s", f.Value), f.Want)
+		return usererr.Invalid(
+			usererr.Words("an item of %s", usererr.This),
+			usererr.Words("%s", f.Value),
+			f.Want,
+		)
 	case missingField:
 		return usererr.Missing(usererr.This).Remedy("Add %s, which must be %s.", usererr.This, f.Want)
 	case repeatedField:
@@ -80,7 +84,9 @@ func WrongLength(length int, noun string, neededLength int, reason string) *user
 }
 
 // WrongBlockCount is the message for a list of block ids that does not fit its prompt. cover is "started" or "full".
-func WrongBlockCount[N int | int64](numIDs int, promptTokens int32, numBlocks N, cover string, blockSize N) *usererr.Error {
+func WrongBlockCount[N int | int64](
+	numIDs int, promptTokens int32, numBlocks N, cover string, blockSize N,
+) *usererr.Error {
 	return usererr.New("%s has %s, but a prompt of %s needs %d, one for each %s block of %d tokens",
 		usererr.This, human.Plural(numIDs, "id"), human.Plural(promptTokens, "token"), numBlocks, cover, blockSize)
 }

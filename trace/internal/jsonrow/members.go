@@ -36,7 +36,9 @@ func (s *Scanner) Member(m *Members) bool {
 }
 
 // Has reports whether the field has been seen.
-func (m *Members) Has(name string) bool { return m.seenMask>>indexOfName(m.Names, name)&1 != 0 }
+func (m *Members) Has(name string) bool {
+	return m.seenMask>>indexOfName(m.Names, name)&1 != 0
+}
 
 func indexOfName[T []byte | string](names []string, name T) int {
 	for i, n := range names {

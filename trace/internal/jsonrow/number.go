@@ -88,7 +88,7 @@ func (s *Scanner) Uint64(want string) uint64 {
 	}
 
 	// JSON allows no leading zero.
-	if s.fault != nil || pos == s.pos || s.line[s.pos] == '0' && pos > s.pos+1 {
+	if s.fault != nil || pos == s.pos || (s.line[s.pos] == '0' && pos > s.pos+1) {
 		s.failValue(want)
 		return 0
 	}
@@ -136,7 +136,11 @@ func (s *Scanner) appendPlainIDs(dst []uint64) []uint64 {
 
 		digits := pos - start
 		// Up to 19 digits cannot overflow. Longer numbers and leading zeros are left to the slow path.
-		if digits == 0 || digits > 19 || digits > 1 && line[start] == '0' || pos == len(line) || line[pos] != ',' {
+		if digits == 0 ||
+			digits > 19 ||
+			(digits > 1 && line[start] == '0') ||
+			pos == len(line) ||
+			line[pos] != ',' {
 			return dst
 		}
 
@@ -191,7 +195,7 @@ func (s *Scanner) scanNumber() (number scannedNumber) {
 		pos++
 	}
 	intDigits = pos - firstDigit
-	if intDigits == 0 || line[firstDigit] == '0' && intDigits > 1 {
+	if intDigits == 0 || (line[firstDigit] == '0' && intDigits > 1) {
 		return scannedNumber{start, start, 0, false}
 	}
 

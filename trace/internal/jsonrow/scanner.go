@@ -124,7 +124,11 @@ func (s *Scanner) nextItem(closer byte, want string) bool {
 		}
 		s.skipSpace()
 		if s.pos < len(s.line) && s.line[s.pos] == closer {
-			s.recordFault("", Fault{Value: "a comma before " + string(closer), Want: "none after the last item", kind: trailingComma})
+			s.recordFault("", Fault{
+				Value: "a comma before " + string(closer),
+				Want:  "none after the last item",
+				kind:  trailingComma,
+			})
 			return false
 		}
 	}

@@ -190,7 +190,8 @@ func plainPrefixLen(b []byte) int {
 			return n + bits.TrailingZeros64(special)/8
 		}
 	}
-	for n < len(b) && b[n] >= ' ' && b[n] < utf8.RuneSelf && b[n] != '"' && b[n] != '\\' {
+	for n < len(b) && b[n] >= ' ' && b[n] < utf8.RuneSelf &&
+		b[n] != '"' && b[n] != '\\' {
 		n++
 	}
 	return n

@@ -111,13 +111,13 @@ func (t *Tree) parseIntegerList(list int32) bool {
 		}
 
 		// The largest uint64 has 20 digits, and numbers of one length compare like their texts.
-		if digits == 0 || digits > 20 || digits == 20 && string(line[start:pos]) > "18446744073709551615" {
+		if digits == 0 || digits > 20 || (digits == 20 && string(line[start:pos]) > "18446744073709551615") {
 			return false
 		}
 		for pos < len(line) && line[pos] <= ' ' {
 			pos++
 		}
-		if pos == len(line) || line[pos] != ',' && line[pos] != ']' {
+		if pos == len(line) || (line[pos] != ',' && line[pos] != ']') {
 			return false
 		}
 
@@ -155,7 +155,9 @@ func (t *Tree) path(i int32) string {
 
 // Unasked yields the name and value of each field that no reader has looked up, in the row and in the
 // objects below it that a reader has entered. Of a list it visits the first element.
-func (t *Tree) Unasked(yield func(name string, raw []byte) bool) { t.walkUnasked(0, "", yield) }
+func (t *Tree) Unasked(yield func(name string, raw []byte) bool) {
+	t.walkUnasked(0, "", yield)
+}
 
 func (t *Tree) walkUnasked(parent int32, prefix string, yield func(string, []byte) bool) bool {
 	first := t.nodes[parent].firstChild
@@ -179,7 +181,9 @@ func (t *Tree) walkUnasked(parent int32, prefix string, yield func(string, []byt
 		switch {
 		case !n.wasLookedUp && !yield(prefix+string(t.textOf(n.key)), t.textOf(n.text)):
 			return false
-		case n.wasLookedUp && n.firstChild != 0 && !t.walkUnasked(c, prefix+string(t.textOf(n.key))+".", yield):
+		case n.wasLookedUp &&
+			n.firstChild != 0 &&
+			!t.walkUnasked(c, prefix+string(t.textOf(n.key))+".", yield):
 			return false
 		}
 	}

@@ -84,7 +84,9 @@ func (v Value) IsList() bool   { return v.firstByte() == '[' }
 func (v Value) IsText() bool   { return v.firstByte() == '"' }
 
 // Excerpt returns the value's text for a message.
-func (v Value) Excerpt() string { return cmp.Or(v.tree.scanner.safeExcerpt(v.Raw()), "nothing") }
+func (v Value) Excerpt() string {
+	return cmp.Or(v.tree.scanner.safeExcerpt(v.Raw()), "nothing")
+}
 
 // Fail records that the value is invalid or missing.
 func (v Value) Fail(want string) {
@@ -107,7 +109,8 @@ func (v Value) Refuse(found, want string, message *usererr.Error) {
 // else the row.
 func (v Value) recordFault(f Fault) {
 	t, entry := v.tree, v.node
-	for entry != 0 && (t.nodes[entry].key != span{} || !(Value{tree: t, node: entry}).IsObject()) {
+	for entry != 0 &&
+		(t.nodes[entry].key != span{} || !(Value{tree: t, node: entry}).IsObject()) {
 		entry = t.nodes[entry].parent
 	}
 
@@ -149,7 +152,11 @@ func (v Value) List() (elements []Value) {
 func (v Value) ListOf(n int, reason string) []Value {
 	elements := v.List()
 	if v.Exists() && len(elements) != n {
-		v.Refuse(human.Plural(len(elements), "value"), human.Plural(n, "value"), WrongLength(len(elements), "value", n, reason))
+		v.Refuse(
+			human.Plural(len(elements), "value"),
+			human.Plural(n, "value"),
+			WrongLength(len(elements), "value", n, reason),
+		)
 		return nil
 	}
 	return elements
@@ -229,7 +236,8 @@ func (v Value) Int(low, high int64) int64 {
 		return int64(f)
 	}
 	if !v.optional || v.Exists() {
-		v.Fail(fmt.Sprintf("a whole number from %s to %s", human.Count(float64(low)), human.Count(float64(high))))
+		v.Fail(fmt.Sprintf("a whole number from %s to %s",
+			human.Count(float64(low)), human.Count(float64(high))))
 	}
 	return 0
 }

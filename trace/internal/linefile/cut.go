@@ -43,7 +43,7 @@ func CutOf(head []byte) Cut {
 
 	// The first object is still open at the end of its line. It is pretty-printed if a key follows or if it ends as
 	// valid JSON, and is otherwise a broken row.
-	if end := new(valueSplitter).valueEnd(head); rest[0] == '"' || end >= 0 && json.Valid(head[:end]) {
+	if end := new(valueSplitter).valueEnd(head); rest[0] == '"' || (end >= 0 && json.Valid(head[:end])) {
 		return ByValues
 	}
 	return ByLines
@@ -55,7 +55,14 @@ type valueSplitter struct {
 	inString   bool
 }
 
-var isStructural = [256]bool{'"': true, '\\': true, '{': true, '}': true, '[': true, ']': true}
+var isStructural = [256]bool{
+	'"':  true,
+	'\\': true,
+	'{':  true,
+	'}':  true,
+	'[':  true,
+	']':  true,
+}
 
 // valueEnd returns the length of the value that text starts with, or -1 if it needs more
 // text. Called again with a longer text, it resumes where it stopped.

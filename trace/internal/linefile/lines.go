@@ -167,7 +167,7 @@ func trimCR(text []byte) []byte {
 // IsBlank reports whether a line holds no row: it has only spaces, a Markdown code
 // fence or a // comment.
 func IsBlank(text []byte) bool {
-	onlySpaces := len(text) == 0 || text[0] <= ' ' && len(bytes.TrimSpace(text)) == 0
+	onlySpaces := len(text) == 0 || (text[0] <= ' ' && len(bytes.TrimSpace(text)) == 0)
 	return onlySpaces || textfile.IsFence(text) || bytes.HasPrefix(text, []byte("// "))
 }
 

@@ -59,7 +59,8 @@ func (d *DeclaredBlockSize) Add(in *trace.Input, row []byte) error {
 	case d.declaredBy == nil:
 		d.BlockSize, d.declaredBy = int(size), in
 	case int(size) != d.BlockSize:
-		return usererr.Invalid("block_size", size, fmt.Sprintf("%d as in %s", d.BlockSize, d.declaredBy.Name())).At(in.Name()).
+		return usererr.Invalid("block_size", size, fmt.Sprintf("%d as in %s", d.BlockSize, d.declaredBy.Name())).
+			At(in.Name()).
 			Remedy("Merge files of different block sizes with reprise trace mix, because a trace has only one.")
 	}
 	return nil
@@ -76,7 +77,12 @@ func (f Files) JSON(row []byte, place trace.Place) ([]byte, error) {
 // Matches reports whether a header has hash_ids, or Mooncake's columns for sessions.
 func Matches(h *table.Header) bool {
 	return h.Column("hash_ids") >= 0 ||
-		min(h.Column("session_id"), h.Column("delay", "delay_ms"), h.Column("input_length"), h.Column("output_length")) >= 0
+		min(
+			h.Column("session_id"),
+			h.Column("delay", "delay_ms"),
+			h.Column("input_length"),
+			h.Column("output_length"),
+		) >= 0
 }
 
 // Sniff reports whether head starts a Mooncake table.
@@ -128,7 +134,7 @@ func findLayout(head []byte, skippedLines int32) *tableLayout {
 func (l *tableLayout) recordToJSON(record []byte, place trace.Place) ([]byte, error) {
 	cells, mismatch := l.Cells(record, nil)
 	switch {
-	case place.Line <= l.lastHeaderLine || mismatch == nil && len(cells) == 0:
+	case place.Line <= l.lastHeaderLine || (mismatch == nil && len(cells) == 0):
 		return nil, trace.ErrNoRow
 	case mismatch != nil:
 		return nil, place.Fault("", mismatch.Found, mismatch.Want).Worded(mismatch.Message)
@@ -178,7 +184,8 @@ func (l *tableLayout) cellToJSON(cell string, column int) string {
 		if v, ok := l.Number(cell); ok && !l.Ambiguous(cell, column) {
 			return strconv.FormatFloat(v, 'f', -1, 64)
 		}
-	case "input_length", "input_tokens", "output_length", "output_tokens", "priority", "strict_priority", "block_size", "dp_rank", "num_images", "image_tokens":
+	case "input_length", "input_tokens", "output_length", "output_tokens", "priority",
+		"strict_priority", "block_size", "dp_rank", "num_images", "image_tokens":
 		if n, ok := l.Whole(cell, column); ok {
 			return strconv.FormatInt(n, 10)
 		}

@@ -71,7 +71,8 @@ func (p *Pass) Blocks(ids []uint64, tokens int32, scope uint64) *token.Seq {
 	}
 	size := p.Header.BlockSize
 	p.Header.Depth = trace.Blocks
-	return p.Slab.Seq(token.Blocks(p.Slab.IDs(ids), size, min(int(tokens), len(ids)*size), scope))
+	return p.Slab.Seq(token.Blocks(
+		p.Slab.IDs(ids), size, min(int(tokens), len(ids)*size), scope))
 }
 
 // PadPrompt pads a partly known prompt with tokens unique to the call.
@@ -83,7 +84,11 @@ func PadPrompt(n *trace.Node) {
 
 // Prompt gives a named call the prompt that the block ids in v describe.
 func (p *Pass) Prompt(n *trace.Node, v jsonrow.Value) {
-	n.Input = p.Blocks(p.BlockIDs(v, n.InputTokens), n.InputTokens, p.Scope(cmp.Or(n.Session, n.ID)))
+	n.Input = p.Blocks(
+		p.BlockIDs(v, n.InputTokens),
+		n.InputTokens,
+		p.Scope(cmp.Or(n.Session, n.ID)),
+	)
 	if n.ID != "" {
 		PadPrompt(n)
 	}
@@ -105,7 +110,8 @@ func (p *Pass) Tokens(v jsonrow.Value, n int32) *token.Seq {
 	for _, id := range ids {
 		if id > math.MaxUint32 {
 			const valid = "a token id from 0 to 4,294,967,295"
-			v.Refuse(fmt.Sprint(int64(id)), valid, usererr.Invalid(usererr.Words("an item of %s", usererr.This), int64(id), valid))
+			v.Refuse(fmt.Sprint(int64(id)), valid,
+				usererr.Invalid(usererr.Words("an item of %s", usererr.This), int64(id), valid))
 		}
 		p.tokenBuf = append(p.tokenBuf, uint32(id))
 	}
@@ -124,7 +130,9 @@ func (p *Pass) MooncakeCall(id string, v jsonrow.Value) trace.Node {
 		n.InputTokens = input.Tokens()
 	}
 
-	n.Session, n.Priority = v.Opt("session_id").Text(), int32(v.Opt("priority").Int(math.MinInt32, math.MaxInt32))
+	n.Session, n.Priority =
+		v.Opt("session_id").Text(),
+		int32(v.Opt("priority").Int(math.MinInt32, math.MaxInt32))
 	n.NoPriority = !v.Opt("priority").Exists()
 	p.Prompt(&n, ids)
 	n.Output = p.Tokens(v.Opt("output_token_ids"), n.OutputTokens)

@@ -18,19 +18,28 @@ func shiftToOrigin(t trace.Trace, originMs float64) trace.Trace {
 	}
 
 	r := *t.Report()
-	r.FirstMs, r.LastMs = tasks.ShiftedMs(r.FirstMs, -originMs), tasks.ShiftedMs(r.LastMs, -originMs)
+	r.FirstMs, r.LastMs =
+		tasks.ShiftedMs(r.FirstMs, -originMs),
+		tasks.ShiftedMs(r.LastMs, -originMs)
 	for _, n := range r.Failed {
 		n.Details.Recorded.StartMs -= originMs
 		n.Details.Recorded.EndMs -= originMs
 	}
 
-	return &tasks.Derived{Head: t.Header(), Counts: r, Open: func() (trace.Source, error) {
-		src, err := t.Tasks()
-		if err != nil {
-			return nil, err
-		}
-		return tasks.Map(src, func(task *trace.Task) bool { tasks.ShiftTimes(task, -originMs); return true }), nil
-	}}
+	return &tasks.Derived{
+		Head:   t.Header(),
+		Counts: r,
+		Open: func() (trace.Source, error) {
+			src, err := t.Tasks()
+			if err != nil {
+				return nil, err
+			}
+			return tasks.Map(src, func(task *trace.Task) bool {
+				tasks.ShiftTimes(task, -originMs)
+				return true
+			}), nil
+		},
+	}
 }
 
 // Regroup reads t into memory and regroups its tasks with group.
@@ -54,21 +63,27 @@ func Regroup(t trace.Trace, group func([]*trace.Task) []*trace.Task) (trace.Trac
 		report.LastMs = taskList[len(taskList)-1].ReleaseMs
 	}
 
-	return &tasks.Derived{Head: t.Header(), Counts: report, Open: func() (trace.Source, error) {
-		next := 0
-		return tasks.Func(func() (*trace.Task, error) {
-			next++
-			if next > len(taskList) {
-				return nil, io.EOF
-			}
-			return taskList[next-1].Clone(), nil
-		}), nil
-	}}, nil
+	return &tasks.Derived{
+		Head:   t.Header(),
+		Counts: report,
+		Open: func() (trace.Source, error) {
+			next := 0
+			return tasks.Func(func() (*trace.Task, error) {
+				next++
+				if next > len(taskList) {
+					return nil, io.EOF
+				}
+				return taskList[next-1].Clone(), nil
+			}), nil
+		},
+	}, nil
 }
 
 // OpenRequestLists opens a format whose rows are documents with many independent requests. Each
 // call that parse returns becomes a task, released at its recorded start.
-func OpenRequestLists(inputs []*trace.Input, h trace.Header, parse func(p *Pass, v jsonrow.Value) []trace.Node) (trace.Trace, error) {
+func OpenRequestLists(
+	inputs []*trace.Input, h trace.Header, parse func(p *Pass, v jsonrow.Value) []trace.Node,
+) (trace.Trace, error) {
 	// First read each document as one task that holds all of its calls, then split those tasks.
 	t, err := TaskPerRow(h, func(p *Pass, v jsonrow.Value, t *trace.Task) error {
 		t.ReleaseMs, t.Nodes = trace.Untimed(), parse(p, v)
@@ -85,7 +100,11 @@ func OpenRequestLists(inputs []*trace.Input, h trace.Header, parse func(p *Pass,
 		for _, document := range documents {
 			for i := range document.Nodes {
 				n := &document.Nodes[i]
-				task := &trace.Task{ID: n.ID, ReleaseMs: trace.Untimed(), Nodes: document.Nodes[i : i+1]}
+				task := &trace.Task{
+					ID:        n.ID,
+					ReleaseMs: trace.Untimed(),
+					Nodes:     document.Nodes[i : i+1],
+				}
 				if r := tasks.Recorded(n); r != nil {
 					task.ReleaseMs = r.StartMs
 				}

@@ -45,8 +45,13 @@ func TaskPerRow(h trace.Header, parse func(p *Pass, v jsonrow.Value, t *trace.Ta
 	return &Format[trace.Task]{
 		Header: h,
 		Parse:  parse,
-		Label:  func(t *trace.Task) trace.Label { return trace.Label{Named: true, TimeMs: t.ReleaseMs} },
-		Build:  func(_ *Pass, rows []trace.Task, t *trace.Task) error { *t = rows[0]; return nil },
+		Label: func(t *trace.Task) trace.Label {
+			return trace.Label{Named: true, TimeMs: t.ReleaseMs}
+		},
+		Build: func(_ *Pass, rows []trace.Task, t *trace.Task) error {
+			*t = rows[0]
+			return nil
+		},
 	}
 }
 

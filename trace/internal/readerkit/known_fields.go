@@ -10,9 +10,10 @@ var knownFields = map[string]*regexp.Regexp{
 	"guidellm":       regexp.MustCompile(`^(args|config|metadata|benchmarks)\b`),
 	"mini-swe-agent": regexp.MustCompile(`^(info|(messages\.)?extra)\b`),
 	"swe-agent":      regexp.MustCompile(`^(info|replay_config|environment|history|trajectory)\b`),
-	"tracelab":       regexp.MustCompile(`^(claude_\w+|input_tokens_total|reasoning_output_tokens|tools\..*|timing_events\..*)$`),
-	"tracev2":        regexp.MustCompile(`^(prefix_length|input_tokens_reset|(text|image|audio|video)_tokens)$`),
-	"vllm-bench":     regexp.MustCompile(`^(total_\w+|model_id|spec_decode_\w+|\w+_(input|output|prefix)_len)$`),
-	"vllm-vcr":       regexp.MustCompile(`^(itl_ctx\b|itl_tokens$)`),
-	"weka":           regexp.MustCompile(`(^totals\b|\b(system|tool)_tokens$)`),
+	"tracelab": regexp.MustCompile(
+		`^(claude_\w+|input_tokens_total|reasoning_output_tokens|tools\..*|timing_events\..*)$`),
+	"tracev2":    regexp.MustCompile(`^(prefix_length|input_tokens_reset|(text|image|audio|video)_tokens)$`),
+	"vllm-bench": regexp.MustCompile(`^(total_\w+|model_id|spec_decode_\w+|\w+_(input|output|prefix)_len)$`),
+	"vllm-vcr":   regexp.MustCompile(`^(itl_ctx\b|itl_tokens$)`),
+	"weka":       regexp.MustCompile(`(^totals\b|\b(system|tool)_tokens$)`),
 }

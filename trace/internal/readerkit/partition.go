@@ -32,7 +32,10 @@ func PartitionsOf(path string) (partitions []Partition) {
 		if p.Value == hiveNull {
 			p.Value = ""
 		}
-		partitions = append(slices.DeleteFunc(partitions, func(outer Partition) bool { return outer.Name == p.Name }), p)
+		partitions = append(
+			slices.DeleteFunc(partitions, func(outer Partition) bool { return outer.Name == p.Name }),
+			p,
+		)
 	}
 	return partitions
 }

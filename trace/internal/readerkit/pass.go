@@ -33,8 +33,13 @@ type Pass struct {
 }
 
 func newPass(h trace.Header) *Pass {
-	return &Pass{Header: h, noteCounts: map[string]int{}, leftOutByReason: map[string]int{}, originMs: math.Inf(1),
-		unread: UnreadFields{Known: knownFields[h.Format]}}
+	return &Pass{
+		Header:          h,
+		noteCounts:      map[string]int{},
+		leftOutByReason: map[string]int{},
+		originMs:        math.Inf(1),
+		unread:          UnreadFields{Known: knownFields[h.Format]},
+	}
 }
 
 // Failed reports whether the current row has a fault.
@@ -46,7 +51,8 @@ func (p *Pass) rowError() error {
 	}
 	r := &trace.Refusal{}
 	for _, f := range p.tree.Faults() {
-		r.Faults = append(r.Faults, p.At.Fault(f.Field, f.Value, f.Want).Worded(f.Wording()))
+		r.Faults = append(r.Faults,
+			p.At.Fault(f.Field, f.Value, f.Want).Worded(f.Wording()))
 	}
 	return r
 }
@@ -93,7 +99,10 @@ func (p *Pass) KeepFailed(n trace.Node, startMs, endMs float64) {
 		return
 	}
 	n.ID = strings.Clone(n.ID)
-	n.Details = &trace.Details{Finish: trace.FinishFailed, Recorded: &trace.Recorded{StartMs: startMs, FirstTokenMs: math.NaN(), EndMs: endMs}}
+	n.Details = &trace.Details{
+		Finish:   trace.FinishFailed,
+		Recorded: &trace.Recorded{StartMs: startMs, FirstTokenMs: math.NaN(), EndMs: endMs},
+	}
 	p.failedCalls = append(p.failedCalls, n)
 }
 
@@ -130,7 +139,11 @@ func (p *Pass) describe(h *trace.Header, r *trace.Report) error {
 
 	for _, note := range slices.Sorted(maps.Keys(p.noteCounts)) {
 		numCalls := p.noteCounts[note] + p.extraCallsByNote[note]
-		r.AddNote(trace.Note{Text: fmt.Sprintf("%s: %d", note, p.noteCounts[note]), Rows: &numCalls, Advice: p.adviceByNote[note]})
+		r.AddNote(trace.Note{
+			Text:   fmt.Sprintf("%s: %d", note, p.noteCounts[note]),
+			Rows:   &numCalls,
+			Advice: p.adviceByNote[note],
+		})
 	}
 	for _, note := range p.unread.Notes(h.Format, SplitByModel) {
 		r.AddNote(note)

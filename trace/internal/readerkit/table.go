@@ -29,7 +29,9 @@ func HasColumns(head []byte, columns ...string) bool {
 }
 
 // OpenTable is [Format.Open] for CSV files. Every row must fill the required columns.
-func (f *Format[R]) OpenTable(inputs []*trace.Input, required []string, parse func(*Pass, *Cells, *R) error) (trace.Trace, error) {
+func (f *Format[R]) OpenTable(
+	inputs []*trace.Input, required []string, parse func(*Pass, *Cells, *R) error,
+) (trace.Trace, error) {
 	format := &tableRowFormat[R]{f, parse, map[*trace.Input]tableLayout{}}
 	for _, in := range inputs {
 		head, skippedLines, err := in.HeadAt()
@@ -155,7 +157,8 @@ func (c *Cells) Fail(column, want string) { c.failWith(column, want, nil) }
 // failWith is [Cells.Fail] with a message, which may be nil.
 func (c *Cells) failWith(column, want string, message *usererr.Error) {
 	if c.fault == nil {
-		c.fault = c.place.Fault(column, strconv.Quote(c.Text(column)), want).Worded(message)
+		c.fault = c.place.Fault(column, strconv.Quote(c.Text(column)), want).
+			Worded(message)
 	}
 }
 

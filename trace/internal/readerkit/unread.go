@@ -38,8 +38,10 @@ const (
 )
 
 func (l FieldKind) String() string {
-	return [...]string{"", "a count of tokens", "a count of cached tokens", "a count of reasoning tokens", "a model", "a session", "the ids of a part of the prompt",
-		"a number of requests", "a sampling rate", "a number of outputs", "images or other media", "an adapter", "a cache salt"}[l]
+	return [...]string{"", "a count of tokens", "a count of cached tokens",
+		"a count of reasoning tokens", "a model", "a session", "the ids of a part of the prompt",
+		"a number of requests", "a sampling rate", "a number of outputs",
+		"images or other media", "an adapter", "a cache salt"}[l]
 }
 
 // SplitWords splits a name such as usage.cachedTokens into its words, in lower case.
@@ -53,21 +55,26 @@ func SplitWords(name string) []string {
 		spaced.WriteRune(unicode.ToLower(r))
 		prev = r
 	}
-	return strings.FieldsFunc(spaced.String(), func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) })
+	return strings.FieldsFunc(spaced.String(), func(r rune) bool {
+		return !unicode.IsLetter(r) && !unicode.IsDigit(r)
+	})
 }
 
 // These match the words of a name, joined by spaces.
 var (
-	likeTokens    = regexp.MustCompile(`(tokens?|toks?)(count)?\b|\b(prompt|input|output|completion|context) ?(len|length)$|\busage( details)? \w+$`)
+	likeTokens = regexp.MustCompile(
+		`(tokens?|toks?)(count)?\b|\b(prompt|input|output|completion|context) ?(len|length)$|\busage( details)? \w+$`)
 	likeCached    = regexp.MustCompile(`(cached|cache ?hit|cache ?read|prefix) ?(input |prompt )?(toks?|tokens?|len|length|blocks)( ?count)?$|^cached$`)
 	likeReasoning = regexp.MustCompile(`reasoning|thinking|thought`)
 	likeModel     = regexp.MustCompile(`(model|\bllm|\bdeployment) ?(name|id|slug|permaslug|alias|version|used|key)?$`)
 	likeSession   = regexp.MustCompile(`(session|conversation|\bconv|dialog|dialogue|thread|\bchat) ?(id|key|uuid|hash)$|(session|conversation)( ?name)?$|^(thread|dialog|dialogue)$`)
 	// A number of tokens that is a limit, a rate, a price, a time or an id is no count of a call's.
-	notTokenCount = regexp.MustCompile(`\b(max|maximum|min|limit|budget|remaining|quota|requested|per|rate|ratio|avg|mean|median|throughput|` +
-		`cost|costs|price|usd|ms|us|ns|s|sec|secs|seconds|time|timestamp|at|latency|duration|first|inter|id|ids|type|index|requests|percent)\b|^max`)
+	notTokenCount = regexp.MustCompile(
+		`\b(max|maximum|min|limit|budget|remaining|quota|requested|per|rate|ratio|avg|mean|median|throughput|` +
+			`cost|costs|price|usd|ms|us|ns|s|sec|secs|seconds|time|timestamp|at|latency|duration|first|inter|id|ids|type|index|requests|percent)\b|^max`)
 	// Some counts break down another, which includes them.
-	countBreakdown = regexp.MustCompile(`(tokens? details?|cache creation) .*\b(text|audio|image|video|prediction|ephemeral)\b`)
+	countBreakdown = regexp.MustCompile(
+		`(tokens? details?|cache creation) .*\b(text|audio|image|video|prediction|ephemeral)\b`)
 )
 
 // GuessFieldKind returns what a field seems to hold. A nested field has its whole path as its name.
@@ -105,7 +112,11 @@ func (l FieldKind) Fits(value string) bool {
 	case LikeNothing:
 		return false
 	case LikeModel, LikeSession:
-		return value != "" && len(value) <= maxNameLen && value[0] != '{' && value[0] != '[' && !slices.Contains(nonNameValues, value)
+		return value != "" &&
+			len(value) <= maxNameLen &&
+			value[0] != '{' &&
+			value[0] != '[' &&
+			!slices.Contains(nonNameValues, value)
 	case LikeParts:
 		return value != "" && value != "[]"
 	}
@@ -131,7 +142,9 @@ func (m ModelCounts) Add(name string) {
 
 // String lists the models, the most frequent first.
 func (m ModelCounts) String() string {
-	names := slices.SortedFunc(maps.Keys(m), func(a, b string) int { return cmp.Or(m[b]-m[a], strings.Compare(a, b)) })
+	names := slices.SortedFunc(maps.Keys(m), func(a, b string) int {
+		return cmp.Or(m[b]-m[a], strings.Compare(a, b))
+	})
 	for i, name := range names {
 		names[i] = fmt.Sprintf("%s (%d)", name, m[name])
 	}
@@ -212,7 +225,8 @@ func (u *UnreadFields) See(name string, value []byte) {
 func (f *unreadField) countModel(value []byte) {
 	if n := f.rowsByModel[string(value)]; n != nil {
 		*n++
-	} else if len(f.rowsByModel) < maxModels && f.kind.Fits(strings.Trim(string(value), `"`)) {
+	} else if len(f.rowsByModel) < maxModels &&
+		f.kind.Fits(strings.Trim(string(value), `"`)) {
 		f.rowsByModel[string(value)] = new(1)
 	}
 }
@@ -230,7 +244,7 @@ var plainTotal = regexp.MustCompile(`(?i)total[_ ]?tok(s|ens)$`)
 
 func (u *UnreadFields) add(name string) *unreadField {
 	f := &unreadField{kind: GuessFieldKind(name), rowsByModel: map[string]*int{}}
-	if u.Known != nil && u.Known.MatchString(strings.ToLower(name)) || plainTotal.MatchString(name) {
+	if (u.Known != nil && u.Known.MatchString(strings.ToLower(name))) || plainTotal.MatchString(name) {
 		f = &unreadField{numObjects: -1}
 	}
 
@@ -257,7 +271,9 @@ func (u *UnreadFields) Notes(format, pickModel string) (notes []trace.Note) {
 		case f.hasFittingValue:
 			unreadWarnings = append(unreadWarnings, fmt.Sprintf("%s looks like %v", name, f.kind))
 		case len(models) > 1 && notes == nil && u.Sampled:
-			notes = []trace.Note{{Text: SeveralModels + JoinTruncated(slices.Sorted(maps.Keys(models)), ", ") + "; " + pickModel}}
+			notes = []trace.Note{{
+				Text: SeveralModels + JoinTruncated(slices.Sorted(maps.Keys(models)), ", ") + "; " + pickModel,
+			}}
 		case len(models) > 1 && notes == nil:
 			notes = []trace.Note{{Text: SeveralModels + models.String() + "; " + pickModel}}
 		}

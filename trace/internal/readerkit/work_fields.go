@@ -16,10 +16,13 @@ var workFieldPatterns = []struct {
 	look FieldKind
 	name *regexp.Regexp
 }{
-	{LikeRepeats, regexp.MustCompile(`^(count|cnt|item ?count|(n|num) (requests|calls)|(call|row|event) count|occurrences|multiplicity|weight)$`)},
-	{LikeSampling, regexp.MustCompile(`^((trace|log|head) )?(sample|sampling) ?(rate|ratio|weight|interval|factor|fraction|probability)$`)},
+	{LikeRepeats, regexp.MustCompile(
+		`^(count|cnt|item ?count|(n|num) (requests|calls)|(call|row|event) count|occurrences|multiplicity|weight)$`)},
+	{LikeSampling, regexp.MustCompile(
+		`^((trace|log|head) )?(sample|sampling) ?(rate|ratio|weight|interval|factor|fraction|probability)$`)},
 	{LikeChoices, regexp.MustCompile(`^(n|best ?of|(n|num) (choices|completions|beams|return sequences)|(choice|choices|candidate) count|beam width)$`)},
-	{LikeMedia, regexp.MustCompile(`^((n|num|number of|has|input) )?(images?|videos?|audios?)( (count|urls?|frames|seconds|inputs?))?$`)},
+	{LikeMedia, regexp.MustCompile(
+		`^((n|num|number of|has|input) )?(images?|videos?|audios?)( (count|urls?|frames|seconds|inputs?))?$`)},
 	{LikeAdapter, regexp.MustCompile(`^(lora|adapter|lora adapter)( (name|id|path|request))?$`)},
 	{LikeSalt, regexp.MustCompile(`^cache ?salt$`)},
 }
@@ -35,7 +38,10 @@ func guessWorkKind(name string) FieldKind {
 	for _, pattern := range workFieldPatterns {
 		isTopLevel := lastName == words(name)
 		// A nested count counts something else, a nested rate may be that of audio, and "image" may be a container's.
-		needsTopLevel := pattern.look == LikeRepeats || pattern.look == LikeSampling || lastName == "image" || lastName == "audio"
+		needsTopLevel := pattern.look == LikeRepeats ||
+			pattern.look == LikeSampling ||
+			lastName == "image" ||
+			lastName == "audio"
 		if pattern.name.MatchString(lastName) && (isTopLevel || !needsTopLevel) {
 			return pattern.look
 		}
@@ -57,7 +63,10 @@ func (l FieldKind) valueChangesWork(value string) bool {
 		return err == nil && n > 0 && n != 1 && value != "100%"
 	}
 
-	isNone := slices.Contains([]string{"", "[]", "{}", "null", "none", "nan", "na", "n/a", `\n`, "-", "false", "no", "base"}, strings.ToLower(value))
+	isNone := slices.Contains(
+		[]string{"", "[]", "{}", "null", "none", "nan", "na", "n/a", `\n`, "-", "false", "no", "base"},
+		strings.ToLower(value),
+	)
 	return !isNone && (err != nil || n > 0)
 }
 

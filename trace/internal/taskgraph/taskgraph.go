@@ -68,7 +68,12 @@ func (o *Owner) Spawn(session string) *Owner {
 // SpawnAfter is [Owner.Spawn] for a sub-agent that an earlier call with recorded times started.
 func (o *Owner) SpawnAfter(call int32, session string) *Owner {
 	_, endMs := recordedTimes(&o.task.Nodes[call])
-	return &Owner{pass: o.pass, task: o.task, session: session, lastCall: nodeEnd{node: call, ms: endMs}}
+	return &Owner{
+		pass:     o.pass,
+		task:     o.task,
+		session:  session,
+		lastCall: nodeEnd{node: call, ms: endMs},
+	}
 }
 
 // Join makes the agent's first call that starts at fromMs or later wait for a finished
@@ -194,18 +199,36 @@ func (o *Owner) nextCallEdges(startMs float64, cause PauseCause) []trace.Edge {
 // the call ended waits for the fraction of the output that was written by then.
 func (o *Owner) Run(cause PauseCause, name string, startMs, durationMs float64) *trace.Node {
 	call := &o.task.Nodes[o.lastCall.node]
-	n := trace.Node{ID: call.ID + "/t" + strconv.Itoa(o.numRuns), Session: o.session, Name: name, Kind: trace.Tool,
-		Line: call.Line, Extends: -1, DurationMs: Gap(0, durationMs)}
+	n := trace.Node{
+		ID:         call.ID + "/t" + strconv.Itoa(o.numRuns),
+		Session:    o.session,
+		Name:       name,
+		Kind:       trace.Tool,
+		Line:       call.Line,
+		Extends:    -1,
+		DurationMs: Gap(0, durationMs),
+	}
 	if cause == Person {
 		n.Kind = trace.Think
 	} else if math.IsNaN(durationMs) {
 		o.pass.Note(NoteToolTime)
 	}
 
-	n.After = o.singleEdge(trace.Edge{From: o.lastCall.node, DelayMs: Gap(o.lastCall.ms, startMs)})
-	if callStartMs, callEndMs := recordedTimes(call); startMs < callEndMs && callStartMs < callEndMs && call.OutputTokens > 0 {
-		tokensWritten := math.Round(float64(call.OutputTokens) * max(0, startMs-callStartMs) / (callEndMs - callStartMs))
-		n.After[0] = trace.Edge{From: o.lastCall.node, Trigger: trace.Output, AtOutput: max(1, int32(tokensWritten)), Inferred: true}
+	n.After = o.singleEdge(trace.Edge{
+		From:    o.lastCall.node,
+		DelayMs: Gap(o.lastCall.ms, startMs),
+	})
+	if callStartMs, callEndMs := recordedTimes(call); startMs < callEndMs &&
+		callStartMs < callEndMs &&
+		call.OutputTokens > 0 {
+		tokensWritten := math.Round(float64(call.OutputTokens) *
+			max(0, startMs-callStartMs) / (callEndMs - callStartMs))
+		n.After[0] = trace.Edge{
+			From:     o.lastCall.node,
+			Trigger:  trace.Output,
+			AtOutput: max(1, int32(tokensWritten)),
+			Inferred: true,
+		}
 	}
 
 	o.pass.Record(&n, startMs, math.NaN(), startMs+n.DurationMs)
@@ -217,7 +240,9 @@ func (o *Owner) Run(cause PauseCause, name string, startMs, durationMs float64) 
 // Detach makes the latest run a background one that no call waits for.
 func (o *Owner) Detach() { o.awaitedNodes = o.awaitedNodes[:len(o.awaitedNodes)-1] }
 
-func (o *Owner) singleEdge(e trace.Edge) []trace.Edge { return append(o.pass.Slab.Edges(1)[:0], e) }
+func (o *Owner) singleEdge(e trace.Edge) []trace.Edge {
+	return append(o.pass.Slab.Edges(1)[:0], e)
+}
 
 func (o *Owner) addNode(n trace.Node) int32 {
 	o.task.Nodes = append(o.task.Nodes, n)

@@ -48,7 +48,8 @@ func Check(t testing.TB, tr trace.Trace) {
 	}
 
 	r := tr.Report()
-	if got.Tasks != r.Tasks || got.Calls != r.Calls || got.InputTokens != r.InputTokens || got.OutputTokens != r.OutputTokens ||
+	if got.Tasks != r.Tasks || got.Calls != r.Calls ||
+		got.InputTokens != r.InputTokens || got.OutputTokens != r.OutputTokens ||
 		got.Untimed != r.Untimed || got.Independent != r.Independent {
 		t.Errorf("streamed %s report  %s", FormatReport(&got), FormatReport(r))
 	}

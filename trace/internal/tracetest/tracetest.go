@@ -49,7 +49,8 @@ func Tasks(t testing.TB, tr trace.Trace) []*trace.Task {
 // FormatReport formats a trace's report as text, without file names and digests.
 func FormatReport(r *trace.Report) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%d rows: %d tasks, %d calls, %d + %d tokens, from %v to %v ms", r.Rows, r.Tasks, r.Calls, r.InputTokens, r.OutputTokens, r.FirstMs, r.LastMs)
+	fmt.Fprintf(&b, "%d rows: %d tasks, %d calls, %d + %d tokens, from %v to %v ms",
+		r.Rows, r.Tasks, r.Calls, r.InputTokens, r.OutputTokens, r.FirstMs, r.LastMs)
 	if r.Untimed > 0 {
 		fmt.Fprintf(&b, ", %d untimed", r.Untimed)
 	}

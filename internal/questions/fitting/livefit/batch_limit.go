@@ -36,12 +36,19 @@ type burstResult struct {
 func (p *Probe) knowsBatchLimit() bool {
 	s := &p.reportedServer.Settings
 	listsArguments := s.Parallel.Tensor > 0 && s.Engine == "sglang"
-	return listsArguments || s.Args[batchLimitArg] != nil || p.userConfig.Mentions(tunable.MaxNumSeqs) || p.index.Batch.IsLimit
+	return listsArguments ||
+		s.Args[batchLimitArg] != nil ||
+		p.userConfig.Mentions(tunable.MaxNumSeqs) ||
+		p.index.Batch.IsLimit
 }
 
 // plannedBurst returns the largest burst that is still to be sent. It has no clients if there is none.
 func (p *Probe) plannedBurst(activity serverinfo.Activity) Load {
-	l := Load{Name: "burst", Input: 8, Output: min(128, maxRequestTokens(p.plan, p.Server.Context)/2)}
+	l := Load{
+		Name:   "burst",
+		Input:  8,
+		Output: min(128, maxRequestTokens(p.plan, p.Server.Context)/2),
+	}
 	fittingRequests := int(maxCacheFraction*float64(cacheTokens(p.plan))) / (l.Input + l.Output)
 	size := min(maxBurst, cmp.Or(p.peakClients, maxBurst), fittingRequests*numDecodeRanks(p.plan))
 
@@ -54,7 +61,9 @@ func (p *Probe) plannedBurst(activity serverinfo.Activity) Load {
 }
 
 // findBatchLimit sends growing bursts, until one shows the limit, meets other traffic or is refused in part.
-func (p *Probe) findBatchLimit(ctx context.Context, status *statusClient, largest Load, o Options) (burstResult, error) {
+func (p *Probe) findBatchLimit(
+	ctx context.Context, status *statusClient, largest Load, o Options,
+) (burstResult, error) {
 	result := burstResult{Tried: largest.Clients}
 	burst := largest
 	for size := firstBurst; !result.IsLimit && burst.Requests < largest.Clients; size *= burstGrowth {
@@ -131,9 +140,13 @@ func (p *Probe) BatchLimit() string {
 		return ""
 	}
 
-	lowerBound := max(1, bursts.Running, maxConcurrentStreams(filepath.Join(p.dir, heavyLoad))/numDecodeRanks(p.plan))
-	return fmt.Sprintf("The server's batch limit is at least %s, and is assumed to be %s: if you know it, add --set %s=N.",
-		human.Count(float64(lowerBound)), human.Count(float64(p.plan.Pools[0].Engine.MaxNumSeqs)), tunable.MaxNumSeqs)
+	lowerBound := max(1, bursts.Running,
+		maxConcurrentStreams(filepath.Join(p.dir, heavyLoad))/numDecodeRanks(p.plan))
+	return fmt.Sprintf(
+		"The server's batch limit is at least %s, and is assumed to be %s: if you know it, add --set %s=N.",
+		human.Count(float64(lowerBound)),
+		human.Count(float64(p.plan.Pools[0].Engine.MaxNumSeqs)),
+		tunable.MaxNumSeqs)
 }
 
 // maxConcurrentStreams returns how many requests of a run were surely decoded at once, or 0 if it cannot be read. A

@@ -120,7 +120,8 @@ func (p *Probe) preferReportedCache(userConfig *config.Base, report *serverinfo.
 	sizedByServer := err == nil && plan.Pools[0].CacheOrigin() != ""
 	if sizedByServer {
 		p.mergedConfig = merged
-		p.findings.Add("no_effect", "The server reports its KV cache, which replaces the configured %s.", tunable.Blocks)
+		p.findings.Add("no_effect", "The server reports its KV cache, which replaces the configured %s.",
+			tunable.Blocks)
 	}
 }
 
@@ -159,8 +160,10 @@ func (p *Probe) checkFleet(plan *run.Plan) error {
 			Because("random tokens would give it a false acceptance rate").
 			Remedy("Measure a server without it, or fit to a request log or a benchmark with your own prompts.")
 	case reported > 1 && reported != ranks && reported != instances:
-		return usererr.New("%s has %d replicas or data-parallel ranks, but the configuration has %d", p.Server.URL, reported, ranks).
-			Remedy("Use --instances %d for replicas or --dp %[1]d for ranks, or give --target the URL of one worker.", reported)
+		return usererr.New("%s has %d replicas or data-parallel ranks, but the configuration has %d",
+			p.Server.URL, reported, ranks).
+			Remedy("Use --instances %d for replicas or --dp %[1]d for ranks, or give --target the URL of one worker.",
+				reported)
 	}
 	return nil
 }

@@ -47,18 +47,20 @@ func IsFolder(path string) bool {
 // readIndex returns an empty index for a folder that is new or empty, and refuses one with other files.
 func readIndex(dir string) (index runIndex, err error) {
 	entries, err := os.ReadDir(dir)
-	if errors.Is(err, fs.ErrNotExist) || err == nil && len(entries) == 0 {
+	if errors.Is(err, fs.ErrNotExist) || (err == nil && len(entries) == 0) {
 		return index, nil
 	}
 
 	text, err := os.ReadFile(filepath.Join(dir, indexFile))
 	if err != nil || json.Unmarshal(text, &index) != nil || index.Server.URL == "" {
-		return index, usererr.New("%s already exists, and was not written by reprise fit --target", dir).Remedy("Choose another --out.")
+		return index, usererr.New("%s already exists, and was not written by reprise fit --target", dir).
+			Remedy("Choose another --out.")
 	}
 
 	for _, r := range index.Runs {
 		if !filepath.IsLocal(r.Name) || r.Clients < 1 {
-			return index, usererr.New("the run %q of %d clients is not one that reprise fit --target writes", r.Name, r.Clients).
+			return index, usererr.New("the run %q of %d clients is not one that reprise fit --target writes",
+				r.Name, r.Clients).
 				At(filepath.Join(dir, indexFile)).
 				Remedy("Restore the file, or measure again with --target and another --out.")
 		}

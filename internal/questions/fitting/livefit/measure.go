@@ -116,7 +116,8 @@ func Open(base *config.Base, dir string) (p *Probe, err error) {
 		return nil, err
 	}
 	if len(p.index.Runs) != len(usualLoads) {
-		return nil, usererr.New("the measurement in %s is unfinished, with %d of %d loads", dir, len(p.index.Runs), len(usualLoads)).
+		return nil, usererr.New("the measurement in %s is unfinished, with %d of %d loads",
+			dir, len(p.index.Runs), len(usualLoads)).
 			Remedy("Repeat the command with --target to measure the rest.")
 	}
 
@@ -164,7 +165,8 @@ func (p *Probe) Measure(ctx context.Context, o Options) error {
 	// Check the server before sending it any load.
 	isBusy := status.isBusy(ctx)
 	if isBusy && !o.WhileBusy {
-		err = usererr.New("%s is serving requests, which the measurement would slow down", p.Server.URL).Remedy(busyRemedy)
+		err = usererr.New("%s is serving requests, which the measurement would slow down", p.Server.URL).
+			Remedy(busyRemedy)
 	} else if !activity.Frontend { // a frontend names its workers only after a load, so replay checks it
 		err = p.checkInstances(activity, o)
 	}
@@ -316,7 +318,8 @@ func (p *Probe) replay(ctx context.Context, status *statusClient, load Load, dir
 
 	// The server's counters show whether the load had the server to itself.
 	summary := repetition.Summary
-	disturbance, activityAfter, err := p.otherTraffic(ctx, status, activityBefore, summary.InputTokens, summary.OutputTokens)
+	disturbance, activityAfter, err := p.otherTraffic(
+		ctx, status, activityBefore, summary.InputTokens, summary.OutputTokens)
 	if err == nil && ctx.Err() == nil {
 		p.index.Outputs = activityAfter.Outputs
 	}
@@ -324,7 +327,8 @@ func (p *Probe) replay(ctx context.Context, status *statusClient, load Load, dir
 		err = p.checkInstances(activityAfter, o)
 	}
 	if err == nil && !p.toleratesDisturbance(disturbance, o) {
-		err = usererr.New("during the load %s, the server %s, which would be mistaken for slower forward passes", load.Name, disturbance).
+		err = usererr.New("during the load %s, the server %s, which would be mistaken for slower forward passes",
+			load.Name, disturbance).
 			Remedy(busyRemedy)
 	}
 	if err := cmp.Or(ctx.Err(), err); err != nil {
@@ -356,7 +360,8 @@ func failedRequestsError(load Load, failed live.Failures) error {
 		cause = fmt.Sprintf("status %d: %s", first.Status, cause)
 	}
 
-	err := usererr.New("%d of %d %w in the load %s, the first with: %s", failed.Calls, load.Requests, errRequestsFailed, load.Name, cause)
+	err := usererr.New("%d of %d %w in the load %s, the first with: %s",
+		failed.Calls, load.Requests, errRequestsFailed, load.Name, cause)
 	if first.Status == http.StatusTooManyRequests {
 		return err.Remedy("Limit the open requests, which were up to %d, with --concurrency N.", load.Clients)
 	}

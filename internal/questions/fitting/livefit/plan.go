@@ -53,14 +53,17 @@ func planLoads(plan *run.Plan, context, peak int) (loads []Load, err error) {
 	usableTokens := int(maxCacheFraction * float64(cacheTokens(plan)))
 	maxTokens := maxRequestTokens(plan, context)
 	if maxTokens < minContext {
-		return nil, usererr.New("--target needs room for requests of at least %d tokens, but the server has room for %d", minContext, maxTokens).
+		return nil, usererr.New(
+			"--target needs room for requests of at least %d tokens, but the server has room for %d",
+			minContext, maxTokens).
 			Remedy("Start the server with a longer context or a larger KV cache.")
 	}
 
 	// Find the scale at which even the longest request of every load fits.
 	scale := 1.0
 	for _, l := range usualLoads {
-		scale = min(scale, (float64(maxTokens)/(1+lengthSpread)-minOutputTokens)/float64(l.Input+l.Output))
+		scale = min(scale,
+			(float64(maxTokens)/(1+lengthSpread)-minOutputTokens)/float64(l.Input+l.Output))
 	}
 
 	for _, l := range usualLoads {
@@ -71,7 +74,8 @@ func planLoads(plan *run.Plan, context, peak int) (loads []Load, err error) {
 		if peak > 0 && (l.Name == heavyLoad || l.Clients > peak) {
 			l.Clients = peak
 		}
-		l.Clients = min(l.Clients, ranks*min(usableTokens/(l.Input+l.Output), pool.Engine.MaxNumSeqs))
+		l.Clients = min(l.Clients,
+			ranks*min(usableTokens/(l.Input+l.Output), pool.Engine.MaxNumSeqs))
 		l.Requests = max(minRequests, requestsPerClient*l.Clients)
 		loads = append(loads, l)
 	}
@@ -87,7 +91,8 @@ func numDecodeRanks(plan *run.Plan) int {
 // maxRequestTokens returns the most tokens that a request may have. context is the server's, or 0.
 func maxRequestTokens(plan *run.Plan, context int) int {
 	usableTokens := int(maxCacheFraction * float64(cacheTokens(plan)))
-	return min(usableTokens, cmp.Or(context, plan.Pools[len(plan.Pools)-1].Sharded.Model.Positions, usableTokens))
+	return min(usableTokens,
+		cmp.Or(context, plan.Pools[len(plan.Pools)-1].Sharded.Model.Positions, usableTokens))
 }
 
 // warmUpFor returns a short load with the clients and the prompts of the load that has the most clients.
@@ -121,7 +126,11 @@ func (l Load) trace(runName string) trace.Trace {
 		n := trace.Node{ID: fmt.Sprint(runName, "-", i+1), Line: int32(i + 1), Extends: -1}
 		n.InputTokens = length(l.Input, float64(float64(i)*math.Phi))
 		n.OutputTokens = length(l.Output, float64(float64(i)*math.Sqrt2))
-		tasks[i] = &trace.Task{ID: n.ID, ReleaseMs: trace.Untimed(), Nodes: []trace.Node{n}}
+		tasks[i] = &trace.Task{
+			ID:        n.ID,
+			ReleaseMs: trace.Untimed(),
+			Nodes:     []trace.Node{n},
+		}
 	}
 	return trace.Of(trace.Header{}, tasks...)
 }
@@ -131,6 +140,9 @@ func (p *Probe) predictMs(ctx context.Context, l Load) (ms float64, err error) {
 	plan := *p.plan
 	plan.Arrival, plan.Limits = l.arrival(), workload.Limits{}
 	noteEnd := func(r *metrics.Row) { ms = max(ms, r.EndMs) }
-	_, err = run.Rows(ctx, &plan, l.trace(l.Name), run.Options{Row: noteEnd, Workers: 1})
+	_, err = run.Rows(ctx, &plan, l.trace(l.Name), run.Options{
+		Row:     noteEnd,
+		Workers: 1,
+	})
 	return ms, err
 }

@@ -66,7 +66,11 @@ type statusClient struct {
 func newStatusClient(url string, o *live.Options) *statusClient {
 	const timeout = 30 * time.Second
 	c := &statusClient{url: url, header: http.Header{}}
-	c.client = wire.NewClient(wire.Options{Dial: o.Dial, Timeout: timeout, Secrets: []string{o.Key}})
+	c.client = wire.NewClient(wire.Options{
+		Dial:    o.Dial,
+		Timeout: timeout,
+		Secrets: []string{o.Key},
+	})
 	if o.Key != "" {
 		c.header.Set("Authorization", "Bearer "+o.Key)
 	}
@@ -93,7 +97,12 @@ func QueryServer(ctx context.Context, url string, o *live.Options) (*Server, err
 	defer status.client.Close()
 
 	firstModel := gjson.GetBytes(status.get(ctx, "/v1/models"), "data.0.id").Str
-	description, err := (&probe.Prober{Client: status.client, URL: status.url, Header: status.header, Recorded: firstModel}).Describe(ctx)
+	description, err := (&probe.Prober{
+		Client:   status.client,
+		URL:      status.url,
+		Header:   status.header,
+		Recorded: firstModel,
+	}).Describe(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -103,7 +112,13 @@ func QueryServer(ctx context.Context, url string, o *live.Options) (*Server, err
 		info.Read(path, status.get(ctx, path))
 	}
 
-	s := &Server{URL: status.url, Model: description.Model, Context: description.MaxModelLen, Simulated: info.Simulated(), Settings: *info.Server()}
+	s := &Server{
+		URL:       status.url,
+		Model:     description.Model,
+		Context:   description.MaxModelLen,
+		Simulated: info.Simulated(),
+		Settings:  *info.Server(),
+	}
 	s.LlamaCpp = description.Dialect == dialect.LlamaCpp
 	s.Workers = len(gjson.GetBytes(status.get(ctx, dialect.WorkersPage), "workers").Array())
 	_, statesDrafts := config.Like(&s.Settings)["engine.speculative"]

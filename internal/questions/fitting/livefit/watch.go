@@ -95,17 +95,20 @@ func (p *Probe) checkInstances(activity serverinfo.Activity, o Options) error {
 		configured += p.plan.Pools[i].Instances
 	}
 
-	isConfirmed := activity.Workers > 0 || !activity.Frontend && p.countsAllRanks(activity)
+	isConfirmed := activity.Workers > 0 || (!activity.Frontend && p.countsAllRanks(activity))
 	p.index.Uncounted = !isConfirmed && p.Server.Workers == 0
 
 	switch {
 	case activity.Workers > configured && !o.WhileBusy:
-		return usererr.New("%s has %d workers, but the configuration has %d", p.Server.URL, activity.Workers, configured).
+		return usererr.New("%s has %d workers, but the configuration has %d",
+			p.Server.URL, activity.Workers, configured).
 			Remedy("Give their number with --instances %d.", activity.Workers)
 	case activity.Workers > configured: // workers of other models count too
 		p.index.Uncounted = true
 	case !isConfirmed && !p.statesInstances() && !o.WhileBusy:
-		return usererr.New("%s has no counter that confirms that one server answers, and several would be mistaken for a fast one", p.Server.URL).
+		return usererr.New(
+			"%s has no counter that confirms that one server answers, and several would be mistaken for a fast one",
+			p.Server.URL).
 			Remedy("Give --target the URL of one worker with /metrics, for which SGLang needs --enable-metrics.").
 			Remedy("Or make sure that the servers are idle, and add their number with --instances N.")
 	}
@@ -121,7 +124,9 @@ func tokenTolerance(tokens int64) int64 { return 32 + tokens/100 }
 func (p *Probe) otherTraffic(
 	ctx context.Context, status *statusClient, before serverinfo.Activity, prompts, outputs int64,
 ) (clause string, after serverinfo.Activity, err error) {
-	hasAllOutputs := func(a serverinfo.Activity) bool { return a.Outputs-before.Outputs >= outputs-tokenTolerance(outputs) }
+	hasAllOutputs := func(a serverinfo.Activity) bool {
+		return a.Outputs-before.Outputs >= outputs-tokenTolerance(outputs)
+	}
 	after = status.pollUntil(ctx, func(a serverinfo.Activity) bool { return hasAllOutputs(a) && !a.Busy })
 	after = status.waitOutStaleGauge(ctx, after)
 
@@ -130,11 +135,13 @@ func (p *Probe) otherTraffic(
 	case !before.Known || !p.countsAllRanks(after):
 		clause = unobservedClause
 	case !hasAllOutputs(after):
-		err = usererr.New("%s counted only a part of the %s tokens that it returned, so several replicas seem to answer there",
+		err = usererr.New(
+			"%s counted only a part of the %s tokens that it returned, so several replicas seem to answer there",
 			p.Server.URL, human.Count(float64(outputs))).
 			Remedy("Give --target the URL of one worker, or add their number with --instances N.")
 	case otherPrompts > tokenTolerance(prompts) || otherOutputs > tokenTolerance(outputs):
-		clause = fmt.Sprintf("served other requests with %s prompt and %s output tokens", human.Count(float64(max(0, otherPrompts))), human.Count(float64(max(0, otherOutputs))))
+		clause = fmt.Sprintf("served other requests with %s prompt and %s output tokens",
+			human.Count(float64(max(0, otherPrompts))), human.Count(float64(max(0, otherOutputs))))
 	case after.Busy:
 		clause = "served other requests, which were still running at the end"
 	}

@@ -12,7 +12,9 @@ import (
 
 // sizeAlternatives sizes a fleet for each group of listGroups. Without a proof one of them may be cheaper than the
 // best. It then takes the lead, and the step starts again. The result is the best fleet that holds, or nil.
-func (sel *Selection) sizeAlternatives(ctx context.Context, listGroups func(*alternativeSearch) []rivalGroup) (*Outcome, error) {
+func (sel *Selection) sizeAlternatives(
+	ctx context.Context, listGroups func(*alternativeSearch) []rivalGroup,
+) (*Outcome, error) {
 	for previous := (*Outcome)(nil); ; {
 		best, err := sel.cheapestHolding(ctx)
 		if err != nil || best == nil {
@@ -24,7 +26,9 @@ func (sel *Selection) sizeAlternatives(ctx context.Context, listGroups func(*alt
 		previous = best
 
 		alternatives := alternativeSearch{Selection: sel, best: best, heldValues: sel.HeldValues(best)}
-		alternatives.bestSinglePool = sel.cheapestWith(func(o *Outcome) bool { return o.Kind == space.OnePool && canWin(o) })
+		alternatives.bestSinglePool = sel.cheapestWith(func(o *Outcome) bool {
+			return o.Kind == space.OnePool && canWin(o)
+		})
 		groups := listGroups(&alternatives)
 		sizeGroup := func(ctx context.Context, i int) error { return alternatives.sizeGroup(ctx, groups[i]) }
 		if err := sel.scope.Lab.Runner.Each(ctx, len(groups), sizeGroup); err != nil {
@@ -39,10 +43,18 @@ func (w *alternativeSearch) otherValueGroups() (groups []rivalGroup) {
 	for _, v := range w.otherValues(w.best) {
 		hasFleet := w.baseSearch.outcomes.bestPassing(func(o *Outcome) bool { return o.Has(v.axis, v.label) }) != nil
 		anyFleetWillDo := v.axis == space.PoolsAxis || !w.isShown(v.axis)
-		explored := v.axis == tunable.GPU || hasFleet && anyFleetWillDo
+		explored := v.axis == tunable.GPU || (hasFleet && anyFleetWillDo)
 		if !explored {
-			shapes := slices.Concat(w.space.ShapesWith(v.axis, v.label), w.space.Beside(w.best.Shape, v.axis, v.label))
-			groups = append(groups, rivalGroup{shapes: shapes, axis: v.axis, isShown: w.isShown(v.axis), isRequested: w.scope.IsOwnAxis(v.axis)})
+			shapes := slices.Concat(
+				w.space.ShapesWith(v.axis, v.label),
+				w.space.Beside(w.best.Shape, v.axis, v.label),
+			)
+			groups = append(groups, rivalGroup{
+				shapes:      shapes,
+				axis:        v.axis,
+				isShown:     w.isShown(v.axis),
+				isRequested: w.scope.IsOwnAxis(v.axis),
+			})
 		}
 	}
 	return groups
@@ -53,8 +65,14 @@ func (w *alternativeSearch) measuredGroups() []rivalGroup {
 	if w.best.IsMeasured() {
 		return nil
 	}
-	hasUnmeasuredPool := slices.ContainsFunc(w.space.Shapes(), func(shape *space.Shape) bool { return shape.Kind == space.OnePool && !shape.IsMeasured() })
-	return []rivalGroup{{shapes: lists.Filter(w.space.Shapes(), (*space.Shape).IsMeasured), isShown: true, isRequested: hasUnmeasuredPool}}
+	hasUnmeasuredPool := slices.ContainsFunc(w.space.Shapes(), func(shape *space.Shape) bool {
+		return shape.Kind == space.OnePool && !shape.IsMeasured()
+	})
+	return []rivalGroup{{
+		shapes:      lists.Filter(w.space.Shapes(), (*space.Shape).IsMeasured),
+		isShown:     true,
+		isRequested: hasUnmeasuredPool,
+	}}
 }
 
 // roughCostFactor is the factor on the best cost above which a fleet that is not on the first screen is sized roughly.
@@ -87,7 +105,9 @@ func (w *alternativeSearch) sizeGroup(ctx context.Context, group rivalGroup) (er
 		}
 
 		reference := w.best
-		if w.bestSinglePool != nil && len(space.OfKind(subset, space.OnePool)) == len(subset) && reference.Kind != space.OnePool {
+		if w.bestSinglePool != nil &&
+			len(space.OfKind(subset, space.OnePool)) == len(subset) &&
+			reference.Kind != space.OnePool {
 			reference = w.bestSinglePool
 		}
 
@@ -111,10 +131,13 @@ func (w *alternativeSearch) sizeGroup(ctx context.Context, group rivalGroup) (er
 
 	// Once the group has a fleet, its search keeps the held values, unless the user has given the grid.
 	shapes := group.shapes
-	narrowed := lists.Filter(shapes, func(shape *space.Shape) bool { return w.scope.HasHeldValues(shape, w.heldValues, group.axis) })
+	narrowed := lists.Filter(shapes, func(shape *space.Shape) bool {
+		return w.scope.HasHeldValues(shape, w.heldValues, group.axis)
+	})
 	if w.scope.Axes == nil && narrowed != nil && sized != nil {
 		shapes = narrowed
 	}
-	_, err = w.baseSearch.findAcrossCells(ctx, shapes, limit.Below(sized), cmp.Or(sized, w.best))
+	_, err = w.baseSearch.findAcrossCells(
+		ctx, shapes, limit.Below(sized), cmp.Or(sized, w.best))
 	return err
 }

@@ -24,7 +24,7 @@ func (s *Search) confirmationStages(winner *Outcome) (stages []*Search) {
 
 	// In this list, 0 stands for all copies.
 	for _, copies := range []int{sweep.MinCopies, sweep.MinCopies * sweep.MinCopies, 0} {
-		if 2*copies > full.Copies || copies > 0 && !s.usesShortcut(fewCopiesFirst) { // this stage would save too little work
+		if 2*copies > full.Copies || (copies > 0 && !s.usesShortcut(fewCopiesFirst)) { // this stage would save too little work
 			continue
 		}
 		repetition := full
@@ -61,7 +61,8 @@ func (s *Search) prefetchConfirmation(o *Outcome) {
 
 // needsNoCopies reports whether a fleet is exempt from the copies. None is once they have refuted the winner.
 func (sel *Selection) needsNoCopies(o *Outcome) bool {
-	return sel.stages[0].traffic.Copies.Exempts(o.Trial) && !sel.isRefuted(sel.baseSearch.Leader())
+	return sel.stages[0].traffic.Copies.Exempts(o.Trial) &&
+		!sel.isRefuted(sel.baseSearch.Leader())
 }
 
 // stageSearch returns the search of a stage, counted from 1, or for 0 the search on the given traffic.
@@ -79,7 +80,9 @@ func (sel *Selection) confirmCheapest(ctx context.Context) (*Outcome, error) {
 	if winner := sel.baseSearch.Leader(); winner != nil && sel.stages == nil {
 		sel.stages = sel.baseSearch.confirmationStages(winner)
 		sel.callsPerCopy = winner.Figure(summarykey.NumRequests)
-		sel.isTrafficLong = sel.stages != nil && sel.stages[0].traffic.Copies.PeriodMs >= sweep.LongerMs && winner.Reached()
+		sel.isTrafficLong = sel.stages != nil &&
+			sel.stages[0].traffic.Copies.PeriodMs >= sweep.LongerMs &&
+			winner.Reached()
 		defer sel.baseSearch.prefetch(sel.baseSearch.nearTies(winner)...)()
 	}
 
@@ -116,7 +119,9 @@ func (sel *Selection) TestRivals(ctx context.Context) error {
 
 // recordConfirmation records in answer how the best fleet was confirmed, and returns that fleet. If best is nil because
 // no fleet holds, it records the refutation of the winner on the given traffic, and returns that one.
-func (sel *Selection) recordConfirmation(ctx context.Context, best *Outcome, answer *study.Recommendation) (*Outcome, error) {
+func (sel *Selection) recordConfirmation(
+	ctx context.Context, best *Outcome, answer *study.Recommendation,
+) (*Outcome, error) {
 	winner := sel.baseSearch.Leader()
 	switch {
 	case sel.stages == nil:
@@ -172,14 +177,17 @@ func steadyPrices(o *Outcome, r sweep.Repetition) (usdPerMillionOutput, usdPerMi
 	if r.Clocked {
 		timeFraction = r.LastsMs() / o.billedMs()
 	}
-	return study.FiniteOrNil(timeFraction * o.Figure(summarykey.USDPerMillionOutputTokens)), study.FiniteOrNil(timeFraction * o.Figure(summarykey.USDPerMillionTokens))
+	return study.FiniteOrNil(timeFraction * o.Figure(summarykey.USDPerMillionOutputTokens)),
+		study.FiniteOrNil(timeFraction * o.Figure(summarykey.USDPerMillionTokens))
 }
 
 // Size finds the cheapest size of a shape that also passes the stages of the rivals. For a brief answer it finds
 // only a rough size on the given traffic, unless the copies have shown that this traffic is too short to size a fleet.
 // Once they have raised the answer by over a tenth, only hints are rough.
 // like is a guess of the size. It returns the run of s, which is [TrafficSources.Checks] or [TrafficSources.Hints], or nil.
-func (sel *Selection) Size(ctx context.Context, s *Search, shape *space.Shape, like space.Candidate, limit Limit) (*Outcome, error) {
+func (sel *Selection) Size(
+	ctx context.Context, s *Search, shape *space.Shape, like space.Candidate, limit Limit,
+) (*Outcome, error) {
 	sizer := s.newSizer(limit)
 	uses := sel.Uses()
 	isRough := uses.isRough && !(sel.searchedAgain && s == uses.Checks)
@@ -222,7 +230,8 @@ func (sel *Selection) recordRefutation(ctx context.Context, winner *Outcome, ans
 		answer.Confirmation = &study.Confirmation{
 			SpanMs: stage.traffic.Copies.LastsMs(), Attainment: o.Attainment, Lowest: o.Lowest, Saturated: o.Saturated,
 		}
-		answer.Findings.Add("not_confirmed", "No fleet of up to %s meets the SLO under sustained traffic: %s.", human.Plural(sel.scope.MaxGPUs, "GPU"), advice.On("", "raise --max-gpus, or relax the SLO"))
+		answer.Findings.Add("not_confirmed", "No fleet of up to %s meets the SLO under sustained traffic: %s.",
+			human.Plural(sel.scope.MaxGPUs, "GPU"), advice.On("", "raise --max-gpus, or relax the SLO"))
 		break
 	}
 	return nil

@@ -19,8 +19,10 @@ func (sel *Selection) explore(ctx context.Context, gpus int) (err error) {
 	}
 
 	trialBuilder := sel.scope.Lab
-	if every := trialBuilder.Thinning(trialBuilder.Trace(sel.scope.Base), sel.scope.Base.Written()); every > 0 && sel.baseSearch.usesShortcut(excerpts) {
-		err = sel.exploreExcerpt(ctx, newSelection(sel.baseSearch.onTraffic(sweep.Traffic{Every: every}), sel.effort), gpus)
+	if every := trialBuilder.Thinning(trialBuilder.Trace(sel.scope.Base), sel.scope.Base.Written()); every > 0 &&
+		sel.baseSearch.usesShortcut(excerpts) {
+		err = sel.exploreExcerpt(ctx,
+			newSelection(sel.baseSearch.onTraffic(sweep.Traffic{Every: every}), sel.effort), gpus)
 	}
 	if err == nil && sel.excerptSearch == nil {
 		sel.searchedGPUsByCell, err = sel.baseSearch.Explore(ctx, gpus)

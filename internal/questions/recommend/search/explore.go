@@ -26,14 +26,18 @@ func (s *Search) Explore(ctx context.Context, gpus int) (map[space.Cell]int, err
 type splitLimit func(limit Limit, single *Outcome, pairs []*space.Shape) Limit
 
 // exploreWithLimit is [Search.Explore] with any limit on the splits.
-func (s *Search) exploreWithLimit(ctx context.Context, gpus int, limitSplits splitLimit, prefetch prefetchFunc) (map[space.Cell]int, error) {
+func (s *Search) exploreWithLimit(
+	ctx context.Context, gpus int, limitSplits splitLimit, prefetch prefetchFunc,
+) (map[space.Cell]int, error) {
 	shapes := s.space.Shapes()
 	if s.usesShortcut(likelyRouters) {
 		shapes = s.space.Likely()
 	}
 
 	shapesByGPU := space.GroupBy(shapes, func(shape *space.Shape) string { return shape.GPU })
-	limits, err := MapParallel(ctx, s.scope.Lab, shapesByGPU, func(ctx context.Context, shapes []*space.Shape) (Limit, error) {
+	limits, err := MapParallel(ctx, s.scope.Lab, shapesByGPU, func(
+		ctx context.Context, shapes []*space.Shape,
+	) (Limit, error) {
 		return s.exploreGPU(ctx, shapes, gpus, limitSplits, prefetch)
 	})
 
@@ -50,7 +54,9 @@ func (s *Search) exploreWithLimit(ctx context.Context, gpus int, limitSplits spl
 }
 
 // exploreGPU is [Search.exploreWithLimit] for the shapes of one GPU type. It returns the limit of its splits.
-func (s *Search) exploreGPU(ctx context.Context, shapes []*space.Shape, gpus int, limitSplits splitLimit, prefetch prefetchFunc) (splits Limit, err error) {
+func (s *Search) exploreGPU(
+	ctx context.Context, shapes []*space.Shape, gpus int, limitSplits splitLimit, prefetch prefetchFunc,
+) (splits Limit, err error) {
 	limit, singles := UpTo(s.scope.MaxGPUs), space.OfKind(shapes, space.OnePool)
 	single, err := s.findCheapest(ctx, singles, limit, gpus)
 	if err != nil {
@@ -68,8 +74,12 @@ func (s *Search) exploreGPU(ctx context.Context, shapes []*space.Shape, gpus int
 	}
 
 	// Each way to divide the prompts into buckets gets a search of its own.
-	shapesByBorder := space.GroupBy(space.OfKind(shapes, space.SeveralBuckets), func(shape *space.Shape) string { return shape.Labels()[space.PoolsAxis] })
-	_, err = MapParallel(ctx, s.scope.Lab, shapesByBorder, func(ctx context.Context, borderShapes []*space.Shape) (*Outcome, error) {
+	shapesByBorder := space.GroupBy(space.OfKind(shapes, space.SeveralBuckets), func(shape *space.Shape) string {
+		return shape.Labels()[space.PoolsAxis]
+	})
+	_, err = MapParallel(ctx, s.scope.Lab, shapesByBorder, func(
+		ctx context.Context, borderShapes []*space.Shape,
+	) (*Outcome, error) {
 		return s.findCheapest(ctx, borderShapes, limit, gpus)
 	})
 	return splits, err
@@ -83,20 +93,28 @@ func (l Limit) forSplits(single *Outcome, pairs []*space.Shape) Limit {
 	}
 
 	gpus := float64(single.NumGPUs())
-	bySmallestCost := func(a, b *space.Shape) int { return cmp.Compare(space.Smallest(a).Cost(), space.Smallest(b).Cost()) }
+	bySmallestCost := func(a, b *space.Shape) int {
+		return cmp.Compare(space.Smallest(a).Cost(), space.Smallest(b).Cost())
+	}
 	smallestPair := space.Smallest(slices.MinFunc(pairs, bySmallestCost))
-	l.maxCost = max(math.Ceil(splitAllowance*gpus)*single.Cost()/gpus+rounding, smallestPair.Cost())
+	l.maxCost = max(
+		math.Ceil(splitAllowance*gpus)*single.Cost()/gpus+rounding,
+		smallestPair.Cost(),
+	)
 	return l
 }
 
 // findAcrossCells returns the cheapest fleet that it finds among some shapes, or nil. It starts with the kind and the
 // size of a similar fleet, which may be nil.
-func (s *Search) findAcrossCells(ctx context.Context, shapes []*space.Shape, limit Limit, similar *Outcome) (best *Outcome, err error) {
+func (s *Search) findAcrossCells(
+	ctx context.Context, shapes []*space.Shape, limit Limit, similar *Outcome,
+) (best *Outcome, err error) {
 	cells, gpus := space.GroupBy(shapes, func(shape *space.Shape) space.Cell { return shape.Cell }), 1
 	if similar != nil {
 		gpus = similar.NumGPUs()
 		slices.SortStableFunc(cells, func(a, b []*space.Shape) int {
-			return space.OneIf(a[0].Cell != similar.Cell) - space.OneIf(b[0].Cell != similar.Cell)
+			return space.OneIf(a[0].Cell != similar.Cell) -
+				space.OneIf(b[0].Cell != similar.Cell)
 		})
 	}
 
@@ -138,9 +156,13 @@ func (s *Search) Prove(ctx context.Context, maxTrials int) (proven bool, err err
 	}
 
 	// Candidates of equal cost run together, and the first cost at which one passes ends the proof.
-	slices.SortStableFunc(untried, func(a, b space.Candidate) int { return cmp.Compare(a.Cost(), b.Cost()) })
+	slices.SortStableFunc(untried, func(a, b space.Candidate) int {
+		return cmp.Compare(a.Cost(), b.Cost())
+	})
 	for len(untried) > 0 {
-		n := sort.Search(len(untried), func(i int) bool { return untried[i].Cost() > untried[0].Cost() })
+		n := sort.Search(len(untried), func(i int) bool {
+			return untried[i].Cost() > untried[0].Cost()
+		})
 		outcomes, err := MapParallel(ctx, s.scope.Lab, untried[:n], s.Try)
 		if err != nil {
 			return false, err

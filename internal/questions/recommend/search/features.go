@@ -27,7 +27,11 @@ func describeFeatures(plan *run.Plan, settings study.Object) (list []string) {
 		if s := e.Speculative; s != nil {
 			add(true, tunable.Drafts+".method", plan.Pools[i].DescribeDrafts()+describeAcceptance(s))
 		}
-		add(plan.Pools[i].Latency.Weights != "", tunable.Weights, "weights in "+plan.Pools[i].Latency.Weights)
+		add(
+			plan.Pools[i].Latency.Weights != "",
+			tunable.Weights,
+			"weights in "+plan.Pools[i].Latency.Weights,
+		)
 		add(plan.Pools[i].Latency.KVCache == "fp8", tunable.KVCache, "an FP8 KV cache")
 		experts := plan.Pools[i].DescribeRouting()
 		add(experts != "", "latency.routing", experts)

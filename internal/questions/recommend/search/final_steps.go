@@ -21,7 +21,9 @@ type finalStep func(context.Context) error
 
 // fullSteps also size the fleets that lose, so that the answer can say how much more they cost.
 func (f *finalPhase) fullSteps() []finalStep {
-	return []finalStep{f.exploreDearerSplits, f.prove, f.countTrials, f.findClosest, f.sizeAllAlternatives, f.breakAllTies}
+	return []finalStep{
+		f.exploreDearerSplits, f.prove, f.countTrials, f.findClosest, f.sizeAllAlternatives, f.breakAllTies,
+	}
 }
 
 // briefSteps size only the fleets that may win, and those of the user's own axes.
@@ -99,13 +101,17 @@ func (f *finalPhase) findClosest(ctx context.Context) error {
 // sizeAllAlternatives compares the values of every axis, and a measured fleet with a best one that is not.
 func (f *finalPhase) sizeAllAlternatives(ctx context.Context) (err error) {
 	f.comparedAxes = f.space.Axes().Names()
-	f.best, err = f.sizeAlternatives(ctx, func(w *alternativeSearch) []rivalGroup { return append(w.otherValueGroups(), w.measuredGroups()...) })
+	f.best, err = f.sizeAlternatives(ctx, func(w *alternativeSearch) []rivalGroup {
+		return append(w.otherValueGroups(), w.measuredGroups()...)
+	})
 	return err
 }
 
 // sizeOwnAlternatives compares the values of the user's own axes.
 func (f *finalPhase) sizeOwnAlternatives(ctx context.Context) (err error) {
-	f.comparedAxes = slices.DeleteFunc(f.space.Axes().Names(), func(axis string) bool { return !f.scope.IsOwnAxis(axis) })
+	f.comparedAxes = slices.DeleteFunc(f.space.Axes().Names(), func(axis string) bool {
+		return !f.scope.IsOwnAxis(axis)
+	})
 	f.best, err = f.sizeAlternatives(ctx, (*alternativeSearch).otherValueGroups)
 	return err
 }

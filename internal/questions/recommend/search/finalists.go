@@ -54,7 +54,11 @@ func mostPromising(finalists []*finalist, matches func(*Outcome) bool) (best *fi
 }
 
 func morePromisingFirst(a, b *finalist) int {
-	return cmp.Or(cmp.Compare(a.minCost(), b.minCost()), b.preference-a.preference, simplerFirst(a.Outcome, b.Outcome))
+	return cmp.Or(
+		cmp.Compare(a.minCost(), b.minCost()),
+		b.preference-a.preference,
+		simplerFirst(a.Outcome, b.Outcome),
+	)
 }
 
 // cheapestWith returns the best fleet with a property, as far as the fleets have been tested. It may be nil.
@@ -103,12 +107,16 @@ func (sel *Selection) settleFinalists(ctx context.Context, goals ...confirmation
 func (sel *Selection) settleWinner(ctx context.Context) error {
 	for {
 		f := mostPromising(sel.finalists, canWin)
-		if f == nil || !f.isUndersized && f.numStagesPassed >= len(sel.stages) {
+		if f == nil || (!f.isUndersized && f.numStagesPassed >= len(sel.stages)) {
 			return nil
 		}
 
 		err := sel.advanceFinalist(ctx, f)
-		if err == nil && f.Outcome != nil && f.isUndersized && f.Cost() != sel.lastFailedCost && sel.baseSearch.usesShortcut(equalNeighbours) {
+		if err == nil &&
+			f.Outcome != nil &&
+			f.isUndersized &&
+			f.Cost() != sel.lastFailedCost &&
+			sel.baseSearch.usesShortcut(equalNeighbours) {
 			sel.lastFailedCost = f.Cost()
 			err = sel.tryAsFinalists(ctx, sel.baseSearch.equalCostNeighbours(f.Outcome))
 		}

@@ -22,7 +22,9 @@ func (s *Search) BisectLoad(fleet *Outcome, try func(percent float64) (sweep.Ver
 	return b, b.Narrow(0, func(percent float64) (sweep.Verdict, error) {
 		var likely []int
 		for _, interval := range [][2]float64{{b.Meets, percent}, {percent, b.Fails}} {
-			if load := next(interval[0], interval[1]); interval[0] < load && load < interval[1] && load <= sweep.MaxHeadroomPercent {
+			if load := next(interval[0], interval[1]); interval[0] < load &&
+				load < interval[1] &&
+				load <= sweep.MaxHeadroomPercent {
 				likely = append(likely, int(load))
 			}
 		}

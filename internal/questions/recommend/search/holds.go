@@ -37,7 +37,7 @@ func (sel *Selection) Judged(ctx context.Context, o *Outcome) (*study.Fleet, err
 	f := FleetOf(sel.scope, o)
 	verdict := o.Verdict(&trialBuilder.Target)
 	for i, stage := range sel.stages {
-		if verdict.Misses() || verdict == slo.Met && i >= sel.lastFailedStage {
+		if verdict.Misses() || (verdict == slo.Met && i >= sel.lastFailedStage) {
 			break
 		}
 

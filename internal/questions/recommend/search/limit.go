@@ -41,7 +41,9 @@ func (l Limit) allows(c space.Candidate) bool {
 
 // maxInstances returns the most instances that one pool of a candidate can have; 0 if not even one is allowed.
 func (l Limit) maxInstances(c space.Candidate, pool int) int {
-	return sort.Search(max(0, l.maxGPUs), func(n int) bool { return !l.allows(c.With(pool, n+1)) })
+	return sort.Search(max(0, l.maxGPUs), func(n int) bool {
+		return !l.allows(c.With(pool, n+1))
+	})
 }
 
 // All yields every candidate of a shape.
@@ -74,12 +76,14 @@ func (l Limit) Largest(shape *space.Shape, like *Outcome) (list []space.Candidat
 				fraction = float64(like.PoolGPUs(pool)) / float64(like.NumGPUs())
 			}
 			instanceBound := l.maxInstances(space.Smallest(shape), pool) + 1
-			c = c.With(pool, max(1, min(l.maxInstances(c, pool), int(fraction*float64(instanceBound)))))
+			c = c.With(pool, max(1,
+				min(l.maxInstances(c, pool), int(fraction*float64(instanceBound)))))
 		}
 
 		// The last pool takes what the others leave of the limit.
 		c = c.With(last, l.maxInstances(c, last))
-		if c.Counts[last] > 0 && !slices.ContainsFunc(list, func(other space.Candidate) bool { return space.InGridOrder(c, other) == 0 }) {
+		if c.Counts[last] > 0 &&
+			!slices.ContainsFunc(list, func(other space.Candidate) bool { return space.InGridOrder(c, other) == 0 }) {
 			list = append(list, c)
 		}
 	}

@@ -29,7 +29,11 @@ type costMinimizer struct {
 }
 
 func (s *Search) newMinimizer(shapes []*space.Shape) *costMinimizer {
-	return &costMinimizer{search: s, hasUsualRouter: space.HasUsualRouter(shapes), lastMissByShape: map[*space.Shape]*Outcome{}}
+	return &costMinimizer{
+		search:          s,
+		hasUsualRouter:  space.HasUsualRouter(shapes),
+		lastMissByShape: map[*space.Shape]*Outcome{},
+	}
 }
 
 // run doubles the GPUs, from a first guess, until one of the initial shapes passes, and makes that fleet as small
@@ -42,7 +46,9 @@ func (m *costMinimizer) run(ctx context.Context, shapes []*space.Shape, limit Li
 	maxGPUs := limit.affordableGPUs(shapes)
 	for turn, gpus := 0, max(1, fromGPUs); m.best == nil && gpus < maxGPUs; turn++ {
 		sizeLimit := Limit{gpus, limit.maxCost}
-		fitting := lists.Filter(initial, func(shape *space.Shape) bool { return sizeLimit.allows(space.Smallest(shape)) })
+		fitting := lists.Filter(initial, func(shape *space.Shape) bool {
+			return sizeLimit.allows(space.Smallest(shape))
+		})
 		if m.search.usesShortcut(fewAtASize) {
 			fitting = shapesForTurn(fitting, turn)
 		}
@@ -90,7 +96,9 @@ func shapesForTurn(initial []*space.Shape, turn int) (subset []*space.Shape) {
 // defaultsFirst sorts shapes so that those with the engine's defaults, which win a tie, reach a cost before others.
 func (m *costMinimizer) defaultsFirst(shapes []*space.Shape) []*space.Shape {
 	if m.search.usesShortcut(defaultsLead) {
-		slices.SortStableFunc(shapes, func(a, b *space.Shape) int { return a.Tuned() - b.Tuned() })
+		slices.SortStableFunc(shapes, func(a, b *space.Shape) int {
+			return a.Tuned() - b.Tuned()
+		})
 	}
 	return shapes
 }
@@ -127,7 +135,9 @@ func (m *costMinimizer) tryBelowBest(ctx context.Context, shapes []*space.Shape,
 }
 
 // likelyAfter returns the candidates that follow a round: those of the next shapes, and smaller sizes of any that pass.
-func (m *costMinimizer) likelyAfter(round []space.Candidate, next []*space.Shape, limit Limit) (list []space.Candidate) {
+func (m *costMinimizer) likelyAfter(
+	round []space.Candidate, next []*space.Shape, limit Limit,
+) (list []space.Candidate) {
 	for _, shape := range next[:min(len(next), maxRoundWidth)] {
 		list = append(list, m.largestCheaper(shape, limit)...)
 	}
@@ -141,7 +151,7 @@ func (m *costMinimizer) likelyAfter(round []space.Candidate, next []*space.Shape
 func (m *costMinimizer) largestCheaper(shape *space.Shape, limit Limit) []space.Candidate {
 	return slices.DeleteFunc(limit.Below(m.best).Largest(shape, m.best), func(c space.Candidate) bool {
 		isTooSmall := c.Counts[0] <= m.maxFailedInstances(shape)
-		return isTooSmall || m.hasUsualRouter && c.IsRedundant()
+		return isTooSmall || (m.hasUsualRouter && c.IsRedundant())
 	})
 }
 

@@ -50,14 +50,16 @@ func (o *Outcome) billedMs() float64 {
 // bottleneckPool returns the pool of a pair that is likeliest to have made it fail: the one that was full at full load,
 // or else the one whose bound most calls have missed.
 func (o *Outcome) bottleneckPool() int {
-	if o.FullPool == metrics.DecodePool.String() || o.FullPool == "" && o.MostlyTPOT {
+	if o.FullPool == metrics.DecodePool.String() || (o.FullPool == "" && o.MostlyTPOT) {
 		return space.Decode
 	}
 	return space.Prefill
 }
 
 // costsMore reports whether an outcome costs more than another. nil costs more than any.
-func costsMore(a, b *Outcome) bool { return b != nil && (a == nil || a.Cost() > b.Cost()) }
+func costsMore(a, b *Outcome) bool {
+	return b != nil && (a == nil || a.Cost() > b.Cost())
+}
 
 // betterPassing returns the better of two outcomes that meet the target, or nil if neither does. Either may be nil.
 func betterPassing(a, b *Outcome) *Outcome {
@@ -81,7 +83,11 @@ func betterFirst(a, b *Outcome) int {
 
 // simplerFirst is [betterFirst] for equal costs.
 func simplerFirst(a, b *Outcome) int {
-	return cmp.Or(space.BySimplicity(a.Shape, b.Shape), cmp.Compare(b.Attained(), a.Attained()), space.InGridOrder(a.Candidate, b.Candidate))
+	return cmp.Or(
+		space.BySimplicity(a.Shape, b.Shape),
+		cmp.Compare(b.Attained(), a.Attained()),
+		space.InGridOrder(a.Candidate, b.Candidate),
+	)
 }
 
 // FleetOf describes an outcome. It returns nil unless the outcome, which may be nil, ran to its end.
@@ -91,13 +97,26 @@ func FleetOf(scope *space.Scope, o *Outcome) *study.Fleet {
 	}
 
 	fleet := &study.Fleet{
-		System: o.System(), Deployments: o.Deployments(), GPUs: *cmp.Or(o.GPUs, new(0.0)), USDPerHour: o.USDPerHour,
+		System:              o.System(),
+		Deployments:         o.Deployments(),
+		GPUs:                *cmp.Or(o.GPUs, new(0.0)),
+		USDPerHour:          o.USDPerHour,
 		USDPerMillion:       study.FiniteOrNil(o.Figure(summarykey.USDPerMillionOutputTokens)),
 		USDPerMillionTokens: study.FiniteOrNil(o.Figure(summarykey.USDPerMillionTokens)),
-		Attainment:          o.Attainment, Meets: o.Passed, Saturated: o.Saturated, WorstWindow: o.WorstWindow,
-		LongPrompts: o.LongPrompts, Misses: o.Misses, Digest: o.Digest,
-		Load: o.Load, Lowest: o.Lowest, MissedPeak: o.MissedPeak, Logged: o.Logged,
-		Job: o.Job(), Latency: o.LatencyAt(&scope.Lab.Target), Expected: o.Expected(),
+		Attainment:          o.Attainment,
+		Meets:               o.Passed,
+		Saturated:           o.Saturated,
+		WorstWindow:         o.WorstWindow,
+		LongPrompts:         o.LongPrompts,
+		Misses:              o.Misses,
+		Digest:              o.Digest,
+		Load:                o.Load,
+		Lowest:              o.Lowest,
+		MissedPeak:          o.MissedPeak,
+		Logged:              o.Logged,
+		Job:                 o.Job(),
+		Latency:             o.LatencyAt(&scope.Lab.Target),
+		Expected:            o.Expected(),
 	}
 	if !o.Passed {
 		fleet.Reason = o.Verdict(&scope.Lab.Target).Reason()

@@ -30,13 +30,19 @@ type pairSearch struct {
 }
 
 // guessPoolGPUs guesses the GPUs of each pool of a pair from those of a single pool.
-func guessPoolGPUs(gpus int) [2]int { return [2]int{space.Prefill: gpus / 2, space.Decode: gpus / 4} }
+func guessPoolGPUs(gpus int) [2]int {
+	return [2]int{space.Prefill: gpus / 2, space.Decode: gpus / 4}
+}
 
 // findCheapestPair returns the cheapest pair that it finds, or nil. gpus is a guess of the size of each pool.
-func (s *Search) findCheapestPair(ctx context.Context, pairs []*space.Shape, limit Limit, gpus [2]int, prefetch prefetchFunc) (best *Outcome, err error) {
+func (s *Search) findCheapestPair(
+	ctx context.Context, pairs []*space.Shape, limit Limit, gpus [2]int, prefetch prefetchFunc,
+) (best *Outcome, err error) {
 	for _, group := range space.CombinableGroups(pairs) {
 		p := &pairSearch{search: s, limit: limit.Below(best), prefetch: prefetch}
-		p.pairs = lists.Filter(group, func(shape *space.Shape) bool { return p.limit.allows(space.Smallest(shape)) })
+		p.pairs = lists.Filter(group, func(shape *space.Shape) bool {
+			return p.limit.allows(space.Smallest(shape))
+		})
 		if best != nil {
 			gpus = best.PoolSizes()
 		}
@@ -52,20 +58,23 @@ func (s *Search) findCheapestPair(ctx context.Context, pairs []*space.Shape, lim
 // find returns the cheapest pair that it finds, or nil. gpus is a guess of the size of each pool.
 func (p *pairSearch) find(ctx context.Context, gpus [2]int) (_ *Outcome, err error) {
 	p.isolatedShapes[space.Decode] = p.search.scope.Isolate(p.pairs, space.Decode, nil)
-	p.minima[space.Decode], err = p.search.isolatedPoolSearch().findCheapest(ctx, p.isolatedShapes[space.Decode], p.limit, gpus[space.Decode])
+	p.minima[space.Decode], err = p.search.isolatedPoolSearch().findCheapest(
+		ctx, p.isolatedShapes[space.Decode], p.limit, gpus[space.Decode])
 	if p.minima[space.Decode] == nil || err != nil {
 		return nil, err
 	}
 
 	// The prefill pool gets what the decode pool leaves of the limit. With fixed tasks it gets the whole limit, because
 	// the stand-in has raised the load, so the decode pool may still shrink.
-	p.isolatedShapes[space.Prefill] = p.search.scope.Isolate(p.pairs, space.Prefill, &p.minima[space.Decode].Candidate)
+	p.isolatedShapes[space.Prefill] = p.search.scope.Isolate(
+		p.pairs, space.Prefill, &p.minima[space.Decode].Candidate)
 	prefillLimit := p.limit
 	if !p.search.scope.Traffic.FixedTasks {
 		prefillLimit = prefillLimit.minus(p.minima[space.Decode].Candidate)
 		prefillLimit.maxCost *= screeningCostSlack
 	}
-	p.minima[space.Prefill], err = p.search.isolatedPoolSearch().findCheapest(ctx, p.isolatedShapes[space.Prefill], prefillLimit, gpus[space.Prefill])
+	p.minima[space.Prefill], err = p.search.isolatedPoolSearch().findCheapest(
+		ctx, p.isolatedShapes[space.Prefill], prefillLimit, gpus[space.Prefill])
 	if p.minima[space.Prefill] == nil || err != nil {
 		return nil, err
 	}
@@ -148,7 +157,9 @@ func (p *pairSearch) costLevels() [][]poolCosts {
 		}
 	}
 
-	slices.SortStableFunc(divisions, func(a, b poolCosts) int { return cmp.Compare(a.total(), b.total()) })
+	slices.SortStableFunc(divisions, func(a, b poolCosts) int {
+		return cmp.Compare(a.total(), b.total())
+	})
 	levels := space.GroupBy(divisions, poolCosts.total)
 	return levels[:min(len(levels), costsToWalk)]
 }
@@ -199,7 +210,8 @@ func (p *pairSearch) passingAt(ctx context.Context, pool int, cost float64) ([]*
 	var candidates []space.Candidate
 	hasUsualRouter := space.HasUsualRouter(p.isolatedShapes[pool])
 	for _, shape := range p.isolatedShapes[pool] {
-		if c := shape.WithCounts(int(math.Round(cost / space.Smallest(shape).Cost()))); c.Cost() == cost && !(hasUsualRouter && c.IsRedundant()) {
+		if c := shape.WithCounts(int(math.Round(cost / space.Smallest(shape).Cost()))); c.Cost() == cost &&
+			!(hasUsualRouter && c.IsRedundant()) {
 			candidates = append(candidates, c)
 		}
 	}
@@ -217,7 +229,8 @@ func (p *pairSearch) passingAt(ctx context.Context, pool int, cost float64) ([]*
 // join returns the pair of two pools that ran alone, and whether they go together.
 func (p *pairSearch) join(prefill, decode *Outcome) (space.Candidate, bool) {
 	i := slices.IndexFunc(p.pairs, func(shape *space.Shape) bool {
-		return shape.Part(space.Prefill) == prefill.Part(space.Prefill) && shape.Part(space.Decode) == decode.Part(space.Decode)
+		return shape.Part(space.Prefill) == prefill.Part(space.Prefill) &&
+			shape.Part(space.Decode) == decode.Part(space.Decode)
 	})
 	if i < 0 {
 		return space.Candidate{}, false

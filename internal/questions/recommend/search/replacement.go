@@ -15,7 +15,10 @@ func (sel *Selection) cheapestHolding(ctx context.Context) (*Outcome, error) {
 	const muchDearerFactor = 1.1
 	best, err := sel.confirmCheapest(ctx)
 	leader := sel.baseSearch.Leader()
-	if err != nil || sel.lastFailedStage == 0 || !costsMore(best, leader) || !sel.baseSearch.usesShortcut(secondSearch) {
+	if err != nil ||
+		sel.lastFailedStage == 0 ||
+		!costsMore(best, leader) ||
+		!sel.baseSearch.usesShortcut(secondSearch) {
 		return best, err
 	}
 
@@ -25,7 +28,9 @@ func (sel *Selection) cheapestHolding(ctx context.Context) (*Outcome, error) {
 	}
 
 	limit := UpTo(sel.scope.MaxGPUs).Below(best)
-	cells := space.GroupBy(sel.space.Likely(), func(shape *space.Shape) space.Cell { return shape.Cell })
+	cells := space.GroupBy(sel.space.Likely(), func(shape *space.Shape) space.Cell {
+		return shape.Cell
+	})
 	var shapesToSearch []*space.Shape
 	for _, cellShapes := range cells {
 		hasPassed := costsMore(best, sel.baseSearch.outcomes.bestPassing(inCell(cellShapes[0].Cell)))
@@ -48,7 +53,10 @@ func (sel *Selection) cheapestHolding(ctx context.Context) (*Outcome, error) {
 	}
 
 	for _, cellShapes := range cells {
-		sel.searchedGPUsByCell[cellShapes[0].Cell] = max(sel.searchedGPUsByCell[cellShapes[0].Cell], limit.Below(cheaper).affordableGPUs(cellShapes))
+		sel.searchedGPUsByCell[cellShapes[0].Cell] = max(
+			sel.searchedGPUsByCell[cellShapes[0].Cell],
+			limit.Below(cheaper).affordableGPUs(cellShapes),
+		)
 	}
 	if cheaper != nil {
 		sel.addFinalist(sel.baseSearch.outcomes.get(cheaper.Candidate), sel.numRivalStages())

@@ -19,7 +19,7 @@ func (sel *Selection) otherValues(o *Outcome) (list []axisValue) {
 		for _, v := range axis.Values {
 			isWanted := slices.Contains(sel.comparedAxes, axis.Name)
 			comparesBuckets := axis.Name == space.PoolsAxis && sel.scope.HasBorders()
-			if isWanted && !o.Has(axis.Name, v.Label) || comparesBuckets {
+			if (isWanted && !o.Has(axis.Name, v.Label)) || comparesBuckets {
 				list = append(list, axisValue{axis.Name, v.Label})
 			}
 		}
@@ -29,14 +29,16 @@ func (sel *Selection) otherValues(o *Outcome) (list []axisValue) {
 
 // isShown reports whether the first screen has a row for the other values of an axis.
 func (sel *Selection) isShown(axis string) bool {
-	return axis == tunable.Router && slices.Contains(sel.comparedAxes, axis) || sel.scope.IsOwnAxis(axis)
+	return (axis == tunable.Router && slices.Contains(sel.comparedAxes, axis)) || sel.scope.IsOwnAxis(axis)
 }
 
 // valueFilter returns a test for the fleets that have a value. Advisory ones count only if no other shape has it.
 func (s *Search) valueFilter(v axisValue) func(*Outcome) bool {
 	shapes := s.space.ShapesWith(v.axis, v.label)
 	advisory := shapes != nil && shapes[0].IsAdvisory()
-	return func(o *Outcome) bool { return o.Has(v.axis, v.label) && o.IsAdvisory() == advisory }
+	return func(o *Outcome) bool {
+		return o.Has(v.axis, v.label) && o.IsAdvisory() == advisory
+	}
 }
 
 func inCell(cell space.Cell) func(*Outcome) bool {
@@ -48,7 +50,9 @@ func isMeasured(o *Outcome) bool { return o.IsMeasured() && canWin(o) }
 // shownRivalFilters returns a test for each group of fleets whose cheapest may appear on the first screen.
 func (sel *Selection) shownRivalFilters() []func(*Outcome) bool {
 	filters := []func(*Outcome) bool{isMeasured}
-	for _, cellShapes := range space.GroupBy(sel.space.Shapes(), func(shape *space.Shape) space.Cell { return shape.Cell }) {
+	for _, cellShapes := range space.GroupBy(sel.space.Shapes(), func(shape *space.Shape) space.Cell {
+		return shape.Cell
+	}) {
 		filters = append(filters, inCell(cellShapes[0].Cell))
 	}
 	for _, axis := range sel.space.Axes() {
@@ -67,9 +71,13 @@ func (sel *Selection) Alternatives(best *Outcome) []study.Alternative {
 	for _, v := range sel.otherValues(best) {
 		o := sel.cheapestWith(sel.baseSearch.valueFilter(v))
 		list = append(list, study.Alternative{
-			Axis: v.axis, Value: study.LabelJSON(v.label), Fleet: FleetOf(sel.scope, o), Border: sel.scope.Border(v.label),
-			Excluded: sel.space.ShapesWith(v.axis, v.label) == nil, Advisory: o != nil && o.IsAdvisory(),
-			Asked: sel.scope.IsOwnAxis(v.axis),
+			Axis:     v.axis,
+			Value:    study.LabelJSON(v.label),
+			Fleet:    FleetOf(sel.scope, o),
+			Border:   sel.scope.Border(v.label),
+			Excluded: sel.space.ShapesWith(v.axis, v.label) == nil,
+			Advisory: o != nil && o.IsAdvisory(),
+			Asked:    sel.scope.IsOwnAxis(v.axis),
 		})
 	}
 	return list
@@ -82,7 +90,12 @@ func (sel *Selection) Comparisons() []study.Comparison {
 		for kind, pools := range []string{space.OnePool: study.OnePool, space.PairedPools: study.SplitPools} {
 			cell := space.Cell{GPU: gpuCells[0].GPU, Kind: space.Kind(kind)}
 			if slices.Contains(gpuCells, cell) {
-				comparison := study.Comparison{GPU: cell.GPU, Pools: pools, Fleet: FleetOf(sel.scope, sel.cheapestWith(inCell(cell))), MaxGPUs: sel.searchedGPUsByCell[cell]}
+				comparison := study.Comparison{
+					GPU:     cell.GPU,
+					Pools:   pools,
+					Fleet:   FleetOf(sel.scope, sel.cheapestWith(inCell(cell))),
+					MaxGPUs: sel.searchedGPUsByCell[cell],
+				}
 				if comparison.Fleet != nil { // an alternative or a confirmation may have gone further
 					comparison.MaxGPUs = max(comparison.MaxGPUs, int(comparison.Fleet.GPUs))
 				}

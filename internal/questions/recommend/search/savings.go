@@ -24,11 +24,15 @@ func (sel *Selection) Savings(ctx context.Context, best *Outcome, heldValues spa
 	}
 
 	leverSets := sel.scope.OpenLevers()
-	outcomes, err := MapParallel(ctx, sel.scope.Lab, leverSets, func(ctx context.Context, added []string) (*Outcome, error) {
+	outcomes, err := MapParallel(ctx, sel.scope.Lab, leverSets, func(
+		ctx context.Context, added []string,
+	) (*Outcome, error) {
 		if limit.affordableGPUs(sel.space.Shapes()) == 0 {
 			return nil, nil
 		}
-		sp, err := sel.space.WithLevers(ctx, currentLevers, added, heldValues, func(cell space.Cell) bool { return sel.mayLead(cell, best) })
+		sp, err := sel.space.WithLevers(ctx, currentLevers, added, heldValues, func(cell space.Cell) bool {
+			return sel.mayLead(cell, best)
+		})
 		if err != nil {
 			return nil, err
 		}
@@ -42,8 +46,12 @@ func (sel *Selection) Savings(ctx context.Context, best *Outcome, heldValues spa
 		}
 	}
 
-	cost := func(s study.Saving) float64 { return *cmp.Or(s.Fleet.USDPerHour, &s.Fleet.GPUs) }
-	slices.SortStableFunc(savings, func(a, b study.Saving) int { return cmp.Compare(cost(a), cost(b)) })
+	cost := func(s study.Saving) float64 {
+		return *cmp.Or(s.Fleet.USDPerHour, &s.Fleet.GPUs)
+	}
+	slices.SortStableFunc(savings, func(a, b study.Saving) int {
+		return cmp.Compare(cost(a), cost(b))
+	})
 	return savings, err
 }
 
@@ -57,7 +65,9 @@ func (sel *Selection) mayLead(cell space.Cell, best *Outcome) bool {
 
 // sizeWithLevers returns the cheapest fleet of a space that also passes the stages of the rivals, or nil. like is a
 // similar fleet, or nil.
-func (sel *Selection) sizeWithLevers(ctx context.Context, sp *space.Space, limit Limit, like *Outcome) (*Outcome, error) {
+func (sel *Selection) sizeWithLevers(
+	ctx context.Context, sp *space.Space, limit Limit, like *Outcome,
+) (*Outcome, error) {
 	baseSearch := New(sp).withScreening()
 	first, err := baseSearch.findAcrossCells(ctx, sp.Shapes(), limit, like)
 	rivals := sel.Uses().Rivals
@@ -69,7 +79,8 @@ func (sel *Selection) sizeWithLevers(ctx context.Context, sp *space.Space, limit
 	o, err := onCopies.Resize(ctx, first.Shape, first.Candidate, limit)
 	if err == nil && costsMore(o, first) { // other shapes may do better at the size that the copies need
 		var other *Outcome
-		other, err = onCopies.findAcrossCells(ctx, sp.Shapes(), limit.Below(o), cmp.Or(o, like, first))
+		other, err = onCopies.findAcrossCells(
+			ctx, sp.Shapes(), limit.Below(o), cmp.Or(o, like, first))
 		o = betterPassing(o, other)
 	}
 
@@ -81,6 +92,8 @@ func (sel *Selection) sizeWithLevers(ctx context.Context, sp *space.Space, limit
 
 // HeldValues returns the values that a short search holds constant. best may be nil.
 func (sel *Selection) HeldValues(best *Outcome) space.Labels {
-	single := sel.baseSearch.outcomes.bestPassing(func(o *Outcome) bool { return o.Kind == space.OnePool && canWin(o) })
+	single := sel.baseSearch.outcomes.bestPassing(func(o *Outcome) bool {
+		return o.Kind == space.OnePool && canWin(o)
+	})
 	return sel.scope.HeldValues(shapeOf(best), shapeOf(single))
 }

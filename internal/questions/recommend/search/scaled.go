@@ -50,7 +50,8 @@ func (s *Search) runScaledRate(ctx context.Context, b *config.Base, factor float
 		copies = copies.Scaled(factor)
 	}
 	t, point, err := s.runOnCopies(ctx, b, copies)
-	if err != nil || copies.Copies > 0 || t.Reached() || !t.Meets(&s.scope.Lab.Target) {
+	if err != nil || copies.Copies > 0 || t.Reached() ||
+		!t.Meets(&s.scope.Lab.Target) {
 		return t, err
 	}
 
@@ -62,7 +63,9 @@ func (s *Search) runScaledRate(ctx context.Context, b *config.Base, factor float
 }
 
 // runOnCopies runs a trial that is no row of the results. Only a run of a sensitivity case may be aborted.
-func (s *Search) runOnCopies(ctx context.Context, b *config.Base, copies sweep.Repetition) (*study.Trial, *sweep.Point, error) {
+func (s *Search) runOnCopies(
+	ctx context.Context, b *config.Base, copies sweep.Repetition,
+) (*study.Trial, *sweep.Point, error) {
 	traffic := s.traffic
 	traffic.Copies = copies
 	traffic.NoGaps = true

@@ -70,7 +70,9 @@ func (s *Search) scaledDown(c space.Candidate) (counts []int, fraction float64) 
 
 // findCheapest returns the cheapest candidate of some shapes that it finds, or nil. With screening, only the best
 // shape is sized on the whole traffic, and the runners-up get one trial there.
-func (s *Search) findCheapest(ctx context.Context, shapes []*space.Shape, limit Limit, fromGPUs int) (_ *Outcome, err error) {
+func (s *Search) findCheapest(
+	ctx context.Context, shapes []*space.Shape, limit Limit, fromGPUs int,
+) (_ *Outcome, err error) {
 	firstPass := cmp.Or(s.screeningSearch, s).newMinimizer(shapes)
 	if err := firstPass.run(ctx, shapes, limit, fromGPUs); err != nil || s.screeningSearch == nil {
 		return firstPass.best, err
@@ -96,7 +98,9 @@ func (m *costMinimizer) runnerUpShapes() (list []*space.Shape) {
 	}
 
 	nearest := slices.SortedFunc(maps.Values(m.lastMissByShape), nearestFirst)
-	nearest = slices.DeleteFunc(nearest, func(o *Outcome) bool { return m.best != nil && o.Shape == m.best.Shape || costsMore(o, m.best) })
+	nearest = slices.DeleteFunc(nearest, func(o *Outcome) bool {
+		return (m.best != nil && o.Shape == m.best.Shape) || costsMore(o, m.best)
+	})
 	for _, o := range nearest[:min(len(nearest), numRunnersUp)] {
 		list = append(list, o.Shape)
 	}
@@ -104,7 +108,11 @@ func (m *costMinimizer) runnerUpShapes() (list []*space.Shape) {
 }
 
 func nearestFirst(a, b *Outcome) int {
-	return cmp.Or(cmp.Compare(trialProgress(b), trialProgress(a)), cmp.Compare(b.Attained(), a.Attained()), space.InGridOrder(a.Candidate, b.Candidate))
+	return cmp.Or(
+		cmp.Compare(trialProgress(b), trialProgress(a)),
+		cmp.Compare(b.Attained(), a.Attained()),
+		space.InGridOrder(a.Candidate, b.Candidate),
+	)
 }
 
 // trialProgress returns how far a trial got, in calls of the whole fleet. o may be nil.

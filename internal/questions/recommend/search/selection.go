@@ -65,7 +65,13 @@ func NewSelection(sp *space.Space, effort Effort) *Selection {
 }
 
 func newSelection(s *Search, effort Effort) *Selection {
-	return &Selection{scope: s.scope, space: s.space, effort: effort, baseSearch: s.withScreening(), seenFinalists: map[space.CandidateKey]bool{}}
+	return &Selection{
+		scope:         s.scope,
+		space:         s.space,
+		effort:        effort,
+		baseSearch:    s.withScreening(),
+		seenFinalists: map[space.CandidateKey]bool{},
+	}
 }
 
 // Space returns the shapes among which the selection picks.
@@ -161,7 +167,9 @@ func (sel *Selection) Announce(notify func(*study.Fleet)) {
 
 // Unrefuted returns the best fleet so far that has failed on no copies, or nil.
 func (sel *Selection) Unrefuted() *Outcome {
-	return sel.baseSearch.outcomes.bestPassing(func(o *Outcome) bool { return canWin(o) && !sel.isRefuted(o) })
+	return sel.baseSearch.outcomes.bestPassing(func(o *Outcome) bool {
+		return canWin(o) && !sel.isRefuted(o)
+	})
 }
 
 // Results lists the candidates that were tried and the shapes that were excluded, in the order of the axes. The

@@ -46,8 +46,10 @@ func (sel *Selection) otherShapes(fleet *Outcome, onlyLayouts bool) []*space.Sha
 // tryOtherShapes returns the cheapest fleet within a limit among the cheapest so far, which may be nil, and the other
 // shapes. sizeShape sizes one shape, starting from its largest candidate. A brief answer that has a fleet tries only
 // other layouts.
-func (sel *Selection) tryOtherShapes(fleet, cheapest *Outcome, limit Limit, sizeShape func(space.Candidate, Limit) (*Outcome, error)) (*Outcome, error) {
-	onlyLayouts := sel.Uses().isRough || sel.isBrief && cheapest != nil
+func (sel *Selection) tryOtherShapes(
+	fleet, cheapest *Outcome, limit Limit, sizeShape func(space.Candidate, Limit) (*Outcome, error),
+) (*Outcome, error) {
+	onlyLayouts := sel.Uses().isRough || (sel.isBrief && cheapest != nil)
 	for _, shape := range sel.otherShapes(fleet, onlyLayouts) {
 		below := limit.Below(cheapest)
 		if cheapest != nil && sel.Uses().isRough { // a smaller gain may be that of the rough sizes
@@ -85,7 +87,12 @@ func Changes(shape, other *space.Shape) (changes map[string]string) {
 // SizeWith returns the cheapest fleet with a change to its servers, or nil. s and limit are as for [Selection.Size].
 // sizeFactor guesses the result as a multiple of the best fleet. Above 1, the change cannot save GPUs.
 func (sel *Selection) SizeWith(
-	ctx context.Context, s *Search, best *Outcome, change func(*sweep.Point) []keys.Assignment, sizeFactor float64, limit Limit,
+	ctx context.Context,
+	s *Search,
+	best *Outcome,
+	change func(*sweep.Point) []keys.Assignment,
+	sizeFactor float64,
+	limit Limit,
 ) (*Outcome, error) {
 	withChange := func(shape *space.Shape) *space.Shape {
 		b, _, err := space.Smallest(shape).Configure()
@@ -102,7 +109,8 @@ func (sel *Selection) SizeWith(
 	o, err := sel.Size(ctx, s, withChange(best.Shape), best.Times(sizeFactor), limit)
 	isImplausible := sizeFactor < 1 && costsMore(o, best) // a part of a fleet may need more than its share
 	if err == nil && isImplausible && s != sel.Uses().Checks {
-		o, err = sel.Size(ctx, sel.Uses().Checks, withChange(best.Shape), best.Candidate, limit)
+		o, err = sel.Size(ctx, sel.Uses().Checks,
+			withChange(best.Shape), best.Candidate, limit)
 	}
 	if err != nil {
 		return nil, err
@@ -126,14 +134,19 @@ func (sel *Selection) SizeWith(
 // result of [Selection.SizeWith] for the best fleet. A type that costs as much as that even without the change needs no
 // trial.
 func (sel *Selection) OnAnyGPU(
-	ctx context.Context, best, cheapest *Outcome, change func(*sweep.Point) []keys.Assignment, sizeFactor float64, limit Limit,
+	ctx context.Context,
+	best, cheapest *Outcome,
+	change func(*sweep.Point) []keys.Assignment,
+	sizeFactor float64,
+	limit Limit,
 ) (*Outcome, error) {
 	for _, cell := range sel.space.Cells() {
 		rival := sel.cheapestWith(inCell(cell))
 		if cell.GPU == best.GPU || !costsMore(cheapest, rival) {
 			continue
 		}
-		other, err := sel.SizeWith(ctx, sel.Uses().Checks, rival, change, sizeFactor, limit.Below(cheapest))
+		other, err := sel.SizeWith(ctx, sel.Uses().Checks, rival,
+			change, sizeFactor, limit.Below(cheapest))
 		if err != nil {
 			return nil, err
 		}
@@ -145,7 +158,9 @@ func (sel *Selection) OnAnyGPU(
 // Moves tests the size of a fleet against a sensitivity case. If that changes by more than [sweep.Tolerance], the new
 // size is found to a tenth. If the fleet is no answer, any size within the limit moves the answer. Moves returns nil if
 // the case cannot run.
-func (sel *Selection) Moves(ctx context.Context, sensitivity *sweep.SensitivityCase, fleet *Outcome, isAnswer bool, limit Limit) (*study.Dependence, error) {
+func (sel *Selection) Moves(
+	ctx context.Context, sensitivity *sweep.SensitivityCase, fleet *Outcome, isAnswer bool, limit Limit,
+) (*study.Dependence, error) {
 	const firstGuessFactor = 1.4
 	s := sel.Under(sensitivity, fleet)
 	dependence := sensitivity.Dependence()
@@ -181,7 +196,9 @@ func (sel *Selection) Moves(ctx context.Context, sensitivity *sweep.SensitivityC
 		}
 	}
 
-	cheapest, err := sel.tryOtherShapes(fleet, sameShape, limit, func(c space.Candidate, limit Limit) (*Outcome, error) {
+	cheapest, err := sel.tryOtherShapes(fleet, sameShape, limit, func(
+		c space.Candidate, limit Limit,
+	) (*Outcome, error) {
 		return s.newTenthSizer(limit).sizeFrom(ctx, c.Shape, c)
 	})
 	dependence.Trials = s.numTrials()
@@ -192,7 +209,8 @@ func (sel *Selection) Moves(ctx context.Context, sensitivity *sweep.SensitivityC
 	case !isAnswer:
 		dependence.Moves = true
 	default:
-		dependence.Moves = (!dependence.Harder || cheapest.Cost() > sweep.Tolerance*fleet.Cost()) && !isRounding(cheapest.NumGPUs(), fleet.NumGPUs())
+		dependence.Moves = (!dependence.Harder || cheapest.Cost() > sweep.Tolerance*fleet.Cost()) &&
+			!isRounding(cheapest.NumGPUs(), fleet.NumGPUs())
 	}
 
 	if dependence.Moves {
@@ -248,22 +266,23 @@ func (sel *Selection) LoadUnder(
 
 	// A load fits if any candidate meets the target. If none does, the first miss stands for them all.
 	numTrials := 0
-	dependence, err := sel.scope.Lab.LoadUnder(sensitivity, axis, maxLoad, func(load float64) (first *study.Trial, err error) {
-		for i, c := range candidates {
-			b, _, err := c.Configure()
-			if err != nil {
-				continue
+	dependence, err := sel.scope.Lab.LoadUnder(sensitivity, axis, maxLoad,
+		func(load float64) (first *study.Trial, err error) {
+			for i, c := range candidates {
+				b, _, err := c.Configure()
+				if err != nil {
+					continue
+				}
+				t, err := s.runScaled(ctx, axis, b, load/fleetLoad)
+				numTrials++
+				if err != nil || t.Meets(&sel.scope.Lab.Target) {
+					candidates = candidates[i:] // those that have failed here take no higher load
+					return t, err
+				}
+				first = cmp.Or(first, t)
 			}
-			t, err := s.runScaled(ctx, axis, b, load/fleetLoad)
-			numTrials++
-			if err != nil || t.Meets(&sel.scope.Lab.Target) {
-				candidates = candidates[i:] // those that have failed here take no higher load
-				return t, err
-			}
-			first = cmp.Or(first, t)
-		}
-		return first, nil
-	})
+			return first, nil
+		})
 
 	if dependence != nil {
 		dependence.Trials = numTrials

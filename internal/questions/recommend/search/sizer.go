@@ -47,7 +47,8 @@ func (s *shapeSizer) sizeFrom(ctx context.Context, shape *space.Shape, like spac
 		if len(like.Pools()) == len(shape.Pools()) {
 			gpus = like.PoolGPUs(pool)
 		}
-		c = c.With(pool, max(1, min(s.limit.maxInstances(c, pool), gpus/int(p.GPUs()))))
+		c = c.With(pool, max(1,
+			min(s.limit.maxInstances(c, pool), gpus/int(p.GPUs()))))
 	}
 	s.guessedCounts = c.Counts
 
@@ -125,9 +126,11 @@ func (s *shapeSizer) largerSizes(c space.Candidate, steps int) (list []space.Can
 			// This visits the pools forwards from the first one, or backwards from the last one.
 			pool := max(i-firstPool, firstPool-i)
 			n := c.Counts[pool]
-			larger = larger.With(pool, min(s.limit.maxInstances(larger, pool), n+steps*max(1, n/stepsToDouble)))
+			larger = larger.With(pool,
+				min(s.limit.maxInstances(larger, pool), n+steps*max(1, n/stepsToDouble)))
 		}
-		if space.InGridOrder(larger, c) != 0 && (list == nil || space.InGridOrder(larger, list[0]) != 0) {
+		if space.InGridOrder(larger, c) != 0 &&
+			(list == nil || space.InGridOrder(larger, list[0]) != 0) {
 			list = append(list, larger)
 		}
 	}

@@ -36,7 +36,9 @@ func (s *Search) tieCandidates(best *Outcome) []space.Candidate {
 // nearTies is [Search.tieCandidates] without the many that change both pools.
 func (s *Search) nearTies(best *Outcome) []space.Candidate {
 	return slices.DeleteFunc(s.tieCandidates(best), func(c space.Candidate) bool {
-		return c.Kind == best.Kind && c.Part(space.Prefill) != best.Part(space.Prefill) && c.Part(space.Decode) != best.Part(space.Decode)
+		return c.Kind == best.Kind &&
+			c.Part(space.Prefill) != best.Part(space.Prefill) &&
+			c.Part(space.Decode) != best.Part(space.Decode)
 	})
 }
 
@@ -102,12 +104,19 @@ func (sel *Selection) keepSettings(ctx context.Context, best *Outcome) (*Outcome
 // leaves no more of the engine's defaults.
 func (sel *Selection) mostHeadroom(ctx context.Context, best *Outcome, ties tieList) (*Outcome, error) {
 	const stepPercent = 10
-	contenders, err := sel.pickContenders(ctx, best, ties, func(shape *space.Shape) bool { return shape.Tuned() <= best.Tuned() })
+	contenders, err := sel.pickContenders(ctx, best, ties, func(shape *space.Shape) bool {
+		return shape.Tuned() <= best.Tuned()
+	})
 	if err != nil {
 		return nil, err
 	}
 
-	survivors, err := sel.Uses().Checks.bisectContenders(ctx, contenders, stepPercent, func(*finalist) int { return 0 })
+	survivors, err := sel.Uses().Checks.bisectContenders(
+		ctx,
+		contenders,
+		stepPercent,
+		func(*finalist) int { return 0 },
+	)
 	if err != nil {
 		return nil, err
 	}
@@ -202,7 +211,11 @@ func (sel *Selection) preferFinalist(ctx context.Context, winner *finalist) (*Ou
 func (s *Search) mayReplace(shape *space.Shape, best *Outcome) bool {
 	addsBuckets := shape.Kind == space.SeveralBuckets && best.Kind != shape.Kind
 	dropsCaching := shape.DropsPrefixCaching() && !best.DropsPrefixCaching()
-	asksMore := shape.IsAdvisory() || addsBuckets || dropsCaching || len(shape.Levers()) > len(best.Levers()) || shape.Changes() > best.Changes()
+	asksMore := shape.IsAdvisory() ||
+		addsBuckets ||
+		dropsCaching ||
+		len(shape.Levers()) > len(best.Levers()) ||
+		shape.Changes() > best.Changes()
 	isLessCertain := best.IsMeasured() && !shape.IsMeasured()
 	return !asksMore && (!isLessCertain || s.barelyPasses(best))
 }
@@ -215,20 +228,28 @@ func (s *Search) barelyPasses(o *Outcome) bool {
 // pickContenders returns the best fleet, and then the few admitted ones of its cost that stay furthest from their
 // bounds. Each has other numbers of instances than those before it, or else attains more or stays further from the
 // bounds.
-func (sel *Selection) pickContenders(ctx context.Context, best *Outcome, ties tieList, admits func(*space.Shape) bool) (contenders []*finalist, err error) {
+func (sel *Selection) pickContenders(
+	ctx context.Context, best *Outcome, ties tieList, admits func(*space.Shape) bool,
+) (contenders []*finalist, err error) {
 	const maxContenders = 3
 	if sel.excerptSearch == nil { // otherwise the excerpt has compared the ties
-		err = sel.tryAsFinalists(ctx, slices.DeleteFunc(ties(best), func(c space.Candidate) bool { return !admits(c.Shape) }))
+		err = sel.tryAsFinalists(ctx,
+			slices.DeleteFunc(ties(best), func(c space.Candidate) bool { return !admits(c.Shape) }))
 	}
 
 	target := &sel.scope.Lab.Target
 	tied := slices.DeleteFunc(slices.Clone(sel.finalists), func(f *finalist) bool {
 		isTied := f.Outcome != nil && !f.isUndersized && f.Cost() == best.Cost()
-		return f.Outcome != best && !(isTied && admits(f.Shape) && sel.baseSearch.mayReplace(f.Shape, best))
+		return f.Outcome != best &&
+			!(isTied && admits(f.Shape) && sel.baseSearch.mayReplace(f.Shape, best))
 	})
 	slices.SortStableFunc(tied, func(a, b *finalist) int {
 		bestFirst := space.OneIf(b.Outcome == best) - space.OneIf(a.Outcome == best)
-		return cmp.Or(bestFirst, cmp.Compare(a.Pressure(target), b.Pressure(target)), simplerFirst(a.Outcome, b.Outcome))
+		return cmp.Or(
+			bestFirst,
+			cmp.Compare(a.Pressure(target), b.Pressure(target)),
+			simplerFirst(a.Outcome, b.Outcome),
+		)
 	})
 
 	// The first pass takes one fleet for each set of instance counts. The second adds fleets that promise more.
@@ -248,7 +269,9 @@ func (sel *Selection) pickContenders(ctx context.Context, best *Outcome, ties ti
 
 // bisectContenders returns the fleets that take the most traffic, up to twice the load. It bisects the percentage of
 // the load in steps, and drops a fleet when it fails where another passes. Each gets its handicap on top, in points.
-func (s *Search) bisectContenders(ctx context.Context, survivors []*finalist, step int, handicap func(*finalist) int) ([]*finalist, error) {
+func (s *Search) bisectContenders(
+	ctx context.Context, survivors []*finalist, step int, handicap func(*finalist) int,
+) ([]*finalist, error) {
 	const maxPercent = sweep.MaxHeadroomPercent
 	bracket := sweep.NewHeadroom(step)
 	bracket.Propose = func() float64 { return nextLoad(bracket.Meets, bracket.Fails, survivors[0].Outcome, step) }
@@ -260,12 +283,18 @@ func (s *Search) bisectContenders(ctx context.Context, survivors []*finalist, st
 
 		passedPercent := int(bracket.Meets)
 		percent := int(load)
-		passing, err := MapParallel(ctx, s.scope.Lab, survivors, func(ctx context.Context, f *finalist) (*finalist, error) {
+		passing, err := MapParallel(ctx, s.scope.Lab, survivors, func(
+			ctx context.Context, f *finalist,
+		) (*finalist, error) {
 			fleetPercent := percent + handicap(f)
 			if fleetPercent > maxPercent {
 				return nil, nil
 			}
-			defer s.prefetchLoads(f.Base, max(passedPercent+5, (passedPercent+percent)/2/step*step)+handicap(f), min(maxPercent, fleetPercent+step))()
+			defer s.prefetchLoads(
+				f.Base,
+				max(passedPercent+5, (passedPercent+percent)/2/step*step)+handicap(f),
+				min(maxPercent, fleetPercent+step),
+			)()
 			if passes, err := s.passesAt(ctx, f, fleetPercent); !passes {
 				return nil, err
 			}

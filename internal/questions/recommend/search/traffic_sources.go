@@ -24,7 +24,11 @@ type TrafficSources struct {
 
 // Uses returns the traffic for each metric, as far as the fleets have been confirmed.
 func (sel *Selection) Uses() TrafficSources {
-	u := TrafficSources{Decisive: sel.stageSearch(sel.lastFailedStage), Checks: sel.baseSearch, isRough: sel.isBrief && !sel.isTrafficTooShort}
+	u := TrafficSources{
+		Decisive: sel.stageSearch(sel.lastFailedStage),
+		Checks:   sel.baseSearch,
+		isRough:  sel.isBrief && !sel.isTrafficTooShort,
+	}
 	if sel.excerptSearch != nil && sel.lastFailedStage == 0 {
 		u.Checks = sel.excerptSearch
 	}
@@ -70,7 +74,9 @@ func (sel *Selection) numRivalStages() int {
 	}
 
 	n := min(max(1, sel.lastFailedStage), len(sel.stages))
-	if n > 1 && n == len(sel.stages) && sel.callsPerCopy*float64(sel.stages[n-1].traffic.Copies.Copies) > manyCalls {
+	if n > 1 &&
+		n == len(sel.stages) &&
+		sel.callsPerCopy*float64(sel.stages[n-1].traffic.Copies.Copies) > manyCalls {
 		return n - 1
 	}
 	return n

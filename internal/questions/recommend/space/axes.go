@@ -47,7 +47,10 @@ func Assign(key string, value any) keys.Assignment {
 func axisOf[T any](key string, values ...T) keys.Axis {
 	axis := keys.Axis{Name: key, At: "the default space"}
 	for _, v := range values {
-		axis.Values = append(axis.Values, keys.Value{Label: fmt.Sprint(v), Set: []keys.Assignment{Assign(key, v)}})
+		axis.Values = append(axis.Values, keys.Value{
+			Label: fmt.Sprint(v),
+			Set:   []keys.Assignment{Assign(key, v)},
+		})
 	}
 	return axis
 }
@@ -121,7 +124,9 @@ func (f *fleetGrid) addAxes(b *config.Base, axes ...keys.Axis) {
 
 func staysWithin(axis keys.Axis, section string) bool {
 	return !slices.ContainsFunc(axis.Values, func(v keys.Value) bool {
-		return slices.ContainsFunc(v.Set, func(a keys.Assignment) bool { return !strings.HasPrefix(a.Key, section+".") })
+		return slices.ContainsFunc(v.Set, func(a keys.Assignment) bool {
+			return !strings.HasPrefix(a.Key, section+".")
+		})
 	})
 }
 
@@ -151,25 +156,37 @@ func (s *Scope) fleetGrids(b *config.Base) []fleetGrid {
 		grid = s.pairGrid(b)
 		grid.commonAxes = engineGrid(b)
 	default:
-		grid = fleetGrid{routerAxes: s.routerGrid(b), commonAxes: slices.Concat(s.layoutGrid(b, metrics.Aggregated), engineGrid(b))}
+		grid = fleetGrid{
+			routerAxes: s.routerGrid(b),
+			commonAxes: slices.Concat(s.layoutGrid(b, metrics.Aggregated), engineGrid(b)),
+		}
 	}
 
 	triesSplits := s.SearchesDefaults() && maySplit(b) && !s.HasOneClient()
 	if triesSplits || s.bucketAxisValues != nil {
-		grid.commonAxes = append(grid.commonAxes, keys.Axis{Name: PoolsAxis, Values: append([]keys.Value{{Label: study.OnePool}}, s.bucketAxisValues...)})
+		grid.commonAxes = append(grid.commonAxes, keys.Axis{
+			Name:   PoolsAxis,
+			Values: append([]keys.Value{{Label: study.OnePool}}, s.bucketAxisValues...),
+		})
 	}
 	if !triesSplits {
 		return []fleetGrid{grid}
 	}
 
 	split := s.pairGrid(b)
-	split.commonAxes = sweep.Grid{{Name: PoolsAxis, Values: []keys.Value{{Label: splitPools, Set: []keys.Assignment{
-		Assign(tunable.PoolKey(PrefillSection, tunable.Instances), 1),
-		Assign(tunable.PoolKey(DecodeSection, tunable.Instances), 1),
-		Assign(tunable.PoolKey(DecodeSection, tunable.Router), "least_loaded"),
-	}}}}}
+	split.commonAxes = sweep.Grid{{
+		Name: PoolsAxis,
+		Values: []keys.Value{{Label: splitPools, Set: []keys.Assignment{
+			Assign(tunable.PoolKey(PrefillSection, tunable.Instances), 1),
+			Assign(tunable.PoolKey(DecodeSection, tunable.Instances), 1),
+			Assign(tunable.PoolKey(DecodeSection, tunable.Router), "least_loaded"),
+		}}},
+	}}
 	for _, key := range engineGrid(b).Names() {
-		split.commonAxes = append(split.commonAxes, keys.Axis{Name: key, Values: []keys.Value{{Label: DefaultValue}}})
+		split.commonAxes = append(split.commonAxes, keys.Axis{
+			Name:   key,
+			Values: []keys.Value{{Label: DefaultValue}},
+		})
 	}
 	return []fleetGrid{grid, split}
 }
@@ -181,7 +198,11 @@ func maySplit(b *config.Base) bool {
 }
 
 func (s *Scope) pairGrid(b *config.Base) fleetGrid {
-	return fleetGrid{routerAxes: s.routerGrid(b), prefillAxes: s.layoutGrid(b, metrics.PrefillPool), decodeAxes: s.layoutGrid(b, metrics.DecodePool)}
+	return fleetGrid{
+		routerAxes:  s.routerGrid(b),
+		prefillAxes: s.layoutGrid(b, metrics.PrefillPool),
+		decodeAxes:  s.layoutGrid(b, metrics.DecodePool),
+	}
 }
 
 // NotSearched names the default axes that the user's have replaced.
@@ -202,7 +223,9 @@ func (s *Scope) NotSearched() []string {
 	if !varies(tunable.TensorParallel, tunable.DataParallel) && !s.Fixed.Fixes(tunable.TensorParallel) {
 		names = append(names, s.layoutGrid(s.Fixed, metrics.Aggregated).Names()...)
 	}
-	names = append(names, slices.DeleteFunc(engineGrid(s.Fixed).Names(), func(key string) bool { return varies(key) })...)
+	names = append(names, slices.DeleteFunc(engineGrid(s.Fixed).Names(), func(key string) bool {
+		return varies(key)
+	})...)
 	if !varies(PrefillSection) && maySplit(s.Fixed) {
 		names = append(names, PoolsAxis)
 	}
@@ -251,13 +274,18 @@ func (s *Scope) bucketValues() (values []keys.Value, byLabel map[string]*study.B
 	if s.AutoBorders {
 		borders = s.Traffic.autoBorders()
 		if borders == nil {
-			return nil, nil, usererr.New("--borders auto finds no border").Because("nine in ten prompts have the same length").
+			return nil, nil, usererr.New("--borders auto finds no border").
+				Because("nine in ten prompts have the same length").
 				Remedy("Give a length in tokens that divides the prompts, or remove --borders.")
 		}
 	}
 
-	if len(borders) > 0 && (HasOwnPools(s.Fixed) || userAxes.Sets(s.Fixed, "cluster.buckets") || userAxes.Sets(s.Fixed, PrefillSection)) {
-		return nil, nil, usererr.New("--borders cannot be used with a configuration that has buckets or pools of its own").
+	if len(borders) > 0 &&
+		(HasOwnPools(s.Fixed) ||
+			userAxes.Sets(s.Fixed, "cluster.buckets") ||
+			userAxes.Sets(s.Fixed, PrefillSection)) {
+		return nil, nil, usererr.New(
+			"--borders cannot be used with a configuration that has buckets or pools of its own").
 			Remedy("Remove --borders, or those sections.")
 	}
 
@@ -274,8 +302,12 @@ func (s *Scope) bucketValues() (values []keys.Value, byLabel map[string]*study.B
 		}
 
 		twoBuckets := []keys.Assignment{
-			Assign("cluster.buckets.0.name", "short"), Assign("cluster.buckets.0.input_length_max", border), Assign("cluster.buckets.0.num_instances", 1),
-			Assign("cluster.buckets.1.name", "long"), Assign("cluster.buckets.1.input_length_min", border+1), Assign("cluster.buckets.1.num_instances", 1),
+			Assign("cluster.buckets.0.name", "short"),
+			Assign("cluster.buckets.0.input_length_max", border),
+			Assign("cluster.buckets.0.num_instances", 1),
+			Assign("cluster.buckets.1.name", "long"),
+			Assign("cluster.buckets.1.input_length_min", border+1),
+			Assign("cluster.buckets.1.num_instances", 1),
 		}
 		if s.Fixed.Fixes(bucketRouterKey) {
 			add(study.Border{Tokens: border}, twoBuckets)
@@ -286,7 +318,10 @@ func (s *Scope) bucketValues() (values []keys.Value, byLabel map[string]*study.B
 		if !s.Traffic.sharesPrefixes {
 			scored = append(scored, Assign("cluster.global_router.cache_weight", 0))
 		}
-		add(study.Border{Tokens: border, Routing: "strict"}, append(twoBuckets, Assign(bucketRouterKey, "strict_input_length")))
+		add(
+			study.Border{Tokens: border, Routing: "strict"},
+			append(twoBuckets, Assign(bucketRouterKey, "strict_input_length")),
+		)
 		add(study.Border{Tokens: border, Routing: scoredBuckets}, scored)
 	}
 	return values, byLabel, nil

@@ -33,7 +33,13 @@ type spaceBuilder struct {
 
 // newSpace lists the shapes with each of some sets of levers. heldValues is as for [Scope.List].
 func (s *Scope) newSpace(ctx context.Context, leverSets [][]*leverRule, heldValues Labels) (*Space, error) {
-	b := &spaceBuilder{scope: s, space: &Space{scope: s}, ctx: ctx, heldValues: heldValues, shapesByLabels: map[string]*Shape{}}
+	b := &spaceBuilder{
+		scope:          s,
+		space:          &Space{scope: s},
+		ctx:            ctx,
+		heldValues:     heldValues,
+		shapesByLabels: map[string]*Shape{},
+	}
 	var userGrid fleetGrid
 	userGrid.addAxes(s.Fixed, s.UserAxes()...)
 	for _, outer := range b.expandGrid(userGrid.commonAxes) {
@@ -49,7 +55,9 @@ func (s *Scope) newSpace(ctx context.Context, leverSets [][]*leverRule, heldValu
 	}
 
 	// An axis without a name only sets keys, and is not shown.
-	b.space.axes = slices.DeleteFunc(b.space.axes, func(a keys.Axis) bool { return a.Name == "" })
+	b.space.axes = slices.DeleteFunc(b.space.axes, func(a keys.Axis) bool {
+		return a.Name == ""
+	})
 	b.space.todaysLabels = s.todaysLabels()
 	b.space.trimForOneClient()
 	b.fillGaps()
@@ -88,7 +96,10 @@ func (b *spaceBuilder) addLevers(base *config.Base, outer gridPoint, levers []*l
 	}
 
 	for _, axis := range slices.Sorted(maps.Keys(applied.labels)) {
-		b.recordAxis(keys.Axis{Name: axis, Values: []keys.Value{{Label: applied.labels[axis], Set: applied.assignments}}})
+		b.recordAxis(keys.Axis{
+			Name:   axis,
+			Values: []keys.Value{{Label: applied.labels[axis], Set: applied.assignments}},
+		})
 	}
 
 	base, err := base.With(applied.assignments...)
@@ -112,7 +123,8 @@ func (b *spaceBuilder) expandGrid(g sweep.Grid) []gridPoint {
 	g = slices.Clone(g)
 	for i := range g {
 		value, isHeld := b.heldValues[g[i].Name]
-		if heldIndex := slices.IndexFunc(g[i].Values, func(v keys.Value) bool { return v.Label == value }); isHeld && heldIndex >= 0 {
+		if heldIndex := slices.IndexFunc(g[i].Values, func(v keys.Value) bool { return v.Label == value }); isHeld &&
+			heldIndex >= 0 {
 			g[i].Values = g[i].Values[heldIndex : heldIndex+1]
 		}
 		b.recordAxis(g[i])
@@ -131,7 +143,8 @@ func (b *spaceBuilder) recordAxis(axis keys.Axis) {
 	recorded := &b.space.axes[index]
 	for _, v := range axis.Values {
 		isFinal := v.Label != "" && axis.At != engineAxesOrigin // see [spaceBuilder.recordEngineValues]
-		if isFinal && !slices.ContainsFunc(recorded.Values, func(other keys.Value) bool { return other.Label == v.Label }) {
+		if isFinal &&
+			!slices.ContainsFunc(recorded.Values, func(other keys.Value) bool { return other.Label == v.Label }) {
 			recorded.Values = append(recorded.Values, keys.Value{Label: v.Label})
 		}
 		for _, a := range v.Set {
@@ -203,30 +216,43 @@ func (b *spaceBuilder) addGrid(base *config.Base, outer gridPoint, grid *fleetGr
 // addUnpaired adds a shape that is sized as a whole: one pool, or buckets.
 func (b *spaceBuilder) addUnpaired(shared *commonPoint, router gridPoint, start *startUpResult) {
 	isMeasured := run.IsInMeasuredRegion(start.plan, int64(b.scope.Traffic.PromptQuantile(0.9)))
-	shape := &Shape{labels: shared.merge(router).labels, perRankValues: shared.perRankValues, pools: poolsOf(start.plan), repairs: start.repairs, isMeasured: isMeasured}
+	shape := &Shape{
+		labels:        shared.merge(router).labels,
+		perRankValues: shared.perRankValues,
+		pools:         poolsOf(start.plan),
+		repairs:       start.repairs,
+		isMeasured:    isMeasured,
+	}
 	if len(shape.pools) > 1 {
 		shape.Kind = SeveralBuckets
 	}
 	shape.isInitial = b.isInitialRouter(router) && !shared.isLate()
 	shape.hasOtherRouter = b.isOtherRouter(router)
-	b.addShape(shape, shared.baseConfig, router, slices.Concat(router.assignments, repairAssignments(allPools, start.repairs)))
+	b.addShape(shape, shared.baseConfig, router,
+		slices.Concat(router.assignments, repairAssignments(allPools, start.repairs)))
 }
 
 // isInitialRouter reports whether the initial shapes have a router. They have the likeliest one,
 // unless the router is not varied.
 func (b *spaceBuilder) isInitialRouter(router gridPoint) bool {
-	return router.assignments == nil || b.heldValues != nil || router.labels[tunable.Router] == b.scope.likeliestRouter()
+	return router.assignments == nil ||
+		b.heldValues != nil ||
+		router.labels[tunable.Router] == b.scope.likeliestRouter()
 }
 
 // isOtherRouter reports whether a point is a default router other than that of the initial shapes, and does
 // nothing but pick a rank. With a single rank, all such routers give the same run.
 func (b *spaceBuilder) isOtherRouter(router gridPoint) bool {
-	return b.scope.Base.Deployment() == nil && !b.isInitialRouter(router) && fleetcmd.HasPolicy(router.labels[tunable.Router])
+	return b.scope.Base.Deployment() == nil &&
+		!b.isInitialRouter(router) &&
+		fleetcmd.HasPolicy(router.labels[tunable.Router])
 }
 
 // addPairs adds a shape for each prefill part with each decode part.
 func (b *spaceBuilder) addPairs(shared *commonPoint, routers, prefills, decodes []gridPoint) {
-	prefillParts, decodeParts := b.buildParts(shared, PrefillSection, prefills), b.buildParts(shared, DecodeSection, decodes)
+	prefillParts, decodeParts :=
+		b.buildParts(shared, PrefillSection, prefills),
+		b.buildParts(shared, DecodeSection, decodes)
 	for _, router := range routers {
 		for _, withoutRouter := range prefillParts {
 			prefill := *withoutRouter
@@ -237,14 +263,17 @@ func (b *spaceBuilder) addPairs(shared *commonPoint, routers, prefills, decodes 
 			for _, decode := range decodeParts {
 				both := prefill.merge(decode.gridPoint)
 				shape := &Shape{
-					labels: shared.merge(both).labels, parts: [2]*Part{&prefill, decode},
-					pools: []*run.Pool{prefill.pool, decode.pool}, repairs: slices.Concat(prefill.repairs, decode.repairs),
+					labels:  shared.merge(both).labels,
+					parts:   [2]*Part{&prefill, decode},
+					pools:   []*run.Pool{prefill.pool, decode.pool},
+					repairs: slices.Concat(prefill.repairs, decode.repairs),
 				}
 				shape.Kind = PairedPools
 				shape.hasOtherRouter = prefill.hasOtherRouter
 
 				// In the default search, only pairs with the same layout in both pools are initial.
-				shape.isInitial = prefill.isInitial && (!b.scope.SearchesDefaults() || prefill.pool.Layout() == decode.pool.Layout())
+				shape.isInitial = prefill.isInitial &&
+					(!b.scope.SearchesDefaults() || prefill.pool.Layout() == decode.pool.Layout())
 				b.addShape(shape, shared.baseConfig, router, both.assignments)
 			}
 		}
@@ -271,10 +300,19 @@ func (b *spaceBuilder) buildParts(shared *commonPoint, section string, points []
 			continue
 		}
 
-		part := &Part{gridPoint: point, common: shared, pool: &start.plan.Pools[OneIf(section == DecodeSection)], isInitial: true}
+		part := &Part{
+			gridPoint: point,
+			common:    shared,
+			pool:      &start.plan.Pools[OneIf(section == DecodeSection)],
+			isInitial: true,
+		}
 		part.assignments = slices.Concat(point.assignments, repairAssignments(section, start.repairs))
 		for _, r := range start.repairs {
-			part.repairs = append(part.repairs, study.Repair{Pool: section[len("cluster."):], Key: r.Key, Value: r.Value})
+			part.repairs = append(part.repairs, study.Repair{
+				Pool:  section[len("cluster."):],
+				Key:   r.Key,
+				Value: r.Value,
+			})
 		}
 		parts = append(parts, part)
 	}
@@ -303,7 +341,10 @@ func (b *spaceBuilder) addShape(shape *Shape, base *config.Base, router gridPoin
 
 	err := cmp.Or(b.scope.checkPodsFit(shape.pools), checkHandOff(shape))
 	if Smallest(shape).NumGPUs() > b.scope.MaxGPUs {
-		err = &tooSmallError{kind: tooManyGPUs, text: fmt.Sprintf("Its smallest fleet has more GPUs than --max-gpus, %d.", b.scope.MaxGPUs)}
+		err = &tooSmallError{
+			kind: tooManyGPUs,
+			text: fmt.Sprintf("Its smallest fleet has more GPUs than --max-gpus, %d.", b.scope.MaxGPUs),
+		}
 	}
 	if err != nil {
 		b.exclude(base, shape.labels, err)

@@ -38,7 +38,9 @@ func (c Candidate) Size() (gpus int, cost float64) {
 }
 
 // PoolGPUs returns the GPUs of one pool.
-func (c Candidate) PoolGPUs(pool int) int { return c.Counts[pool] * int(c.pools[pool].GPUs()) }
+func (c Candidate) PoolGPUs(pool int) int {
+	return c.Counts[pool] * int(c.pools[pool].GPUs())
+}
 
 // NumGPUs returns the GPUs of all pools.
 func (c Candidate) NumGPUs() int {
@@ -89,7 +91,10 @@ func (c Candidate) Key() CandidateKey { return CandidateKey{c.Shape, fmt.Sprint(
 
 // InGridOrder compares candidates by their shapes and then their counts.
 func InGridOrder(a, b Candidate) int {
-	return cmp.Or(cmp.Compare(a.gridIndex, b.gridIndex), slices.Compare(a.Counts, b.Counts))
+	return cmp.Or(
+		cmp.Compare(a.gridIndex, b.gridIndex),
+		slices.Compare(a.Counts, b.Counts),
+	)
 }
 
 // Times returns a candidate with a multiple of the instances in each pool.
@@ -102,7 +107,9 @@ func (c Candidate) Times(factor float64) Candidate {
 }
 
 // PoolSizes returns the GPUs of each pool of a pair.
-func (c Candidate) PoolSizes() [2]int { return [2]int{c.PoolGPUs(Prefill), c.PoolGPUs(Decode)} }
+func (c Candidate) PoolSizes() [2]int {
+	return [2]int{c.PoolGPUs(Prefill), c.PoolGPUs(Decode)}
+}
 
 // Configure returns the candidate's configuration, or why its shape cannot run. Unless answerTokens is 0,
 // a run must cut each answer to that length, as in [run.Variation].

@@ -38,14 +38,16 @@ func (s *Scope) isAdvisory(b *config.Base, router gridPoint, labels Labels) bool
 	case b.Mentions(tunable.Router) && mode == b.Written().Cluster.Router.Mode: // the user has it
 		return false
 	}
-	return !fleetcmd.HasPolicy(mode) || labels[PoolsAxis] != splitPools && lacksThreshold(b, mode)
+	return !fleetcmd.HasPolicy(mode) || (labels[PoolsAxis] != splitPools && lacksThreshold(b, mode))
 }
 
 // lacksThreshold reports whether a router would give one of the user's two pools a policy that no router can
 // combine with that of the other.
 func lacksThreshold(b *config.Base, mode string) bool {
 	cluster := &b.Written().Cluster
-	hasPrefillRouter, hasDecodeRouter := b.Mentions(tunable.PoolKey(PrefillSection, tunable.Router)), b.Mentions(tunable.PoolKey(DecodeSection, tunable.Router))
+	hasPrefillRouter, hasDecodeRouter :=
+		b.Mentions(tunable.PoolKey(PrefillSection, tunable.Router)),
+		b.Mentions(tunable.PoolKey(DecodeSection, tunable.Router))
 	switch {
 	case !isPair(b) || hasPrefillRouter == hasDecodeRouter:
 		return false
@@ -59,7 +61,9 @@ func lacksThreshold(b *config.Base, mode string) bool {
 // simulated fleet is the one that the script starts.
 func (s *Scope) launchAssignments(shape *Shape, p *sweep.Point) (assignments []keys.Assignment) {
 	pools := p.Plan.Pools
-	if s.Axes == nil && shape.labels[PoolsAxis] == splitPools && fleetcmd.ThresholdsConflict(pools[0].Router.Mode, pools[1].Router.Mode) {
+	if s.Axes == nil &&
+		shape.labels[PoolsAxis] == splitPools &&
+		fleetcmd.ThresholdsConflict(pools[0].Router.Mode, pools[1].Router.Mode) {
 		assignments = append(assignments, Assign(tunable.PoolKey(DecodeSection, tunable.Router), fleetcmd.LoadPolicy))
 	}
 
@@ -98,12 +102,17 @@ func (s *Scope) withDeepEP(p *sweep.Point) (*sweep.Point, error) {
 	var assignments []keys.Assignment
 	for i, section := range p.Sections {
 		pool := &p.Plan.Pools[i]
-		assumesDeepEP := pool.Sharded != nil && pool.Sharded.Exchange == work.DeepEP && pool.Latency.AllToAll == "" && pool.Engine.Backend != "trtllm"
+		assumesDeepEP := pool.Sharded != nil &&
+			pool.Sharded.Exchange == work.DeepEP &&
+			pool.Latency.AllToAll == "" &&
+			pool.Engine.Backend != "trtllm"
 		if assumesDeepEP {
 			assignments = append(assignments, Assign(tunable.PoolKey(section, launch.ExchangeKey), launch.DeepEP(pool)))
 		}
 
-		userHasDeepEP := !assumesDeepEP && s.Base.Fleet() != nil && PoolSettings(s.Base, section)[launch.ExchangeKey] != nil
+		userHasDeepEP := !assumesDeepEP &&
+			s.Base.Fleet() != nil &&
+			PoolSettings(s.Base, section)[launch.ExchangeKey] != nil
 		if n := pool.SequenceLimit(); n > 0 && !userHasDeepEP {
 			assignments = append(assignments, Assign(tunable.PoolKey(section, tunable.MaxNumSeqs), n))
 		}
@@ -120,8 +129,12 @@ func checkHandOff(shape *Shape) error {
 	if shape.Kind != PairedPools {
 		return nil
 	}
-	if shape.pools[0].CheckHandOff(&shape.pools[1].Deployment) != nil && shape.parts[Prefill].assignments != nil {
-		return &tooSmallError{kind: "contexts", text: "No KV would move between the pools: their sizes of decode context parallelism do not go together."}
+	if shape.pools[0].CheckHandOff(&shape.pools[1].Deployment) != nil &&
+		shape.parts[Prefill].assignments != nil {
+		return &tooSmallError{
+			kind: "contexts",
+			text: "No KV would move between the pools: their sizes of decode context parallelism do not go together.",
+		}
 	}
 
 	decode := shape.pools[1].After(shape.pools[0].Deployment)
@@ -129,7 +142,11 @@ func checkHandOff(shape *Shape) error {
 	if refusals == nil {
 		return nil
 	}
-	return &tooSmallError{kind: refusals[0].Rule, text: "No KV would move between the pools: " + refusals[0].Text + ".", remedy: refusals[0].Remedy}
+	return &tooSmallError{
+		kind:   refusals[0].Rule,
+		text:   "No KV would move between the pools: " + refusals[0].Text + ".",
+		remedy: refusals[0].Remedy,
+	}
 }
 
 // ExtendedContext warns if the best fleet serves calls beyond the model's context only because the search
@@ -140,7 +157,8 @@ func (s *Scope) ExtendedContext(best *sweep.Point) (findings metrics.Findings) {
 		model, modelErr := best.Base.Loader().Model(p.Latency.ModelName)
 		isAssumed := modelErr == nil && p.Latency.Positions > 0 && !setsAnywhere(s.Fixed, positionsKey)
 		if isAssumed && s.Traffic.longestCall > model.Positions {
-			findings.Add("beyond_context", "The longest request has %d tokens, and the context of %s is %d. launch.sh only lifts the server's check: add the RoPE scaling that the model's card gives, or such requests get poor outputs.",
+			findings.Add("beyond_context",
+				"The longest request has %d tokens, and the context of %s is %d. launch.sh only lifts the server's check: add the RoPE scaling that the model's card gives, or such requests get poor outputs.",
 				s.Traffic.longestCall, p.ModelName(), model.Positions)
 		}
 	}

@@ -27,7 +27,9 @@ func (s *Scope) editableGrid(b *config.Base) (grid fleetGrid) {
 	for _, axis := range s.routerGrid(b) {
 		axis = withTodaysValue(axis, s.todaysRouter())
 		if s.choosesRouter() { // a router that picks at random could win only by luck
-			axis.Values = slices.DeleteFunc(axis.Values, func(v keys.Value) bool { return slices.Contains(randomRouters, v.Label) })
+			axis.Values = slices.DeleteFunc(axis.Values, func(v keys.Value) bool {
+				return slices.Contains(randomRouters, v.Label)
+			})
 		}
 		grid.routerAxes = append(grid.routerAxes, axis)
 	}
@@ -101,11 +103,20 @@ func (s *Scope) todaysLayout(section string) parallelLayout {
 	if settings[tunable.ExpertParallel] == nil && string(settings[tunable.AllExpertParallel]) == "true" {
 		ep = size(tunable.TensorParallel) * size(tunable.DataParallel)
 	}
-	return parallelLayout{tp: size(tunable.TensorParallel), dp: size(tunable.DataParallel), ep: ep, dcp: size(deploy.DCPKey)}
+	return parallelLayout{
+		tp:  size(tunable.TensorParallel),
+		dp:  size(tunable.DataParallel),
+		ep:  ep,
+		dcp: size(deploy.DCPKey),
+	}
 }
 
 // roleBySection holds the role of the pool in each section.
-var roleBySection = map[string]metrics.Pool{"cluster": metrics.Aggregated, PrefillSection: metrics.PrefillPool, DecodeSection: metrics.DecodePool}
+var roleBySection = map[string]metrics.Pool{
+	"cluster":      metrics.Aggregated,
+	PrefillSection: metrics.PrefillPool,
+	DecodeSection:  metrics.DecodePool,
+}
 
 // SectionOf returns the section of the pool with a role.
 func SectionOf(role string) string { return strings.TrimSuffix("cluster."+role, ".") }
@@ -142,7 +153,9 @@ func (s *Scope) checkPodsFit(pools []*run.Pool) error {
 		return nil
 	}
 
-	isAskedFor := s.Axes != nil || s.Fixed.Fixes(tunable.TensorParallel) || s.Also.Sets(s.Fixed, tunable.TensorParallel)
+	isAskedFor := s.Axes != nil ||
+		s.Fixed.Fixes(tunable.TensorParallel) ||
+		s.Also.Sets(s.Fixed, tunable.TensorParallel)
 	if isAskedFor {
 		return nil
 	}
@@ -151,7 +164,11 @@ func (s *Scope) checkPodsFit(pools []*run.Pool) error {
 		p := pools[i]
 		if gpus := int(p.GPUs()); site.Pods == 1 && gpus > d.Pools[i].Command().GPUs() && !site.Holds(p.GPU, gpus) {
 			varyTP := advice.On(tunable.TensorParallel, "--vary tp tries it anyway")
-			return &tooSmallError{kind: "pods", text: fmt.Sprintf("One pod cannot hold %s; %s.", human.Plural(gpus, "GPU"), varyTP), advice: varyTP}
+			return &tooSmallError{
+				kind:   "pods",
+				text:   fmt.Sprintf("One pod cannot hold %s; %s.", human.Plural(gpus, "GPU"), varyTP),
+				advice: varyTP,
+			}
 		}
 	}
 	return nil
@@ -177,7 +194,9 @@ func (s *Scope) AsDeployed() (*config.Base, error) {
 func (s *Scope) checkMeasuredLayout(today *config.Base) error {
 	path := today.Written().Latency.Path
 	deployed, searched := PoolSettings(today, allPools), PoolSettings(s.Base, allPools)
-	for _, key := range []string{tunable.TensorParallel, tunable.DataParallel, tunable.ExpertParallel, tunable.PipelineParallel} {
+	for _, key := range []string{
+		tunable.TensorParallel, tunable.DataParallel, tunable.ExpertParallel, tunable.PipelineParallel,
+	} {
 		if path != "" && cmp.Or(string(deployed[key]), "1") != cmp.Or(string(searched[key]), "1") {
 			return fmt.Errorf("the times of %s are for another %s", path, key)
 		}

@@ -34,7 +34,13 @@ type engineAxis struct {
 var engineAxes = []engineAxis{
 	// The token budget. Its smallest value and the default are far apart, so another rarely passes where both
 	// fail, and the others are late.
-	{key: tunable.TokenBudget, values: tunable.TokenBudgets(), lateValues: tunable.TokenBudgets()[1:], gapUnit: 256, resolvedValue: (*run.Pool).TokenBudget},
+	{
+		key:           tunable.TokenBudget,
+		values:        tunable.TokenBudgets(),
+		lateValues:    tunable.TokenBudgets()[1:],
+		gapUnit:       256,
+		resolvedValue: (*run.Pool).TokenBudget,
+	},
 }
 
 // engineAxesOrigin is the origin of the axes that [engineGrid] returns.
@@ -72,7 +78,8 @@ func engineGrid(b *config.Base) (g sweep.Grid) {
 func perRankValues(b *config.Base, point gridPoint) Labels {
 	values := Labels{}
 	for _, key := range engineKeys(b) {
-		if point.labels[key] == DefaultValue || slices.ContainsFunc(point.assignments, func(a keys.Assignment) bool { return a.Key == key }) {
+		if point.labels[key] == DefaultValue ||
+			slices.ContainsFunc(point.assignments, func(a keys.Assignment) bool { return a.Key == key }) {
 			values[key] = point.labels[key]
 		}
 	}
@@ -127,10 +134,16 @@ func (h *Shape) Tuned() int { return h.numTunedAxes }
 // similar first. They have its GPU and its router. Only a single pool may have another layout, since pairs are many.
 func (sp *Space) NearerToDefaults(other *Shape) []*Shape {
 	list := lists.Filter(sp.shapes, func(shape *Shape) bool {
-		isNear := shape.Kind == OnePool && shape.Has(tunable.Router, other.labels[tunable.Router]) || shape.Differences(other) == 1
-		return shape.Cell == other.Cell && isNear && shape.numTunedAxes < other.numTunedAxes && BySimplicity(shape, other) < 0
+		isNear := (shape.Kind == OnePool && shape.Has(tunable.Router, other.labels[tunable.Router])) ||
+			shape.Differences(other) == 1
+		return shape.Cell == other.Cell &&
+			isNear &&
+			shape.numTunedAxes < other.numTunedAxes &&
+			BySimplicity(shape, other) < 0
 	})
-	slices.SortStableFunc(list, func(a, b *Shape) int { return a.Differences(other) - b.Differences(other) })
+	slices.SortStableFunc(list, func(a, b *Shape) int {
+		return a.Differences(other) - b.Differences(other)
+	})
 	return list
 }
 
@@ -142,19 +155,24 @@ type Gap struct{ Below, Between, Above *Shape }
 // mean, rounded to the axis's gapUnit: 1,024 lies between 512 and 2,048.
 func (b *spaceBuilder) fillGaps() {
 	for _, axis := range engineAxes {
-		key, value := axis.keyIn(b.scope.Fixed), func(shape *Shape) int { return axis.resolvedValue(shape.pools[0]) }
+		key, value := axis.keyIn(b.scope.Fixed), func(shape *Shape) int {
+			return axis.resolvedValue(shape.pools[0])
+		}
 		varied := lists.Filter(slices.Concat(b.space.shapes, b.space.advisoryShapes), func(shape *Shape) bool {
 			return b.scope.Axes == nil && axis.gapUnit > 0 && shape.Kind != PairedPools && shape.labels[key] != ""
 		})
 
 		// The shapes of a group differ only on this axis.
-		for _, group := range GroupBy(varied, func(shape *Shape) string { return fmt.Sprint(shape.labels.withLabel(key, "")) }) {
+		for _, group := range GroupBy(varied, func(shape *Shape) string {
+			return fmt.Sprint(shape.labels.withLabel(key, ""))
+		}) {
 			slices.SortStableFunc(group, func(a, b *Shape) int { return value(a) - value(b) })
 			for i, above := range group[1:] {
 				low, high := max(0, value(group[i])), value(above)
 				middle := axis.gapUnit * int(math.Round(math.Sqrt(float64(low*high))/float64(axis.gapUnit)))
 				if low < middle && middle < high {
-					b.space.gaps = append(b.space.gaps, Gap{group[i], b.withValue(above, key, middle), above})
+					b.space.gaps = append(b.space.gaps,
+						Gap{group[i], b.withValue(above, key, middle), above})
 				}
 			}
 		}

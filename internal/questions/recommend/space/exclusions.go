@@ -53,7 +53,12 @@ func (s *Scope) validateSpace(ctx context.Context, sp *Space) error {
 		if errs[i] == nil {
 			sp.shapes = append(sp.shapes, shape)
 		} else {
-			sp.excludedShapes = append(sp.excludedShapes, &excludedShape{shape.Cell, shape.gridIndex, shape.labels, errs[i]})
+			sp.excludedShapes = append(sp.excludedShapes, &excludedShape{
+				shape.Cell,
+				shape.gridIndex,
+				shape.labels,
+				errs[i],
+			})
 		}
 	}
 
@@ -121,7 +126,9 @@ func checkPrices(shapes []*Shape, hasPrices bool) error {
 	}
 
 	// Fleets are compared by their GPU counts only if there is one GPU type and no price at all.
-	gpus, unpriced = slices.Compact(slices.Sorted(slices.Values(gpus))), slices.Compact(slices.Sorted(slices.Values(unpriced)))
+	gpus, unpriced =
+		slices.Compact(slices.Sorted(slices.Values(gpus))),
+		slices.Compact(slices.Sorted(slices.Values(unpriced)))
 	if unpriced != nil && (hasPrices || len(gpus) > 1) {
 		return usererr.Missing("price for "+usererr.And(unpriced)).
 			Remedy("Give the price of a GPU-hour for each type, such as --price %s=2.50.", unpriced[0])
@@ -140,7 +147,11 @@ func (sp *Space) Exclusions() []study.Exclusion {
 
 	for _, group := range groups {
 		reason, kind := sp.describeExclusion(group[0])
-		excluded := study.Exclusion{Reason: reason, Shapes: len(group), Advice: sweep.RefusedTrial(group[0].err).ReasonAdvice}
+		excluded := study.Exclusion{
+			Reason: reason,
+			Shapes: len(group),
+			Advice: sweep.RefusedTrial(group[0].err).ReasonAdvice,
+		}
 		if tooSmall, ok := errors.AsType[*tooSmallError](group[0].err); ok {
 			excluded.Remedy = tooSmall.remedy
 			excluded.Advice = tooSmall.advice
@@ -198,8 +209,12 @@ func (sp *Space) contextFinding() (findings metrics.Findings) {
 	}
 	if n > 0 {
 		longest := sp.scope.Traffic.longestCall
-		findings.Add("unused_context", "%d of %d configurations would not start with so long a context, although the longest request has only %d tokens: %s.",
-			n, len(sp.shapes)+len(sp.excludedShapes), longest, advice.On("engine.max_model_len", "set engine.max_model_len=%d to search them too", longest).To(longest))
+		findings.Add("unused_context",
+			"%d of %d configurations would not start with so long a context, although the longest request has only %d tokens: %s.",
+			n,
+			len(sp.shapes)+len(sp.excludedShapes),
+			longest,
+			advice.On("engine.max_model_len", "set engine.max_model_len=%d to search them too", longest).To(longest))
 	}
 	return findings
 }

@@ -61,19 +61,29 @@ func (s *Scope) hasHeldEngine(shape *Shape, heldValues Labels, except string) bo
 
 // WithLevers lists the shapes of a short search that adds some levers to those that a fleet has already. They
 // have the held values, but those of a cell for which mayLead holds have all values of the engine axes.
-func (sp *Space) WithLevers(ctx context.Context, current, added []string, heldValues Labels, mayLead func(Cell) bool) (*Space, error) {
+func (sp *Space) WithLevers(
+	ctx context.Context, current, added []string, heldValues Labels, mayLead func(Cell) bool,
+) (*Space, error) {
 	s, addedLevers := sp.scope, leversNamed(added)
 	isReplaced := func(l *leverRule) bool {
 		return slices.ContainsFunc(addedLevers, func(addedLever *leverRule) bool { return addedLever.Key == l.Key })
 	}
 
 	heldExceptEngine := maps.Clone(heldValues)
-	maps.DeleteFunc(heldExceptEngine, func(axis, _ string) bool { return slices.Contains(engineKeys(s.Fixed), axis) })
-	leverSpace, err := s.newSpace(ctx, [][]*leverRule{append(slices.DeleteFunc(leversNamed(current), isReplaced), addedLevers...)}, heldExceptEngine)
+	maps.DeleteFunc(heldExceptEngine, func(axis, _ string) bool {
+		return slices.Contains(engineKeys(s.Fixed), axis)
+	})
+	leverSpace, err := s.newSpace(
+		ctx,
+		[][]*leverRule{append(slices.DeleteFunc(leversNamed(current), isReplaced), addedLevers...)},
+		heldExceptEngine,
+	)
 	if err != nil {
 		return nil, err
 	}
-	leverSpace.shapes = lists.Filter(leverSpace.shapes, func(shape *Shape) bool { return s.hasHeldEngine(shape, heldValues, "") || mayLead(shape.Cell) })
+	leverSpace.shapes = lists.Filter(leverSpace.shapes, func(shape *Shape) bool {
+		return s.hasHeldEngine(shape, heldValues, "") || mayLead(shape.Cell)
+	})
 
 	// A lever may let the model start on a GPU type without a price. Only the original GPU types are kept then.
 	if checkPrices(slices.Concat(sp.shapes, leverSpace.shapes), len(s.Lab.Prices) > 0) != nil {

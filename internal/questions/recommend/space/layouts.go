@@ -59,7 +59,9 @@ func (l parallelLayout) label(axis string) string {
 
 // assignments returns the layout's keys for the pool of a section.
 func (l parallelLayout) assignments(section string) (list []keys.Assignment) {
-	names := []string{tunable.TensorParallel, tunable.DataParallel, tunable.ExpertParallel, tunable.PipelineParallel, deploy.DCPKey}
+	names := []string{
+		tunable.TensorParallel, tunable.DataParallel, tunable.ExpertParallel, tunable.PipelineParallel, deploy.DCPKey,
+	}
 	for i, size := range []int{l.tp, l.dp, l.ep, l.pp, l.dcp} {
 		if size > 0 {
 			list = append(list, Assign(tunable.PoolKey(section, names[i]), size))
@@ -104,8 +106,12 @@ func (s *Scope) layoutGrid(b *config.Base, role metrics.Pool) sweep.Grid {
 		search.section = SectionOf(role.String())
 		search.poolConfig = mirroredPair(b, search.section)
 	}
-	search.isFixed = func(key string) bool { return b.Fixes(key) || b.Fixes(tunable.PoolKey(search.section, key)) }
-	search.variesExperts = model.MoE() && !search.isFixed(tunable.ExpertParallel) && !search.isFixed(tunable.AllExpertParallel)
+	search.isFixed = func(key string) bool {
+		return b.Fixes(key) || b.Fixes(tunable.PoolKey(search.section, key))
+	}
+	search.variesExperts = model.MoE() &&
+		!search.isFixed(tunable.ExpertParallel) &&
+		!search.isFixed(tunable.AllExpertParallel)
 
 	layouts := search.withinNode()
 	if s.Base.Deployment() == nil { // a deployment's pods could not hold these layouts
@@ -114,7 +120,9 @@ func (s *Scope) layoutGrid(b *config.Base, role metrics.Pool) sweep.Grid {
 
 	// Redundant experts need expert parallelism, so a layout without it drops them.
 	for i := range layouts {
-		layouts[i].noRedundantExperts = layouts[i].ep == 1 && search.poolConfig.Mentions(redundantKey) && !search.isFixed(redundantKey)
+		layouts[i].noRedundantExperts = layouts[i].ep == 1 &&
+			search.poolConfig.Mentions(redundantKey) &&
+			!search.isFixed(redundantKey)
 	}
 
 	axis := keys.Axis{Name: tunable.TensorParallel, At: "the default space"}
@@ -122,7 +130,10 @@ func (s *Scope) layoutGrid(b *config.Base, role metrics.Pool) sweep.Grid {
 		axis.Name = layoutAxis
 	}
 	for _, l := range search.withOverrides(search.withContextParallelism(layouts)) {
-		axis.Values = append(axis.Values, keys.Value{Label: l.label(axis.Name), Set: l.assignments(search.section)})
+		axis.Values = append(axis.Values, keys.Value{
+			Label: l.label(axis.Name),
+			Set:   l.assignments(search.section),
+		})
 	}
 	if len(axis.Values) == 1 && !search.variesExperts {
 		return nil
@@ -201,7 +212,7 @@ func (y *layoutSearch) acrossNodes(inNode []parallelLayout) (layouts []parallelL
 
 	gpu, _ := y.poolConfig.Loader().GPU(y.poolConfig.Written().Latency.GPU) // an unknown one has no domain
 	for _, n := range []int{16, 32, 64} {
-		if needsSeveralNodes && n <= 32 || n <= gpu.Domain {
+		if (needsSeveralNodes && n <= 32) || n <= gpu.Domain {
 			layouts = append(layouts, parallelLayout{tp: 1, dp: n, ep: n})
 		}
 	}

@@ -61,7 +61,9 @@ var levers = []*leverRule{
 }
 
 func leversNamed(names []string) []*leverRule {
-	return slices.DeleteFunc(slices.Clone(levers), func(l *leverRule) bool { return !slices.Contains(names, l.Name) })
+	return slices.DeleteFunc(slices.Clone(levers), func(l *leverRule) bool {
+		return !slices.Contains(names, l.Name)
+	})
 }
 
 // quantizeWeights returns the assignment of a smaller format for the weights. It applies if most weights now have at
@@ -86,7 +88,8 @@ func (s *leverInput) quantizeWeights(format string, minCurrentBytes, peakRate fl
 // convertsWeights reports whether the engine runs FP8 and NVFP4 weights without their matrix units. vLLM does
 // so from Turing on (0.35, get_min_capability of Fp8Config and ModelOptNvFp4Config).
 func (s *leverInput) convertsWeights() bool {
-	return s.config.Engine.Backend == "vllm" && slices.Contains([]string{"turing", "ampere", "ada", "hopper"}, s.gpu.Generation)
+	return s.config.Engine.Backend == "vllm" &&
+		slices.Contains([]string{"turing", "ampere", "ada", "hopper"}, s.gpu.Generation)
 }
 
 func (s *leverInput) quantizeKVCache() ([]keys.Assignment, string) {
@@ -109,7 +112,10 @@ func (s *leverInput) enableMTP() ([]keys.Assignment, string) {
 		return nil, m.Name + " is not known to have MTP layers"
 	}
 
-	assignments := []keys.Assignment{Assign(tunable.Drafts+".method", tunable.MTP.Name), Assign(tunable.Drafts+".num_speculative_tokens", 2)}
+	assignments := []keys.Assignment{
+		Assign(tunable.Drafts+".method", tunable.MTP.Name),
+		Assign(tunable.Drafts+".num_speculative_tokens", 2),
+	}
 	hasStates := slices.ContainsFunc(m.Layers, func(l arch.Layer) bool { return l.Attention.Linear != nil })
 	if s.config.Engine.Backend == "sglang" && !s.setsSequences && !hasStates { // the linear-attention states of so many sequences may not fit
 		assignments = append(assignments, Assign(tunable.MaxNumSeqs, draftingSequences))
@@ -152,7 +158,9 @@ func (s *leverInput) enableStore() ([]keys.Assignment, string) {
 // key the user has set is left alone.
 func (s *Scope) applyLever(l *leverRule, b *config.Base) (_ []keys.Assignment, whyNot string) {
 	c := b.Written()
-	inPool := slices.ContainsFunc(b.Leaves(), func(leaf keys.Leaf) bool { return strings.Contains(leaf.Path, "."+l.Key) })
+	inPool := slices.ContainsFunc(b.Leaves(), func(leaf keys.Leaf) bool {
+		return strings.Contains(leaf.Path, "."+l.Key)
+	})
 	if b.Fixes(l.Key) || inPool {
 		return nil, l.Key + " is set"
 	}
@@ -162,7 +170,14 @@ func (s *Scope) applyLever(l *leverRule, b *config.Base) (_ []keys.Assignment, w
 	if gpuErr != nil || modelErr != nil || !IsRoofline(b) {
 		return nil, "the times do not follow from a named GPU and model"
 	}
-	return l.apply(&leverInput{c, gpu, model, s.Traffic, setsAnywhere(b, tunable.MaxNumSeqs), slices.Contains(s.admittedLevers, l)})
+	return l.apply(&leverInput{
+		c,
+		gpu,
+		model,
+		s.Traffic,
+		setsAnywhere(b, tunable.MaxNumSeqs),
+		slices.Contains(s.admittedLevers, l),
+	})
 }
 
 // leverCombinations returns every subset of some levers that sets no key twice, the empty one first.
@@ -181,7 +196,8 @@ func leverCombinations(rules []*leverRule) [][]*leverRule {
 // unusedLeverFindings names the admitted levers that apply to no shape. It names none if no shape can run at all.
 func (sp *Space) unusedLeverFindings() (findings metrics.Findings) {
 	for _, l := range sp.scope.admittedLevers {
-		if len(sp.shapes) > 0 && !slices.ContainsFunc(sp.shapes, func(shape *Shape) bool { return slices.Contains(shape.levers, l.Name) }) {
+		if len(sp.shapes) > 0 &&
+			!slices.ContainsFunc(sp.shapes, func(shape *Shape) bool { return slices.Contains(shape.levers, l.Name) }) {
 			_, whyNot := sp.scope.applyLever(l, sp.scope.Fixed)
 			findings.Join(metrics.NoEffect("--also "+l.Name, cmp.Or(whyNot, "no configuration can run with it")))
 		}
@@ -193,7 +209,9 @@ func (sp *Space) unusedLeverFindings() (findings metrics.Findings) {
 // has not admitted is a set by itself. For each GPU type, all those levers together are one more.
 func (s *Scope) OpenLevers() (sets [][]string) {
 	var combinedSets [][]string
-	for _, gpu := range gridPoints(slices.DeleteFunc(s.UserAxes(), func(a keys.Axis) bool { return a.Name != tunable.GPU })) {
+	for _, gpu := range gridPoints(slices.DeleteFunc(s.UserAxes(), func(a keys.Axis) bool {
+		return a.Name != tunable.GPU
+	})) {
 		b, _ := s.Fixed.With(gpu.assignments...) // the axes have been checked
 		var combined []string
 		for _, l := range levers {
@@ -201,7 +219,12 @@ func (s *Scope) OpenLevers() (sets [][]string) {
 				sets = append(sets, []string{l.Name})
 
 				// Of two levers with the same key, the later one goes into the combined set.
-				combined = append(slices.DeleteFunc(combined, func(name string) bool { return tunable.LeverNamed(name).Key == l.Key }), l.Name)
+				combined = append(
+					slices.DeleteFunc(combined, func(name string) bool {
+						return tunable.LeverNamed(name).Key == l.Key
+					}),
+					l.Name,
+				)
 			}
 		}
 

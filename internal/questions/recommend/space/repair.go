@@ -58,12 +58,17 @@ func (s *Scope) cachedStartUp(b *config.Base, role metrics.Pool) *startUpResult 
 	var key strings.Builder
 	fmt.Fprintln(&key, role)
 	for _, l := range b.Leaves() {
-		if !keys.Within(l.Path, "arrival") && !keys.Within(l.Path, "limits") && l.Path != tunable.Instances {
+		if !keys.Within(l.Path, "arrival") &&
+			!keys.Within(l.Path, "limits") &&
+			l.Path != tunable.Instances {
 			fmt.Fprintf(&key, "%s=%s\n", l.Path, l.Value)
 		}
 	}
 
-	startOnce, _ := s.startUpCache.LoadOrStore(key.String(), sync.OnceValue(func() *startUpResult { return s.startWithRepairs(b, role) }))
+	startOnce, _ := s.startUpCache.LoadOrStore(
+		key.String(),
+		sync.OnceValue(func() *startUpResult { return s.startWithRepairs(b, role) }),
+	)
 	return startOnce.(func() *startUpResult)()
 }
 
@@ -79,7 +84,11 @@ func (s *Scope) startWithRepairs(b *config.Base, role metrics.Pool) *startUpResu
 		return plain
 	}
 
-	repair := sweep.Repair{FixedSequences: setsAnywhere(b, tunable.MaxNumSeqs), LongestCall: s.Traffic.longestCall, Longest: true}
+	repair := sweep.Repair{
+		FixedSequences: setsAnywhere(b, tunable.MaxNumSeqs),
+		LongestCall:    s.Traffic.longestCall,
+		Longest:        true,
+	}
 	model, err := b.Loader().Model(b.Written().Latency.ModelName)
 	if err == nil && !setsAnywhere(b, tunable.MaxModelLen) {
 		repair.Context = model.Positions
@@ -109,7 +118,9 @@ func Repairs(trialBuilder *sweep.TrialBuilder, base *config.Base, g sweep.Grid) 
 
 // StartingFits returns the fits with which the servers of a sweep also start and hold its longest call, after any
 // [Repairs]. If the smaller weights of a fit do not start, it tries int4.
-func StartingFits(trialBuilder *sweep.TrialBuilder, base *config.Base, g sweep.Grid, fits []study.Fit) (starting []study.Fit) {
+func StartingFits(
+	trialBuilder *sweep.TrialBuilder, base *config.Base, g sweep.Grid, fits []study.Fit,
+) (starting []study.Fit) {
 	s := scopeOfSweep(trialBuilder, base, g)
 	if s == nil {
 		return nil
@@ -146,7 +157,7 @@ func scopeOfSweep(trialBuilder *sweep.TrialBuilder, base *config.Base, g sweep.G
 		g = g.At(1)
 	}
 	b, err := g.Apply(base, g.Choice(0))
-	isOneFleet := g.Size() == 1 || len(g) == 1 && sweep.IsLoad(g[0].Name)
+	isOneFleet := g.Size() == 1 || (len(g) == 1 && sweep.IsLoad(g[0].Name))
 	if err != nil || !isOneFleet || trialBuilder.Trace(b) == nil {
 		return nil
 	}
@@ -169,7 +180,9 @@ func scopeOfSweep(trialBuilder *sweep.TrialBuilder, base *config.Base, g sweep.G
 
 // setsAnywhere reports whether a key has a value, for all pools or for one.
 func setsAnywhere(b *config.Base, key string) bool {
-	return slices.ContainsFunc(b.Leaves(), func(l keys.Leaf) bool { return strings.HasSuffix("."+l.Path, "."+key) && string(l.Value) != "null" })
+	return slices.ContainsFunc(b.Leaves(), func(l keys.Leaf) bool {
+		return strings.HasSuffix("."+l.Path, "."+key) && string(l.Value) != "null"
+	})
 }
 
 // startWithLimits resolves a configuration with limits on the sequences and the context. A limit of 0 stays as it is.
@@ -217,7 +230,10 @@ func withoutTotalInstances(b *config.Base) *config.Base {
 // mirroredPair returns a pair whose two pools both have the servers of one pool of b, described by the common keys.
 // That pool can then be resolved before it has a partner, and still has the buffers of its KV connector.
 func mirroredPair(b *config.Base, section string) *config.Base {
-	assignments := []keys.Assignment{Assign(tunable.PoolKey(PrefillSection, tunable.Instances), 1), Assign(tunable.PoolKey(DecodeSection, tunable.Instances), 1)}
+	assignments := []keys.Assignment{
+		Assign(tunable.PoolKey(PrefillSection, tunable.Instances), 1),
+		Assign(tunable.PoolKey(DecodeSection, tunable.Instances), 1),
+	}
 	chunkKey, _ := tunable.TokenBudget("sglang")
 	if section == DecodeSection { // it may lack the prefix cache that the tiers need
 		b = b.Without("cluster.cache")
@@ -251,11 +267,16 @@ func (s *Scope) checkCanServe(plan *run.Plan, role metrics.Pool) error {
 
 		// A pool in a length bucket gets no prompt beyond the bucket's bound.
 		longestCall := min(s.Traffic.longestCall, int(plan.Buckets[pool.Bucket].Max)+s.Traffic.longestOutput)
-		if sharded := pool.Sharded; sharded != nil && pool.Engine.MaxModelLen == nil && sharded.Model.Positions > 0 && longestCall > sharded.Model.Positions {
+		if sharded := pool.Sharded; sharded != nil &&
+			pool.Engine.MaxModelLen == nil &&
+			sharded.Model.Positions > 0 &&
+			longestCall > sharded.Model.Positions {
 			if plan.Assumed == nil {
-				return usererr.New("the trace has calls of up to %d tokens, but the context of %s is %d", longestCall, pool.ModelName(), sharded.Model.Positions).
+				return usererr.New("the trace has calls of up to %d tokens, but the context of %s is %d",
+					longestCall, pool.ModelName(), sharded.Model.Positions).
 					Wrap(errBeyondContext).
-					Advise(tunable.MaxModelLen, "Add --set %s=%d, which counts longer calls as misses, or a larger value if your servers extend the context.",
+					Advise(tunable.MaxModelLen,
+						"Add --set %s=%d, which counts longer calls as misses, or a larger value if your servers extend the context.",
 						tunable.MaxModelLen, sharded.Model.Positions)
 			}
 			longestCall = sharded.Model.Positions // assumed calls are sampled to fit the context
@@ -263,14 +284,24 @@ func (s *Scope) checkCanServe(plan *run.Plan, role metrics.Pool) error {
 
 		longestCall = min(longestCall, *cmp.Or(pool.Engine.MaxModelLen, new(math.MaxInt)))
 		if cacheTokens := pool.Longest(); cacheTokens < longestCall && pool.Shortage == nil {
-			return &tooSmallError{kind: "cache", text: fmt.Sprintf("The KV cache holds %d tokens, and the longest request has %d.", cacheTokens, longestCall)}
+			return &tooSmallError{
+				kind: "cache",
+				text: fmt.Sprintf("The KV cache holds %d tokens, and the longest request has %d.",
+					cacheTokens, longestCall),
+			}
 		}
 
 		if refusals := pool.Refusals(); slices.ContainsFunc(refusals, excludesShape) {
 			first := slices.IndexFunc(refusals, excludesShape)
-			shorter, err := pool.With(func(e *engine.Settings, _ *latency.Settings) { e.MaxModelLen = &longestCall })
+			shorter, err := pool.With(func(e *engine.Settings, _ *latency.Settings) {
+				e.MaxModelLen = &longestCall
+			})
 			fitsShorterContext := err == nil && !slices.ContainsFunc(shorter.Refusals(), excludesShape)
-			return &tooSmallError{kind: pool.Name + refusals[first].Rule, text: pool.StartUp(pool.Name)[first].Text, fitsShorterContext: fitsShorterContext}
+			return &tooSmallError{
+				kind:               pool.Name + refusals[first].Rule,
+				text:               pool.StartUp(pool.Name)[first].Text,
+				fitsShorterContext: fitsShorterContext,
+			}
 		}
 	}
 	return nil

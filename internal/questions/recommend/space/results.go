@@ -37,7 +37,11 @@ func (c Candidate) RowOf(trial study.Row, more Labels) Row {
 // ExcludedRows returns a row for each shape that cannot run.
 func (sp *Space) ExcludedRows() (rows []Row) {
 	for _, e := range sp.excludedShapes {
-		rows = append(rows, Row{Row: study.Row{Trial: sweep.RefusedTrial(e.err)}, shapeIndex: e.gridIndex, labels: e.labels})
+		rows = append(rows, Row{
+			Row:        study.Row{Trial: sweep.RefusedTrial(e.err)},
+			shapeIndex: e.gridIndex,
+			labels:     e.labels,
+		})
 	}
 	return rows
 }

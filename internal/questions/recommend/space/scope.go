@@ -42,7 +42,13 @@ type Scope struct {
 
 // NewScope reads the trace, which the trial builder must have opened, and checks the user's axes.
 func NewScope(trialBuilder *sweep.TrialBuilder, c Constraints) (s *Scope, err error) {
-	s = &Scope{Constraints: c, Lab: trialBuilder, Fixed: withoutScalingAndFaults(c.Base), admittedLevers: leversNamed(c.Levers), startUpCache: &sync.Map{}}
+	s = &Scope{
+		Constraints:    c,
+		Lab:            trialBuilder,
+		Fixed:          withoutScalingAndFaults(c.Base),
+		admittedLevers: leversNamed(c.Levers),
+		startUpCache:   &sync.Map{},
+	}
 	s.Traffic, err = readTraffic(trialBuilder.Trace(c.Base), c.Base.Written())
 	if err != nil {
 		return nil, err
@@ -95,7 +101,8 @@ func (s *Scope) UserAxes() (g sweep.Grid) {
 	g = append(g, s.Axes...)
 	for _, axis := range s.Also {
 		// --also adds to the values of a default axis. The empty value stands for the default ones.
-		if s.Axes == nil && slices.Contains(append(engineKeys(s.Fixed), tunable.Router, tunable.TensorParallel), axis.Name) {
+		if s.Axes == nil &&
+			slices.Contains(append(engineKeys(s.Fixed), tunable.Router, tunable.TensorParallel), axis.Name) {
 			axis.Values = slices.Insert(slices.Clone(axis.Values), 0, keys.Value{})
 		}
 		g = append(g, axis)
@@ -105,7 +112,8 @@ func (s *Scope) UserAxes() (g sweep.Grid) {
 
 // IsOwnAxis reports whether the user has named an axis.
 func (s *Scope) IsOwnAxis(name string) bool {
-	return slices.Contains(s.UserAxes().Names(), name) || slices.ContainsFunc(s.admittedLevers, func(l *leverRule) bool { return l.Key == name })
+	return slices.Contains(s.UserAxes().Names(), name) ||
+		slices.ContainsFunc(s.admittedLevers, func(l *leverRule) bool { return l.Key == name })
 }
 
 var scalingOrFaultsPattern = regexp.MustCompile(`^cluster\.(faults|(.*\.)?scaling)\b`)
@@ -141,7 +149,9 @@ func (s *Scope) RemovedChanges() (findings metrics.Findings) {
 		if path == "cluster.faults" {
 			advice = "to size a fleet that survives them, use reprise sweep --vary instances"
 		}
-		findings.Add("no_effect", "%s has no effect on the answer, because the search tries only fixed fleets without faults: %s.", path, advice)
+		findings.Add("no_effect",
+			"%s has no effect on the answer, because the search tries only fixed fleets without faults: %s.",
+			path, advice)
 	}
 	return findings
 }

@@ -38,7 +38,10 @@ func (s *Scope) medianPromptCapacity(p *run.Pool) float64 {
 func (s *Scope) withSmallerGraphs(b *config.Base, role metrics.Pool, plain *startUpResult) *startUpResult {
 	const minSequences, maxSequences = 32, 256
 	e := &b.Written().Engine
-	if e.Backend != "sglang" || e.DPSize == 1 || setsAnywhere(b, tunable.MaxNumSeqs) || setsAnywhere(b, tunable.GPUMemoryUtilization) {
+	if e.Backend != "sglang" ||
+		e.DPSize == 1 ||
+		setsAnywhere(b, tunable.MaxNumSeqs) ||
+		setsAnywhere(b, tunable.GPUMemoryUtilization) {
 		return nil
 	}
 
@@ -57,7 +60,8 @@ func (s *Scope) withSmallerGraphs(b *config.Base, role metrics.Pool, plain *star
 		}
 
 		capacity := s.medianPromptCapacity(result.poolWithRole(role))
-		if suffices := capacity <= float64(sequences) || sequences == maxSequences; suffices && capacity > plainCapacity {
+		if suffices := capacity <= float64(sequences) || sequences == maxSequences; suffices &&
+			capacity > plainCapacity {
 			return result
 		}
 	}
@@ -73,7 +77,9 @@ func (y *layoutSearch) withOverrides(layouts []parallelLayout) []parallelLayout 
 
 	// Each loop also visits the copies that the loops before it have added, so the overrides combine.
 	for _, l := range layouts {
-		if l.dp > 1 && !y.poolConfig.Mentions(launch.ExchangeKey) && y.startsWith(l, (*run.Pool).GainsByDeepEP) {
+		if l.dp > 1 &&
+			!y.poolConfig.Mentions(launch.ExchangeKey) &&
+			y.startsWith(l, (*run.Pool).GainsByDeepEP) {
 			l.deepEP = true
 			layouts = append(layouts, l)
 		}
@@ -88,7 +94,9 @@ func (y *layoutSearch) withOverrides(layouts []parallelLayout) []parallelLayout 
 	}
 
 	// A prefill pool runs few requests at once, and a decode pool has no prefix cache anyway.
-	if y.role != metrics.Aggregated || setsAnywhere(y.poolConfig, cachingKey) || y.poolConfig.Written().Cluster.Cache.Host() {
+	if y.role != metrics.Aggregated ||
+		setsAnywhere(y.poolConfig, cachingKey) ||
+		y.poolConfig.Written().Cluster.Cache.Host() {
 		return layouts
 	}
 	for _, l := range layouts {
@@ -122,7 +130,9 @@ func (s *Scope) statesCapBatch(p *run.Pool) bool {
 
 // dropsPrefixCaching reports whether a shape lacks prefix caching although the user has not asked for that.
 func (s *Scope) dropsPrefixCaching(shape *Shape) bool {
-	isOff := shape.Kind != PairedPools && !shape.pools[0].Engine.EnablePrefixCaching && radix.StateCap(&shape.pools[0].Engine) > 0
+	isOff := shape.Kind != PairedPools &&
+		!shape.pools[0].Engine.EnablePrefixCaching &&
+		radix.StateCap(&shape.pools[0].Engine) > 0
 	return isOff && !setsAnywhere(s.Fixed, cachingKey) && !s.UserAxes().Sets(s.Fixed, cachingKey)
 }
 
@@ -136,17 +146,23 @@ func (sp *Space) withPrefixCaching(other *Shape) []*Shape {
 		return nil
 	}
 	list := lists.Filter(sp.shapes, func(shape *Shape) bool {
-		return shape.Cell == other.Cell && !shape.DropsPrefixCaching() && shape.Has(tunable.Router, other.labels[tunable.Router])
+		return shape.Cell == other.Cell &&
+			!shape.DropsPrefixCaching() &&
+			shape.Has(tunable.Router, other.labels[tunable.Router])
 	})
-	slices.SortStableFunc(list, func(a, b *Shape) int { return a.Differences(other) - b.Differences(other) })
+	slices.SortStableFunc(list, func(a, b *Shape) int {
+		return a.Differences(other) - b.Differences(other)
+	})
 	return list
 }
 
 // CachingFindings says if the shape drops prefix caching.
 func (h *Shape) CachingFindings() (findings metrics.Findings) {
 	if h.DropsPrefixCaching() {
-		findings.Add("state_cap", "This fleet runs without prefix caching, which saves GPUs because SGLang then holds one Mamba state for a request instead of up to five. "+
-			"A log with only token counts does not show shared prefixes: %s.", advice.On(cachingKey, "if your prompts share more than this traffic shows, set %s=true", cachingKey))
+		findings.Add("state_cap",
+			"This fleet runs without prefix caching, which saves GPUs because SGLang then holds one Mamba state for a request instead of up to five. "+
+				"A log with only token counts does not show shared prefixes: %s.",
+			advice.On(cachingKey, "if your prompts share more than this traffic shows, set %s=true", cachingKey))
 	}
 	return findings
 }

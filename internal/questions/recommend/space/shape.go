@@ -116,7 +116,8 @@ func (h *Shape) IsAuxiliary() bool { return h.isAuxiliary }
 
 // Has reports whether a shape has a value of an axis.
 func (h *Shape) Has(axis, label string) bool {
-	return h.labels[axis] == label || slices.ContainsFunc(h.aliases, func(l Labels) bool { return l[axis] == label })
+	return h.labels[axis] == label ||
+		slices.ContainsFunc(h.aliases, func(l Labels) bool { return l[axis] == label })
 }
 
 // Differences counts the axes of another shape on which this one has a different value.
@@ -133,8 +134,14 @@ func (h *Shape) Differences(other *Shape) (n int) {
 func BySimplicity(a, b *Shape) int {
 	sortKey := func(shape *Shape) []int {
 		return []int{
-			OneIf(shape.isAdvisory), OneIf(shape.DropsPrefixCaching()), OneIf(shape.Kind == SeveralBuckets), len(shape.levers),
-			shape.numChangedAxes, OneIf(!shape.isMeasured), int(shape.Kind), shape.numTunedAxes,
+			OneIf(shape.isAdvisory),
+			OneIf(shape.DropsPrefixCaching()),
+			OneIf(shape.Kind == SeveralBuckets),
+			len(shape.levers),
+			shape.numChangedAxes,
+			OneIf(!shape.isMeasured),
+			int(shape.Kind),
+			shape.numTunedAxes,
 		}
 	}
 	return slices.Compare(sortKey(a), sortKey(b))

@@ -83,7 +83,9 @@ func (sp *Space) Cells() (list []Cell) {
 	for _, shape := range sp.shapes {
 		entries = append(entries, &excludedShape{Cell: shape.Cell, gridIndex: shape.gridIndex})
 	}
-	slices.SortStableFunc(entries, func(a, b *excludedShape) int { return cmp.Compare(a.gridIndex, b.gridIndex) })
+	slices.SortStableFunc(entries, func(a, b *excludedShape) int {
+		return cmp.Compare(a.gridIndex, b.gridIndex)
+	})
 	for _, e := range entries {
 		list = lists.AppendMissing(list, e.Cell)
 	}

@@ -29,9 +29,17 @@ const (
 func (s *Scope) Isolate(pairs []*Shape, pool int, decodePool *Candidate) (isolated []*Shape) {
 	for _, group := range GroupBy(pairs, func(shape *Shape) *Part { return shape.parts[pool] }) {
 		part := group[0].parts[pool]
-		shape := &Shape{gridIndex: len(isolated), pools: []*run.Pool{part.pool}, isInitial: part.isInitial, hasOtherRouter: part.hasOtherRouter, isAuxiliary: true}
+		shape := &Shape{
+			gridIndex:      len(isolated),
+			pools:          []*run.Pool{part.pool},
+			isInitial:      part.isInitial,
+			hasOtherRouter: part.hasOtherRouter,
+			isAuxiliary:    true,
+		}
 		shape.parts[pool] = part
-		shape.resolveConfig = sync.OnceValues(func() (*shapeConfig, error) { return s.standInConfig(group, pool, decodePool) })
+		shape.resolveConfig = sync.OnceValues(func() (*shapeConfig, error) {
+			return s.standInConfig(group, pool, decodePool)
+		})
 		isolated = append(isolated, shape)
 	}
 	return isolated
@@ -59,7 +67,9 @@ func (s *Scope) standInConfig(pairs []*Shape, pool int, decodePool *Candidate) (
 	}
 
 	pairs = slices.Clone(pairs)
-	slices.SortStableFunc(pairs, func(a, b *Shape) int { return slices.Compare(partnerScore(b), partnerScore(a)) })
+	slices.SortStableFunc(pairs, func(a, b *Shape) int {
+		return slices.Compare(partnerScore(b), partnerScore(a))
+	})
 	i := slices.IndexFunc(pairs, func(shape *Shape) bool {
 		cfg, err = shape.resolveConfig()
 		return err == nil
@@ -68,7 +78,9 @@ func (s *Scope) standInConfig(pairs []*Shape, pool int, decodePool *Candidate) (
 		return nil, err
 	}
 
-	poolGPUs, partnerGPUs := int(pairs[i].pools[pool].GPUs()), int(pairs[i].pools[otherPool].GPUs())
+	poolGPUs, partnerGPUs :=
+		int(pairs[i].pools[pool].GPUs()),
+		int(pairs[i].pools[otherPool].GPUs())
 	isolated := &shapeConfig{sections: cfg.sections, sectionCounts: func(n []int) []int {
 		counts := []int{n[0], n[0]}
 		counts[otherPool] = max(standInInstances, n[0]*poolGPUs/partnerGPUs) // its network cards must not hold the pool back
@@ -80,7 +92,8 @@ func (s *Scope) standInConfig(pairs []*Shape, pool int, decodePool *Candidate) (
 
 	var assignments []keys.Assignment
 	if !keepsAnswers {
-		assignments = append(assignments, Assign(tunable.PoolKey(cfg.sections[otherPool], "latency.speedup"), standInSpeedup))
+		assignments = append(assignments,
+			Assign(tunable.PoolKey(cfg.sections[otherPool], "latency.speedup"), standInSpeedup))
 	}
 	if pool == Prefill && cfg.base.Written().SLA != nil {
 		assignments = append(assignments, withoutTPOT(cfg.base)...)

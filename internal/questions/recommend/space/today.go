@@ -13,7 +13,9 @@ import (
 // files or an earlier run say it.
 func (s *Scope) todaysLabels() Labels {
 	labels := Labels{}
-	isKnown := func(key string) bool { return s.Base.Fleet() != nil || s.Base.Mentions(key) && !s.Base.Fixes(key) }
+	isKnown := func(key string) bool {
+		return s.Base.Fleet() != nil || (s.Base.Mentions(key) && !s.Base.Fixes(key))
+	}
 	today, err := s.AsDeployed()
 	if err != nil || !isKnown(tunable.TensorParallel) {
 		return labels
@@ -36,7 +38,9 @@ func (s *Scope) todaysLabels() Labels {
 // differsFromToday reports whether a shape has another value on an axis than today's servers. The value "default" sets
 // nothing, so it is no change.
 func (sp *Space) differsFromToday(shape *Shape, axis string) bool {
-	return sp.todaysLabels[axis] != "" && !shape.Has(axis, sp.todaysLabels[axis]) && !shape.Has(axis, DefaultValue)
+	return sp.todaysLabels[axis] != "" &&
+		!shape.Has(axis, sp.todaysLabels[axis]) &&
+		!shape.Has(axis, DefaultValue)
 }
 
 // Changes counts the axes on which a shape differs from today's servers.
@@ -47,12 +51,15 @@ func (h *Shape) Changes() int { return h.numChangedAxes }
 func (sp *Space) NearerToToday(best *Shape) []*Shape {
 	nearer := lists.Filter(sp.shapes, func(shape *Shape) bool {
 		for axis, label := range shape.labels {
-			if !best.Has(axis, label) && (sp.todaysLabels[axis] == "" || sp.differsFromToday(shape, axis)) {
+			if !best.Has(axis, label) &&
+				(sp.todaysLabels[axis] == "" || sp.differsFromToday(shape, axis)) {
 				return false
 			}
 		}
 		return shape.numChangedAxes < best.numChangedAxes
 	})
-	slices.SortStableFunc(nearer, func(a, b *Shape) int { return cmp.Compare(a.numChangedAxes, b.numChangedAxes) })
+	slices.SortStableFunc(nearer, func(a, b *Shape) int {
+		return cmp.Compare(a.numChangedAxes, b.numChangedAxes)
+	})
 	return append(sp.withPrefixCaching(best), nearer...)
 }

@@ -37,7 +37,7 @@ func (s *Scope) unsearchedGrid(b *config.Base) (grid fleetGrid) {
 // openRouters returns the routers for the user's own axes, or nil if one is given. If prompts share prefixes, only
 // trials show whether cache hits or an even load save more GPUs, so there are several.
 func (s *Scope) openRouters(b *config.Base) []keys.Value {
-	if today := s.Base.Fleet(); b.Fixes(tunable.Router) || today != nil && today.Router != nil {
+	if today := s.Base.Fleet(); b.Fixes(tunable.Router) || (today != nil && today.Router != nil) {
 		return nil
 	}
 	return lists.Filter(s.routerGrid(b)[0].Values, func(v keys.Value) bool {

@@ -52,7 +52,8 @@ var benchmarkTables = func() (list []benchmarkTable) {
 	add("gemm", parseGEMMRow, a100, l40s, h100, h200, b200)
 	add("context_attention", parseContextRow, attention...)
 	// SGLang's decodes reach half of the bandwidth in the A100's table, but its servers are as fast as vLLM's.
-	add("generation_attention", parseDecodeRow, slices.DeleteFunc(attention, func(stem string) bool { return stem == "a100_sxm_sglang_0.5.10" })...)
+	add("generation_attention", parseDecodeRow,
+		slices.DeleteFunc(attention, func(stem string) bool { return stem == "a100_sxm_sglang_0.5.10" })...)
 	add("mla_context_module", parseLatentContextRow, h100, b200)
 	add("mla_generation_module", parseLatentDecodeRow, h100, b200)
 	add("moe", parseExpertRow, a100, h100, h200, b200, "rtx_pro_6000_server_vllm_0.24.0")

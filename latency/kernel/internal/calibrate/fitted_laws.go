@@ -53,7 +53,8 @@ func (f lawList) addTable(t *benchmarkTable, rows []benchmarkRow) (lawList, erro
 		// A module benchmark also times the projections. Subtract what their laws predict.
 		row.totalMs = row.ms
 		for _, o := range row.otherOps {
-			row.ms -= f.find(lawKey{class: o.Class, gpu: gpu.Name, format: o.Format.Name}).Terms(&o, &gpu).Ms()
+			row.ms -= f.find(lawKey{class: o.Class, gpu: gpu.Name, format: o.Format.Name}).
+				Terms(&o, &gpu).Ms()
 		}
 
 		// Rows above the peak are faulty, and a small remainder is mostly subtraction error.
@@ -71,10 +72,13 @@ func (f lawList) addTable(t *benchmarkTable, rows []benchmarkRow) (lawList, erro
 	}
 
 	// The fp8-block GEMM law starts from the fp8 law. The family with most rows is the default.
-	slices.SortStableFunc(newLaws, func(a, b *fittedLaw) int { return cmp.Or(cmp.Compare(a.format, b.format), len(b.rows)-len(a.rows)) })
+	slices.SortStableFunc(newLaws, func(a, b *fittedLaw) int {
+		return cmp.Or(cmp.Compare(a.format, b.format), len(b.rows)-len(a.rows))
+	})
 	for _, l := range newLaws {
 		l.keepMainBackend()
-		if len(l.rows) >= minRows || len(l.rows) >= minRows/4 && f.find(l.general()) != nil {
+		if len(l.rows) >= minRows ||
+			(len(l.rows) >= minRows/4 && f.find(l.general()) != nil) {
 			l.Law = f.fitLaw(l)
 			l.Source = strings.TrimSuffix(path.Base(t.file), ".csv.gz")
 			f = append(f, l)
@@ -103,7 +107,12 @@ func (l *fittedLaw) keepMainBackend() {
 }
 
 // promptFill is SMs × queries per tile. The 192 comes from cuDNN's chunks on B200.
-var promptFill = map[string]float64{"ampere": 108 * 128, "ada": 142 * 128, "hopper": 132 * 128, "blackwell": 148 * 192}
+var promptFill = map[string]float64{
+	"ampere":    108 * 128,
+	"ada":       142 * 128,
+	"hopper":    132 * 128,
+	"blackwell": 148 * 192,
+}
 
 // fitLaw fits one law. Constants that its table cannot determine come from a related law.
 func (f lawList) fitLaw(l *fittedLaw) kernel.Law {
@@ -193,8 +202,10 @@ func (f lawList) String() string {
 			section++
 		}
 
-		sections[section] += fmt.Sprintf("%s,%s,%s,%s,%.3g,%#.3g,%.3f,%.3f,%d,%.1f,%.1f,%s,%s,%.0f,%.5g,%.3f,%.3g\n", l.class, l.lawKey.gpu, l.format, l.family,
-			l.LaunchMs*1e3, l.Compute, l.Memory, l.Side, fitErrors.Count, fitErrors.MAPE, fitErrors.Median, l.Source, l.engine, l.Ramp, math.Round(10*l.Fill)/10, l.Best, l.shortestMs()*1e3)
+		sections[section] += fmt.Sprintf("%s,%s,%s,%s,%.3g,%#.3g,%.3f,%.3f,%d,%.1f,%.1f,%s,%s,%.0f,%.5g,%.3f,%.3g\n",
+			l.class, l.lawKey.gpu, l.format, l.family,
+			l.LaunchMs*1e3, l.Compute, l.Memory, l.Side, fitErrors.Count, fitErrors.MAPE, fitErrors.Median,
+			l.Source, l.engine, l.Ramp, math.Round(10*l.Fill)/10, l.Best, l.shortestMs()*1e3)
 	}
 	return strings.Join(sections[:], "")
 }

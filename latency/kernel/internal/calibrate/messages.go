@@ -44,7 +44,10 @@ func selectGraphAllReduce(r *table.Row) (work.Class, bool) {
 // selectNCCLHalf selects the half-precision NCCL collectives.
 func selectNCCLHalf(r *table.Row) (work.Class, bool) {
 	class, known := map[string]work.Class{
-		"all_reduce": work.AllReduce, "all_gather": work.AllGather, "reduce_scatter": work.ReduceScatter, "alltoall": work.AllToAll,
+		"all_reduce":     work.AllReduce,
+		"all_gather":     work.AllGather,
+		"reduce_scatter": work.ReduceScatter,
+		"alltoall":       work.AllToAll,
 	}[r.Text("op_name")]
 	return class, known && r.Text("nccl_dtype") == "half"
 }
@@ -79,7 +82,10 @@ func (t *collectiveTable) fit(folder string) ([]string, error) {
 		if samples[k] == nil {
 			order = append(order, k)
 		}
-		samples[k] = append(samples[k], benchmarkRow{op: work.Op{Moved: kernel.Wire(&o)}, ms: r.Number("latency")})
+		samples[k] = append(samples[k], benchmarkRow{
+			op: work.Op{Moved: kernel.Wire(&o)},
+			ms: r.Number("latency"),
+		})
 	}
 
 	var lines []string
@@ -98,7 +104,11 @@ func fitMessage(gpu hardware.GPU, k collectiveKey, name, file string, samples []
 	wire.gpu.Bandwidth = gpu.Between(k.ranks)
 	c := wire.fitParams(kernel.Law{LaunchMs: 0.01, Memory: 0.5}, launchParam, memoryParam)
 	return fmt.Sprintf("%s,%s,%s,%d,%.3g,%.3f,%d,%.1f,%s", k.class, gpu.Name, name, k.ranks,
-		c.LaunchMs*1e3, c.Memory, len(samples), wire.errors(&c).MAPE, strings.TrimSuffix(file, ".csv.gz")), c.Memory >= 1e-3
+		c.LaunchMs*1e3,
+		c.Memory,
+		len(samples),
+		wire.errors(&c).MAPE,
+		strings.TrimSuffix(file, ".csv.gz")), c.Memory >= 1e-3
 }
 
 // fitDeepEP returns the lines of messages.csv for DeepEP's kernels on one node of a GPU.
@@ -124,10 +134,18 @@ func fitDeepEP(folder, name string, method work.Exchange) ([]string, error) {
 		if method == work.HighThroughput && r.Int("dispatch_sms") != sms {
 			continue
 		}
-		route := work.Route{Method: method, GPUs: gpus, Experts: r.Int("num_experts"), TopK: r.Int("num_topk")}
+		route := work.Route{
+			Method:  method,
+			GPUs:    gpus,
+			Experts: r.Int("num_experts"),
+			TopK:    r.Int("num_topk"),
+		}
 		dispatch, combine := route.Ops(r.Number("num_token")*r.Number("hidden_size"), precision.FP8Block)
 		for _, o := range []work.Op{dispatch, combine} {
-			samples[o.Class] = append(samples[o.Class], benchmarkRow{op: work.Op{Moved: o.Message}, ms: r.Number(o.Name+column) / 1e3})
+			samples[o.Class] = append(samples[o.Class], benchmarkRow{
+				op: work.Op{Moved: o.Message},
+				ms: r.Number(o.Name+column) / 1e3,
+			})
 		}
 	}
 

@@ -13,8 +13,13 @@ import (
 // parseAttentionRow parses a row of grouped-query attention. Zero KV heads means one per query head.
 func parseAttentionRow(r *table.Row, class work.Class) benchmarkRow {
 	s := work.Shape{
-		Heads: r.Int("num_heads"), KVHeads: cmp.Or(r.Int("num_key_value_heads"), r.Int("num_heads")), HeadDim: r.Int("head_dim"),
-		Window: max(0, r.OptionalInt("window_size")), Seqs: r.Number("batch_size"), New: r.Number("isl"), Before: r.Number("step"),
+		Heads:   r.Int("num_heads"),
+		KVHeads: cmp.Or(r.Int("num_key_value_heads"), r.Int("num_heads")),
+		HeadDim: r.Int("head_dim"),
+		Window:  max(0, r.OptionalInt("window_size")),
+		Seqs:    r.Number("batch_size"),
+		New:     r.Number("isl"),
+		Before:  r.Number("step"),
 	}
 
 	// A decode has one new token, and the rest of isl + step is its context.
@@ -27,7 +32,12 @@ func parseAttentionRow(r *table.Row, class work.Class) benchmarkRow {
 		cache = precision.FP8
 	}
 	o := work.AttentionOp(class, cache, s)
-	return benchmarkRow{op: o, family: o.Family(), backend: r.Text("kernel_source"), ms: r.Number("latency")}
+	return benchmarkRow{
+		op:      o,
+		family:  o.Family(),
+		backend: r.Text("kernel_source"),
+		ms:      r.Number("latency"),
+	}
 }
 
 // powerLawDistinct returns the expected number of distinct experts if expert i is chosen with a probability
@@ -91,10 +101,14 @@ func parseLatentDecodeRow(r *table.Row) (benchmarkRow, bool) {
 
 	return benchmarkRow{
 		op: work.Op{
-			Class: work.LatentDecode, Format: precision.BF16,
-			FLOPs: 2 * heads * absorbedHeadDim * seqs * length, Cache: latentVectorBytes * seqs * length, Moved: 4 * heads * latentRank * seqs,
+			Class:  work.LatentDecode,
+			Format: precision.BF16,
+			FLOPs:  2 * heads * absorbedHeadDim * seqs * length,
+			Cache:  latentVectorBytes * seqs * length,
+			Moved:  4 * heads * latentRank * seqs,
 		},
-		ms: r.Number("latency"), otherOps: append(projections(heads, seqs), work.GEMMOp(precision.BF16, seqs, heads*keyValueDim, latentRank)),
+		ms:       r.Number("latency"),
+		otherOps: append(projections(heads, seqs), work.GEMMOp(precision.BF16, seqs, heads*keyValueDim, latentRank)),
 	}, true
 }
 
@@ -110,10 +124,21 @@ func parseLatentContextRow(r *table.Row) (benchmarkRow, bool) {
 
 	return benchmarkRow{
 		op: work.Op{
-			Class: work.LatentContext, Format: precision.BF16,
-			FLOPs: 2 * heads * expandedHeadDim * seqs * (queries*cached + queries*(queries+1)/2), Cache: latentVectorBytes * seqs * (queries + cached), Moved: 2 * heads * expandedHeadDim * seqs * (2*queries + cached),
-			Shape: work.Shape{Heads: int(heads), Seqs: seqs, New: queries, Pairs: seqs * (queries*cached + queries*(queries+1)/2), Deepest: cached + queries},
+			Class:  work.LatentContext,
+			Format: precision.BF16,
+			FLOPs:  2 * heads * expandedHeadDim * seqs * (queries*cached + queries*(queries+1)/2),
+			Cache:  latentVectorBytes * seqs * (queries + cached),
+			Moved:  2 * heads * expandedHeadDim * seqs * (2*queries + cached),
+			Shape: work.Shape{
+				Heads:   int(heads),
+				Seqs:    seqs,
+				New:     queries,
+				Pairs:   seqs * (queries*cached + queries*(queries+1)/2),
+				Deepest: cached + queries,
+			},
 		},
-		ms: r.Number("latency"), otherOps: append(projections(heads, seqs*queries), work.GEMMOp(precision.BF16, seqs*(queries+cached), heads*keyValueDim, latentRank)),
+		ms: r.Number("latency"),
+		otherOps: append(projections(heads, seqs*queries),
+			work.GEMMOp(precision.BF16, seqs*(queries+cached), heads*keyValueDim, latentRank)),
 	}, true
 }

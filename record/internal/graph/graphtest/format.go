@@ -46,7 +46,8 @@ func Format(r *graph.Recording, withMessages bool) string {
 
 func writeNode(b *strings.Builder, task *trace.Task, n *trace.Node, withMessages bool) {
 	details := n.Details
-	fmt.Fprintf(b, "  %s %s session=%s %v-%v", n.Kind, n.ID, n.Session, details.Recorded.StartMs, details.Recorded.EndMs)
+	fmt.Fprintf(b, "  %s %s session=%s %v-%v",
+		n.Kind, n.ID, n.Session, details.Recorded.StartMs, details.Recorded.EndMs)
 	if n.Name != "" {
 		fmt.Fprintf(b, " name=%s args=%s result=%s", n.Name, string(details.Args), string(details.Result))
 	}

@@ -33,13 +33,20 @@ func Open(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
 	}
 
 	// A file with neither a header nor dependencies is in the older format.
-	if !bytes.Contains(head, []byte(`"schema"`)) && !bytes.Contains(head, []byte(`"dependencies"`)) {
+	if !bytes.Contains(head, []byte(`"schema"`)) &&
+		!bytes.Contains(head, []byte(`"dependencies"`)) {
 		h.BlockSize, h.IDs = 512, trace.IDsGlobal
 		return openLegacy(inputs, h, o)
 	}
 
 	plays := &playOrdinals{byPlay: map[string]playOrdinal{}}
-	f := readerkit.Format[taskgraph.Row]{Header: h, Begin: parseHeader, Parse: plays.parse, Label: (*taskgraph.Row).Label, Build: plays.build}
+	f := readerkit.Format[taskgraph.Row]{
+		Header: h,
+		Begin:  parseHeader,
+		Parse:  plays.parse,
+		Label:  (*taskgraph.Row).Label,
+		Build:  plays.build,
+	}
 	t, err := f.Open(inputs, o)
 	if err != nil {
 		return nil, err
@@ -49,7 +56,8 @@ func Open(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
 
 func parseHeader(p *readerkit.Pass, v jsonrow.Value) bool {
 	if !v.Get("schema").Exists() {
-		message := usererr.New("the file does not begin with a header").Remedy("Add a first line whose schema is %s.", Schema)
+		message := usererr.New("the file does not begin with a header").
+			Remedy("Add a first line whose schema is %s.", Schema)
 		v.Get("schema").Refuse("nothing", "a header line with the schema "+Schema, message)
 	}
 
@@ -83,7 +91,8 @@ func (s *playOrdinals) parse(p *readerkit.Pass, v jsonrow.Value, row *taskgraph.
 	row.Task = v.Get("play_id").Name()
 	row.Node = p.MooncakeCall(v.Get("request_id").Name(), v)
 	row.StartMs = v.Get("not_before_ms").Millis()
-	p.Record(&row.Node, row.StartMs, math.NaN(), row.StartMs+v.Opt("recorded_api_time_ms").Millis())
+	p.Record(&row.Node, row.StartMs, math.NaN(),
+		row.StartMs+v.Opt("recorded_api_time_ms").Millis())
 
 	for _, dependency := range v.Opt("dependencies").List() {
 		edge := trace.Edge{DelayMs: readerkit.FirstKnown(dependency.Opt("delay_ms").Millis(), 0)}
@@ -94,7 +103,9 @@ func (s *playOrdinals) parse(p *readerkit.Pass, v jsonrow.Value, row *taskgraph.
 			edge.Trigger = trace.Dispatch
 			dependency.Opt("relation").Word("spawn")
 		}
-		row.Sources, row.Node.After = append(row.Sources, dependency.Get("request_id").Name()), append(row.Node.After, edge)
+		row.Sources, row.Node.After =
+			append(row.Sources, dependency.Get("request_id").Name()),
+			append(row.Node.After, edge)
 	}
 
 	field, ordinal := v.Opt("source_play_ordinal"), playOrdinal{-1, p.At}
@@ -122,10 +133,13 @@ func (s *playOrdinals) build(_ *readerkit.Pass, rows []taskgraph.Row, t *trace.T
 
 // validate requires that no play has an ordinal, or that the plays are numbered from 0.
 func (s *playOrdinals) validate() error {
-	slices.SortStableFunc(s.ordinals, func(a, b playOrdinal) int { return cmp.Compare(a.value, b.value) })
+	slices.SortStableFunc(s.ordinals, func(a, b playOrdinal) int {
+		return cmp.Compare(a.value, b.value)
+	})
 	for i, o := range s.ordinals {
 		if s.ordinals[len(s.ordinals)-1].value >= 0 && int(o.value) != i {
-			message := usererr.New("%s must number the plays from 0 without gaps or repeats, but this play has %v", usererr.This, o)
+			message := usererr.New("%s must number the plays from 0 without gaps or repeats, but this play has %v",
+				usererr.This, o)
 			fault := o.place.Fault("source_play_ordinal", o.String(), "plays numbered from 0 without gaps or repeats")
 			return &trace.Refusal{Faults: []*trace.Fault{fault.Worded(message)}}
 		}

@@ -103,7 +103,10 @@ func (s *agentState) recordCall(c *modelCall) {
 		}
 	}
 
-	if s.parent != nil && c.isAnswer() && !c.agent.isFork && !slices.Contains(s.parent.unreadChildren, s) {
+	if s.parent != nil &&
+		c.isAnswer() &&
+		!c.agent.isFork &&
+		!slices.Contains(s.parent.unreadChildren, s) {
 		s.parent.unreadChildren = append(s.parent.unreadChildren, s)
 	}
 }
@@ -137,7 +140,8 @@ func (s *agentState) takeReadBy(next *modelCall) []*agentState {
 	return s.takeAnswers(func(answer *modelCall) bool {
 		namesAgent := func(id string) bool { return id == anyAgent || strings.HasSuffix(answer.agent.name, "/"+id) }
 		fetchesAnswer := func(t *toolRun) bool { return slices.Contains(waitTools, t.name) && answer.endMs <= t.endMs }
-		return answer.endMs <= next.startMs && (slices.ContainsFunc(next.endedTaskIDs, namesAgent) || slices.ContainsFunc(s.lastCall.tools, fetchesAnswer))
+		return answer.endMs <= next.startMs &&
+			(slices.ContainsFunc(next.endedTaskIDs, namesAgent) || slices.ContainsFunc(s.lastCall.tools, fetchesAnswer))
 	})
 }
 

@@ -27,14 +27,21 @@ var ClaudeBookkeeping = strings.Fields(`summary file-history-snapshot queue-oper
 	api-request api-request-blob api-request-route api-request-shape atis-latch tools-used cost-state`)
 
 var claudeUsageFields = []usageField{
-	{"input_tokens", usage.FieldAt("input_tokens")}, {"output_tokens", usage.FieldAt("output_tokens")},
-	{"cache_read_input_tokens", usage.FieldAt("cache_read_input_tokens")}, {"cache_creation_input_tokens", usage.FieldAt("cache_creation_input_tokens")},
+	{"input_tokens", usage.FieldAt("input_tokens")},
+	{"output_tokens", usage.FieldAt("output_tokens")},
+	{"cache_read_input_tokens", usage.FieldAt("cache_read_input_tokens")},
+	{"cache_creation_input_tokens", usage.FieldAt("cache_creation_input_tokens")},
 }
 
 // OpenClaude validates Claude Code's transcripts and returns their trace.
 func OpenClaude(inputs []*trace.Input, _ readerkit.Options) (trace.Trace, error) {
 	l := newLogReader(Claude)
-	return l.readTrace(inputs, &claudeParser{logReader: l, responses: map[uint64]*claudeResponse{}, failedRows: map[uint64]bool{}, launchedAgents: map[*agent]bool{}})
+	return l.readTrace(inputs, &claudeParser{
+		logReader:      l,
+		responses:      map[uint64]*claudeResponse{},
+		failedRows:     map[uint64]bool{},
+		launchedAgents: map[*agent]bool{},
+	})
 }
 
 type claudeParser struct {
@@ -116,7 +123,10 @@ func (c *claudeParser) historyBefore(v jsonrow.Value) rowHistory {
 	linked := parent != "" && h.agent != nil
 
 	// A row without a session id belongs to a session that is named after the file's position.
-	a := c.agentNamed(cmp.Or(v.Opt("sessionId").Text(), string(trace.Place{File: c.place.File}.AppendTaskID(nil))))
+	a := c.agentNamed(cmp.Or(
+		v.Opt("sessionId").Text(),
+		string(trace.Place{File: c.place.File}.AppendTaskID(nil)),
+	))
 	if v.Opt("isSidechain").Bool() {
 		switch id := v.Opt("agentId").Text(); {
 		case id == "" && linked && h.agent != a:
@@ -169,7 +179,9 @@ func (h *rowHistory) noteEndedTasks(text jsonrow.Value) {
 // parseUserRow reads a person's message, a notification or tool results.
 func (c *claudeParser) parseUserRow(v jsonrow.Value, h *rowHistory) {
 	ms, message := v.Get("timestamp").Date(), expectObject(v.Opt("message"))
-	fromPerson := !v.Opt("isMeta").Bool() && !v.Opt("isCompactSummary").Bool() && !v.Opt("isSidechain").Bool()
+	fromPerson := !v.Opt("isMeta").Bool() &&
+		!v.Opt("isCompactSummary").Bool() &&
+		!v.Opt("isSidechain").Bool()
 	if origin := v.Opt("origin"); origin.IsObject() && origin.Opt("kind").Text() == "task-notification" {
 		h.noteEndedTasks(message.Opt("content"))
 		fromPerson = false
@@ -219,14 +231,17 @@ func (c *claudeParser) parseResponse(v jsonrow.Value, h *rowHistory, rowID uint6
 
 		// The api-request row, if there is one, tells when the call was sent.
 		if ref := v.Opt("requestRef"); ref.IsText() {
-			response.startMs = min(max(response.startMs, c.requestTimesMs[token.Identity(ref.Text())]), ms)
+			response.startMs = min(
+				max(response.startMs, c.requestTimesMs[token.Identity(ref.Text())]),
+				ms,
+			)
 		}
 		h.agent.calls = append(h.agent.calls, &response.modelCall)
 	}
 
 	// A fork's copy of a row adds nothing, and may have another time or no counts.
 	tokens, runs := c.parseUsage(expectObject(message.Opt("usage")))
-	isOriginal := response.file == c.place.File && ms >= response.endMs || tokens.Output > response.tokens.Output
+	isOriginal := (response.file == c.place.File && ms >= response.endMs) || tokens.Output > response.tokens.Output
 	if isOriginal && tokens.Prompt > 0 {
 		response.tokens = tokens
 		response.hasStopReason = message.Opt("stop_reason").Exists()
@@ -236,10 +251,16 @@ func (c *claudeParser) parseResponse(v jsonrow.Value, h *rowHistory, rowID uint6
 
 	for _, b := range contentBlocks(message) {
 		if isOriginal {
-			response.textBytes += int32(len(b.Opt("text").Raw()) + len(b.Opt("thinking").Raw()) + len(b.Opt("input").Raw()))
+			response.textBytes += int32(len(b.Opt("text").Raw()) +
+				len(b.Opt("thinking").Raw()) + len(b.Opt("input").Raw()))
 		}
 		if b.Opt("type").Text() == "tool_use" {
-			c.startTool(&response.modelCall, token.Identity(b.Opt("id").Text()), c.internName(b.Opt("name")), ms)
+			c.startTool(
+				&response.modelCall,
+				token.Identity(b.Opt("id").Text()),
+				c.internName(b.Opt("name")),
+				ms,
+			)
 		}
 	}
 
@@ -279,8 +300,16 @@ func (c *claudeParser) newCall(h *rowHistory, ms float64) modelCall {
 	if h.historyRewritten {
 		c.numCompactions++
 	}
-	return modelCall{agent: h.agent, prevCall: h.lastCall, startMs: min(startMs, ms), endMs: ms, line: c.place.Line,
-		endedTaskIDs: h.endedTaskIDs, afterPerson: h.afterPerson, historyRewritten: h.historyRewritten}
+	return modelCall{
+		agent:            h.agent,
+		prevCall:         h.lastCall,
+		startMs:          min(startMs, ms),
+		endMs:            ms,
+		line:             c.place.Line,
+		endedTaskIDs:     h.endedTaskIDs,
+		afterPerson:      h.afterPerson,
+		historyRewritten: h.historyRewritten,
+	}
 }
 
 // Bytes of text per token. The maximum is hardly ever reached.
@@ -291,14 +320,17 @@ const typicalBytesPerToken, maxBytesPerToken = 4, 12
 func (c *claudeParser) finish() {
 	var numUndercounted, loggedTokens, estimatedTokens, numMissing int
 	for _, response := range c.responses {
-		if out := int(response.tokens.Output); !response.hasStopReason && out > 0 && int(response.textBytes) > maxBytesPerToken*out {
+		if out := int(response.tokens.Output); !response.hasStopReason &&
+			out > 0 &&
+			int(response.textBytes) > maxBytesPerToken*out {
 			numUndercounted = numUndercounted + 1
 			loggedTokens = loggedTokens + out
 			estimatedTokens = estimatedTokens + int(response.textBytes)/typicalBytesPerToken
 		}
 	}
-	c.warn(numUndercounted, "call", fmt.Sprintf(" logged before the final output count: the run generates %s where the text suggests %d, so decoding is understated",
-		human.Plural(loggedTokens, "token"), estimatedTokens))
+	c.warn(numUndercounted, "call",
+		fmt.Sprintf(" logged before the final output count: the run generates %s where the text suggests %d, so decoding is understated",
+			human.Plural(loggedTokens, "token"), estimatedTokens))
 
 	// A fork repeats the tool result under its own session, so sub-agents are matched by their own id.
 	isAccountedFor := map[string]bool{}

@@ -24,8 +24,10 @@ var CodexTypes = strings.Fields(`session_meta response_item event_msg turn_conte
 	world_state inter_agent_communication inter_agent_communication_metadata`)
 
 var codexUsageFields = []usageField{
-	{"input_tokens", usage.FieldAt("input_tokens")}, {"cached_input_tokens", usage.FieldAt("input_tokens_details.cached_tokens")},
-	{"output_tokens", usage.FieldAt("output_tokens")}, {"reasoning_output_tokens", usage.FieldAt("output_tokens_details.reasoning_tokens")},
+	{"input_tokens", usage.FieldAt("input_tokens")},
+	{"cached_input_tokens", usage.FieldAt("input_tokens_details.cached_tokens")},
+	{"output_tokens", usage.FieldAt("output_tokens")},
+	{"reasoning_output_tokens", usage.FieldAt("output_tokens_details.reasoning_tokens")},
 	{"total_tokens", usage.FieldAt("total_tokens")},
 }
 
@@ -81,7 +83,7 @@ func (c *codexParser) parseRow(kind string, v jsonrow.Value) bool {
 
 	// Copied history is written in one burst, so the start of the rollout ends with the first gap between rows.
 	ordinal := v.Opt("ordinal")
-	mayCopy := c.copiesHistory || kind == "session_meta" || !ordinal.Exists() && ms < c.nowMs+spawnGapMs
+	mayCopy := c.copiesHistory || kind == "session_meta" || (!ordinal.Exists() && ms < c.nowMs+spawnGapMs)
 	c.atStart = c.atStart && mayCopy && ms < c.nowMs+copyGapMs
 
 	if kind == "session_meta" {
@@ -99,7 +101,9 @@ func (c *codexParser) parseRow(kind string, v jsonrow.Value) bool {
 
 	switch kind {
 	case "turn_context":
-		c.model, c.nextCall.startMs = cmp.Or(c.internName(payload.Opt("model")), c.model), ms
+		c.model, c.nextCall.startMs =
+			cmp.Or(c.internName(payload.Opt("model")), c.model),
+			ms
 	case "compacted":
 		c.nextCall.historyRewritten = true
 		c.nextCall.startMs = ms
@@ -133,7 +137,12 @@ func (c *codexParser) parseSessionMeta(payload jsonrow.Value, ms float64) {
 		c.currentAgent.parent = cmp.Or(c.currentAgent.parent, a)
 		c.copiesHistory = true
 	default:
-		c.threadState = threadState{currentAgent: a, atStart: true, firstNewOrdinal: payload.Opt("subagent_history_start_ordinal").Count(), nextCall: modelCall{startMs: ms}}
+		c.threadState = threadState{
+			currentAgent:    a,
+			atStart:         true,
+			firstNewOrdinal: payload.Opt("subagent_history_start_ordinal").Count(),
+			nextCall:        modelCall{startMs: ms},
+		}
 
 		// The parent's id is either at the top of the payload or in source.subagent.thread_spawn.
 		spawn := payload
@@ -179,7 +188,11 @@ func (c *codexParser) parseTokenCount(info jsonrow.Value, ms float64, inherited 
 
 	// Without the usage of the last call, take the growth of the total.
 	if !lastField.Exists() {
-		tokens = usage.Tokens{Prompt: total.Prompt - c.totalUsage.Prompt, Output: total.Output - c.totalUsage.Output, Cached: max(0, total.Cached-c.totalUsage.Cached)}
+		tokens = usage.Tokens{
+			Prompt: total.Prompt - c.totalUsage.Prompt,
+			Output: total.Output - c.totalUsage.Output,
+			Cached: max(0, total.Cached-c.totalUsage.Cached),
+		}
 	}
 
 	if tokens.Prompt > 0 && (total != c.totalUsage || !totalField.Exists()) {
@@ -197,7 +210,8 @@ func (c *codexParser) parseTokenCount(info jsonrow.Value, ms float64, inherited 
 
 // parseItem reads an input or an output of the model.
 func (c *codexParser) parseItem(payload jsonrow.Value, ms float64, inherited bool) {
-	kind, id := payload.Opt("type").Text(), token.Identity(c.currentAgent.name+" "+payload.Opt("call_id").Text())
+	kind, id := payload.Opt("type").Text(),
+		token.Identity(c.currentAgent.name+" "+payload.Opt("call_id").Text())
 	switch role := payload.Opt("role").Text(); {
 	case strings.HasSuffix(kind, "_output"):
 		if t := c.endTool(id, ms); t != nil && t.name == "spawn_agent" && payload.Opt("output").IsText() {
@@ -265,8 +279,13 @@ func (c *codexParser) ensureOpenCall(ms float64) *modelCall {
 
 // closeCall ends a call with its usage. Newer versions state that in two kinds of row; alreadySeen reports
 // whether the current kind has already been seen for a call.
-func (c *codexParser) closeCall(t usage.Tokens, ms float64, inherited bool, alreadySeen func(*codexCall) bool) *codexCall {
-	if c.lastCall != nil && c.lastCall.tokens.Prompt == t.Prompt && c.lastCall.tokens.Output == t.Output && !alreadySeen(c.lastCall) {
+func (c *codexParser) closeCall(
+	t usage.Tokens, ms float64, inherited bool, alreadySeen func(*codexCall) bool,
+) *codexCall {
+	if c.lastCall != nil &&
+		c.lastCall.tokens.Prompt == t.Prompt &&
+		c.lastCall.tokens.Output == t.Output &&
+		!alreadySeen(c.lastCall) {
 		return c.lastCall
 	}
 
@@ -279,7 +298,9 @@ func (c *codexParser) closeCall(t usage.Tokens, ms float64, inherited bool, alre
 	call.tokens = t
 	c.openCall = nil
 	c.lastCall = call
-	c.currentAgent.calls, c.callsByAgent[c.currentAgent] = append(c.currentAgent.calls, &call.modelCall), append(c.callsByAgent[c.currentAgent], call)
+	c.currentAgent.calls, c.callsByAgent[c.currentAgent] =
+		append(c.currentAgent.calls, &call.modelCall),
+		append(c.callsByAgent[c.currentAgent], call)
 	return call
 }
 
@@ -320,7 +341,9 @@ func (c *codexParser) finish() {
 				call.isDropped = true
 				numOrphans++
 			default:
-				unmatchedSpawns[a] += len(slices.DeleteFunc(slices.Clone(call.tools), func(t *toolRun) bool { return t.name != "spawn_agent" }))
+				unmatchedSpawns[a] += len(slices.DeleteFunc(slices.Clone(call.tools), func(t *toolRun) bool {
+					return t.name != "spawn_agent"
+				}))
 			}
 		}
 		unmatchedSpawns[a.parent]--

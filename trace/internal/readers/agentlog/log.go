@@ -114,8 +114,14 @@ type logReader struct {
 var includedCounts = regexp.MustCompile(`^(cache_write_input_tokens|claude_cache_creation_\w+)$`)
 
 func newLogReader(format string) *logReader {
-	return &logReader{format: format, unread: readerkit.UnreadFields{Known: includedCounts},
-		agentByName: map[string]*agent{}, internedNames: map[string]string{}, runningTools: map[uint64]*toolRun{}, unknownRowsByType: map[string]int{}}
+	return &logReader{
+		format:            format,
+		unread:            readerkit.UnreadFields{Known: includedCounts},
+		agentByName:       map[string]*agent{},
+		internedNames:     map[string]string{},
+		runningTools:      map[uint64]*toolRun{},
+		unknownRowsByType: map[string]int{},
+	}
 }
 
 // readTrace reads all rows and returns their trace.
@@ -130,7 +136,10 @@ func (l *logReader) readTrace(inputs []*trace.Input, d rowParser) (trace.Trace, 
 		return nil, err
 	}
 	if l.torn.numMidFile > 0 {
-		l.report.LeftOut = append(l.report.LeftOut, trace.LeftOut{Reason: "torn line", Rows: l.torn.numMidFile})
+		l.report.LeftOut = append(l.report.LeftOut, trace.LeftOut{
+			Reason: "torn line",
+			Rows:   l.torn.numMidFile,
+		})
 	}
 
 	d.finish()
@@ -195,7 +204,8 @@ func (l *logReader) parseLine(line []byte) *trace.Fault {
 	}
 
 	if faults := l.tree.Faults(); len(faults) > 0 {
-		return l.place.Fault(faults[0].Field, faults[0].Value, faults[0].Want).Worded(faults[0].Wording())
+		return l.place.Fault(faults[0].Field, faults[0].Value, faults[0].Want).
+			Worded(faults[0].Wording())
 	}
 	return nil
 }
@@ -227,7 +237,10 @@ func (t *tornRows) countLastRow(fileContinues bool) {
 func (t *tornRows) finish(numRows int) error {
 	t.countLastRow(false)
 	if 2*t.numMidFile >= numRows {
-		return &trace.Refusal{Faults: []*trace.Fault{t.firstFault}, More: t.numMidFile + t.numAtFileEnd - 1}
+		return &trace.Refusal{
+			Faults: []*trace.Fault{t.firstFault},
+			More:   t.numMidFile + t.numAtFileEnd - 1,
+		}
 	}
 	return nil
 }
@@ -289,7 +302,8 @@ type usageField struct {
 func (l *logReader) readTokenCounts(v jsonrow.Value, fields []usageField) usage.Tokens {
 	if readerkit.InSample(l.numUsages) {
 		for key, value := range gjson.ParseBytes(v.Raw()).ForEach {
-			if value.Type == gjson.Number && !slices.ContainsFunc(fields, func(c usageField) bool { return c.name == key.Str }) {
+			if value.Type == gjson.Number &&
+				!slices.ContainsFunc(fields, func(c usageField) bool { return c.name == key.Str }) {
 				l.unread.See(key.Str, []byte(value.Raw))
 			}
 		}

@@ -23,8 +23,16 @@ func (c *modelCall) splitRuns(runs []usage.Run) (earlier []*modelCall) {
 
 	previous, rewritten := response.prevCall, response.historyRewritten
 	for i, run := range runs {
-		call := modelCall{agent: response.agent, prevCall: previous, model: cmp.Or(run.Model, response.model), line: response.line,
-			tokens: run.Tokens, startMs: nowMs(), historyRewritten: rewritten, hasNextRun: true}
+		call := modelCall{
+			agent:            response.agent,
+			prevCall:         previous,
+			model:            cmp.Or(run.Model, response.model),
+			line:             response.line,
+			tokens:           run.Tokens,
+			startMs:          nowMs(),
+			historyRewritten: rewritten,
+			hasNextRun:       true,
+		}
 		outputSoFar += float64(run.Output)
 		call.endMs = nowMs()
 

@@ -64,7 +64,9 @@ func (l *logReader) groupSessions() (sessions []*session) {
 	}
 
 	for _, s := range sessions {
-		slices.SortStableFunc(s.calls, func(a, b *modelCall) int { return cmp.Compare(a.startMs, b.startMs) })
+		slices.SortStableFunc(s.calls, func(a, b *modelCall) int {
+			return cmp.Compare(a.startMs, b.startMs)
+		})
 
 		// Link each call to its nearest predecessor that was not dropped. The limit on steps guards against a cycle.
 		for _, c := range s.calls {
@@ -75,7 +77,10 @@ func (l *logReader) groupSessions() (sessions []*session) {
 	}
 
 	slices.SortStableFunc(sessions, func(a, b *session) int {
-		return cmp.Or(cmp.Compare(a.calls[0].startMs, b.calls[0].startMs), cmp.Compare(a.name, b.name))
+		return cmp.Or(
+			cmp.Compare(a.calls[0].startMs, b.calls[0].startMs),
+			cmp.Compare(a.name, b.name),
+		)
 	})
 	return sessions
 }
@@ -106,11 +111,15 @@ func newTrace(header trace.Header, report trace.Report, sessions []*session) tra
 		report.Independent = report.Independent && len(t.Nodes) == 1
 		for i := range t.Nodes {
 			n := &t.Nodes[i]
-			report.InputTokens, report.OutputTokens = report.InputTokens+int64(n.InputTokens), report.OutputTokens+int64(n.OutputTokens)
+			report.InputTokens, report.OutputTokens =
+				report.InputTokens+int64(n.InputTokens),
+				report.OutputTokens+int64(n.OutputTokens)
 			header.Extended = header.Extended || n.Keep > 0
 
 			hasBlocks := func(l token.Leaf) bool { return l.BlockIDs != nil }
-			if n.Keep == 0 && n.Input != nil && slices.ContainsFunc(tasks.Pieces(nil, n.Input, 0), hasBlocks) {
+			if n.Keep == 0 &&
+				n.Input != nil &&
+				slices.ContainsFunc(tasks.Pieces(nil, n.Input, 0), hasBlocks) {
 				header.Depth = trace.Blocks
 				header.BlockSize = blockSize
 				header.IDs = trace.IDsGlobal
@@ -132,8 +141,15 @@ type taskBuilder struct {
 }
 
 func buildTask(s *session, originMs float64, slab *trace.Slab) *trace.Task {
-	b := taskBuilder{pass: &readerkit.Pass{Slab: slab}, task: &trace.Task{}, originMs: originMs, stateByAgent: map[*agent]*agentState{}, nodeByCall: map[*modelCall]int32{}}
-	b.rootSpawner = taskgraph.Start(b.pass, b.task, s.name, b.relativeMs(s.calls[0].startMs))
+	b := taskBuilder{
+		pass:         &readerkit.Pass{Slab: slab},
+		task:         &trace.Task{},
+		originMs:     originMs,
+		stateByAgent: map[*agent]*agentState{},
+		nodeByCall:   map[*modelCall]int32{},
+	}
+	b.rootSpawner = taskgraph.Start(
+		b.pass, b.task, s.name, b.relativeMs(s.calls[0].startMs))
 	for _, c := range s.calls {
 		b.addCall(c)
 	}
@@ -161,7 +177,12 @@ func (b *taskBuilder) addCall(c *modelCall) {
 		answeredChildren = state.takeReadBy(c)
 	}
 
-	n := trace.Node{Line: c.line, InputTokens: c.tokens.Prompt, OutputTokens: c.tokens.Output, Extends: -1}
+	n := trace.Node{
+		Line:         c.line,
+		InputTokens:  c.tokens.Prompt,
+		OutputTokens: c.tokens.Output,
+		Extends:      -1,
+	}
 	b.setPrompt(&n, c)
 	b.pass.Details(&n).Model = c.model
 	b.pass.Record(&n, b.relativeMs(c.startMs), math.NaN(), b.relativeMs(c.endMs))

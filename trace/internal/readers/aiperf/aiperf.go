@@ -63,7 +63,12 @@ func Open(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
 // OpenDAG validates dag_jsonl files and returns their trace. Each root session is a task. Sessions
 // stay in memory, since several tasks may spawn the same one.
 func OpenDAG(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
-	reader := &datasetReader{options: o, sessionByID: map[string]*conversation{}, isChild: map[string]bool{}, firstRows: readerkit.UniqueNames{}}
+	reader := &datasetReader{
+		options:     o,
+		sessionByID: map[string]*conversation{},
+		isChild:     map[string]bool{},
+		firstRows:   readerkit.UniqueNames{},
+	}
 	err := readerkit.Scan(inputs, func(v jsonrow.Value) {
 		c := readConversation(v)
 		reader.sessionByID[c.id] = &c
@@ -105,7 +110,8 @@ func (r *datasetReader) parse(p *readerkit.Pass, v jsonrow.Value, c *conversatio
 
 	for _, child := range c.children() {
 		if r.sessionByID[child] == nil {
-			message := usererr.New("the row forks or spawns %q, but no row in the format %s has that session_id", child, DAG)
+			message := usererr.New("the row forks or spawns %q, but no row in the format %s has that session_id",
+				child, DAG)
 			return p.At.Fault("forks or spawns", strconv.Quote(child), "the session_id of a row").Worded(message)
 		}
 	}

@@ -49,11 +49,20 @@ func (r *datasetReader) build(p *readerkit.Pass, rows []conversation, t *trace.T
 		t.ReleaseMs = c.turns[0].startMs
 	}
 
-	b := taskBuilder{datasetReader: r, pass: p, task: t, line: c.place.Line, runsBySession: map[string]int{}, isExpanding: map[string]bool{}}
+	b := taskBuilder{
+		datasetReader: r,
+		pass:          p,
+		task:          t,
+		line:          c.place.Line,
+		runsBySession: map[string]int{},
+		isExpanding:   map[string]bool{},
+	}
 	b.addSession(&c, c.id, turnHistory{}, nil)
 	if b.exceedsLimit() {
-		message := usererr.New("the session %q and those that it starts exceed the limit of %s calls", c.id, human.Count(maxNodes))
-		return c.place.Fault("session_id", strconv.Quote(c.id), fmt.Sprintf("a task of at most %d calls", maxNodes)).Worded(message)
+		message := usererr.New("the session %q and those that it starts exceed the limit of %s calls",
+			c.id, human.Count(maxNodes))
+		return c.place.Fault("session_id", strconv.Quote(c.id), fmt.Sprintf("a task of at most %d calls", maxNodes)).
+			Worded(message)
 	}
 	return nil
 }
@@ -99,7 +108,16 @@ func (b *taskBuilder) addSession(c *conversation, name string, history turnHisto
 	// The children of a round run in parallel, and the next round waits for all of them.
 	for i, r := range c.rounds {
 		if r.thinkMs > 0 {
-			after = b.addNode(trace.Node{ID: fmt.Sprintf("%s/round%d", name, i), Session: name, Kind: trace.Think, DurationMs: r.thinkMs}, after, trace.Edge{})
+			after = b.addNode(
+				trace.Node{
+					ID:         fmt.Sprintf("%s/round%d", name, i),
+					Session:    name,
+					Kind:       trace.Think,
+					DurationMs: r.thinkMs,
+				},
+				after,
+				trace.Edge{},
+			)
 		}
 		var ends []int32
 		for _, id := range r.children {
@@ -117,7 +135,10 @@ func (b *taskBuilder) addSession(c *conversation, name string, history turnHisto
 
 		// Without a stated delay, the gap between the timestamps stands in for it.
 		if i > 0 && math.IsNaN(t.delayMs) && !math.IsNaN(t.startMs-c.turns[i-1].startMs) {
-			edge = trace.Edge{DelayMs: taskgraph.Gap(c.turns[i-1].startMs, t.startMs), Inferred: true}
+			edge = trace.Edge{
+				DelayMs:  taskgraph.Gap(c.turns[i-1].startMs, t.startMs),
+				Inferred: true,
+			}
 			b.pass.Note(taskgraph.NoteServiceTime)
 		}
 
@@ -126,7 +147,8 @@ func (b *taskBuilder) addSession(c *conversation, name string, history turnHisto
 			if branch.isFork {
 				b.addChild(branch.childID, history, after)
 			} else {
-				joinsByTurn[branch.joinAt] = append(joinsByTurn[branch.joinAt], b.addChild(branch.childID, turnHistory{}, after)...)
+				joinsByTurn[branch.joinAt] = append(joinsByTurn[branch.joinAt],
+					b.addChild(branch.childID, turnHistory{}, after)...)
 			}
 		}
 	}
@@ -148,7 +170,11 @@ func (b *taskBuilder) buildCall(t *turn, id, mode string, h *turnHistory) trace.
 
 	// The response is known only at run time, so the history gets a placeholder for it.
 	if mode != readerkit.DeltasWithResponses {
-		h.messages = append(h.messages, &chatcalls.Message{Role: chatcalls.Assistant, Content: json.RawMessage(`""`), OutputOf: id})
+		h.messages = append(h.messages, &chatcalls.Message{
+			Role:     chatcalls.Assistant,
+			Content:  json.RawMessage(`""`),
+			OutputOf: id,
+		})
 	}
 
 	n.Details.Model = t.model

@@ -12,7 +12,11 @@ import (
 )
 
 func readConversation(v jsonrow.Value) conversation {
-	c := conversation{id: v.Opt("session_id").Text(), contextMode: readerkit.ContextMode(v), preSpawns: readerkit.Texts(v.Opt("pre_session_spawns"))}
+	c := conversation{
+		id:          v.Opt("session_id").Text(),
+		contextMode: readerkit.ContextMode(v),
+		preSpawns:   readerkit.Texts(v.Opt("pre_session_spawns")),
+	}
 
 	turns := v.Opt("turns").List()
 	switch {
@@ -36,7 +40,11 @@ func readConversation(v jsonrow.Value) conversation {
 }
 
 func readTurn(v jsonrow.Value) turn {
-	t := turn{startMs: v.Opt("timestamp").Millis(), delayMs: v.Opt("delay").Millis(), outputLimit: cmp.Or(chatcalls.TokenLimit(v), chatcalls.TokenLimit(v.Opt("extra")))}
+	t := turn{
+		startMs:     v.Opt("timestamp").Millis(),
+		delayMs:     v.Opt("delay").Millis(),
+		outputLimit: cmp.Or(chatcalls.TokenLimit(v), chatcalls.TokenLimit(v.Opt("extra"))),
+	}
 	if payload := v.Opt("payload"); payload.Exists() {
 		v, t.outputLimit = payload, cmp.Or(t.outputLimit, chatcalls.TokenLimit(payload))
 	}
@@ -44,7 +52,10 @@ func readTurn(v jsonrow.Value) turn {
 	t.messages = chatcalls.ReadAll(v.Opt("messages"))
 	t.tools = chatcalls.List(v.Opt("tools"))
 	t.model = v.Opt("model").Text()
-	t.hasMedia = slices.ContainsFunc([]string{"image", "audio", "video"}, func(name string) bool { return v.Opt(name, name+"s").Exists() })
+	t.hasMedia = slices.ContainsFunc(
+		[]string{"image", "audio", "video"},
+		func(name string) bool { return v.Opt(name, name+"s").Exists() },
+	)
 	if t.messages != nil {
 		return t
 	}
@@ -58,13 +69,18 @@ func readTurn(v jsonrow.Value) turn {
 			texts = append(texts, text.Text())
 		}
 	}
-	if text := v.Get("text", "text_input"); text.Exists() || texts == nil && !t.hasMedia {
+	if text := v.Get("text", "text_input"); text.Exists() || (texts == nil && !t.hasMedia) {
 		texts = []string{text.Text()}
 	}
 
-	t.messages = []*chatcalls.Message{chatcalls.TextMessage(cmp.Or(v.Opt("role").Text(), chatcalls.User), strings.Join(texts, "\n"))}
+	t.messages = []*chatcalls.Message{
+		chatcalls.TextMessage(cmp.Or(v.Opt("role").Text(), chatcalls.User), strings.Join(texts, "\n")),
+	}
 	t.onlySystem = t.messages[0].Role == systemRole && !t.hasMedia &&
-		!slices.ContainsFunc([]string{"timestamp", "delay", "output_length", "extra", "forks", "spawns"}, func(name string) bool { return v.Opt(name).Exists() })
+		!slices.ContainsFunc(
+			[]string{"timestamp", "delay", "output_length", "extra", "forks", "spawns"},
+			func(name string) bool { return v.Opt(name).Exists() },
+		)
 	return t
 }
 
@@ -75,7 +91,8 @@ func readBranches(v jsonrow.Value, turnIndex, numTurns int) (branches []branch) 
 			child, background = fork.Get("child"), fork.Opt("background").Bool()
 		}
 		if !background && turnIndex+1 < numTurns {
-			message := usererr.New("%s is the foreground fork %s, which ends its parent, but more turns follow", usererr.This, fork.Excerpt()).
+			message := usererr.New("%s is the foreground fork %s, which ends its parent, but more turns follow",
+				usererr.This, fork.Excerpt()).
 				Remedy(`Move the fork to the last turn, or write it as {"child": "NAME", "background": true}.`)
 			fork.Refuse(fork.Excerpt(), "a background fork", message)
 		}
@@ -85,7 +102,9 @@ func readBranches(v jsonrow.Value, turnIndex, numTurns int) (branches []branch) 
 	for _, spawn := range v.Opt("spawns").List() {
 		children, joinAt := []jsonrow.Value{spawn}, 0
 		if spawn.IsObject() {
-			children, joinAt = spawn.Get("children").List(), int(spawn.Opt("join_at").Int(int64(turnIndex+1), int64(numTurns-1)))
+			children, joinAt =
+				spawn.Get("children").List(),
+				int(spawn.Opt("join_at").Int(int64(turnIndex+1), int64(numTurns-1)))
 		}
 		for _, child := range children {
 			// By default, the next turn waits for a spawned session.

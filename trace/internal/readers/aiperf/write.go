@@ -29,8 +29,12 @@ func NewWriter(out flat.Output, h trace.Header) trace.Sink {
 	if h.TextOnly {
 		return NewDAGWriter(out, h)
 	}
-	return &Writer{Writer: flat.Writer{Output: out}, tokensByBlockID: map[uint64]int{},
-		blockSize: cmp.Or(h.BlockSize, 512), derivesIDs: h.IDs != trace.IDsGlobal || h.IDsCover == trace.CoverFull}
+	return &Writer{
+		Writer:          flat.Writer{Output: out},
+		tokensByBlockID: map[uint64]int{},
+		blockSize:       cmp.Or(h.BlockSize, 512),
+		derivesIDs:      h.IDs != trace.IDsGlobal || h.IDsCover == trace.CoverFull,
+	}
 }
 
 // Write adds a task, one call per line.
@@ -79,7 +83,10 @@ func (w *Writer) writeBlockIDs(n *trace.Node, contextTokens int) {
 	pieces := tasks.Pieces(nil, n.Input, contextTokens)
 	switch {
 	case len(pieces) == 0 || pieces[0].Stream != 0:
-	case !w.derivesIDs && len(pieces) == 1 && pieces[0].BlockIDs != nil && int(n.Keep) == contextTokens:
+	case !w.derivesIDs &&
+		len(pieces) == 1 &&
+		pieces[0].BlockIDs != nil &&
+		int(n.Keep) == contextTokens:
 		jsonrow.List(&w.line, "hash_ids", w.singleLengthIDs(pieces[0]))
 	case contextTokens == 0:
 		jsonrow.List(&w.line, "hash_ids", flat.DerivedIDs(n.Input, w.blockSize, false))

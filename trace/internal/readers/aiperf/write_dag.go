@@ -85,7 +85,10 @@ func (w *dagWriter) Write(t *trace.Task) error {
 	encoder.SetEscapeHTML(false)
 	for i, r := range rows {
 		w.Lose(i > 0 && r.parent == nil, "parallel roots")
-		w.Lose(r.spawn != nil && r.spawn.JoinAt == 0 && r.spawnTurn+1 < len(r.parent.Turns), "background sub-agents")
+		w.Lose(
+			r.spawn != nil && r.spawn.JoinAt == 0 && r.spawnTurn+1 < len(r.parent.Turns),
+			"background sub-agents",
+		)
 		if err := encoder.Encode(r); err != nil {
 			return err
 		}
@@ -108,7 +111,8 @@ func (w *dagWriter) buildTurn(n *trace.Node, turnByCall map[string]*dagTurn) (*d
 
 	base := cmp.Or(turnByCall[text.Extends], &dagTurn{})
 	if text.Keep < 0 || text.Keep > len(base.prompt) {
-		return nil, usererr.Invalid("messages.keep", text.Keep, fmt.Sprintf("from 0 to %d", len(base.prompt))).At("node " + n.ID)
+		return nil, usererr.Invalid("messages.keep", text.Keep, fmt.Sprintf("from 0 to %d", len(base.prompt))).
+			At("node " + n.ID)
 	}
 
 	// The system prompt and the tools are inherited unless the call states them.
@@ -136,7 +140,14 @@ func (w *dagWriter) buildTurn(n *trace.Node, turnByCall map[string]*dagTurn) (*d
 }
 
 // connectTurn follows the edges of n back to calls. Tools and waits on the way become the delay.
-func (w *dagWriter) connectTurn(t *trace.Task, n *trace.Node, delayMs float64, turn *dagTurn, turnByCall map[string]*dagTurn, seen map[int32]bool) {
+func (w *dagWriter) connectTurn(
+	t *trace.Task,
+	n *trace.Node,
+	delayMs float64,
+	turn *dagTurn,
+	turnByCall map[string]*dagTurn,
+	seen map[int32]bool,
+) {
 	for _, e := range n.After {
 		from, row := &t.Nodes[e.From], turn.row
 		source, ms := turnByCall[from.ID], delayMs+e.DelayMs+from.DurationMs

@@ -23,8 +23,10 @@ func Open(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
 
 func parse(p *readerkit.Pass, v jsonrow.Value, t *trace.Task) error {
 	numTurns := int(v.Get("num_turns").Count())
-	inputs := append([]jsonrow.Value{v.Get("input_prompt_length")}, v.Get("tool_call_output_length").ListOf(numTurns, "as num_turns says")...)
-	outputs := append(v.Get("assistant_response_length").ListOf(numTurns, "as num_turns says"), v.Get("final_assistant_response_length"))
+	inputs := append([]jsonrow.Value{v.Get("input_prompt_length")},
+		v.Get("tool_call_output_length").ListOf(numTurns, "as num_turns says")...)
+	outputs := append(v.Get("assistant_response_length").ListOf(numTurns, "as num_turns says"),
+		v.Get("final_assistant_response_length"))
 	toolLatencies := v.Get("tool_call_latency").ListOf(numTurns, "as num_turns says")
 
 	// Int is called only to check that the first prompt is not empty.
@@ -33,7 +35,8 @@ func parse(p *readerkit.Pass, v jsonrow.Value, t *trace.Task) error {
 		return nil
 	}
 
-	agent := taskgraph.Start(p, t, strings.Replace(p.RowName(), "request", "applied_compute_agentic_session", 1), trace.Untimed())
+	agent := taskgraph.Start(p, t,
+		strings.Replace(p.RowName(), "request", "applied_compute_agentic_session", 1), trace.Untimed())
 	for i, input := range inputs {
 		n := p.Call("", input.Tokens(), outputs[i].Tokens())
 		if !agent.Keep(&n, agent.Context()) {

@@ -19,7 +19,9 @@ const Name = "bailian"
 // Open validates the files and returns their trace.
 func Open(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
 	c := chatLinks{map[string]string{}, readerkit.Links{}}
-	err := readerkit.Scan(inputs, func(v jsonrow.Value) { c.parentByID[v.Opt("chat_id").Text()] = v.Opt("parent_chat_id").Text() })
+	err := readerkit.Scan(inputs, func(v jsonrow.Value) {
+		c.parentByID[v.Opt("chat_id").Text()] = v.Opt("parent_chat_id").Text()
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -46,7 +48,11 @@ type chatLinks struct {
 }
 
 func (c chatLinks) parse(p *readerkit.Pass, v jsonrow.Value, r *taskgraph.Row) error {
-	n := p.Call(v.Get("chat_id").Name(), v.Get("input_length").Tokens(), v.Get("output_length").Tokens())
+	n := p.Call(
+		v.Get("chat_id").Name(),
+		v.Get("input_length").Tokens(),
+		v.Get("output_length").Tokens(),
+	)
 	n.Session = c.links.Group(n.ID)
 	r.At = p.At
 	r.Task = n.Session
@@ -67,7 +73,9 @@ func (c chatLinks) parse(p *readerkit.Pass, v jsonrow.Value, r *taskgraph.Row) e
 }
 
 func build(_ *readerkit.Pass, rows []taskgraph.Row, t *trace.Task) error {
-	slices.SortStableFunc(rows, func(a, b taskgraph.Row) int { return cmp.Compare(a.StartMs, b.StartMs) })
+	slices.SortStableFunc(rows, func(a, b taskgraph.Row) int {
+		return cmp.Compare(a.StartMs, b.StartMs)
+	})
 	index, err := taskgraph.Index(rows, "chat_id")
 	if err != nil {
 		return err
@@ -77,7 +85,10 @@ func build(_ *readerkit.Pass, rows []taskgraph.Row, t *trace.Task) error {
 	for i := range rows {
 		if r := &rows[i]; r.Sources != nil {
 			parent := rows[index[r.Sources[0]]].Node.Details.Recorded
-			r.Node.After[0], r.StartMs = trace.Edge{DelayMs: taskgraph.Gap(parent.StartMs, r.StartMs), Inferred: true}, math.NaN()
+			r.Node.After[0], r.StartMs = trace.Edge{
+				DelayMs:  taskgraph.Gap(parent.StartMs, r.StartMs),
+				Inferred: true,
+			}, math.NaN()
 		}
 	}
 

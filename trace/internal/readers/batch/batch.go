@@ -16,7 +16,9 @@ const Name = "openai-batch"
 
 // Open validates the files and returns their trace.
 func Open(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
-	return readerkit.TaskPerRow(chatcalls.Header(Name, "", trace.PromptsWhole), func(p *readerkit.Pass, v jsonrow.Value, t *trace.Task) error {
+	return readerkit.TaskPerRow(chatcalls.Header(Name, "", trace.PromptsWhole), func(
+		p *readerkit.Pass, v jsonrow.Value, t *trace.Task,
+	) error {
 		body := v.Get("body")
 		call := chatcalls.Call{API: "chat", Tools: chatcalls.List(body.Opt("tools"))}
 		switch url := v.Opt("url").Text(); {
@@ -30,7 +32,11 @@ func Open(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
 			return trace.LeaveOut("not a text generation request")
 		}
 
-		n := p.Call(v.Get("custom_id").Name(), 0, chatcalls.OutputLength(p, chatcalls.TokenLimit(body), o))
+		n := p.Call(
+			v.Get("custom_id").Name(),
+			0,
+			chatcalls.OutputLength(p, chatcalls.TokenLimit(body), o),
+		)
 		p.Details(&n).Model = body.Opt("model").Text()
 		call.Set(p, &n)
 		p.Single(t, trace.Untimed(), n)

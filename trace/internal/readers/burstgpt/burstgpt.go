@@ -37,9 +37,14 @@ type requestRow struct {
 // Open validates the files and returns their trace.
 func Open(inputs []*trace.Input, _ readerkit.Options) (trace.Trace, error) {
 	f := readerkit.Format[requestRow]{
-		Header: trace.Header{Format: Name, Reading: trace.Reading{Unit: "s", Origin: Origin, Prompts: trace.PromptsWhole}},
-		Label:  func(r *requestRow) trace.Label { return trace.Label{Task: r.call.Session, TimeMs: r.startMs} },
-		Build:  build,
+		Header: trace.Header{
+			Format:  Name,
+			Reading: trace.Reading{Unit: "s", Origin: Origin, Prompts: trace.PromptsWhole},
+		},
+		Label: func(r *requestRow) trace.Label {
+			return trace.Label{Task: r.call.Session, TimeMs: r.startMs}
+		},
+		Build: build,
 	}
 	return f.OpenTable(inputs, requiredColumns, parse)
 }

@@ -21,12 +21,18 @@ const Name = "chat"
 // Open validates the files and returns their trace.
 func Open(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
 	names := readerkit.UniqueNames{}
-	return readerkit.TaskPerRow(chatcalls.Header(Name, "", trace.PromptsWhole), func(p *readerkit.Pass, v jsonrow.Value, t *trace.Task) error {
+	return readerkit.TaskPerRow(chatcalls.Header(Name, "", trace.PromptsWhole), func(
+		p *readerkit.Pass, v jsonrow.Value, t *trace.Task,
+	) error {
 		if v.IsList() {
 			return build(p, t, p.RowName(), chatcalls.ReadAll(v), nil)
 		}
 
-		id := names.Unique(p, cmp.Or(v.Opt("id").Text(), v.Opt("conversation_id").Text(), v.Opt("session_id").Text()))
+		id := names.Unique(p, cmp.Or(
+			v.Opt("id").Text(),
+			v.Opt("conversation_id").Text(),
+			v.Opt("session_id").Text(),
+		))
 		messages := chatcalls.ReadAll(v.Get("messages", "conversations", "conversation"))
 		if system := v.Opt("system").Text(); system != "" {
 			messages = slices.Insert(messages, 0, chatcalls.TextMessage("system", system))
@@ -46,11 +52,13 @@ func build(p *readerkit.Pass, t *trace.Task, id string, messages []*chatcalls.Me
 			if lastAnswer != nil && messages[i-1].Role == chatcalls.User {
 				agent.Run(taskgraph.Person, "", math.NaN(), 0)
 			}
-			thread.Add(p, agent.Call(p.Call("", 0, 0), taskgraph.Unknown), messages[:i], tools, m)
+			thread.Add(p, agent.Call(p.Call("", 0, 0), taskgraph.Unknown),
+				messages[:i], tools, m)
 			lastAnswer = m
 		case m.Role == chatcalls.Tool && lastAnswer != nil:
 			name, args := lastAnswer.ToolCall(m.ToolCallID)
-			d := p.Details(agent.Run(taskgraph.Tool, cmp.Or(m.Name, name), math.NaN(), math.NaN()))
+			d := p.Details(agent.Run(taskgraph.Tool,
+				cmp.Or(m.Name, name), math.NaN(), math.NaN()))
 			d.Args, d.Result = args, m.Content
 		}
 	}

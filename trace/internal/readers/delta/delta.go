@@ -70,7 +70,9 @@ func Open(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
 		Cut:   mooncaketable.Cut,
 		JSON:  tables.JSON,
 		Parse: parse,
-		Label: func(r *turnRow) trace.Label { return trace.Label{Task: r.call.Session, Named: true, TimeMs: r.startMs} },
+		Label: func(r *turnRow) trace.Label {
+			return trace.Label{Task: r.call.Session, Named: true, TimeMs: r.startMs}
+		},
 		Build: build,
 	}
 	if o.Prompts == trace.PromptsWhole {
@@ -89,7 +91,9 @@ func parse(p *readerkit.Pass, v jsonrow.Value, r *turnRow) error {
 	r.place = p.At
 	r.call = p.MooncakeCall(id, v)
 	r.contextMode = readerkit.ContextMode(v)
-	r.startMs, r.delayMs = v.Opt("timestamp", "created_time").Millis(), v.Opt("delay", "delay_ms").Millis()
+	r.startMs, r.delayMs =
+		v.Opt("timestamp", "created_time").Millis(),
+		v.Opt("delay", "delay_ms").Millis()
 	return nil
 }
 

@@ -34,7 +34,11 @@ func build(p *readerkit.Pass, events []event, t *trace.Task) error {
 	}
 
 	slices.SortStableFunc(events, func(a, b event) int {
-		return cmp.Or(cmp.Compare(a.startMs, b.startMs), cmp.Compare(a.endMs, b.endMs), cmp.Compare(a.call.ID, b.call.ID))
+		return cmp.Or(
+			cmp.Compare(a.startMs, b.startMs),
+			cmp.Compare(a.endMs, b.endMs),
+			cmp.Compare(a.call.ID, b.call.ID),
+		)
 	})
 	builder := taskBuilder{t, map[string]*sessionEvents{}, map[string]*event{}}
 	sessions := builder.groupBySession(events)
@@ -54,7 +58,9 @@ func build(p *readerkit.Pass, events []event, t *trace.Task) error {
 	for _, s := range sessions {
 		builder.connectToParent(s)
 	}
-	return taskgraph.Sort(t, "agent_context", func(node int32) trace.Place { return cmp.Or(builder.requestByID[t.Nodes[node].ID], first).place })
+	return taskgraph.Sort(t, "agent_context", func(node int32) trace.Place {
+		return cmp.Or(builder.requestByID[t.Nodes[node].ID], first).place
+	})
 }
 
 // groupBySession sorts events into sessions and returns those with requests, earliest first.
@@ -144,6 +150,10 @@ func (b *taskBuilder) connectToParent(s *sessionEvents) {
 	}
 	if consumer != nil {
 		n := &b.task.Nodes[consumer.nodeIndex]
-		n.After = append(n.After, trace.Edge{From: last.nodeIndex, DelayMs: taskgraph.Gap(last.endMs, consumer.startMs), Inferred: !isExplicit})
+		n.After = append(n.After, trace.Edge{
+			From:     last.nodeIndex,
+			DelayMs:  taskgraph.Gap(last.endMs, consumer.startMs),
+			Inferred: !isExplicit,
+		})
 	}
 }

@@ -50,7 +50,9 @@ func Open(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
 		Header: trace.Header{Format: Name, IDs: trace.IDsGlobal, IDsCover: trace.CoverStarted,
 			Reading: trace.Reading{Unit: "ms since 1970", Origin: "first start", Prompts: trace.PromptsWhole}},
 		Parse: s.parse,
-		Label: func(e *event) trace.Label { return trace.Label{Task: e.taskID, Named: true, TimeMs: trace.Untimed()} },
+		Label: func(e *event) trace.Label {
+			return trace.Label{Task: e.taskID, Named: true, TimeMs: trace.Untimed()}
+		},
 		Build: build,
 	}
 	return f.Open(inputs, o)
@@ -70,7 +72,11 @@ func (s *sessionLinks) addEvent(v jsonrow.Value) {
 	if session != "" && v.Opt("event_type").Text() == "request_end" {
 		s.hasRequests[session] = true
 	}
-	s.links.Connect(session, agent.Opt("parent_session_id").Text(), v.Opt("tool").Opt("claude").Opt("child_session_id").Text())
+	s.links.Connect(
+		session,
+		agent.Opt("parent_session_id").Text(),
+		v.Opt("tool").Opt("claude").Opt("child_session_id").Text(),
+	)
 }
 
 func (s *sessionLinks) parse(p *readerkit.Pass, v jsonrow.Value, e *event) error {
@@ -105,7 +111,11 @@ func (e *event) readRequest(p *readerkit.Pass, v jsonrow.Value) {
 
 	replay := v.Get("replay")
 	p.BlockSize(replay.Get("trace_block_size"))
-	e.call = p.Call(v.Get("request_id").Name(), replay.Get("input_length").Tokens(), v.Get("output_tokens").Tokens())
+	e.call = p.Call(
+		v.Get("request_id").Name(),
+		replay.Get("input_length").Tokens(),
+		v.Get("output_tokens").Tokens(),
+	)
 	e.call.Session = e.sessionID
 	p.Prompt(&e.call, replay.Get("input_sequence_hashes"))
 	p.Details(&e.call).Model = v.Opt("model").Text()
@@ -120,8 +130,10 @@ func (e *event) readTool(v jsonrow.Value) {
 
 	claude := v.Opt("claude")
 	e.tool = &toolEvent{
-		name: v.Opt("tool_class").Text(), sourceRequestID: claude.Opt("source_request_id").Text(),
-		consumerRequestID: claude.Opt("consumer_request_id").Text(), childSessionID: claude.Opt("child_session_id").Text(),
-		background: claude.Opt("execution_mode").Word("blocking", "background") == "background",
+		name:              v.Opt("tool_class").Text(),
+		sourceRequestID:   claude.Opt("source_request_id").Text(),
+		consumerRequestID: claude.Opt("consumer_request_id").Text(),
+		childSessionID:    claude.Opt("child_session_id").Text(),
+		background:        claude.Opt("execution_mode").Word("blocking", "background") == "background",
 	}
 }

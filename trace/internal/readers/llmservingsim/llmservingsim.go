@@ -17,7 +17,10 @@ const Name = "llmservingsim"
 
 // Open validates the files and returns their trace.
 func Open(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
-	h := trace.Header{Format: Name, Reading: trace.Reading{Unit: "ns", Origin: "0", Prompts: trace.PromptsWhole}}
+	h := trace.Header{
+		Format:  Name,
+		Reading: trace.Reading{Unit: "ns", Origin: "0", Prompts: trace.PromptsWhole},
+	}
 	return readerkit.TaskPerRow(h, parse).Open(inputs, o)
 }
 
@@ -28,7 +31,8 @@ func parse(p *readerkit.Pass, v jsonrow.Value, t *trace.Task) error {
 		return nil
 	}
 
-	agent := taskgraph.Start(p, t, cmp.Or(v.Opt("session_id").Text(), p.RowName()), releaseMs)
+	agent := taskgraph.Start(p, t,
+		cmp.Or(v.Opt("session_id").Text(), p.RowName()), releaseMs)
 	for _, turn := range turns {
 		agent.Call(readCall(p, "", turn), taskgraph.Unknown)
 		if ms := turn.Opt("tool_duration_ns").Nanos(); ms > 0 {
@@ -40,7 +44,9 @@ func parse(p *readerkit.Pass, v jsonrow.Value, t *trace.Task) error {
 
 func readCall(p *readerkit.Pass, id string, v jsonrow.Value) trace.Node {
 	n := p.Call(id, v.Get("input_toks").Tokens(), v.Get("output_toks").Tokens())
-	n.Input, n.Output = p.Tokens(v.Opt("input_tok_ids"), n.InputTokens), p.Tokens(v.Opt("output_tok_ids"), n.OutputTokens)
+	n.Input, n.Output =
+		p.Tokens(v.Opt("input_tok_ids"), n.InputTokens),
+		p.Tokens(v.Opt("output_tok_ids"), n.OutputTokens)
 	if n.Input != nil {
 		p.Header.Depth = trace.Tokens
 	}

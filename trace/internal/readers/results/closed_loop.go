@@ -55,7 +55,9 @@ func (l *concurrencyLimits) noteClosedLoop(t trace.Trace, err error) (trace.Trac
 
 	// A stated limit counts unless the peak stayed below it, or it allowed all tasks at once. If none counts, the times
 	// alone may show a closed loop.
-	loopSizes := slices.DeleteFunc(slices.Clone(*l), func(limit int) bool { return peak > 0 && peak < limit || limit >= len(starts) })
+	loopSizes := slices.DeleteFunc(slices.Clone(*l), func(limit int) bool {
+		return (peak > 0 && peak < limit) || limit >= len(starts)
+	})
 	if len(loopSizes) == 0 && peak > 0 && looksClosedLoop(starts, ends, peak) {
 		loopSizes = []int{peak}
 	}
@@ -69,7 +71,11 @@ func (l *concurrencyLimits) noteClosedLoop(t trace.Trace, err error) (trace.Trac
 		t.Report().Concurrency = loopSizes[0]
 		note = fmt.Sprintf(noteFormat, fmt.Sprintf("the benchmark was a closed loop of %d", loopSizes[0]), loopSizes[0])
 	default:
-		note = fmt.Sprintf(noteFormat+" or another of them", fmt.Sprintf("the benchmarks were closed loops of %v", loopSizes), loopSizes[0])
+		note = fmt.Sprintf(
+			noteFormat+" or another of them",
+			fmt.Sprintf("the benchmarks were closed loops of %v", loopSizes),
+			loopSizes[0],
+		)
 	}
 
 	r := t.Report()

@@ -42,7 +42,9 @@ func withConversations(t trace.Trace, err error) (trace.Trace, error) {
 			if previous, continues := lastNodeBySession[n.Session]; !continues {
 				n.After = []trace.Edge{edgeFrom(task, lastEnded(task, 0, request.ReleaseMs), &n)}
 			} else {
-				n.Turn, n.After = task.Nodes[previous].Turn+1, []trace.Edge{edgeFrom(task, previous, &n)}
+				n.Turn, n.After = task.Nodes[previous].Turn+1, []trace.Edge{
+					edgeFrom(task, previous, &n),
+				}
 				if n.Session == conversation {
 					joinSubAgents(task, &n)
 				}
@@ -60,9 +62,18 @@ func edgeFrom(t *trace.Task, from int32, n *trace.Node) trace.Edge {
 	source, startMs := &t.Nodes[from], n.Details.Recorded.StartMs
 	r := source.Details.Recorded
 	if r.EndMs <= startMs {
-		return trace.Edge{From: from, DelayMs: taskgraph.Gap(r.EndMs, startMs), Inferred: source.Session != n.Session}
+		return trace.Edge{
+			From:     from,
+			DelayMs:  taskgraph.Gap(r.EndMs, startMs),
+			Inferred: source.Session != n.Session,
+		}
 	}
-	return trace.Edge{From: from, Trigger: trace.Dispatch, DelayMs: taskgraph.Gap(r.StartMs, startMs), Inferred: true}
+	return trace.Edge{
+		From:     from,
+		Trigger:  trace.Dispatch,
+		DelayMs:  taskgraph.Gap(r.StartMs, startMs),
+		Inferred: true,
+	}
 }
 
 // joinSubAgents makes a call of the main agent wait for the sub-agent calls that ran since its previous call.

@@ -33,10 +33,15 @@ func newHeader(name, unit, origin string) trace.Header {
 func OpenLLMServingSim(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
 	h, names := newHeader(LLMServingSim, "s since 1970; s of another clock", "first row"), readerkit.UniqueNames{}
 	return readerkit.TaskPerRow(h, func(p *readerkit.Pass, v jsonrow.Value, t *trace.Task) error {
-		n := p.Call(names.Unique(p, v.Opt("request_id").Text()), v.Get("input_toks").Tokens(), v.Get("output_toks").Tokens())
+		n := p.Call(
+			names.Unique(p, v.Opt("request_id").Text()),
+			v.Get("input_toks").Tokens(),
+			v.Get("output_toks").Tokens(),
+		)
 		startMs := p.Origin(v.Get("arrival_time").Seconds())
 		clockOffsetMs := startMs - v.Opt("queued_ts").Seconds()
-		p.Record(&n, startMs, v.Opt("first_token_ts").Seconds()+clockOffsetMs, v.Opt("last_token_ts").Seconds()+clockOffsetMs)
+		p.Record(&n, startMs, v.Opt("first_token_ts").Seconds()+clockOffsetMs,
+			v.Opt("last_token_ts").Seconds()+clockOffsetMs)
 		p.Single(t, startMs, n)
 		return nil
 	}).Open(inputs, o)
@@ -44,13 +49,19 @@ func OpenLLMServingSim(inputs []*trace.Input, o readerkit.Options) (trace.Trace,
 
 // OpenAIPerf reads profile_export.jsonl (AIPerf 0.13, MetricRecordInfo).
 func OpenAIPerf(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
-	f := readerkit.TaskPerRow(newHeader(AIPerf, "ns since 1970", "first start"), func(p *readerkit.Pass, v jsonrow.Value, t *trace.Task) error {
+	f := readerkit.TaskPerRow(newHeader(AIPerf, "ns since 1970", "first start"), func(
+		p *readerkit.Pass, v jsonrow.Value, t *trace.Task,
+	) error {
 		meta, metrics := v.Get("metadata"), v.Get("metrics")
 		if !o.Plain && meta.Opt("benchmark_phase").Text() == "warmup" {
 			return trace.LeaveOut(trace.WarmUp)
 		}
 
-		n := p.Call(cmp.Or(meta.Opt("x_request_id").Text(), p.RowName()), metrics.Opt("error_isl", "input_sequence_length").Opt("value").Tokens(), 0)
+		n := p.Call(
+			cmp.Or(meta.Opt("x_request_id").Text(), p.RowName()),
+			metrics.Opt("error_isl", "input_sequence_length").Opt("value").Tokens(),
+			0,
+		)
 		switch errorField := v.Opt("error"); {
 		case errorField.IsObject() && errorField.Opt("message").Text() == aiperfCutOff && n.InputTokens > 0:
 			// One token is a placeholder, which withCutOffOutputs replaces with an estimate.
@@ -68,7 +79,8 @@ func OpenAIPerf(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error)
 		n.Session = sessionOf(cmp.Or(meta.Opt("root_correlation_id").Text(), agent), agent)
 		startMs, ttft := p.Origin(meta.Get("request_start_ns").Nanos()), metrics.Opt("time_to_first_token", "ttft")
 		ttft.Opt("unit").Word("ms")
-		p.Record(&n, startMs, startMs+ttft.Opt("value").Millis(), meta.Opt("request_end_ns").Nanos())
+		p.Record(&n, startMs, startMs+ttft.Opt("value").Millis(),
+			meta.Opt("request_end_ns").Nanos())
 		p.RecordCached(&n, metrics.Opt("usage_prompt_cache_read_tokens").Opt("value"))
 		p.Single(t, startMs, n)
 		return nil
@@ -108,50 +120,64 @@ func withCutOffOutputs(t trace.Trace, err error) (trace.Trace, error) {
 // benchmarks of a sweep follow each other as they ran.
 func OpenGuideLLM(inputs []*trace.Input, _ readerkit.Options) (trace.Trace, error) {
 	var limits concurrencyLimits
-	return limits.noteClosedLoop(withConversations(readerkit.OpenRequestLists(inputs, newHeader(GuideLLM, "s since 1970", "first start"), func(p *readerkit.Pass, v jsonrow.Value) (calls []trace.Node) {
-		var numCompleted, numUnfinished int
-		for _, benchmark := range v.Get("benchmarks").List() {
-			requests := benchmark.Get("requests")
-			limits.addStrategy(benchmark)
-			for _, request := range requests.Get("successful").List() {
-				n := p.Call(entryName(p, numCompleted), request.Get("prompt_tokens").Tokens(), request.Get("output_tokens").Tokens())
-				calls = append(calls, recordGuideLLM(p, n, request))
-				numCompleted++
-			}
+	return limits.noteClosedLoop(withConversations(readerkit.OpenRequestLists(inputs,
+		newHeader(GuideLLM, "s since 1970", "first start"), func(
+			p *readerkit.Pass, v jsonrow.Value,
+		) (calls []trace.Node) {
+			var numCompleted, numUnfinished int
+			for _, benchmark := range v.Get("benchmarks").List() {
+				requests := benchmark.Get("requests")
+				limits.addStrategy(benchmark)
+				for _, request := range requests.Get("successful").List() {
+					n := p.Call(
+						entryName(p, numCompleted),
+						request.Get("prompt_tokens").Tokens(),
+						request.Get("output_tokens").Tokens(),
+					)
+					calls = append(calls, recordGuideLLM(p, n, request))
+					numCompleted++
+				}
 
-			for _, list := range []struct{ name, finish string }{{"errored", trace.FinishFailed}, {"incomplete", tasks.FinishCutOff}} {
-				for _, request := range requests.Opt(list.name).List() {
-					n := p.Call(entryName(p, numUnfinished)+"."+list.name, request.Opt("prompt_tokens").Tokens(), request.Opt("output_tokens").Tokens())
-					numUnfinished++
+				for _, list := range []struct{ name, finish string }{
+					{"errored", trace.FinishFailed},
+					{"incomplete", tasks.FinishCutOff},
+				} {
+					for _, request := range requests.Opt(list.name).List() {
+						n := p.Call(
+							entryName(p, numUnfinished)+"."+list.name,
+							request.Opt("prompt_tokens").Tokens(),
+							request.Opt("output_tokens").Tokens(),
+						)
+						numUnfinished++
 
-					// The usage comes with the last chunk, so an unfinished request may lack its prompt length. It gets
-					// that of the previous call.
-					if n.InputTokens == 0 && n.OutputTokens > 0 && calls != nil {
-						n.InputTokens = calls[len(calls)-1].InputTokens
+						// The usage comes with the last chunk, so an unfinished request may lack its prompt length. It gets
+						// that of the previous call.
+						if n.InputTokens == 0 && n.OutputTokens > 0 && calls != nil {
+							n.InputTokens = calls[len(calls)-1].InputTokens
+						}
+
+						switch start := request.Opt("request_start_time", "start_time"); {
+						case n.InputTokens > 0 && n.OutputTokens > 0 && start.Exists():
+							p.Details(&n).Finish = list.finish
+							calls = append(calls, recordGuideLLM(p, n, request))
+						case list.finish == trace.FinishFailed:
+							p.KeepFailed(n, start.Seconds(), request.Opt("request_end_time", "end_time").Seconds())
+							p.LeaveOut(tasks.FailedRequest)
+						default:
+							p.LeaveOut(tasks.NeverBegun)
+						}
 					}
+				}
 
-					switch start := request.Opt("request_start_time", "start_time"); {
-					case n.InputTokens > 0 && n.OutputTokens > 0 && start.Exists():
-						p.Details(&n).Finish = list.finish
-						calls = append(calls, recordGuideLLM(p, n, request))
-					case list.finish == trace.FinishFailed:
-						p.KeepFailed(n, start.Seconds(), request.Opt("request_end_time", "end_time").Seconds())
-						p.LeaveOut(tasks.FailedRequest)
-					default:
-						p.LeaveOut(tasks.NeverBegun)
-					}
+				numServed := int(benchmark.Opt("metrics").Opt("request_totals").Opt("successful").Count())
+				if numServed > len(requests.Get("successful").List()) {
+					p.NoteOnCalls(numServed, "benchmarks that kept only a sample of their requests")
 				}
 			}
 
-			numServed := int(benchmark.Opt("metrics").Opt("request_totals").Opt("successful").Count())
-			if numServed > len(requests.Get("successful").List()) {
-				p.NoteOnCalls(numServed, "benchmarks that kept only a sample of their requests")
-			}
-		}
-
-		p.Entries(numCompleted + numUnfinished)
-		return calls
-	})))
+			p.Entries(numCompleted + numUnfinished)
+			return calls
+		})))
 }
 
 // recordGuideLLM returns a call with the session and the times of a request (GenerativeRequestStats).
@@ -161,7 +187,8 @@ func recordGuideLLM(p *readerkit.Pass, n trace.Node, r jsonrow.Value) trace.Node
 		n.Session = sessionOf(n.Session, agent)
 	}
 	startMs := p.Origin(r.Get("request_start_time", "start_time").Seconds())
-	p.Record(&n, startMs, startMs+r.Opt("time_to_first_token_ms").Millis(), r.Opt("request_end_time", "end_time").Seconds())
+	p.Record(&n, startMs, startMs+r.Opt("time_to_first_token_ms").Millis(),
+		r.Opt("request_end_time", "end_time").Seconds())
 	p.RecordCached(&n, r.Opt("cached_tokens"))
 	return n
 }
@@ -170,7 +197,9 @@ func recordGuideLLM(p *readerkit.Pass, n trace.Node, r jsonrow.Value) trace.Node
 func OpenVLLMBench(inputs []*trace.Input, _ readerkit.Options) (trace.Trace, error) {
 	var limits concurrencyLimits
 	gapsMs := map[string][]float64{} // by call, since the files are read more than once
-	t, err := limits.noteClosedLoop(readerkit.OpenRequestLists(inputs, newHeader(VLLMBench, "s", "first start"), func(p *readerkit.Pass, v jsonrow.Value) (calls []trace.Node) {
+	t, err := limits.noteClosedLoop(readerkit.OpenRequestLists(inputs, newHeader(VLLMBench, "s", "first start"), func(
+		p *readerkit.Pass, v jsonrow.Value,
+	) (calls []trace.Node) {
 		limits.add(v.Opt("max_concurrency").Count())
 
 		// The result has one list for each field, with an element for each request.
@@ -188,7 +217,7 @@ func OpenVLLMBench(inputs []*trace.Input, _ readerkit.Options) (trace.Trace, err
 
 		for i := 0; i < len(inputLens) && !p.Failed(); i++ {
 			n := p.Call(entryName(p, i), inputLens[i].Tokens(), outputLens[i].Tokens())
-			if errorTexts[i].Exists() && errorTexts[i].Text() != "" || n.OutputTokens == 0 {
+			if (errorTexts[i].Exists() && errorTexts[i].Text() != "") || n.OutputTokens == 0 {
 				p.KeepFailed(n, starts[i].Seconds(), math.NaN())
 				p.LeaveOut(tasks.FailedRequest)
 				continue

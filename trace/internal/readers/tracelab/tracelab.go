@@ -46,9 +46,14 @@ func Open(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
 	}
 
 	f := readerkit.Format[round]{
-		Header: trace.Header{Format: Name, Reading: trace.Reading{Unit: "ISO 8601", Origin: "first event", Prompts: trace.PromptsKept}},
-		Label:  func(r *round) trace.Label { return trace.Label{Task: r.session, TimeMs: r.startMs} },
-		Parse:  parse, Build: build,
+		Header: trace.Header{
+			Format:  Name,
+			Reading: trace.Reading{Unit: "ISO 8601", Origin: "first event", Prompts: trace.PromptsKept},
+		},
+		Label: func(r *round) trace.Label {
+			return trace.Label{Task: r.session, TimeMs: r.startMs}
+		},
+		Parse: parse, Build: build,
 	}
 
 	if bytes.IndexAny(head, "{[") == 0 {
@@ -63,7 +68,9 @@ func parseCells(p *readerkit.Pass, c *readerkit.Cells, r *round) error {
 	r.session = cmp.Or(c.Text("session_id"), c.Text("id"))
 	r.index = c.Count("round_idx")
 	r.prefixTokens = c.Count("prefix_len")
-	r.call, r.startMs = p.Call("", c.Count("input_len"), c.Count("output_len")), readerkit.FirstKnown(c.Time("arrival_time", 1), 0)
+	r.call, r.startMs =
+		p.Call("", c.Count("input_len"), c.Count("output_len")),
+		readerkit.FirstKnown(c.Time("arrival_time", 1), 0)
 
 	if ms := c.Time("tool_wait_after_ms", 1); ms > 0 {
 		r.tools = []toolRun{{"", math.NaN(), ms}}
@@ -80,7 +87,8 @@ func parse(p *readerkit.Pass, v jsonrow.Value, r *round) error {
 	r.session = v.Get("session_id").Name()
 	r.index = v.Get("round_index").Count()
 	r.prefixTokens = v.Get("prefix_tokens").Tokens()
-	r.call = p.Call("", v.Get("newly_append_tokens").Tokens(), v.Get("output_tokens").Tokens())
+	r.call = p.Call("", v.Get("newly_append_tokens").Tokens(),
+		v.Get("output_tokens").Tokens())
 	p.Details(&r.call).Model = v.Opt("model").Text()
 
 	// max returns NaN if either time is unknown, and FirstKnown then picks the other time.
@@ -92,7 +100,9 @@ func parse(p *readerkit.Pass, v jsonrow.Value, r *round) error {
 		if kind == "user_message" || kind == "tool_result" {
 			lastInputMs = readerkit.FirstKnown(max(lastInputMs, ms), lastInputMs, ms)
 		} else {
-			firstOutputMs, endMs = readerkit.FirstKnown(firstOutputMs, ms), readerkit.FirstKnown(max(endMs, ms), endMs, ms)
+			firstOutputMs, endMs =
+				readerkit.FirstKnown(firstOutputMs, ms),
+				readerkit.FirstKnown(max(endMs, ms), endMs, ms)
 		}
 		if kind == "user_message" {
 			r.pauseCause = taskgraph.Person
@@ -103,7 +113,11 @@ func parse(p *readerkit.Pass, v jsonrow.Value, r *round) error {
 
 	for _, t := range v.Opt("tools").List() {
 		startMs := t.Opt("emitted_at").Date()
-		r.tools = append(r.tools, toolRun{t.Opt("tool_name").Text(), startMs, readerkit.FirstKnown(t.Opt("result_at").Date()-startMs, t.Opt("tool_wall_latency_ms").Millis())})
+		r.tools = append(r.tools, toolRun{
+			t.Opt("tool_name").Text(),
+			startMs,
+			readerkit.FirstKnown(t.Opt("result_at").Date()-startMs, t.Opt("tool_wall_latency_ms").Millis()),
+		})
 	}
 	return nil
 }

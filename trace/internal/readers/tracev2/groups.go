@@ -31,7 +31,9 @@ type groupAssigner struct{ numGroups int }
 // assignGroups puts members with a common prefix into groups.
 func assignGroups(members []*groupMember) {
 	if len(members) > 0 {
-		slices.SortStableFunc(members, func(a, b *groupMember) int { return slices.Compare(a.commonBlocks, b.commonBlocks) })
+		slices.SortStableFunc(members, func(a, b *groupMember) int {
+			return slices.Compare(a.commonBlocks, b.commonBlocks)
+		})
 		new(groupAssigner).assign(members, 0)
 	}
 }
@@ -41,7 +43,11 @@ func assignGroups(members []*groupMember) {
 func (g *groupAssigner) assign(members []*groupMember, parentLen int) (ungrouped []*groupMember) {
 	// The members are sorted, so the prefix that the first and the last share is common to all, and members that end
 	// there come first.
-	prefixLen := parentLen + lists.CommonPrefixLen(members[0].commonBlocks[parentLen:], members[len(members)-1].commonBlocks[parentLen:])
+	prefixLen := parentLen +
+		lists.CommonPrefixLen(
+			members[0].commonBlocks[parentLen:],
+			members[len(members)-1].commonBlocks[parentLen:],
+		)
 	for len(members) > 0 && len(members[0].commonBlocks) == prefixLen {
 		ungrouped, members = append(ungrouped, members[0]), members[1:]
 	}

@@ -62,8 +62,14 @@ func Open(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
 	f := readerkit.Format[row]{
 		Header: trace.Header{Format: Name, Model: h.Server.Model, IDs: trace.IDsGlobal, IDsCover: trace.CoverStarted,
 			BlockSize: cmp.Or(o.BlockSize, int(h.Server.BlockSize), defaultBlockSize),
-			Reading:   trace.Reading{Unit: "µs", Origin: "0", Prompts: cmp.Or(o.Prompts, trace.PromptsWhole)}},
-		Label: func(r *row) trace.Label { return trace.Label{Task: r.call.Session, Named: true, TimeMs: r.startMs} },
+			Reading: trace.Reading{
+				Unit:    "µs",
+				Origin:  "0",
+				Prompts: cmp.Or(o.Prompts, trace.PromptsWhole),
+			}},
+		Label: func(r *row) trace.Label {
+			return trace.Label{Task: r.call.Session, Named: true, TimeMs: r.startMs}
+		},
 		Build: build,
 	}
 	if h.Growth != "" {
@@ -86,7 +92,8 @@ func (h *yamlHeader) extractHeader(inputs []*trace.Input) (tables []*trace.Input
 
 		switch err := yaml.Unmarshal(textfile.RepairYAML(head), h); {
 		case err != nil:
-			return nil, usererr.New("the TraceV2 header cannot be read: %s", yaml.FormatError(err, false, false)).At(in.Name())
+			return nil, usererr.New("the TraceV2 header cannot be read: %s", yaml.FormatError(err, false, false)).
+				At(in.Name())
 		case !slices.Contains([]string{"", "us", "microseconds"}, h.Unit):
 			return nil, usererr.Invalid("time_unit", h.Unit, "microseconds").At(in.Name())
 		case h.Growth != "" && h.Growth != "accumulate":

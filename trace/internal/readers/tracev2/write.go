@@ -43,7 +43,10 @@ type writer struct {
 func NewWriter(out flat.Output, h trace.Header) trace.Sink { return newWriter(out, h) }
 
 func newWriter(out flat.Output, h trace.Header) *writer {
-	w := &writer{Writer: flat.Writer{Output: out, Holds: []string{"model", "finish", "recorded"}}, csvWriter: csv.NewWriter(out)}
+	w := &writer{
+		Writer:    flat.Writer{Output: out, Holds: []string{"model", "finish", "recorded"}},
+		csvWriter: csv.NewWriter(out),
+	}
 	if h.Depth != trace.Lengths {
 		w.blockSize = cmp.Or(h.BlockSize, defaultBlockSize)
 	}
@@ -54,7 +57,7 @@ func newWriter(out flat.Output, h trace.Header) *writer {
 // Create starts the table NAME.csv and the header NAME.yaml beside it.
 func Create(path string, h trace.Header) (trace.Sink, error) {
 	headerPath := stem(path) + ".yaml"
-	if old, err := os.ReadFile(headerPath); headerPath == path || err == nil && !isHeader(old) {
+	if old, err := os.ReadFile(headerPath); headerPath == path || (err == nil && !isHeader(old)) {
 		return nil, usererr.New("the TraceV2 header needs the name %s, which is taken", headerPath).
 			Remedy("Choose another NAME.csv for the table.")
 	}
@@ -128,8 +131,16 @@ func (w *writer) shareableBlocks(n *trace.Node) []uint64 {
 // convertTurn converts a turn and counts the dropped fields.
 func (w *writer) convertTurn(turn *flat.Turn) *outputRow {
 	n, d := turn.Node, cmp.Or(turn.Node.Details, &trace.Details{})
-	row := &outputRow{session: turn.Session, class: d.Class, model: d.Model, finish: d.Finish, round: turn.Number,
-		inputTokens: int(n.InputTokens), outputTokens: int(n.OutputTokens), arrivalMs: readerkit.FirstKnown(turn.TimeMs, turn.DueMs)}
+	row := &outputRow{
+		session:      turn.Session,
+		class:        d.Class,
+		model:        d.Model,
+		finish:       d.Finish,
+		round:        turn.Number,
+		inputTokens:  int(n.InputTokens),
+		outputTokens: int(n.OutputTokens),
+		arrivalMs:    readerkit.FirstKnown(turn.TimeMs, turn.DueMs),
+	}
 	if turn.Previous != nil {
 		row.thinkUs = formatMicros(turn.PauseMs)
 	}
@@ -152,7 +163,12 @@ func (w *writer) convertTurn(turn *flat.Turn) *outputRow {
 	}
 
 	w.Lose(keep != int(n.Keep), "input.keep")
-	w.Lose(slices.ContainsFunc(tasks.Pieces(nil, n.Input, int(n.Keep)), func(l token.Leaf) bool { return l.Stream == 0 }), "input ids")
+	w.Lose(
+		slices.ContainsFunc(tasks.Pieces(nil, n.Input, int(n.Keep)), func(l token.Leaf) bool {
+			return l.Stream == 0
+		}),
+		"input ids",
+	)
 	w.Lose(n.Output != nil && n.Output.Leaf().Tokens != nil, "output.tokens")
 	w.Lose(n.Priority != 0 || d.StrictPriority != 0, "priority")
 	return row
@@ -164,9 +180,12 @@ func (w *writer) writeRow(row *outputRow) error {
 	prefix := m.prefixBlocks * w.blockSize
 	escape, number := table.EscapeFormula, strconv.Itoa
 	w.numRows++
-	return w.csvWriter.Write([]string{number(w.numRows - 1), "", "", escape(row.class), escape(row.session), number(row.round), m.group, number(prefix), "true",
-		number(row.inputTokens - prefix), number(row.outputTokens), number(row.inputTokens - prefix), "0", "0", "0", "0", escape(row.model), "0",
-		"0", formatMicros(row.arrivalMs), formatMicros(row.sentMs), formatMicros(row.firstTokenMs), formatMicros(row.endMs), "0", "ok",
+	return w.csvWriter.Write([]string{number(w.numRows - 1), "", "", escape(row.class),
+		escape(row.session), number(row.round), m.group, number(prefix), "true",
+		number(row.inputTokens - prefix), number(row.outputTokens),
+		number(row.inputTokens - prefix), "0", "0", "0", "0", escape(row.model), "0",
+		"0", formatMicros(row.arrivalMs), formatMicros(row.sentMs),
+		formatMicros(row.firstTokenMs), formatMicros(row.endMs), "0", "ok",
 		"", escape(row.finish), row.thinkUs, row.resetTokens})
 }
 

@@ -50,7 +50,9 @@ func stem(in *trace.Input) string { return extension.ReplaceAllString(filepath.B
 // newFormat returns a format that names a task after its file, and after its row too if that name is taken.
 func newFormat(name string, readSteps func(*readerkit.Pass, jsonrow.Value) []agentStep) *readerkit.Format[trace.Task] {
 	names := readerkit.UniqueNames{}
-	return readerkit.TaskPerRow(chatcalls.Header(name, "s", trace.PromptsWhole), func(p *readerkit.Pass, v jsonrow.Value, t *trace.Task) error {
+	return readerkit.TaskPerRow(chatcalls.Header(name, "s", trace.PromptsWhole), func(
+		p *readerkit.Pass, v jsonrow.Value, t *trace.Task,
+	) error {
 		steps := readSteps(p, v)
 		if len(steps) == 0 {
 			return trace.LeaveOut("no answer")
@@ -59,10 +61,12 @@ func newFormat(name string, readSteps func(*readerkit.Pass, jsonrow.Value) []age
 		agent := taskgraph.Start(p, t, names.Unique(p, stem(p.At.File)), trace.Untimed())
 		var thread chatcalls.Thread
 		for _, s := range steps {
-			thread.Add(p, agent.Call(p.Call("", 0, 0), taskgraph.Unknown), s.prompt, nil, s.answer)
+			thread.Add(p, agent.Call(p.Call("", 0, 0), taskgraph.Unknown),
+				s.prompt, nil, s.answer)
 			if s.result != nil {
 				tool, args := s.answer.ToolCall(s.result.ToolCallID)
-				d := p.Details(agent.Run(taskgraph.Tool, cmp.Or(tool, s.toolName), math.NaN(), s.toolMs))
+				d := p.Details(agent.Run(taskgraph.Tool,
+					cmp.Or(tool, s.toolName), math.NaN(), s.toolMs))
 				d.Args, d.Result = args, s.result.Content
 			}
 		}
@@ -97,7 +101,10 @@ func sweSteps(p *readerkit.Pass, v jsonrow.Value) []agentStep {
 		// Without a history, the steps come from the trajectory, and each must have a query.
 		if len(history) == 0 {
 			s.Get("query").List()
-			steps = append(steps, agentStep{answer: chatcalls.TextMessage(chatcalls.Assistant, s.Get("response").Text()), result: chatcalls.TextMessage(chatcalls.User, s.Opt("observation").Text())})
+			steps = append(steps, agentStep{
+				answer: chatcalls.TextMessage(chatcalls.Assistant, s.Get("response").Text()),
+				result: chatcalls.TextMessage(chatcalls.User, s.Opt("observation").Text()),
+			})
 		}
 		if i == len(steps) {
 			break
@@ -116,9 +123,14 @@ func miniSteps(p *readerkit.Pass, v jsonrow.Value) []agentStep {
 	if !v.IsList() {
 		v = v.Get("messages")
 	}
-	history := slices.DeleteFunc(v.List(), func(m jsonrow.Value) bool { return m.Opt("role").Text() == "exit" })
+	history := slices.DeleteFunc(v.List(), func(m jsonrow.Value) bool {
+		return m.Opt("role").Text() == "exit"
+	})
 	timestampMs := func(i int) float64 {
-		return readerkit.FirstKnown(history[i].Opt("extra").Opt("timestamp").Seconds(), history[i].Opt("timestamp").Seconds())
+		return readerkit.FirstKnown(
+			history[i].Opt("extra").Opt("timestamp").Seconds(),
+			history[i].Opt("timestamp").Seconds(),
+		)
 	}
 
 	// The results of a step end just before the next step's answer, so the steps are visited backwards.

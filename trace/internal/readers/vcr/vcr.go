@@ -36,7 +36,11 @@ func Open(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
 }
 
 func parse(p *readerkit.Pass, v jsonrow.Value, t *trace.Task) error {
-	n := p.Call(p.RowName(), v.Get("prompt_tokens").Tokens(), v.Get("output_tokens").Tokens())
+	n := p.Call(
+		p.RowName(),
+		v.Get("prompt_tokens").Tokens(),
+		v.Get("output_tokens").Tokens(),
+	)
 	n.Input = p.Blocks(blockIDs(p, v, n.InputTokens), n.InputTokens, 0)
 	readerkit.PadPrompt(&n)
 	n.Output = p.Tokens(v.Opt("output_token_ids"), n.OutputTokens)
@@ -55,7 +59,10 @@ func parse(p *readerkit.Pass, v jsonrow.Value, t *trace.Task) error {
 
 	startMs, summary := v.Opt("arrival_ms").Millis(), v.Opt("itl_summary")
 	firstTokenMs := startMs + v.Opt("ttft_ms").Millis()
-	decodeMs := readerkit.FirstKnown(readerkit.SumDurations(v.Opt("itl_ms"), jsonrow.Value.Millis), summary.Opt("mean_ms").Millis()*float64(summary.Opt("count").Count()))
+	decodeMs := readerkit.FirstKnown(
+		readerkit.SumDurations(v.Opt("itl_ms"), jsonrow.Value.Millis),
+		summary.Opt("mean_ms").Millis()*float64(summary.Opt("count").Count()),
+	)
 	if n.OutputTokens <= 1 {
 		decodeMs = 0
 	}
@@ -121,7 +128,11 @@ func tryAppendTurn(t *trace.Task, n trace.Node) bool {
 	last.Session = t.ID
 	n.Session = t.ID
 	n.Turn = last.Turn + 1
-	n.After = []trace.Edge{{From: last.Turn, DelayMs: taskgraph.Gap(endMs, startMs), Inferred: true}}
+	n.After = []trace.Edge{{
+		From:     last.Turn,
+		DelayMs:  taskgraph.Gap(endMs, startMs),
+		Inferred: true,
+	}}
 	t.Nodes = append(t.Nodes, n)
 	return true
 }

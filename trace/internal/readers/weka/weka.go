@@ -61,7 +61,9 @@ func parse(p *readerkit.Pass, v jsonrow.Value, t *trace.Task) error {
 
 // addEntries adds the calls and sub-agents of an agent whose clock starts at zeroMs. A prompt is stored
 // as a delta from the previous one, which it mostly repeats.
-func (c conversationReader) addEntries(agent *taskgraph.Owner, entries []jsonrow.Value, zeroMs float64) (endMs float64) {
+func (c conversationReader) addEntries(
+	agent *taskgraph.Owner, entries []jsonrow.Value, zeroMs float64,
+) (endMs float64) {
 	var prevIDs []uint64
 	for _, entry := range entries {
 		atMs := taskgraph.Gap(0, zeroMs+entry.Get("t").Seconds())
